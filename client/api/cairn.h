@@ -41,7 +41,8 @@ typedef struct cairn_capacity {
 // The cause of this thread's latest failure. The thread's next failure overwrites the text.
 const char* cairn_last_error(void);
 
-// `mds` is "HOST:PORT[,HOST:PORT...]". If `key_file` is NULL, the MDS names the file.
+// `mds` is "HOST:PORT[,HOST:PORT...]". If `key_file` is NULL, the MDS supplies the path of the
+// local key file.
 // `timeout_ms` limits the wait for unreachable servers. With 0, this call waits for 10 s, and later
 // calls wait without limit. A forked child must make its own connection.
 int cairn_connect(const char* mds, const char* key_file, uint32_t timeout_ms, cairn_fs** fs);
@@ -65,8 +66,8 @@ int cairn_ftruncate(cairn_fs* fs, int fd, int64_t size);
 int cairn_fstat(cairn_fs* fs, int fd, cairn_attr* attr);
 // `operation` is made of the LOCK_* of <sys/file.h>.
 int cairn_flock(cairn_fs* fs, int fd, int operation);
-// Stores up to `count` further entries of an open directory, without "." and "..". Returns their
-// number, which is 0 only at the end.
+// Copies up to `count` further entries of an open directory to `entries`, without "." and "..".
+// Returns their number, which is 0 only at the end.
 int cairn_readdir(cairn_fs* fs, int fd, cairn_dirent* entries, size_t count);
 
 int cairn_mkdir(cairn_fs* fs, const char* path, uint32_t mode);
@@ -85,8 +86,8 @@ int cairn_utimens(cairn_fs* fs, const char* path, int64_t atime_ns, int64_t mtim
 // The capacity of the cluster, or of the quota that applies to `path`.
 int cairn_statfs(cairn_fs* fs, const char* path, cairn_capacity* capacity);
 
-// These three return the length of the result, and append no NUL to it. If `size` is 0, they store
-// nothing. If `size` is otherwise too small, they fail with ERANGE.
+// These three return the length of the result, and append no NUL to it. If `size` is 0, they only
+// return the length. If `size` is above 0 but too small, they fail with ERANGE.
 int cairn_readlink(cairn_fs* fs, const char* path, char* target, size_t size);
 int cairn_getxattr(cairn_fs* fs, const char* path, const char* name, void* value, size_t size);
 int cairn_listxattr(cairn_fs* fs, const char* path, char* names, size_t size);

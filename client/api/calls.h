@@ -1,5 +1,6 @@
-// The work behind the functions of cairn.h, with the checks that the kernel does for a mount, in
-// the kernel's order. Runs on the connection's thread. Pointers belong to the waiting caller.
+// Implements the functions of cairn.h. Each call makes the checks that the kernel would make for a
+// mount, in the same order. The calls run on the connection's thread. Pointer arguments refer to
+// the memory of the calling thread, which waits meanwhile.
 #pragma once
 
 #include <cstddef>

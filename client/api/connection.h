@@ -1,4 +1,5 @@
-// A reactor thread with a Context, and the way for other threads to run calls on it. Thread-safe.
+// A reactor thread with a Context. Other threads use run() to execute calls on that thread.
+// Thread-safe.
 #pragma once
 
 #include <semaphore.h>
@@ -33,7 +34,7 @@ class Connection final : private Completion {
   void resume() { resumed_.post(); }
 
  private:
-  // Unlike std::binary_semaphore, it may be destroyed as soon as wait() returns.
+  // Unlike std::binary_semaphore, a Wakeup may be destroyed as soon as wait() returns.
   class Wakeup {
    public:
     Wakeup() { ::sem_init(&semaphore_, 0, 0); }

@@ -24,7 +24,8 @@ struct Descriptor {
   InodeId ino;
   int flags = 0;
   std::shared_ptr<client::Handle> handle;  // null for a directory
-  // Calls on a file share this lock. A close takes it exclusively, and so waits for them.
+  // Each call on a file holds this lock in shared mode. A close takes the lock exclusively, and so
+  // waits for those calls.
   RangeLock inUse;
   std::set<std::shared_ptr<client::LockWait>> lockWaits;
   uint64_t cookie = 0;  // position of the listing

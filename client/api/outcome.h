@@ -1,5 +1,6 @@
-// Results that carry an errno. The library does the kernel's checks, and some of their errors
-// (EBADF, ELOOP) have no Errc. TRY and CO_TRY accept both a Result and an Outcome.
+// Results that carry an errno. The library makes the checks that the kernel would make for a mount.
+// Some errors of those checks (EBADF, ELOOP) have no Errc. TRY and CO_TRY accept both a Result and
+// an Outcome.
 #pragma once
 
 #include <cstdint>

@@ -13,7 +13,7 @@
 
 namespace cairn::api {
 
-// When a symbolic link in the last component is followed.
+// Selects when to follow a symbolic link that is the last component of a path.
 enum class Follow : uint8_t {
   kAlways,
   kIfSlash,      // lstat(2): "link/" means the target

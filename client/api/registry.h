@@ -1,5 +1,6 @@
-// The connections of this process. Thread-safe. A `cairn_fs*` is a key of this table, not an
-// address, and is never reused. So a call after a disconnect, or in a forked child, fails cleanly.
+// The table of this process's connections. Thread-safe. A `cairn_fs*` is a key of this table, not
+// an address, and is never reused. So a call after a disconnect, or in a forked child, fails
+// cleanly.
 #pragma once
 
 #include <memory>

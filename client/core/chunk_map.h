@@ -71,8 +71,9 @@ class ChunkMap {
   [[nodiscard]] bool anyReplaced() const { return !replaced_.empty(); }
   // The replacements for the next commit, at most kMaxChunksPerCall.
   [[nodiscard]] Replacements replacedToTell() const;
-  // Call before told(). A reply that is still on its way may list a frozen chunk, and after told()
-  // that chunk would take the place of its spare.
+  // Waits for the MDS's replies to this map's requests. Call before told(), because such a reply
+  // may still list a frozen chunk. If the reply arrived after told(), the map would go back from
+  // the spare to the frozen chunk.
   Task<void> awaitReplies();
   void told(const Replacements& replacements);
 
@@ -116,7 +117,7 @@ class ChunkMap {
   uint64_t changes_ = 0;                   // see version()
   uint32_t lastMade_ = 0;                  // the highest index that the last make() allocated
   uint32_t ahead_ = 1;
-  ChunkId copied_;  // the source of the newest spare
+  ChunkId copied_;  // the frozen chunk for which the newest spare was made
 };
 
 }  // namespace cairn::client

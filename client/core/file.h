@@ -148,7 +148,7 @@ class File : public std::enable_shared_from_this<File> {
   // Whether attr() is up to date with the MDS.
   [[nodiscard]] bool current() const;
   // Whether current() is true and a lease of `mode` is held. Both stay true until the caller
-  // yields.
+  // suspends.
   [[nodiscard]] bool currentUnder(LeaseMode mode) const;
 
   Task<Result<std::vector<Buffer>>> read(Handle& handle, uint64_t offset, uint32_t length,
@@ -308,7 +308,7 @@ class File : public std::enable_shared_from_this<File> {
   [[nodiscard]] bool needsQuota(uint64_t end) const;
   // True if the quota of a user or a group may refuse the change.
   [[nodiscard]] bool needsQuota(const AttrChange& change) const;
-  // Requires: the caller uses the write lease, and holds gate_ until the file has grown.
+  // Requires: the caller has a Use of the write lease, and holds gate_ until the file has grown.
   Task<Result<void>> reserveQuota(uint64_t end, SessionId session);
   static Task<void> returnQuota(std::shared_ptr<File> self);
 
@@ -371,9 +371,9 @@ class File : public std::enable_shared_from_this<File> {
   KernelState kernel_;
   std::vector<Caller> writers_;  // writers that no commit has reported to the audit trail yet
   RangeLock gate_;
-  // A lock on ranges of blocks, which keeps a read from seeing half of a write. A write holds it
-  // exclusively. A read holds it shared if it combines several sources: dirty bytes and stored
-  // data, or two pieces.
+  // A lock on ranges of blocks, which keeps a read from seeing half of a write. A write holds the
+  // lock exclusively. A read that combines several sources (dirty bytes and stored data, or two
+  // pieces) holds the lock in shared mode.
   RangeLock mixing_;
   RangeLock onDisk_;
   AsyncMutex committing_;

@@ -256,20 +256,22 @@ class Filesystem {
   virtual Task<Result<void>> removexattr(InodeId ino, std::string name, Caller caller = {}) = 0;
   // The capacity of the filesystem, or of the quota that applies to `ino`.
   virtual Task<Result<Capacity>> statfs(InodeId ino) = 0;
-  // Fills in `usage` for usage.owner. Errors: kNotFound if no user or group has a quota.
+  // Fills in `usage` for the user or group in `usage.owner`. Errors: kNotFound if no user or group
+  // has a quota.
   virtual Task<Result<void>> ownerUsage(QuotaUsage& usage) = 0;
   [[nodiscard]] virtual const DiskCacheStats& diskCacheStats() const = 0;
   // The removed names that can be restored (trash.h).
   virtual Trash& trash() = 0;
   // Fails if there is no session, or the MDS has not answered for a lease period. Sends no request.
   [[nodiscard]] virtual Result<void> health() const = 0;
-  // The time of day on the MDS, as estimated from its latest keepalive. Sends no request. The
-  // estimate may step back. Returns this machine's time if the MDS has not sent its own.
+  // The time of day on the MDS, as estimated from its reply to the latest keepalive. Sends no
+  // request. The estimate may step back. Returns this machine's time if the MDS has not sent its
+  // own.
   [[nodiscard]] virtual WallNs mdsTimeNs() const = 0;
   // Makes all earlier writes durable, including stores into mapped memory. Fails if a file has a
   // write-back error that is not reported yet, and returns the first such error. An error counts as
-  // reported once flush() or fsync() has returned it. An earlier sync() counts too, if the file was
-  // not open at that time.
+  // reported once flush() or fsync() has returned it. It also counts as reported if an earlier
+  // sync() found it while the file was not open.
   virtual Task<Result<void>> sync() = 0;
 
   // Adds an audit record for an operation that the MDS does not see. The record names `path` inside

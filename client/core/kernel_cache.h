@@ -36,15 +36,17 @@ class KernelFiles {
   // Call when the kernel's size has been raised to at least `doubt.size`.
   virtual void sizeRaised(InodeId ino, SizeDoubt doubt) = 0;
 
-  // A cached page holds zeros after the end of the file. A write that bypasses the page cache does
-  // not replace them, but moves the end. Readers would then see the zeros, and the write-back of a
-  // mapping would store them. So call takeCachedEnd() after such a write, and also before an
-  // append. If it returns an offset, drop the pages from that offset on before continuing.
+  // A cached page holds zeros after the end of the file. A write that bypasses the page cache can
+  // extend the file, but leaves those zeros in the page. Readers would then see the zeros instead
+  // of the new data, and the write-back of a mapping would store the zeros. So call takeCachedEnd()
+  // after such a write, and also before an append. If takeCachedEnd() returns an offset, drop the
+  // pages from that offset on before continuing.
   virtual std::optional<uint64_t> takeCachedEnd(InodeId ino) = 0;
   // Write-back zeroes the part of a cached page that lies past the kernel's file size. The kernel
   // raises that size only when an append returns. So a mapped page can lose the appended bytes, and
-  // its next write-back would store the zeros. The mount *guards* those bytes: it puts them back
-  // into such a write-back. After an append, do this if guardedAppend() returns a range:
+  // its next write-back would store the zeros. The mount *guards* the appended bytes: it keeps a
+  // copy, and restores them in the data of such a write-back. After an append, do this if
+  // guardedAppend() returns a range:
   //   1. Raise the kernel's size to the end of the range.
   //   2. Drop the page at the start of the range.
   //   3. Call endGuard().
@@ -55,7 +57,7 @@ class KernelFiles {
   [[nodiscard]] virtual std::optional<Append> guardedAppend(InodeId ino) const = 0;
   virtual void endGuard(InodeId ino) = 0;
   // After copy_file_range(2), the kernel discards each page that the target range touches, even a
-  // dirty one. Returns true if that could lose stores of a mapping outside the range.
+  // dirty one. Returns true if that could lose changes that a mapping has made outside the range.
   [[nodiscard]] virtual bool copyLosesStores(InodeId ino, uint64_t from, uint64_t to) const = 0;
 
   // The byte range of a read or write request whose reply may take long. The kernel keeps the pages
@@ -83,7 +85,8 @@ class KernelFiles {
   [[nodiscard]] virtual bool writeWaits(InodeId ino) const = 0;
   std::function<void(InodeId)> onWriteWait;
   // Runs under the write lease, before a read fills pages of a mapped file. The hook raises the
-  // kernel's size if that is in doubt. Otherwise a write-back could zero appended bytes.
+  // kernel's size if that size is in doubt (see SizeDoubt). With too small a size, a write-back
+  // could zero appended bytes.
   std::function<Task<void>(InodeId)> onMappedFill;
   // Called when a write or a truncating open has cleared set-id bits. The reply to that request has
   // no attributes, so the kernel would keep the old mode. The hook must invalidate the cached

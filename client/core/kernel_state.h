@@ -90,14 +90,14 @@ class KernelState {
   // ---- Appends into a mapped page: see KernelFiles::guardedAppend ----
   void guardAppend(uint64_t offset, Bytes data);
   [[nodiscard]] std::optional<KernelFiles::Append> guardedAppend() const;
-  // `data` is a write-back from the kernel. If the kernel has zeroed all of the guarded bytes in
-  // it, or their last part, restores those bytes.
+  // `data` holds the bytes that the kernel writes back. Restores the guarded bytes in `data` if the
+  // kernel has zeroed all of them, or a suffix of them.
   void mendWriteBack(uint64_t offset, MutBytes data) const;
   void endGuard() { guard_.reset(); }
   // An append needs no guard if its page is not cached. But a read may fill that page before the
-  // kernel has raised its size. So the next beforeMappedFill() raises the size first.
+  // kernel has raised its cached file size. So the next beforeMappedFill() raises that size first.
   void appendedUnguarded() { unguardedAppend_ = true; }
-  // Call when the file's last handle is closed, so that no append can be in progress.
+  // Call when the file's last handle is closed. No append can be in progress then.
   void appendsReturned() { unguardedAppend_ = false; }
   // Call under the write lease, before a read fills pages of a mapped file.
   Task<void> beforeMappedFill();
@@ -129,7 +129,7 @@ class KernelState {
   std::optional<uint64_t> cachedEnd_;
   struct Guard {
     KernelFiles::Append range;
-    std::vector<uint8_t> bytes;  // those in the first page of the range
+    std::vector<uint8_t> bytes;  // the appended bytes that lie in the first page of `range`
   };
   std::unique_ptr<Guard> guard_;
   bool unguardedAppend_ = false;  // since the last beforeMappedFill()

@@ -64,7 +64,7 @@ class LeaseTable {
     // Whether the inode may have writable mappings. This mount learns of changes made through a
     // mapping only when the kernel drops the pages and writes them back.
     std::function<bool(InodeId)> mapped;
-    // Sends lease returns, retrying until the MDS has them.
+    // Gives these leases back to the MDS. Retries until the MDS has received the message.
     std::function<Task<void>(std::vector<LeaseReturn>)> send;
     // Whether to keep the lease even if it is unused. True if the inode is open or has buffered
     // changes.

@@ -103,9 +103,9 @@ class MdsOps {
   // If `only` is set, the request is sent in that session and no other; see Session::mutate.
   Task<Result<ServerAttr>> link(InodeId ino, InodeId parent, std::string name, Caller caller,
                                 std::optional<SessionId> only = {});
-  // remove() and rename() may take the last name from an inode. If `keep` is set and that inode is
-  // not a regular file, the MDS keeps the inode until release() is called. The result is the kept
-  // inode, or 0 if there is none.
+  // remove() and rename() may remove an inode's only remaining name. If `keep` is set and that
+  // inode is not a regular file, the MDS keeps the inode until release() is called. The result is
+  // the kept inode, or 0 if there is none.
   Task<Result<InodeId>> remove(InodeId parent, std::string name, bool directory, bool keep,
                                Caller caller, std::optional<SessionId> only = {});
   Task<Result<InodeId>> rename(InodeId parent, std::string name, InodeId newParent,
@@ -119,7 +119,8 @@ class MdsOps {
                               bool dropSgid, Caller caller);
   Task<Result<void>> removexattr(InodeId ino, std::string name, Caller caller);
   Task<Result<Capacity>> statfs(InodeId ino);
-  // Reserves `size`, and up to `slack` bytes more. Returns the size that the file may grow to.
+  // Reserves quota for the file to grow to `size`, and by up to `slack` bytes more. Returns the
+  // size that the file may grow to.
   // Requires: the write lease is in use. Errors: kQuota.
   Task<Result<uint64_t>> reserveQuota(Clock& clock, InodeId ino, uint64_t size, uint64_t slack);
   // Lowers the file's reservation to `size`.

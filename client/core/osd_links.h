@@ -22,8 +22,8 @@ class OsdLinks {
   // Sets the identity presented to the OSDs. Drops all connections; requests in flight are retried
   // under the new identity.
   void identify(Uuid cluster, uint64_t session);
-  // Errors: kUnavailable if the entry's address is invalid. The client's calls fail with
-  // kUnavailable if another daemon answers at that address.
+  // Errors: kUnavailable if the address in `osd` is invalid. If another daemon answers at that
+  // address, calls through the returned RpcClient fail with kUnavailable.
   Result<std::shared_ptr<RpcClient>> to(const OsdEntry& osd);
   // Records the outcome of a request to the OSD. Logs a warning once the OSD has been unreachable
   // for 10 s.

@@ -15,12 +15,12 @@ struct QuotaUsage {
     int64_t graceEndsNs = 0;                // 0 unless `used` is above the soft limit
   };
 
-  QuotaOwner owner;  // has no meaning for a directory
+  QuotaOwner owner;  // the user or group; has no meaning for a directory's quota
   Meter bytes = {}, inodes = {};
   int64_t clockNs = 0;  // the time of day at the MDS
   uint32_t graceSec = 0;
   uint16_t ownLimits = 0;  // 0 if the owner has the default limits
-  uint16_t counting = 0;   // 1 while files are being counted
+  uint16_t counting = 0;   // 1 during a recount, when `used` may be out of date
 
   static QuotaUsage read(schema::QuotaReport::Reader report,
                          schema::QuotaReport::Entry::Reader entry);

@@ -16,14 +16,15 @@ struct ServerAttr : Attr {
   LeaseMode lease = LeaseMode::kNone;  // the lease that the session holds from this reply on
   uint64_t leaseSerial = 0;
   bool bare = false;         // no extended attributes, no access control list
-  bool underQuota = false;   // true if a new size must be reserved first (file_quota.cc)
+  bool underQuota = false;   // true if the file needs reserved quota to grow (file_quota.cc)
   bool ownerQuotas = false;  // true if a quota may refuse a new owner or group
   // True if the file may have holes inside its chunks, or space reserved past its end.
   bool sparse = false;
   // For a sparse file, the number of stored 4 KiB blocks. Empty if the blocks have not been counted
   // since the file's last change.
   std::optional<uint64_t> blocks;
-  // Rises when a client expires that may have written the file. Empty if the MDS does not send it.
+  // A map epoch that rises when a client that may have written the file expires. Empty if the MDS
+  // does not send this field.
   std::optional<MapEpoch> dataFence;
 };
 

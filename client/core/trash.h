@@ -23,7 +23,7 @@ using TrashName = std::array<char, 256>;
 struct TrashItem {
   uint64_t id, ino, size;
   int64_t timeNs;    // of the removal
-  uint64_t session;  // these three identify the removing process
+  uint64_t session;  // with `pid` and `uid`, identifies the process that removed the name
   uint32_t pid, uid;
   uint32_t mode, owner;
   TrashName name;
@@ -31,7 +31,7 @@ struct TrashItem {
 
 struct TrashPage {
   // The request.
-  uint64_t dir;    // a removed directory below `via`; 0: `via` itself
+  uint64_t dir;    // a removed directory below `via` (see class Trash); 0: `via` itself
   uint64_t after;  // 0 for the first page. The reply sets it for the next page, or to 0 at the end.
   TrashName name;  // not empty: list only the entries with this name
   // The reply.
@@ -54,7 +54,8 @@ struct TrashPurge {
 static_assert(sizeof(TrashPage) == 15880 && sizeof(TrashRestore) == 264 &&
               sizeof(TrashPurge) == 2064);
 
-// `via` is an existing directory that the caller has reached. Changes are durable on completion.
+// `via` is the existing directory on which the calling process has issued the command. Changes are
+// durable on completion.
 class Trash {
  public:
   Trash(Session& session, OpGate& gate) : session_(session), gate_(gate) {}

@@ -1,4 +1,4 @@
-// Keeps pieces of files on a local disk, also from one mount to the next (README.md).
+// Keeps pieces of files on a local disk, where they outlast an unmount (README.md).
 //
 // A key must always stand for the same bytes, so the cache needs no invalidation. The cache may
 // lose any piece at any time. Every read is verified, and a disk error counts as a miss.

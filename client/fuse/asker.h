@@ -28,7 +28,7 @@ class Asker {
   [[nodiscard]] bool is(uint32_t uid) const;
   [[nodiscard]] bool inGroup(uint32_t gid) const;  // always true for root
   // True if the process has the capability in the mount's user namespace. If proc(5) does not show
-  // the process, true unless the request names a user other than root.
+  // the process, the request's uid decides: the result is true if that uid is 0 or missing.
   [[nodiscard]] bool mayHave(int capability) const;
 
  private:

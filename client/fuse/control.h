@@ -17,7 +17,7 @@ constexpr unsigned kSyncMount = _IO(0xCA, 1);
 constexpr unsigned kListTrash = _IOWR(0xCA, 2, TrashPage);
 
 // An ioctl(2) on any file or directory: Filesystem::ownerUsage(). Errors: EPERM unless the caller
-// is that user, a member of that group, or root; ENOTTY as above.
+// is root, the user in QuotaUsage::owner, or a member of the group in that field; ENOTTY as above.
 constexpr unsigned kOwnerUsage = _IOWR(0xCA, 3, QuotaUsage);
 
 // An ioctl(2) on any file or directory: Filesystem::diskCacheStats(). Errors: ENOTTY as above.

@@ -6,7 +6,7 @@
 // The kernel checks permissions (mount option default_permissions), using the attributes in our
 // replies.
 //
-// The kernel's caches never show stale data. A reply lets the kernel cache only while this client
+// The kernel's caches never show stale data. The kernel may cache a reply only while this client
 // holds a lease. A recall invalidates the caches through the hooks of client/core/kernel_cache.h:
 //   - Attributes are invalidated without locks. Invalid attributes also prevent stale reads,
 //     because the kernel serves a file's cached pages only while the file's attributes are valid.
@@ -133,7 +133,8 @@ class FuseEdge {
   void quit();
   [[nodiscard]] bool mounted() const { return mounted_; }
   // The closed files whose RELEASE has not arrived. The kernel drops the queued RELEASEs when it
-  // ends the mount. Empty after quit(), because a program may still have another descriptor.
+  // ends the mount. The result is empty after quit(), because a program that has closed one
+  // descriptor of a file may then still hold another.
   [[nodiscard]] std::vector<std::shared_ptr<Handle>> unreleased() const;
 
   // Call for each reply to the kernel. Returns true only for the first reply, which answers INIT.
@@ -210,8 +211,8 @@ class FuseEdge {
   // after writeFailed() completes.
   Task<void> writeFailed(InodeId ino, OpenFile& file, uint32_t caller, uint64_t end);
   // Gets an offset from KernelFiles::takeCachedEnd(), drops the cached pages from there on, and
-  // returns the offset. A drop skips locked pages. To repeat an earlier drop as well, pass its
-  // result as `again`.
+  // returns the offset. An earlier call may have skipped locked pages. To drop those pages too,
+  // pass that call's result as `again`.
   Task<std::optional<uint64_t>> dropCachedEnd(InodeId ino, std::optional<uint64_t> again = {});
   // Call before replying to an append; see KernelFiles::guardedAppend.
   Task<void> settleAppend(InodeId ino);
@@ -268,7 +269,8 @@ class FuseEdge {
   Task<void> answered(uint64_t unique, OpMetrics& metrics, Task<Result<void>> task);
   Task<void> forget(InodeId ino, KernelCache::Cached what);
   // On completion, the kernel's cached size is at least `size`.
-  // `thread`, if given, receives the id of the pool thread just before it calls the kernel.
+  // `thread`, if given, is set to the id of the pool thread that calls the kernel, just before that
+  // call.
   Task<void> raiseSize(InodeId ino, uint64_t size,
                        std::shared_ptr<std::atomic<uint32_t>> thread = {});
   Task<void> endDoubt(InodeId ino, KernelFiles::SizeDoubt doubt,

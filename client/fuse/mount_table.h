@@ -26,8 +26,9 @@ std::vector<MountLine> mountTable(const std::string& file = kMountTable);
 // MAJ:MIN of the mount at `directory`; empty if nothing is mounted there.
 std::string deviceOf(const std::string& directory);
 
-// Looks for a Cairn mount of `device` (MAJ:MIN) in all mount namespaces that /proc shows. Returns a
-// text for people: "/mnt", or "/mnt in the mount namespace of process 42". Empty if none is found.
+// Looks for a Cairn mount of `device` (MAJ:MIN) in all mount namespaces that /proc shows. Returns
+// its location for use in a message: "/mnt", or "/mnt in the mount namespace of process 42". Empty
+// if none is found.
 std::string whereMounted(const std::string& device);
 
 // `directory` is absolute and without symbolic links.

@@ -9,7 +9,8 @@
 //
 // overlayfs passes a request on with the rights of the user who mounted the overlay, so the flag is
 // missing. The mount therefore looks up the caller's capabilities itself: for each truncation, and
-// for writes to a file with set-id bits. The kernel announces those writes with an empty SETATTR.
+// for writes to a file with set-id bits. The mount recognizes those writes because the kernel first
+// sends a SETATTR that sets no attribute.
 //
 // A new access ACL can clear the setgid bit. Since Linux 5.13 the kernel can flag that too, in a
 // longer form of SETXATTR (FUSE_SETXATTR_EXT) that libfuse 3.14 cannot parse.

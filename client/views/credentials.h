@@ -1,4 +1,5 @@
-// The ids of a process, for the checks of rights that an engine makes itself.
+// The ids of a process, for the permission checks that a view's engine makes in place of the
+// kernel.
 #pragma once
 
 #include <optional>
@@ -10,7 +11,8 @@ namespace cairn::client::views {
 
 // Supplementary groups. Null if they are not known.
 using Groups = std::optional<std::vector<uint32_t>>;
-// Costly. Requires: the process is waiting for the reply to its request.
+// Looks up the groups of a process, which is costly. Requires: the process is waiting for the reply
+// to its request.
 using GroupsOf = Groups (*)(const Caller&);
 
 struct Credentials {

@@ -53,11 +53,11 @@ class Draft : public OpenItem {
 
   // The number of writes and truncations.
   [[nodiscard]] uint64_t changes() const { return changes_; }
-  // If every change since the open or the last successful commit was an append, the offset of the
-  // first appended byte in commit()'s `bytes`. Always 0 for a stream.
+  // If every change since the open or the last successful commit was an append, returns the offset
+  // of the first appended byte in commit()'s `bytes`; otherwise null. Always 0 for a stream.
   [[nodiscard]] std::optional<uint64_t> appendedFrom() const { return appendedFrom_; }
-  // Makes all later writes and truncations fail with the error of this commit. Requires: the caller
-  // is a commit() that fails.
+  // Call only from a commit() that is about to fail. All later writes and truncations then fail
+  // with that commit's error.
   void refuseLaterChanges() { broken_ = true; }
 
  private:

@@ -19,8 +19,9 @@ struct Change {
   std::string name;
   std::optional<std::string_view> text = {};  // null: a removal
   Metadata metadata = {};
-  // Set if `metadata` comes from a stored document. commit() calls it under the lock to bring
-  // `metadata` up to date. `current` is the file that has `name` then, or 0.
+  // Set this hook if `metadata` comes from a stored document. commit() calls the hook under the
+  // catalog's lock (kv::Store), to bring `metadata` up to date. `current` is the file that `name`
+  // refers to at that moment, or 0 if there is none.
   std::function<Task<Result<void>>(InodeId current, Metadata&)> refresh = {};
   std::optional<InodeId> expected = {};  // if set, `name` must have this inode; 0: must be absent
   // True if `text` comes from a stored document that is being renamed. The text is then accepted
@@ -106,7 +107,7 @@ class Collection {
   // upkeep.cc
   struct SurveyPage;
   Task<Result<Totals>> totals(Step reading = {});
-  // The earlier of the times on the MDS and on this machine.
+  // The current time on the MDS's clock or on this machine's clock, whichever is earlier.
   [[nodiscard]] uint64_t expiryClockMs() const;
   [[nodiscard]] bool expiryDue(const Totals& totals) const;
   Task<Result<void>> expire();

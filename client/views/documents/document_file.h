@@ -17,7 +17,7 @@ struct Metadata {
   bool exact = false;
   std::map<std::string, std::string> xattrs = {};
   std::optional<int64_t> mtimeNs = {};
-  std::pair<InodeId, int64_t> source = {};  // the inode that was read, and its ctime
+  std::pair<InodeId, int64_t> source = {};  // the inode that these values came from, and its ctime
 };
 
 struct Content {
@@ -57,7 +57,7 @@ inline bool isShared(const Attr& directory) {
 
 // True if `user` has the permission `right` (R_OK or W_OK) on `file`. The view opens files with the
 // rights of the mount, not those of `user`. So the view must call this function whenever the kernel
-// has checked the user's permission on the collection alone.
+// has checked the user's permission only on the collection, and not on `file`.
 bool mayAccess(const Credentials& user, const Metadata& file, uint32_t right);
 
 // Calls `job(i)` for each i from 0 to count - 1, several calls at a time. Stops at the first error,

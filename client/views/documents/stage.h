@@ -38,13 +38,15 @@ class Stage final : public kv::SideEffects {
 
   // A snapshot may be taken after a commit is stored, but before its renames and unlinks are done.
   // The snapshot is read-only, so its readers treat these *pending* changes as done. readPending()
-  // finds them at its first call. Requires: the collection is in a snapshot.
+  // finds these changes; only its first successful call does any work. Requires: the collection is
+  // in a snapshot.
   Task<Result<void>> readPending(kv::Transaction& stored);
   // The new file of each name with a pending change, or 0 for a removal.
   [[nodiscard]] const std::map<std::string, InodeId, std::less<>>& pending() const {
     return pending_;
   }
-  // The directory and the name under which the file `name` is stored. Null after a pending removal.
+  // Returns where the collection's file `name` is stored: a directory, and the name in that
+  // directory. Null if the file's removal is pending.
   [[nodiscard]] std::optional<std::pair<InodeId, std::string>> locate(std::string name) const;
 
   // Removes a document without appending to the log. Use this function when the append fails
@@ -68,8 +70,9 @@ class Stage final : public kv::SideEffects {
   Task<Result<void>> prepare(kv::Transaction& turn, std::shared_ptr<Handle> lock) override;
   Task<Result<void>> apply(std::shared_ptr<Handle> lock) override;
   Task<Result<void>> recover(kv::Transaction& stored, std::shared_ptr<Handle> lock) override;
-  // The moves of the last stored turn that are not carried out yet. `staged`: the names in
-  // `.cairn/staged`. The names that these moves need are erased from it.
+  // Returns the renames and unlinks of the last stored turn that are not carried out yet. Pass the
+  // names in `.cairn/staged` as `staged`. The function erases the source of each returned rename
+  // from that set.
   Task<Result<std::vector<Move>>> unfinished(kv::Transaction& stored,
                                              std::set<std::string>& staged);
   Task<Result<void>> findDirectory();

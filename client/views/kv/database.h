@@ -1,9 +1,10 @@
 // The data of one key-value view. Used by the mount and by the Redis gateway.
 //
 // An expired key exists until its removal is written to the store's log. Each reader and writer
-// compares the expiry time with its estimate of the MDS's clock. The first of them that finds the
-// key expired writes the removal, and every mount then sees that removal. So all mounts see the
-// same keys, even if their estimates differ. In two cases a reader cannot write the removal:
+// compares the expiry time with its estimate of the MDS's clock. The first reader or writer that
+// finds the key expired writes the removal, and every mount then sees that removal. So all mounts
+// see the same keys, even if their estimates differ. In two cases a reader cannot write the
+// removal:
 //  - The store is read-only. The reader then still sees the key.
 //  - The pool is full. The reader then judges by its own estimate, and treats the key as absent.
 //    Only Keys::count() still includes the key.

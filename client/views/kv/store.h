@@ -16,7 +16,7 @@
 
 namespace cairn::client::views::kv {
 
-// The empty file in the store's directory on which the view's file lock is taken.
+// An empty file in the store's directory. The view's file lock is taken on this file.
 inline constexpr const char* kWriteLockName = "write.lock";
 
 // *Side effects* are changes outside the map, such as renames of files. They must happen if and

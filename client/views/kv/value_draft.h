@@ -12,7 +12,7 @@ Item itemOf(const KeyInfo& info);
 
 class ValueDraft final : public Draft {
  public:
-  // Requires: `path` has a key, and `request.item` is the key that the open has found, if any.
+  // Requires: `path.key` is set. If that key existed at the open, `request.item` describes it.
   ValueDraft(Env& env, Database& database, const OpenRequest& request, KeyPath path,
              std::string value);
 
