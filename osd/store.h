@@ -53,7 +53,8 @@ struct StoreOptions {
   // accepts the device only if the description is empty.
   std::function<Result<std::string>(const std::string& device)> signatureOf = {};
   // open() calls this outside the reactor's thread, for each preallocated file of the store. The
-  // contract is that of reserveAgain() in common/disk/open_direct.h. A failure is only logged.
+  // contract is that of reserveAgain() in common/disk/open_direct.h. If the callback fails, open()
+  // only logs the error.
   std::function<Result<void>(const std::string& path, uint64_t bytes, uint64_t spareBytes)>
       reserveAgain = {};
 };
@@ -115,7 +116,8 @@ struct GroupState {
   std::vector<Fill> fills = {};  // the fills with numbers above `committed`, ascending
 };
 
-// The last change of a chunk. A removed chunk keeps its entry, but no blocks, until trimRemovals().
+// The last change of a chunk. A removed chunk has no blocks, but the store keeps this entry for it
+// until trimRemovals().
 struct Changed {
   ChunkVersion version;
   ChunkId chunk;
@@ -184,13 +186,13 @@ class Store {
 
   // Says which space a write may use, and so whether it may use the reserve
   // (StoreOptions::reserveBytes).
-  //  - kByBlock: holes need space outside the reserve. Written blocks may use the reserve. If no
-  //    space is free, written blocks are overwritten in place, in steps of 512 KiB. A crash can
-  //    occur between two steps.
+  //  - kByBlock: writing into holes needs space outside the reserve. Overwriting written blocks may
+  //    use the reserve. If no space is free, written blocks are overwritten in place, in steps of
+  //    512 KiB. A crash can occur between two steps.
   //  - kGrowth: the whole range needs space outside the reserve, even if it holds data.
   //  - kReplacement: the whole range may use the reserve. Requires: the caller soon frees as much
   //    space as the write takes.
-  // With kGrowth and kReplacement, the write takes one step or returns kNoSpace.
+  // With kGrowth and kReplacement, the write is done in a single step or returns kNoSpace.
   enum class Charge : uint8_t { kByBlock, kGrowth, kReplacement };
 
   // Below, a comment that begins with "Whole blocks" states a requirement: offsets and lengths,

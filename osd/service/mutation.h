@@ -44,7 +44,7 @@ struct Mutation {
   // kFill: the data, in slices of whole blocks that may point into the client's message.
   std::vector<Buffer> parts = {};
 
-  // How many of the group's mutation numbers this mutation takes.
+  // The count of consecutive numbers that the group assigns to this mutation.
   [[nodiscard]] uint64_t numbers() const { return kind == Kind::kRemove ? removed.size() : 1; }
   // True if the mutation may assign disk space to blocks that were holes. This includes kClone,
   // although the target shares that space with the source. It also includes kAllocate, although

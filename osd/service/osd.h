@@ -31,7 +31,8 @@ struct OsdOptions {
   Endpoint listen;
   MdsLinkOptions link;  // if link.incarnation is 0, a random one is chosen
   ServiceOptions service;
-  // Each mount keeps its connection, so an OSD needs as many as the MDS (mds/server/mds.h).
+  // Each mount stays connected, so an OSD must allow as many connections as the MDS does
+  // (mds/server/mds.h).
   RpcLimits limits{.maxConnections = 65536 + 8192};
   DiskHealthOptions disk;
   // The time limit for each of two waits that precede the creation of a store:

@@ -1,6 +1,6 @@
 // Prepares a group for serving. The primary waits until no other OSD can serve the group. The
 // primary then makes all in-sync members equal. The members can differ if the previous primary
-// failed when its last mutations had reached only some of them.
+// failed before its last mutations had reached every member.
 //
 // All in-sync members already have every acknowledged mutation. An unacknowledged mutation may be
 // kept or undone, provided that it has the same outcome on all members. In a replicated pool, the

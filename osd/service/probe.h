@@ -1,4 +1,4 @@
-// The metrics of the OSD service, so that their names stay out of its logic.
+// The metrics of the OSD service. They are defined here to keep metric names out of the other code.
 #pragma once
 
 #include "common/metrics/metrics.h"

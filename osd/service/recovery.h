@@ -1,6 +1,6 @@
 // Brings joiners up to date in the groups of which this OSD is the primary. A joiner is a member
 // that is new, or was away, or failed to apply a mutation. Recovery also frees the local data of
-// groups that this OSD has left, unless their primary may need it (salvager.h).
+// groups that this OSD has left, unless the group's primary may need that data (salvager.h).
 //
 // A group's changes are numbered. Each member stores a *committed number*: each change up to that
 // number had the same outcome on all in-sync members. The primary recovers a joiner in four steps:
@@ -21,8 +21,9 @@
 //  - moving a group to other OSDs while the group has full redundancy;
 //  - retrying a joiner whose recovery keeps failing.
 //
-// A move must not take the room that clients need. So a joiner that is low on space refuses the
-// data of a move (checkRoom), and the primary waits until the joiner has room again.
+// Moving a group must not use up the disk space that clients need. So a joiner that is low on space
+// refuses the data of such a move (checkRoom()). The primary then waits until the joiner has space
+// again.
 //
 // One reactor thread.
 #pragma once
@@ -62,8 +63,9 @@ class Recovery {
   // True while the local data of the group is being removed and must not be used. `stored` is a
   // *store id*: the id of a group or chunk, combined with the shard number (erasure/shard_ids.h).
   [[nodiscard]] bool dropping(GroupId stored) const { return dropping_.contains(stored); }
-  // Call before applying a primary's mutation that carries no committed number. Errors: kNoSpace if
-  // the group is moving to this OSD, and the move has to wait for room.
+  // If a mutation from the primary carries no committed number, call this before applying the
+  // mutation. Errors: kNoSpace if the group is moving to this OSD, and the move has to wait for
+  // free space.
   [[nodiscard]] Result<void> checkRoom(GroupId group, const Mutation& mutation) const;
 
  private:
@@ -119,7 +121,7 @@ class Recovery {
   // A *staged chunk* holds the slots for changes of stripes. This map has an entry for each staged
   // chunk, by store id: the chunk's version, and the time when we first saw that version.
   std::map<ChunkId, std::pair<ChunkVersion, TimePoint>> staged_;
-  std::set<GroupId> declined_;  // by store id: the primary's last answer was that it has no damage
+  std::set<GroupId> declined_;         // by store id: groups whose primary last reported no damage
   std::map<GroupId, TimePoint> left_;  // by store id: when we saw that we had left the group
   // For each group with full redundancy, by store id: the group's committed number, and the time
   // when we read that number. After a delay, the removals up to that number are trimmed.

@@ -1,16 +1,17 @@
-// Recovers a block that the in-sync members have lost, from OSDs that hold older data of the group.
-// Such a *source* is a joiner, or a *former member*: an OSD that has left the group, or now holds
-// another shard, and has not deleted its old data yet.
+// Recovers a block that the in-sync members have lost. The block comes from a *source*: an OSD that
+// holds older data of the group. A source is either a joining member or a former member. A *former
+// member* has left the group or now holds another shard, but has not deleted its old data yet.
 //
-// A source's block may be stale. But a store keeps the checksum of a damaged block. So the primary
-// accepts only contents that have this checksum. In an erasure-coded pool, the primary also decodes
-// the damaged block with the help of the sources' shards, and checks the result in the same way.
+// A source's block may be stale. But an in-sync member still has the checksum of its damaged block.
+// So the primary accepts only contents that have this checksum. In an erasure-coded pool, the
+// primary also decodes the damaged block with the help of the sources' shards, and checks the
+// result in the same way.
 // The check is only as strong as CRC32C. If an application ends each block with the CRC32C of the
 // preceding bytes, all versions of the block have the same checksum (see Limits in
 // ARCHITECTURE.md).
 //
-// The cluster map does not list former members. So they *offer* their data to the primary, again
-// and again, and delete it only after the primary has declined.
+// The cluster map does not list former members. So each former member repeatedly *offers* its data
+// to the primary, and deletes the data only after the primary has declined the offer.
 //
 // One reactor thread.
 #pragma once
@@ -44,17 +45,18 @@ class Salvager {
   // Returns the right contents of `block`, for each shard where it is damaged and can be recovered.
   // A replicated pool has only shard 0. Writes nothing. Requires: the block is locked exclusively.
   Task<ShardRows> salvage(GroupRef group, ChunkId chunk, uint32_t block);
-  // Takes an offer. Returns false if the group has no known damage. Returns true also if this OSD
-  // cannot tell, for example because it is not the primary in the group's epoch `epoch`.
+  // Handles an offer from a former member. Returns false, which declines the offer, if the group
+  // has no known damage. Returns true if the group has damage or if this OSD cannot tell. For
+  // example, this OSD cannot tell unless it is the primary and the group's epoch is `epoch`.
   bool offered(GroupId group, MapEpoch epoch, Holder from);
 
   // ---- On any OSD ----
   // Offers this OSD's old data to the group's primary. Returns true if the data must be kept.
-  // Errors: those of MemberCalls. The data must be kept then, too.
+  // Errors: those of MemberCalls. After an error, the data must also be kept.
   Task<Result<bool>> offer(GroupId group, uint8_t shard);
   // Serves the primary's request for one block of a shard, whatever this OSD's role in the group.
   Task<Result<HeldBlock>> serve(GroupId group, ChunkId chunk, uint8_t shard, uint32_t block);
-  // Waits for the reads of serve() and salvage() that have begun in this OSD's store.
+  // Waits until serve() and salvage() have finished their current reads from this OSD's store.
   Task<void> drain();
 
  private:

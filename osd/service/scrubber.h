@@ -66,10 +66,11 @@ class Scrubber {
   // Unix time in nanoseconds; 0: never.
   struct Times {
     WallNs light = 0, deep = 0;
-    // If members were missing during that scrub: the fewest that were in sync. Otherwise 0.
+    // The lowest number of in-sync members during the last light scrub, and during the last deep
+    // scrub. 0 if no member was missing during that scrub.
     size_t lightMembers = 0, deepMembers = 0;
 
-    [[nodiscard]] std::string text() const;  // as a note (osd/FORMAT.md)
+    [[nodiscard]] std::string text() const;  // the value for Store::putNote() (osd/FORMAT.md)
     static Times parse(std::string_view text);
   };
   void heedClock();

@@ -2,8 +2,9 @@
 // blocks), and is never changed.
 //
 // A block in a blob has no place of its own. It has a *blob address*, which names the blob and the
-// block's index in it. Consecutive blocks of a blob have consecutive addresses, and no address is
-// the number of a real place. So maps, log records and clones treat an address like a place.
+// block's index in it. Consecutive blocks of a blob have consecutive addresses, and a blob address
+// never equals the number of a real place. So the chunks' maps, log records and clones can treat a
+// blob address like a place.
 #pragma once
 
 #include "osd/store/layout.h"
@@ -20,9 +21,9 @@ constexpr bool inBlob(PhysBlock phys) {
 // The bits of a blob address:
 //   - 0-4: the block's index in the blob. The index needs only four bits. The unused fifth bit
 //     ensures that the addresses of two blobs are never consecutive.
-//   - 5-8: `blocks` - 1.
-//   - 9-12: `places`.
-//   - 13-60: `start`.
+//   - 5-8: Blob::blocks minus 1.
+//   - 9-12: Blob::places.
+//   - 13-60: Blob::start.
 struct Blob {
   PhysBlock start = 0;
   uint32_t places = 0;  // its size on disk

@@ -27,8 +27,8 @@ class BlobTable {
   [[nodiscard]] bool isShared(PhysBlock address) const;
   [[nodiscard]] const CompressedSizes& sizes() const { return sizes_; }
 
-  // To rebuild the table, call foundBlob() once for each blob, before foundRun() for its runs.
-  // Call finishScan() at the end.
+  // To rebuild the table, call foundBlob() once for each blob, then foundRun() for that blob's
+  // runs. Call finishScan() at the end.
   void foundBlob(Blob blob, PoolId pool);
   // Returns false if a block has several references and one of them is not flagged as shared.
   [[nodiscard]] bool foundRun(PhysRun run, bool flaggedShared, PoolId pool);

@@ -21,8 +21,9 @@ class BlockGuard final : private Timer {
   BlockGuard(Reactor& reactor, Allocator& allocator)
       : Timer(reactor), clock_(reactor.clock()), allocator_(allocator), released_(reactor) {}
 
-  // Freeing a run takes microseconds, and a removed disk image can have millions. So after this
-  // many runs the reactor serves other work, and a timer continues.
+  // Freeing one run of blocks takes microseconds, and a removed disk image can have millions of
+  // runs. So after freeing this many runs, the guard lets the reactor do other work. A timer then
+  // resumes the freeing.
   static constexpr size_t kRunsAtOnce = 256;
 
   // Held for the duration of I/O on data blocks.

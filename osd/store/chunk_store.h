@@ -154,7 +154,7 @@ class ChunkStore final : public Store {
   // `data` has the bytes for the disk, in the order of the record's pieces.
   Task<Result<void>> writeDirect(Record record, Buffer data, std::vector<PhysRun> fresh);
   Task<Result<void>> writeInline(Record record, Buffer data);
-  // Returns kNoSpace if takeBlocks() would.
+  // Returns kNoSpace if takeBlocks() would fail for lack of space.
   Result<void> checkRoom(uint64_t blocks, uint64_t overwriting, Charge charge) const;
   // The place that follows the data of block `first - 1`; kMaxPhysBlocks if that is unknown.
   static PhysBlock placeAfter(const ChunkMap& chunk, uint32_t first);
@@ -195,7 +195,8 @@ class ChunkStore final : public Store {
     PhysBlock phys;
   };
   Task<Result<void>> readRun(const ReadData& out, DiskRun run, ChunkId chunk, uint32_t first);
-  // Reads runs of blob addresses with one disk operation. Their blobs must be adjacent.
+  // Reads the compressed blocks of `runs` with one disk operation. Requires: the runs consist of
+  // blob addresses (blob.h), and their blobs are adjacent on disk.
   Task<Result<void>> readBlobs(const ReadData& out, std::vector<DiskRun> runs, ChunkId chunk,
                                uint32_t first);
   [[nodiscard]] std::unexpected<Error> mismatch(ChunkId chunk, uint32_t block, PhysBlock at) const;
@@ -275,9 +276,9 @@ class MapScanner {
   MapScanner(Metadata& metadata, const Superblock& superblock, Problem problem,
              VisitHeader visitHeader = {});
 
-  // Scans about `groups` more extent groups. An extent group is the part of a chunk's map that one
-  // LevelDB entry holds; it is unrelated to placement groups. Returns false when the scan is
-  // complete. `visit` may be empty.
+  // Scans the next extent groups; `groups` says roughly how many. An extent group is the part of a
+  // chunk's map that one LevelDB entry holds; it is unrelated to placement groups. Returns false
+  // when the scan is complete. `visit` may be empty.
   Result<bool> next(size_t groups, const Visit& visit);
   [[nodiscard]] uint64_t chunks() const { return chunks_; }
   [[nodiscard]] uint64_t usedBlocks() const { return usedBlocks_; }

@@ -36,7 +36,7 @@ class GroupSync {
  private:
   File& file_;
   Event done_;
-  uint64_t started_ = 0, finished_ = 0;  // numbers of flushes started and finished
+  uint64_t started_ = 0, finished_ = 0;  // counts of File::sync() calls
   bool running_ = false;
   std::optional<Error> failed_;
 };

@@ -7,7 +7,7 @@
 // the greatest version of any mutation of that chunk. The state (GroupState) has three versions:
 //   - `last`: the greatest version of any mutation of the group in this store.
 //   - `committed`: all mutations up to this version are durable on every in-sync OSD.
-//   - `trimmed`: the index may lack the entry of a removal whose version is at most this one.
+//   - `trimmed`: the index may lack the entries of removals up to this version.
 //
 // Invariants
 //   - Each existing chunk has exactly one entry, in its group's index, under the chunk's version. A

@@ -27,7 +27,7 @@ inline constexpr uint32_t kChunkBlocks = kBlocksPerChunk;
 inline constexpr uint32_t kChunkGroups = kChunkBlocks / kGroupBlocks;
 
 // The number of a block in the store's data area, counted from the start of that area. For a
-// compressed block, maps and log records hold a blob address instead (blob.h).
+// compressed block, the chunk's map and the log records hold a blob address instead (blob.h).
 using PhysBlock = uint64_t;
 inline constexpr PhysBlock kMaxPhysBlocks = uint64_t{1} << 48;
 

@@ -23,8 +23,8 @@ struct Superblock {
   uint64_t walBytes = 0;
   uint64_t dataOffset = 0;
   uint64_t dataBlocks = 0;
-  // True if the copies on disk need rewriting: one has format version 2, or they differ in the disk
-  // key or in `hasBlobs`. This field is not stored.
+  // True if the copies on disk need rewriting: a copy has format version 2, or the two copies
+  // differ in `key` or `hasBlobs` (below). This field is not stored.
   bool old = false;
   std::optional<KeyHeader> key = {};  // set if the store is encrypted
   bool hasBlobs = false;              // true if the store may hold compressed data

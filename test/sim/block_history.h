@@ -39,7 +39,7 @@ class BlockHistory {
   struct Op {
     Kind kind = Kind::kRead;
     uint8_t cells = 0;    // bit mask of the cells that it reads or changes
-    uint64_t number = 0;  // the value that a write stores in them
+    uint64_t number = 0;  // the value that a write stores in those cells
   };
   using Id = size_t;
 

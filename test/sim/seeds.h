@@ -11,8 +11,9 @@ namespace cairn::sim::test {
 std::optional<uint64_t> numberOf(const char* variable);
 
 // Runs `scenario` once per seed. If the environment variable CAIRN_SEED is set, runs only that
-// seed. Otherwise CAIRN_SEEDS sets the number of seeds. The default number is `usual`; under ASan,
-// a `usual` above 4 is halved. A failure prints the command that repeats the failed run.
+// seed. Otherwise CAIRN_SEEDS sets the number of seeds. The default number is `usual`. Under ASan,
+// that default is halved if it is above 4. A failure prints the command that repeats the failed
+// run.
 void forSeeds(uint64_t usual, const std::function<void(uint64_t)>& scenario);
 
 }  // namespace cairn::sim::test

@@ -44,9 +44,9 @@ struct ClusterOptions {
   //   - Slower by this much: even-numbered OSDs and even-numbered mounts.
   int64_t driftPpm = 0;
   Duration requestTimeout{};  // of the mounts; zero: none
-  size_t members = 0;         // of a group of metadata servers; 0: a single MDS
+  size_t members = 0;         // the size of the MDS group (SimGroup); 0: a single MDS
 
-  // The number of members in a group.
+  // The number of OSDs in a placement group.
   [[nodiscard]] size_t width() const {
     return striped ? size_t{striped->data} + striped->parity : replicas;
   }
@@ -75,10 +75,10 @@ class SimCluster {
   void dumpMds(const std::string& path);
   // The next startMds() will restore the metadata from the dump at `path`.
   void restoreMds(std::string path) { restoreFrom_ = std::move(path); }
-  // The database of the single MDS, or of the group's leader.
+  // The database of the single MDS, or of the leader of the MDS group.
   [[nodiscard]] mds::StateMachine& metadata() const;
   [[nodiscard]] SimGroup& group() { return *group_; }
-  // These two require a single MDS.
+  // mds() and mdsNode() require a cluster with a single MDS, not an MDS group.
   [[nodiscard]] mds::Mds& mds() { return *mds_.daemon; }
   [[nodiscard]] SimNode& mdsNode() { return *mds_.node; }
 
@@ -132,7 +132,7 @@ class SimCluster {
   void losePower();
   // True if every placement group has exactly its full set of members, all in sync.
   [[nodiscard]] bool whole() const;
-  // True if some group lists the OSD.
+  // True if the OSD is listed in some placement group.
   [[nodiscard]] bool uses(OsdId osd) const;
   // The index of the first OSD that is taking over a group as its new primary. That is, the old
   // primary has stopped serving, and the new primary is still resolving the changes that were in

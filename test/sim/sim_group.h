@@ -1,7 +1,9 @@
-// A group of metadata servers in a simulated world, each on its own host. The arbiter is a value on
-// the host "etcd": it obeys the cuts of the network, and its swaps may take effect late.
+// A group of metadata servers in a simulated world, each on its own host. The *arbiter* stores the
+// record that says which members are in sync. The simulated arbiter is a string on host "etcd".
+// Network cuts affect the requests to the arbiter, and an unanswered compare-and-swap may still
+// take effect later.
 //
-// Call these functions from the body of the test, as those of SimCluster.
+// Call these functions from the body of the test, never from a coroutine (see SimCluster).
 #pragma once
 
 #include <deque>
@@ -15,8 +17,8 @@ class SimGroup {
  public:
   static constexpr const char* kArbiterHost = "etcd";
 
-  // `options` apply to each member, except for its directory and host. Clocks alternate between
-  // `node.driftPpm` and its negative.
+  // All members use `options`, but each has its own directory and host. The clocks of odd-numbered
+  // members drift by `node.driftPpm`, and the other clocks by `-node.driftPpm`.
   SimGroup(SimWorld& world, size_t members, mds::MdsOptions options, NodeOptions node);
 
   static std::string host(size_t i) { return "mds" + std::to_string(i); }
@@ -33,18 +35,19 @@ class SimGroup {
   [[nodiscard]] bool running(size_t i) const { return members_[i].daemon != nullptr; }
   [[nodiscard]] SimNode& node(size_t i) { return *members_[i].node; }
   [[nodiscard]] mds::Member& member(size_t i) const { return *members_[i].daemon; }
-  // The member that may answer.
+  // The index of the member that is allowed to answer requests, if there is one.
   [[nodiscard]] std::optional<size_t> leader() const;
   [[nodiscard]] mds::GroupRecord record() const;
 
-  // Like SimWorld::runUntil(). After each event, checks that at most one member may answer, and
-  // that this member and all members in sync have every command that was ever applied.
+  // Like SimWorld::runUntil(). After each event, checks that at most one member is allowed to
+  // answer requests. Also checks that this member and all members in sync have every command that
+  // was ever applied.
   bool runUntil(const std::function<bool()>& done, Duration limit);
   // Checks that the databases are equal, and that each member has the whole audit trail.
   void checkCopies();
 
   std::string stored;        // the arbiter's value
-  double arbiterErrors = 0;  // the probability that a request gets no answer
+  double arbiterErrors = 0;  // the probability that the arbiter does not answer a request
 
  private:
   class Link;
@@ -67,7 +70,7 @@ class SimGroup {
   std::deque<Process> members_;
   std::optional<mds::GroupRecord> founding_;
   std::pair<std::string, mds::GroupRecord> observed_;  // `stored`, and what it decodes to
-  std::map<uint64_t, uint64_t> epochs_;  // of the applied commands that were seen, by index
+  std::map<uint64_t, uint64_t> epochs_;  // by log index: epochs of the applied commands seen so far
 };
 
 }  // namespace cairn::sim::test

@@ -1,6 +1,6 @@
-// One application on one mount: a coroutine that runs random operations in its own directory, one
-// at a time, and compares every result with its model of that directory. Many workers run at once,
-// on all mounts.
+// A *worker* simulates one application on one mount. It is a coroutine that runs random operations
+// in its own directory, one at a time, and compares every result with a model of that directory.
+// Many workers run at once, on all mounts.
 //
 // A worker outlives its mount. When the mount is killed, run() ends, and the operation in flight
 // may or may not have taken effect. On a new mount, verify() then checks that the directory is in

@@ -1,5 +1,5 @@
-// Random data for tests. Sanitized unit tests are not optimised, so a loop over single bytes would
-// take longer than the code under test.
+// Generates random data for tests, eight bytes at a time. Sanitized unit tests are not optimised,
+// so a loop over single bytes would take longer than the code under test.
 #pragma once
 
 #include <cstdint>

@@ -6,7 +6,7 @@
 
 namespace cairn::tools {
 
-// Parses `text`, an age or a time in UTC, which was given to the option `flag`.
+// Parses `text`, the value of the option `flag`. The value is an age such as 30min, or a UTC time.
 // Errors: kInvalid.
 Result<int64_t> auditTimeUs(const std::string& flag, const std::string& text);
 

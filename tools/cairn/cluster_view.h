@@ -30,7 +30,8 @@ struct PoolView {
   [[nodiscard]] nlohmann::json compressionJson() const;
 };
 
-// The value of a `--failure-domain` or `failure-domain=` argument; osd for any other text.
+// Parses the value of a `--failure-domain` or `failure-domain=` argument. An unknown name gives
+// FailureDomain::OSD.
 schema::FailureDomain failureDomainNamed(std::string_view name);
 
 struct ClusterView {
@@ -105,10 +106,12 @@ int withClusterView(const Target& target,
                     const std::function<Result<void>(const ClusterView&)>& use);
 
 // Fetches the view after a successful change, for use in the command's message. If the MDS does not
-// answer, returns an empty view. An error at this point would make a script repeat the change.
+// answer, returns an empty view. It reports no error, because a script would then repeat the
+// change.
 ClusterView viewAfterChange(const Target& target);
 
-// Prints `done`, the message of a command that has changed where data belongs, followed by `moves`.
+// For a command that has changed the placement of data: prints the message `done`, and then the
+// message `moves`.
 // While rebalancing is paused, prints a notice about the pause in place of `moves`. With an empty
 // view, prints only `done`.
 void printMoves(const ClusterView& v, const std::string& done, const std::string& moves);

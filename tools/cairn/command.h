@@ -85,7 +85,8 @@ inline constexpr Duration kRecallPatience = 90s;
 capnp::Data::Reader nameData(const std::string& text);
 std::string nameText(capnp::Data::Reader data);
 
-// Returns an MdsReply.entry. If a mount is writing the file, waits for its buffered changes.
+// Returns an MdsReply.entry. If a mount is writing the file, first waits until that mount has
+// written back its buffered changes.
 Task<Result<InMessage>> lookUp(MdsConnection& mds, InodeId dir, std::string name);
 
 // Resolves the symbolic links in `path`, if it exists.

@@ -5,8 +5,8 @@
 
 namespace cairn::tools {
 
-// Returns the number of metadata servers that run. In a `fresh` cluster all of them must start;
-// otherwise one is enough.
+// Returns the number of metadata servers that are running afterwards. If the cluster is new
+// (`fresh`), every server must start; otherwise one running server is enough.
 Result<unsigned> startAllMds(const Embedded& e, bool fresh);
 // These two do nothing if the daemon is running.
 Result<void> startOsd(const Embedded& e, const EmbeddedOsd& o);

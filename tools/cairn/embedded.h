@@ -5,8 +5,8 @@
 //   DIR/key             the cluster's secret key; clusters of older releases have none
 //   DIR/cairn.conf      optional settings for the daemons, written by the user
 //   DIR/mds/ osd1/ ...  the daemons' data
-//   DIR/mds2/ ...       further metadata servers of a group, each with its own dumps
-//   DIR/members         the record of that group
+//   DIR/mds2/ ...       the data and dumps of further metadata servers, if they form a group
+//   DIR/members         the record that lists the members of that group
 //   DIR/backup/         dumps of the metadata
 //   DIR/run/NAME.pid    a daemon's process id; the running daemon holds a flock(2) on this file
 //   DIR/log/NAME.log
@@ -39,7 +39,7 @@ class Embedded {
   [[nodiscard]] Result<void> save() const;
 
   std::string directory;
-  std::vector<uint16_t> mdsPorts;  // several for a group
+  std::vector<uint16_t> mdsPorts;  // one port for each metadata server
   unsigned replicas = 0;
   std::vector<EmbeddedOsd> osds;
   std::string mount;      // the mount point; "" if `up` does not mount the cluster
@@ -57,7 +57,7 @@ class Embedded {
   [[nodiscard]] std::vector<Endpoint> mdsEndpoints() const;
   // The names of the metadata servers and their directories: mds, mds2, ...
   [[nodiscard]] std::vector<std::string> mdsNames() const;
-  // The arguments that tell cairn-mds where the files of the server `name` are.
+  // The cairn-mds arguments that give the file paths for the metadata server called `name`.
   [[nodiscard]] std::vector<std::string> mdsArguments(const std::string& name) const;
   [[nodiscard]] std::string dumpDirectory(const std::string& name) const {
     return path(name == "mds" ? "backup" : name + "/backup");
@@ -107,8 +107,8 @@ class DaemonProcess {
   [[nodiscard]] Result<void> stop(int signal, int timeoutSec) const;
   // Like stop(), but sends no signal. Use it if the process was already told to stop.
   [[nodiscard]] Result<void> awaitEnd(int timeoutSec) const;
-  // For a process of the program `cairn` that has ended: the error that it printed at its exit.
-  // Empty if it printed none.
+  // Returns the error that the process printed at its exit; empty if it printed none. Use it only
+  // if the process ran the program `cairn` and has ended.
   [[nodiscard]] std::string exitError() const;
 
  private:

@@ -1,4 +1,4 @@
-// Computes the rates that `cairn top` shows from the counters of a daemon or a mount. Any thread.
+// Turns the counters of a daemon or a mount into the rates that `cairn top` shows. Any thread.
 #pragma once
 
 #include <algorithm>
@@ -26,7 +26,7 @@ class Looks {
     before_ = std::exchange(now_, a);
   }
   [[nodiscard]] Load load() const {
-    // The counters reset when the daemon restarts, and the clock when the machine does.
+    // The counters reset when the daemon restarts, and the clock resets when the machine restarts.
     if (before_.clockMs == 0 || before_.clockMs >= now_.clockMs || before_.ops > now_.ops ||
         before_.opsUs > now_.opsUs || before_.readBytes > now_.readBytes ||
         before_.writtenBytes > now_.writtenBytes)

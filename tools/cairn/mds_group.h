@@ -1,5 +1,5 @@
-// `cairn mds ls` and `cairn mds rm`. They ask the members directly, so they also work while the
-// group does not serve.
+// `cairn mds ls` and `cairn mds rm`. These commands ask the members of the MDS group directly, so
+// they also work while the group is not serving.
 #pragma once
 
 #include "tools/cairn/command.h"
@@ -9,7 +9,7 @@ namespace cairn::tools {
 
 void addGroupCommands(CLI::App& mds, int& exitCode);
 
-// The port of the member that leads an embedded group; 0 if none does.
+// The port of the leader of an embedded cluster's MDS group; 0 if the group has no leader.
 uint16_t leaderPort(const Embedded& cluster);
 
 }  // namespace cairn::tools

@@ -40,7 +40,7 @@ struct Settings {
 // True if `host` is empty or a plain [USER@]HOST, and `path` is absolute and has no control codes.
 bool isValidTarget(std::string_view host, std::string_view path);
 
-// For `cairn mirror status`. No decision about data depends on it.
+// The record that `cairn mirror status` shows. No decision about data depends on this record.
 struct Progress {
   static constexpr const char* kNote = "mirror.progress";
   WallNs syncedNs = 0;   // the target has all changes that were made before this time
@@ -63,8 +63,8 @@ struct Offer {
 // The target's answer to an Offer. `base` names the newest snapshot that both sides have.
 struct Agreement {
   std::string base;       // empty: the target needs a full stream
-  bool current = false;   // `base` is the newest of the mirror's snapshots on the target
-  std::string kept = {};  // as in Progress
+  bool current = false;   // true if `base` is the mirror's newest snapshot on the target
+  std::string kept = {};  // see Progress::kept
 };
 
 template <class Record>

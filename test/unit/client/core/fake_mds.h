@@ -63,7 +63,7 @@ class FakeMds final : public RpcHandler {
   // Simulates a read by another client, and notifies the lease holder.
   void readByOther(const std::string& name, int64_t atNs);
 
-  // A lock that the client has requested, or has listed in a *reclaim*: the request in which a
+  // A lock that the client has requested or reclaimed. A *reclaim* is the request in which a
   // client lists its open files, leases and locks after a reconnect. `id` is nonzero only for a
   // blocking request.
   struct AskedLock {

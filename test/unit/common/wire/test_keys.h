@@ -14,7 +14,8 @@ namespace cairn {
 // Must outlive every Env that it has given keys to.
 class TestKeys {
  public:
-  // For a server. Peers without a key get in too, so the rest of a fixture needs none.
+  // The keys for a server. The server also admits peers without a key, so the other processes of a
+  // fixture need no key.
   ClusterKeys* ofCluster() { return load("cairn1:" + std::string(2 * kSecretBytes, 'a')); }
   ClusterKeys* of(const Credential& client) { return load(ofCluster()->linesOf(client)); }
 

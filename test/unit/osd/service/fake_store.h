@@ -38,7 +38,7 @@ struct FakeDisk {
   uint64_t capacityBlocks = UINT64_MAX;
   uint64_t reserveBlocks = 0;  // beyond capacityBlocks, for Charge::kReplacement
   bool nearlyFull = false;
-  uint64_t otherBytes = 0;                       // counted as used, of 1 GiB
+  uint64_t otherBytes = 0;                       // extra used bytes in space(); the total is 1 GiB
   std::map<std::string, std::string> keptNotes;  // the notes that are sure to survive a crash
   // Faults
   std::optional<Error> failMutations;  // mutations return this error and change nothing

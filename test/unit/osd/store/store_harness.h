@@ -44,11 +44,12 @@ inline std::vector<uint32_t> crcsOf(const Buffer& data) {
   return crcs;
 }
 
-// If a block's tag has this bit, fillBlock() makes four fifths of the block zeros.
+// If a block's tag has this bit, fillBlock() sets four fifths of the block to zero.
 inline constexpr uint64_t kCompressible = uint64_t{1} << 60;
 
 // Fills a block with a pattern derived from `tag`. Tag 0 gives zeros.
-// The loop is not instrumented, because it runs for millions of blocks; the copy is still checked.
+// Sanitizers do not instrument the loop, because it runs for millions of blocks. They still check
+// the memcpy().
 [[clang::disable_sanitizer_instrumentation]] inline void fillBlock(uint64_t tag, MutBytes block) {
   uint64_t words[kBlockSize / sizeof(uint64_t)];
   uint64_t x = tag;
