@@ -9,8 +9,8 @@ namespace cairn::mds::ops {
 
 // Raises the next chunk id to at least `to`, and records the skipped ids (State::foreignChunks).
 Result<void> skipChunks(OpContext& ctx, uint64_t to);
-// Call if the database is an old copy. If the id counters are already ahead of the clock, advances
-// them further, because skipping to the clock's time would skip no ids.
+// Call if the database is an old copy. Advances the id counters if they are already ahead of the
+// clock. In that case the usual skip, up to the clock's time, has no effect.
 Result<void> skipIdsAheadOfClock(OpContext& ctx);
 // `found` is a cluster map from the lost database. Skips the ids that the lost database may have
 // allocated, unless this server already skipped them when it started.

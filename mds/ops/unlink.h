@@ -19,7 +19,8 @@ void addName(OpContext& ctx, Inode& dir, std::string_view name, Inode& inode);
 Result<void> dropName(OpContext& ctx, Inode& dir, std::string_view name, Inode& victim, bool keep);
 // Frees an unlinked inode that has no holders. An inode with few chunks and xattrs is freed at
 // once. A larger inode becomes an orphan, which later `purge` commands free in steps.
-// An inode with a name in the trash is not freed, but retired (mds/trash/README.md).
+// An inode with a name in the trash is not freed. It is *retired*: from then on, only the trash
+// keeps it (mds/trash/README.md).
 Result<void> release(OpContext& ctx, Inode& inode);
 // Frees up to `budget` chunks and xattrs of an unlinked inode without holders. Frees the inode
 // itself once it has no chunks or xattrs left. Subtracts the work done from `budget`.

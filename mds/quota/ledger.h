@@ -16,7 +16,7 @@ class OpContext;
 class QuotaLedger {
  public:
   // A *recount* corrects Inode::quota below a directory that has gained or lost a quota, or has
-  // moved into another one. One command recounts at most this many directory entries.
+  // moved into another quota. One command recounts at most this many directory entries.
   static constexpr size_t kEntriesAtOnce = 1024;
 
   QuotaLedger(OpContext& ctx, QuotaTable& table) : ctx_(ctx), table_(table) {}

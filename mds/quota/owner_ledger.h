@@ -14,7 +14,7 @@ class OpContext;
 
 // The amount that an inode adds to the usage of its owners.
 struct OwnerCharge {
-  // An inode that only the trash keeps adds nothing. Such an inode has no name, but is not an
+  // The amount is zero if only the trash keeps the inode. Such an inode has no name, but is not an
   // orphan.
   OwnerCharge(const InodeOwners& to, const Charge& charge, bool orphan)
       : owners(to), amount(charge.inodes != 0 || orphan ? charge : Charge()) {}
@@ -38,8 +38,9 @@ class OwnerLedger {
   // Makes the command fail if it pushes a user or a group over a limit.
   void enforce() { enforced_ = true; }
   // Marks `owner` as having its own limits. Returns the accounts whose limits the caller must set.
-  // If `owner` is the default user or group, the result includes all accounts that use this
-  // default. Setting the first quota starts counting the usage of all owners.
+  // If `owner` stands for the default limits of users or of groups, the result includes all
+  // accounts that use those defaults. Setting the first quota starts counting the usage of all
+  // owners.
   Result<std::vector<QuotaAccount*>> ensure(QuotaOwner owner);
   // Removes the limits of `owner`, so that the default limits apply again. Removing the last quota
   // ends all counting. Errors: kNotFound.

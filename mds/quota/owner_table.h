@@ -43,7 +43,7 @@ class OwnerTable {
 
   // False if no quota is set. Nothing is counted then.
   [[nodiscard]] bool active() const { return !all_.empty(); }
-  // The owners that have inodes or their own limits.
+  // Each user and group that owns an inode or has limits of its own.
   [[nodiscard]] const std::map<QuotaOwner, OwnerQuota>& all() const { return all_; }
   [[nodiscard]] const UncountedInodes& uncounted() const { return uncounted_; }
   // An owner that all() does not list has no usage and the default limits.

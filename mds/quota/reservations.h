@@ -21,7 +21,7 @@ class Reservations {
 
   // Returns the size that the file may grow to. Errors:
   //   - kQuota: the needed size does not fit.
-  //   - kBusyTryLater: it may fit soon, and the client is willing to wait.
+  //   - kBusyTryLater: that size may fit soon, and the client is willing to wait.
   //   - kLeaseLost: the session does not hold the file's write lease.
   Result<uint64_t> reserve(SessionId session, schema::QuotaReserve::Reader request);
   // Reduces the session's reservation for the file to `size`.
@@ -40,7 +40,8 @@ class Reservations {
   // Slack and the bytes of unlinked files may become free soon. left() counts them as used with
   // kNow, and as free with kSoon.
   enum class Outlook : uint8_t { kNow, kSoon };
-  // A quota in which a writer has recently had to wait. It grants no slack.
+  // A quota in which a writer has recently had to wait. New reservations in this quota get no
+  // slack.
   struct Tight {
     TimePoint until;
     uint64_t heldOpen = 0;  // Quota::unlinkedBytes when a writer last gave up waiting

@@ -23,7 +23,7 @@ class QuotaService {
   // Requires: the request holds no name lock and no Claim (mds/server/leases.h).
   Task<Result<void>> prepare(schema::MdsRequest::Reader request, Caller& caller);
   // Call after a quotaSet or a quotaRemove. If `mutation` names a user or a group, waits until all
-  // writers know of the new limits, and their earlier writes are committed. Requires: as for
+  // writers know of the new limits and have committed their earlier writes. Requires: as for
   // prepare().
   Task<Result<void>> announce(schema::Mutation::Reader mutation, Caller& caller);
   Reservations& reservations() { return reservations_; }
@@ -32,7 +32,8 @@ class QuotaService {
   OutMessage list(schema::OwnerQuotaList::Reader request);
   // Caps the total and free amounts in `reply` according to the quotas that apply to the inode.
   void limit(InodeId ino, schema::StatfsReply::Builder reply);
-  // The number of directories, and of owners, that are above a soft limit or at a hard limit.
+  // These two count the quotas that are above a soft limit or at a hard limit: exceeded() for
+  // directories, exceededOwners() for users and groups.
   [[nodiscard]] size_t exceeded() const;
   [[nodiscard]] size_t exceededOwners() const;
 

@@ -29,8 +29,8 @@ class QuotaTable {
   Result<void> load();
 
   [[nodiscard]] const std::map<InodeId, Quota>& all() const { return all_; }
-  // The directories whose entries must be recounted (ledger.h). Each value is a readdir cookie: the
-  // recount continues after that entry.
+  // The directories whose entries must be recounted (ledger.h). Each value is the readdir cookie of
+  // the entry after which the recount continues.
   [[nodiscard]] const std::map<InodeId, uint64_t>& queue() const { return queue_; }
   [[nodiscard]] const Quota* find(InodeId dir) const;
   // The inode's own quota if it has one, or else the quota that the inode is charged to.

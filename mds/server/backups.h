@@ -21,7 +21,8 @@ struct BackupOptions {
   uint64_t bytes = 10 * kGiB;  // size limit of all dumps together; the newest is always kept
   uint64_t reserve = 0;        // bytes that dumps must leave free on the file system
   std::string remedy = {};     // advice for damaged metadata; empty: restore a dump
-  // Optional. While it returns true, the metadata may be old, and no periodic dump is made.
+  // Optional. Returns true while this server's metadata may be out of date. No periodic dump is
+  // made during that time.
   std::function<bool()> mayBeOld = {};
 };
 
@@ -38,11 +39,12 @@ bool isBackupName(std::string_view name);
 // the oldest of them are deleted too. The newest dump is always kept.
 std::vector<Backup> outdated(std::vector<Backup> all, uint64_t bytes);
 
-// True if `directory` holds a dump of any cluster, also one that was named by hand. Blocks.
+// True if `directory` holds a dump of any cluster, even a dump that was named by hand. Blocks the
+// thread.
 bool holdsDumps(leveldb::Env& files, const std::string& directory);
-// Call before a new cluster is made in `metadata`. Fails with kNotFound if `dumps` holds dumps.
-// Dumps mean that a cluster already exists, and that its metadata disk was replaced or is not
-// mounted. Blocks.
+// Call before a new cluster is made in the directory `metadata`. If the directory `dumps` holds a
+// dump, a cluster already exists and its metadata is missing: the disk was replaced or is not
+// mounted. The call then fails with kNotFound. Blocks the thread.
 Result<void> checkNoDumps(leveldb::Env& files, const std::string& dumps,
                           const std::string& metadata);
 
@@ -69,9 +71,9 @@ class Backups {
 
  private:
   Task<Result<Backup>> makeAlone();
-  // Lists the dumps whose names sort after `after`, in that order. Only listed dumps count for the
-  // schedule and may be deleted. Leaves out files that were named by hand, names that are dated in
-  // the future, and files whose header is unreadable or names another cluster.
+  // Lists the dumps whose names are greater than `after`, sorted by name. Only listed dumps count
+  // for the schedule and may be deleted. Leaves out files that were named by hand, names that are
+  // dated in the future, and files whose header is unreadable or names another cluster.
   Task<Result<std::vector<Backup>>> list(std::string after);
   Task<void> prune();
   void note(const Result<Backup>& made);

@@ -12,7 +12,7 @@
 //   audit/    the files of the audit trail, see mds/audit/README.md
 //   meta/     LevelDB, see mds/FORMAT.md
 //   log       the command log, see mds/log/FORMAT.md
-//   member, commands, meta-b/   instead of `log` in a group, see mds/group/FORMAT.md
+//   member, commands, meta-b/   instead of `log` in an MDS group, see mds/group/FORMAT.md
 #pragma once
 
 #include <memory>
@@ -27,7 +27,8 @@ namespace cairn::mds {
 
 inline constexpr int kDirectoryFormat = 1;
 inline constexpr int kMemberFormat = 2;
-inline constexpr int kEncryptedFormat = 3;  // of a single server or a member
+// An encrypted directory, of either a single server or a member of an MDS group.
+inline constexpr int kEncryptedFormat = 3;
 
 class DataDirectory {
  public:
@@ -48,7 +49,7 @@ class DataDirectory {
 
   // True if the directory holds no cluster yet; prepare() and commit() create one.
   [[nodiscard]] bool fresh() const { return fresh_; }
-  // True if the directory belongs to a member of a group.
+  // True if the directory belongs to a member of an MDS group.
   [[nodiscard]] bool isMember() const;
   [[nodiscard]] const std::string& path() const { return path_; }
   [[nodiscard]] Uuid cluster() const { return cluster_; }

@@ -11,7 +11,8 @@ namespace cairn::mds {
 
 class DataFences {
  public:
-  // No session that was fenced after the returned epoch held the file's write lease at its end.
+  // If a session expired while it held the file's write lease, that session was fenced in the
+  // returned epoch or earlier.
   [[nodiscard]] MapEpoch of(InodeId ino) const {
     const auto it = files_.find(liveOf(ino));
     return it == files_.end() ? others_ : it->second;

@@ -1,4 +1,4 @@
-// The primary of a placement group reports to the MDS when a member has failed or is in sync.
+// When a member of a placement group has failed or is in sync, the primary reports that to the MDS.
 // GroupReports turns these reports into groupReport commands. For a failure, it decides whether the
 // primary (the *reporter*) or the reported member is at fault. One reactor thread.
 //

@@ -223,8 +223,9 @@ class Leases {
   // Handles one part of a reclaim; a long reclaim arrives in several parts. For the first part on a
   // connection, pass `serial` 0. Returns the serial to pass with the other parts.
   // A listed lease is recalled at once if it conflicts with a Freeze, or with another session's
-  // lease or Claim. A correct client lists no such lease. After a restart of the MDS, requests
-  // queue up before the holders have reclaimed. So a session's first reclaim ignores Claims.
+  // lease or Claim. A correct client lists no such lease. Claims are not counted as
+  // conflicts in a session's first reclaim after a restart of the MDS, because other sessions'
+  // requests may have queued up before that reclaim.
   uint64_t reclaim(SessionId session, schema::Reclaim::Reader reclaim, uint64_t serial);
   // Completes a reclaim and drops the leases that the session did not list. Returns the session's
   // unanswered recalls, to be resent after the reply.
@@ -232,7 +233,8 @@ class Leases {
   // Call when the session has expired, before Sessions::remove() and drop(). `fence` is the map
   // epoch that fences the session.
   void fenced(SessionId session, MapEpoch fence);
-  // Call if it is unknown which files the sessions that were fenced up to `fence` have written.
+  // Like fenced(), but for sessions whose write leases are unknown. Assumes that the sessions
+  // fenced up to epoch `fence` may have written any file.
   void fencedUnknown(MapEpoch fence) { dataFences_.raiseAll(fence); }
   // The session was ended.
   void drop(SessionId session);

@@ -9,9 +9,9 @@
 // The search waits for an answer from two kinds of OSD:
 //   - every OSD that has sent a heartbeat during the search;
 //   - every OSD that is up in the newest map found so far.
-// The remaining OSDs of that map are down and need not answer. Such an OSD has held no lease since
-// it went down, so it cannot have used a newer map. An administrator can end the wait for an OSD by
-// marking it out (skip()).
+// The other OSDs in that map are marked down and need not answer. Such an OSD has held no lease
+// since it went down, so it cannot have used a newer map. An administrator can end the wait for an
+// OSD by marking it out (skip()).
 //
 // An OSD of an older release stores no map. Such an OSD counts as having answered.
 #pragma once

@@ -116,15 +116,16 @@ class OsdMonitor {
   [[nodiscard]] ScrubProgress scrub() const;
   // The disks for which bad blocks were reported.
   [[nodiscard]] std::map<OsdId, DiskDamage> damagedDisks() const;
-  // damaged() returns the groups that may have a block with no intact copy, ignoring the copies on
-  // the OSD that `removal` names. The result comes from the OSDs' damage reports:
+  // damaged() returns the groups that may have a block with no intact copy. Copies on the OSD that
+  // is to be removed (`removal`) do not count. The result comes from the OSDs' damage reports:
   //   - The primary of an available group reports for all members.
-  //   - For an unavailable group, the last reports of OSDs that are down count too.
+  //   - For an unavailable group, the call also uses the last report of each OSD that is down.
   //   - A restart of this server loses those reports. So an unavailable group is also returned if a
   //     member has not reported, unless OsdRemove.force is set.
   // Fails with kBusy in two cases:
   //   - An OSD is up, but has not sent a heartbeat yet.
-  //   - The OSD to remove keeps old data of a damaged group, and OsdRemove.loseData is not set.
+  //   - The OSD to remove has left a damaged group but keeps its old data, and OsdRemove.loseData
+  //     is not set.
   using GroupKey = std::pair<PoolId, PgIndex>;
   [[nodiscard]] Result<std::set<GroupKey>> damaged(schema::OsdRemove::Reader removal) const;
 

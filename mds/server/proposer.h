@@ -47,7 +47,8 @@ class Proposer {
   Proposer(Env& env, StateMachine& state, Observer observer, AfterGroup afterGroup);
   // Sets the log for all later commands. `log` must outlive every propose().
   void attach(CommandLog& log) { log_ = &log; }
-  // Later commands get a time of at least `time`, unless the clock is more than a minute behind it.
+  // Makes `time` the lower bound for the timestamps of later commands. The bound is dropped if the
+  // clock is more than a minute behind `time`.
   void continueFrom(WallNs time) { lastTimeNs_ = time; }
 
   // Called by CommandLog with committed commands. Applies them to the state machine.

@@ -9,7 +9,7 @@
 
 namespace cairn::mds {
 
-// Fails if the database or the audit trail needs a key that Env::diskKeys lacks. Blocks.
+// Fails if the database or the audit trail needs a key that Env::diskKeys lacks. Blocks the thread.
 Result<void> checkDirectoryKeys(Env& env, const std::string& directory);
 
 // Checks the keys. Then converts the command log, the audit trail and the dumps to the current disk

@@ -17,8 +17,9 @@ namespace cairn::mds {
 using Retention = std::vector<std::pair<uint32_t, char>>;  // (count, unit) for each part
 
 Result<Retention> parseRetention(std::string_view text);
-// Returns the snapshots to remove. `all` is in the order in which they were taken. That order
-// decides which are the latest, so a snapshot with a future date ages like any other.
+// Returns the snapshots to remove. `all` must list the snapshots in order of creation. That order,
+// not the date, decides which snapshots are the latest, so a snapshot with a future date ages like
+// any other.
 std::vector<Snapshot> notKept(const Retention& retention, std::vector<Snapshot> all);
 
 }  // namespace cairn::mds

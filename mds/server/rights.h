@@ -1,4 +1,5 @@
-// The weakest role of a key that may send each request (cairn-keys(7)). Pure; any thread.
+// For each request, the minimum role that the sender's key must have (cairn-keys(7)). Pure; any
+// thread.
 #pragma once
 
 #include "common/wire/credential.h"

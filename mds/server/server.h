@@ -64,12 +64,14 @@ struct ServerOptions {
   std::string advertise;          // HOST:PORT, for status
   std::string host;               // this machine's name
   uint32_t pid = 0;
-  WallNs lastCommandNs = 0;  // the previous leader's last command time; its clock may be ahead
+  // The time of the previous leader's last command. That leader's clock may be ahead of ours.
+  WallNs lastCommandNs = 0;
   AuditOptions audit;
   // Called once when the log or the database has failed: the daemon must exit.
   std::function<void(const Error&)> onFatal;
 
-  // `backup`, with a reserve: a dump must leave more free space than the metadata itself needs.
+  // Returns a copy of `backup` whose reserve is twice ServerOptions::reserve. A dump must leave
+  // more free space than the metadata itself needs.
   [[nodiscard]] BackupOptions dumps() const;
 };
 
@@ -185,7 +187,8 @@ class Server final : public RpcHandler {
     std::string name;  // empty: named after the current time
     bool scheduled = false;
     Origin origin = {};
-    std::string file = {};  // not empty: only this file of `dir`
+    // If not empty, the snapshot holds only the file with this name in `dir`.
+    std::string file = {};
   };
   Result<InodeId> checkSnapshot(const Wanted& wanted, bool repeated);
   // Pass `request` if a client asked for the snapshot, so that a retry is recognized.
@@ -197,7 +200,8 @@ class Server final : public RpcHandler {
   Task<Result<void>> keepSchedule(InodeId dir);
   Task<Result<void>> pruneSnapshots(InodeId dir);
   std::vector<Snapshot> snapshotsOfSource(InodeId dir);  // if `dir` is zero, returns all snapshots
-  // `pageFrom`: see MdsRequest.snapshotsFrom. A page requires `all` to be sorted by number.
+  // If `pageFrom` is not 0, the reply is one page that starts at this snapshot number
+  // (MdsRequest.snapshotsFrom). `all` must then be sorted by number.
   Answer snapshots(std::vector<Snapshot> all, uint64_t pageFrom = 0);
   Answer snapshotChunks(schema::SnapshotPlace::Reader after);
   Task<Answer> snapshotChanges(schema::SnapshotChanges::Reader args, RpcPeer& peer);

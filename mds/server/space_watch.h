@@ -1,7 +1,7 @@
 // Keeps some space free on the local file system that holds the MDS's database. While less than
-// `reserve` bytes are free, the MDS refuses to create names, xattrs and pools. Below half of that
-// it also refuses to create chunks. The rest is left for removals and database compactions, which
-// also need room. One reactor thread.
+// `reserve` bytes are free, the MDS refuses to create names, xattrs and pools. While less than half
+// of `reserve` is free, the MDS also refuses to create chunks. The remaining space is kept for
+// removals and database compactions, which also need room. One reactor thread.
 #pragma once
 
 #include <string>

@@ -1,8 +1,8 @@
 // Finds the directories below which two states of a tree may differ, without walking the tree.
 //
 // The first change of an inode after a snapshot saves a version (versions.h), and each snapshot has
-// an index of its versions. A new or removed name changes the inode of its directory. So these
-// indexes lead to every difference.
+// an index of its versions. Adding or removing a name also changes an inode: that of the directory.
+// So these indexes lead to every difference.
 #pragma once
 
 #include <set>
@@ -18,8 +18,12 @@ struct ChangedDirectories {
     LogIndex after;
   };
 
-  std::set<InodeId> dirs;  // live inode numbers; includes all ancestors in the older state
-  bool anywhere = false;   // a changed file has no Inode::parent, so it may be in any directory
+  // The directories, by their live inode numbers. With each directory, the set includes all
+  // ancestors that the directory had in the older state.
+  std::set<InodeId> dirs;
+  // True if the caller must assume that every directory may differ. Set if a changed file has no
+  // Inode::parent, or if `dirs` reaches the size limit of a page.
+  bool anywhere = false;
   Cursor next;
 };
 

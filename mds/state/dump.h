@@ -41,7 +41,8 @@ Result<DumpInfo> readDumpInfo(leveldb::Env& files, const std::string& path);
 // The state of OSDs and mounts may be newer than the dump. So sessions and their stored replies are
 // not restored: mounts open new sessions with empty caches. Also, inode numbers may have been
 // allocated between the dump and `now`. To avoid reusing them, the inode counter is advanced by an
-// estimate: 10,000 for each second, but at most 2^26. A dump dated after `now` gets 2^26.
+// estimate: 10,000 for each second, but at most 2^26. If the dump's time is later than `now`, the
+// counter is advanced by 2^26.
 Result<DumpInfo> readDump(leveldb::Env& files, const std::string& path, Kv& into, WallNs now);
 
 }  // namespace cairn::mds

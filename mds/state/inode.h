@@ -71,8 +71,10 @@ struct Inode {
   InodeId quota;      // the quota that the inode is charged to (mds/quota/README.md); 0: none
   // The end of the space that fallocate(2) has reserved. Has no meaning unless it is above `size`.
   uint64_t allocatedEnd = 0;
-  uint64_t trashNames = 0;    // the number of this inode's names that are in the trash
-  TrashRef mainEntry;         // the one trash entry that adds the file's size to a bin
+  uint64_t trashNames = 0;  // the number of this inode's names that are in the trash
+  // A file may have several trash entries. Only this entry counts the file's size in
+  // TrashBin::bytes.
+  TrashRef mainEntry;
   uint64_t trashEntries = 0;  // directories: the number of their entries that are in the trash
 
   // True if the chunk is condemned (see Condemned). Queries hide such chunks.

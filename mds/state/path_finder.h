@@ -14,7 +14,8 @@ class PathFinder {
  public:
   explicit PathFinder(StateMachine& state) : state_(state) {}
 
-  // The path from the root of the filesystem; empty if the inode is gone or has left its parent.
+  // The path from the root of the filesystem; empty if the inode is gone or its parent has no entry
+  // for it.
   Result<std::string> of(InodeId ino);
 
  private:

@@ -6,7 +6,8 @@
 // Invariants (checked by StateMachine::verify and by the model tests)
 //   - A file's nlink is the number of its dentries. A directory's nlink is 2 + subdirectories, and
 //     its size is the number of its entries.
-//   - Every inode but the root has a dentry or is an orphan. Every dentry refers to an inode.
+//   - Every inode but the root has a dentry, is an orphan, or has a name in the trash. Every dentry
+//     refers to an inode.
 //   - Every chunk id is in at most one of three places: an inode's chunk map, the chunks kept by
 //     snapshots, or the garbage queue. An id never returns from the snapshots to a chunk map, and
 //     never moves from the garbage queue to another place. Ids are never reused.
@@ -127,7 +128,7 @@ struct SessionInfo {
   SessionId id;
   std::string addr, mount, host;
   uint32_t pid = 0;
-  KeyId key = {};  // the client key that opened it; 0: none
+  KeyId key = {};  // the client key that opened the session; 0: none
 };
 
 // An inode that the `purge` command has yet to free, in whole or in part. There are two cases:
@@ -252,8 +253,9 @@ class StateMachine {
   using VisitAnswer = std::function<void(SessionId session, uint64_t seq, const Applied& answer)>;
   virtual Result<void> answers(const VisitAnswer& visit) = 0;
   [[nodiscard]] virtual const ClusterMap& map() const = 0;
-  // The groups that a change of the OSD's state can affect: those that it is in, may return to, or
-  // is assigned to by placement. Scans all groups. The result is constant within an epoch.
+  // The groups that a change of the OSD's state can affect. For each of them, the OSD is a member,
+  // a former member that may return, or a target that placement has chosen. Scans all groups. The
+  // result is constant within an epoch.
   [[nodiscard]] virtual std::vector<std::pair<PoolId, PgIndex>> groupsOf(OsdId osd) const = 0;
   // The map epoch in which a session was last fenced; 0 if no session was ever fenced. An OSD whose
   // map is older than this epoch may still serve the fenced session (see MdsReply.barrier).

@@ -28,10 +28,11 @@ class Moves {
   Moves(Env& env, StateMachine& state, Proposer& proposer, Leases& leases, const Sessions& sessions,
         RemovalGate& opens, MoveJournal& journal, Duration silence);
 
-  // Call before the first request. If the metadata was restored from a dump, or if the journal has
-  // the switch of a chunk that is still lent, first calls redoJournal(). Then releases all chunks
-  // that are still lent (the targets of unfinished moves). Normally these chunks become garbage.
-  // After a restore they are not deleted, because such a chunk may be the only copy of its data.
+  // Call before the first request. First calls redoJournal() if the metadata is an old copy. That
+  // is the case after a restore from a dump, or if a chunk is switched according to the MoveJournal
+  // but still lent according to the metadata. Then releases all chunks that are still lent (the
+  // targets of unfinished moves). Normally these chunks become garbage. After a restore they are
+  // not deleted, because such a chunk may be the only copy of its data.
   Task<Result<void>> recover();
   // Redoes the switches that the MoveJournal has and this metadata lacks. Recalls no leases. Once a
   // call has succeeded, later calls do nothing.

@@ -23,7 +23,8 @@ class TierService {
 
   // Call before the first request.
   Task<Result<void>> start();
-  // Call before a map search ends: the metadata is old, and may lack switches.
+  // Call before the search for the newest cluster map ends (mds/server/map_search.h). During that
+  // search the metadata is an old copy, which may lack moves that the journal records (journal.h).
   Task<Result<void>> redoJournal() { return moves_.redoJournal(); }
   Task<void> run(Event& stopped);
   // Any change that the request makes is durable when the task completes.

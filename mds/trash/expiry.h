@@ -19,7 +19,8 @@ class TrashExpiry {
   Task<void> run(Event& stopped);
   // True if a write into a full pool should wait, because the trash may hold space to free.
   [[nodiscard]] bool mayFree() const;
-  // See StatfsReply.roomIfPurged in mds.capnp. `pools` are those that the file can use.
+  // See StatfsReply.roomIfPurged in mds.capnp. `pools` lists the pools that can get new chunks of
+  // the file that the statfs request names.
   [[nodiscard]] uint64_t roomIfPurged(const ClusterMap& map, std::span<const PoolId> pools) const;
   // The sum of one field over all bins.
   [[nodiscard]] uint64_t total(uint64_t TrashBin::* field) const;

@@ -17,7 +17,7 @@ struct State;
 // One command purges at most this many entries.
 inline constexpr size_t kMaxPurgedAtOnce = 256;
 
-// A directory's trash setting, and the totals of the entries that it keeps.
+// A directory's trash setting, and the totals of the entries in this bin.
 struct TrashBin {
   enum class Setting : uint8_t { kUnset, kOn, kOff };
 

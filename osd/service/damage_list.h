@@ -52,14 +52,15 @@ class DamageList {
   [[nodiscard]] const std::map<ChunkId, Lost>& lost() const { return lost_; }
   // Up to `limit` groups that may have lost blocks:
   //   - The groups that this OSD leads and that have suspects.
-  //   - The groups with saved suspects, if this OSD is in sync or `complete` there. A new primary
-  //     does not know these suspects yet. Until this OSD has a map, all saved suspects count.
+  //   - The groups for which this OSD has saved suspects, because a new primary does not know these
+  //     suspects yet. Such a group is returned only if this OSD is in sync, is listed in
+  //     PlacementGroup::complete, or has no cluster map yet.
   [[nodiscard]] std::set<GroupId> damagedGroups(size_t limit) const;
   // The group's suspects whose ids are greater than `after`, ascending. This OSD need not lead the
   // group.
   [[nodiscard]] std::vector<ChunkId> suspects(GroupId group, ChunkId after, size_t limit) const;
-  // True if all in-sync members have listed their suspects, and the group has none. Requires: this
-  // OSD leads the group.
+  // True if all in-sync members have listed their suspects, and no chunk of the group is a suspect.
+  // Requires: this OSD leads the group.
   [[nodiscard]] bool isIntact(const GroupRef& group) const;
 
   // Makes the chunk a suspect. Call it in either of these cases:

@@ -71,10 +71,14 @@ struct Joiner {
   // may count the joiner as in sync. So before a mutation is acknowledged, it must be durable on
   // the joiner, or else the MDS must have confirmed that the joiner is excluded.
   bool announced = false;
-  TimePoint failedAt{};       // when its recovery last failed
-  bool waitsForRoom = false;  // it has refused the data of a move (Recovery::checkRoom)
-  TimePoint nextRemovals{};   // while it waits for room: when it next gets the removals it missed
-  bool over = false;          // set once the joiner leaves or is in sync, or the primaryship ends
+  TimePoint failedAt{};  // when its recovery last failed
+  // True if the group is moving to the joiner, and the joiner has refused the data for lack of
+  // space (Recovery::checkRoom).
+  bool waitsForRoom = false;
+  // While `waitsForRoom` is set, the primary periodically sends the chunk removals that the joiner
+  // has missed. This is the earliest time to send them again.
+  TimePoint nextRemovals{};
+  bool over = false;  // set once the joiner leaves or is in sync, or the primaryship ends
 
   [[nodiscard]] bool lacks(ChunkId chunk) const {
     return behind.contains(chunk) || working.contains(chunk);

@@ -39,7 +39,7 @@ class Healer {
   //  - kCorrupt: no member has a valid copy of some block. The other blocks are repaired.
   //  - kBusyTryLater: a member did not reply. That member will eventually reply or leave the group.
   //  - kUnavailable: the store has failed, and another OSD must take over.
-  //  - kNoSpace: a damaged block is shared or compressed, and the store has no place for a copy.
+  //  - kNoSpace: a damaged block is shared or compressed, and the store has no space for a copy.
   Task<Result<uint64_t>> heal(GroupRef group, ChunkId chunk, BlockRange range);
   // Like heal(), but returns the range's data, even if the store has no space for the repair.
   Task<Result<ReadData>> read(GroupRef group, ChunkId chunk, BlockRange range);

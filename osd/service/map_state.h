@@ -69,7 +69,7 @@ class MapState {
   // According to the MDS, every OSD that may serve requests has a map of this epoch or a newer one.
   [[nodiscard]] MapEpoch adopted() const { return adopted_; }
 
-  // The setting for new data of the pool; kNone if our map lacks the pool.
+  // The compression method for new data of the pool; kNone if our map lacks the pool.
   [[nodiscard]] Compression compression(PoolId id) const {
     const Pool* pool = map_ ? map_->pool(id) : nullptr;
     return pool == nullptr ? Compression::kNone : pool->compression;

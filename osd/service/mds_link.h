@@ -50,7 +50,9 @@ struct ScrubProgress {
   WallNs oldestNs = 0;  // last scrub of the least recently scrubbed group; 0: no groups
   // Groups with unrepairable chunks, or with chunks that gave a read error and are not checked yet.
   std::set<GroupId> damaged;
-  std::set<GroupId> kept;                      // as Recovery::kept()
+  // Groups that this OSD has left, but whose primary may still need this OSD's old data
+  // (Recovery::kept).
+  std::set<GroupId> kept;
   static constexpr size_t kMaxDamaged = 4096;  // for each of the two sets
 };
 

@@ -101,7 +101,8 @@ class MemberCalls {
   // The group's chunks in which the member found unreadable blocks.
   Task<Result<std::vector<ChunkId>>> suspects(OsdId to, GroupId group);
   // The two requests of salvager.h. salvage() may go to an OSD that is not a member. offer() goes
-  // from a former member to the primary, and returns true if the primary needs the data.
+  // from a former member to the primary, and returns true if the primary needs the former member's
+  // old data.
   Task<Result<HeldBlock>> salvage(Holder from, GroupId group, ChunkId chunk, uint32_t block);
   Task<Result<bool>> offer(OsdId primary, GroupId group, uint8_t shard);
 

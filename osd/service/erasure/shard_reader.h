@@ -45,7 +45,8 @@ class ShardReader {
   [[nodiscard]] const ErasureCode& code(const ShardLayout& layout);
   // The group's pool in the current map. Null if the pool is gone or is not erasure-coded.
   [[nodiscard]] const Pool* pool(const GroupId& group) const;
-  // Adds the shards in `missing` to `rows`. Requires: `rows` has enough shards, of `blocks` rows.
+  // Computes the shards in `missing`, and adds them to `rows`. `blocks` is the number of rows per
+  // shard. Requires: `rows` already holds enough shards for decoding.
   Result<void> decode(const ShardLayout& layout, ShardSet missing, uint32_t blocks,
                       ShardRows& rows);
 

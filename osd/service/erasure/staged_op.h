@@ -75,9 +75,10 @@ Result<StagedOp> decodeStaged(Bytes block, ChunkId chunk, uint32_t slot);
 // True if the kBlockSize bytes at `block` are all zero. Such a row becomes a hole.
 bool isZeroBlock(const uint8_t* block);
 
-// Stores a slot. `slot` is a write to a staged chunk, with the ids of the store (shard_ids.h). The
-// slot may use the store's reserve only if its change does not make the shard take more space.
-// Durable when it completes. Errors: as Store::write().
+// Stores a slot. The argument `slot` is a write to a staged chunk; its ids must include the shard
+// number (inStore() in shard_ids.h). The write may use the store's reserve of space only if
+// applying the staged change will not make the shard take more space. Durable when it completes.
+// Errors: as Store::write().
 Task<Result<void>> writeSlot(Store& store, Mutation slot, Stamp stamp, Compression method);
 
 // Lists the changes of `chunk` in a store that holds `shard`:
