@@ -15,7 +15,8 @@ namespace cairn::audit {
 inline constexpr uint32_t kUnknownId = UINT32_MAX;
 // If Record::op has this value, Record::detail is an encoded Seal.
 inline constexpr std::string_view kSealOp = "seal";
-// The first record after a restore. Its number and later ones may have been used before.
+// The Record::op of the first record after the MDS's database was restored. If the restore lost
+// records, their numbers are used again, starting with this record.
 inline constexpr std::string_view kRestoreOp = "mds-restore";
 
 struct Record {

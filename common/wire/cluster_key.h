@@ -90,8 +90,9 @@ class ClusterKeys {
   [[nodiscard]] const std::string& file() const { return file_; }
 
   [[nodiscard]] Secret random() const;
-  // Returns the proofs that `side` sends: one for each loaded key, concatenated. Both sides use the
-  // key that `handshake.client` names.
+  // Returns the proofs that `side` sends: one for each loaded key, concatenated.
+  // If `handshake.client.key` is a client key, the server first derives that client key from each
+  // loaded key, and computes its proofs with the derived keys.
   [[nodiscard]] std::vector<uint8_t> prove(Side side, const Handshake& handshake);
   // Checks the `proofs` that `side` has sent. If a proof was made with one of the loaded keys,
   // returns that key's TLS secret.
@@ -99,7 +100,8 @@ class ClusterKeys {
                                                  Bytes proofs);
   // The TLS secret of each key.
   [[nodiscard]] std::vector<TlsSecret> tlsSecrets() const;
-  // The client key that a TLS client names, and its secret.
+  // A peer sends `name` in the TLS handshake to identify its key. If that key is a client key,
+  // returns the key's id and role, and the key's TLS secret. Otherwise returns nullopt.
   [[nodiscard]] std::optional<std::pair<Credential, TlsSecret>> clientOf(
       const TlsSecret::Name& name) const;
   // The lines for the file of a client key. Requires: this process has the cluster's key.
