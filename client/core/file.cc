@@ -42,6 +42,7 @@ File::File(Core& core, InodeId ino)
       appending_(core.env.reactor),
       dropping_(core.env.reactor),
       owning_(core.env.reactor),
+      announcing_(core.env.reactor),
       reserving_(core.env.reactor),
       flushed_(core.env.reactor) {}
 
@@ -197,6 +198,7 @@ Task<Result<void>> File::storeRun(const DirtyMap::Run& run, SessionId session) {
 }
 
 Task<Result<void>> File::store(uint64_t offset, std::vector<Buffer> parts, SessionId session) {
+  CO_TRY(co_await announceChange(session));
   const auto index = chunkOf(offset);
   for (int tries = 0;;) {
     auto chunk = co_await ownChunk(index, session);
@@ -338,6 +340,7 @@ Task<void> File::writeBack() {
       kernel_.attrsUntrue();
     }
   } while (pending() && !core_.stop.isSet());
+  announcedUnder_ = 0;
 }
 
 // Under our write lease no other mount has pages of the file. Without it, our pages may have been

@@ -296,6 +296,8 @@ class File : public std::enable_shared_from_this<File> {
   Result<void> checkMapping(uint64_t lossesBefore);
   Task<Result<void>> clearPrivileges(const Writing& how, SessionId session);
   Task<Result<void>> uncount(SessionId session);
+  // Call before each change of data on the OSDs.
+  Task<Result<void>> announceChange(SessionId session);
   Task<Result<void>> commitOnly(CommitRequest request, SessionId session);
   [[nodiscard]] bool tailInTheWay(uint64_t end) const;
   Task<Result<void>> cleanTail(SessionId session);
@@ -382,6 +384,7 @@ class File : public std::enable_shared_from_this<File> {
   AsyncMutex appending_;
   AsyncMutex dropping_;
   AsyncMutex owning_;
+  AsyncMutex announcing_;
   AsyncMutex reserving_;
   Pulse flushed_;  // fires when a flush ends, or dirty data is lost with the session
   size_t flushesInFlight_ = 0;
@@ -391,6 +394,7 @@ class File : public std::enable_shared_from_this<File> {
   uint64_t learnedUnder_ = 0;    // LeaseTable::since() when the state was learned
   uint64_t learnedAt_ = 0;       // Core::nameChanges when the state was requested
   uint64_t incapableUnder_ = 0;  // LeaseTable::since() when security.capability was absent
+  uint64_t announcedUnder_ = 0;  // LeaseTable::since() at announceChange(); 0 after writeBack()
   uint64_t reservedSize_ = 0;    // the quota lets the file grow to this size under this write lease
   uint64_t grantedSize_ = 0;     // the last reservation, under any lease; 0 after returnQuota()
   bool wasPending_ = false;

@@ -113,6 +113,7 @@ Task<Result<bool>> File::cloneFrom(Handle& handle, uint64_t offset, uint64_t len
     if (!*found) co_return false;
     target = *found;
   }
+  CO_TRY(co_await announceChange(session));
   if (dirty_.touches(offset, end)) co_await drain(offset, end);  // older bytes go first
   if (co_await unwanted()) co_return fail(Errc::kCanceled, "the calling process was killed");
   Result<void> done;

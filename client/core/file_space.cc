@@ -192,6 +192,7 @@ Task<Result<void>> File::zeroStored(uint64_t from, uint64_t to, SessionId sessio
 
 // The same. Requires: the range is locked in onDisk_.
 Task<Result<void>> File::zeroLocked(uint64_t from, uint64_t to, SessionId session) {
+  CO_TRY(co_await announceChange(session));
   for (int tries = 0;;) {
     auto chunk = co_await chunks_.find(chunkOf(from));
     CO_TRY(chunk);

@@ -187,6 +187,25 @@ Task<Result<void>> File::uncount(SessionId session) {
   co_return co_await commitOnly({.ino = ino_}, session);
 }
 
+// Other mounts keep their cached data until the file's data version changes. A mount with a request
+// timeout may give up the commit that follows a change. So such a mount raises the version first,
+// once for each write lease. An empty file has no data that others could have cached.
+Task<Result<void>> File::announceChange(SessionId session) {
+  if (core_.options.requestTimeout == Duration::zero()) co_return Result<void>{};
+  const uint64_t since = core_.leases.since(ino_);
+  if (announcedUnder_ == since) co_return Result<void>{};
+  const TimePoint deadline = core_.env.reactor.now() + core_.options.requestTimeout;
+  auto lock = co_await announcing_.lock();
+  CO_TRY(stillIn(session));
+  if (announcedUnder_ != since && state_.server().size != 0) {
+    if (core_.env.reactor.now() >= deadline)
+      co_return fail(Errc::kIo, "the metadata server did not answer in time");
+    CO_TRY(co_await commitOnly({.ino = ino_}, session));
+  }
+  announcedUnder_ = since;
+  co_return Result<void>{};
+}
+
 // Sends a commit that reports no written data.
 Task<Result<void>> File::commitOnly(CommitRequest request, SessionId session) {
   auto attr = co_await core_.mds.commitWrite(std::move(request), session);

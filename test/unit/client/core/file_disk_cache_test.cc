@@ -68,6 +68,23 @@ TEST_CASE("disk cache: a new mount reads any part of a file without the OSDs") {
   CHECK(c.read(c.open("f", O_RDONLY), 32'000, 3) == "new");
 }
 
+TEST_CASE("disk cache: a change is seen even if its commit has timed out") {
+  FakeCluster c(
+      1, {.mds = {}, .requestTimeout = 1s, .diskCache = "/cache", .diskCacheBytes = 16 * kMiB});
+  REQUIRE(c.write(c.create("f"), 0, "old"));
+  c.remount();
+  CHECK(c.read(c.open("f", O_RDONLY), 0, 3) == "old");
+  {
+    const auto writer = c.open("f");
+    c.mds.fault = [&](auto) { return c.stored("f") == "new" ? Fault::kRefuse : Fault::kNone; };
+    REQUIRE(c.write(writer, 0, "new"));
+    CHECK_FALSE(c.run(c.fs->fsync(writer)));
+    c.mds.fault = {};
+  }
+  c.remount();
+  CHECK(c.read(c.open("f", O_RDONLY), 0, 3) == "new");
+}
+
 TEST_CASE("disk cache: a segment full of the smallest pieces survives a restart") {
   NumberedPieces p(32 * kMiB, kBlockSize);
   CHECK(p.pass(4100) == 0);
