@@ -14,11 +14,13 @@ using disk_cache::kUnitBytes;
 namespace {
 constexpr uint64_t kMaxWritingBytes = 64 * kMiB;
 constexpr uint32_t kSummaryReaders = 32;
+// A read holds a lease, for which other mounts may be waiting.
+constexpr Duration kDiskPatience = 5s;
 constexpr Duration kSummaryInterval = 1s;
 }  // namespace
 
 DiskCache::DiskCache(Env& env)
-    : env_(env), closing_(env.reactor), writers_(env.reactor), saver_(env.reactor) {}
+    : env_(env), closing_(env.reactor), transfers_(env.reactor), saver_(env.reactor) {}
 
 Task<Result<void>> DiskCache::open(std::string directory, uint64_t sizeBytes) {
   CAIRN_ASSERT(sizeBytes >= kSegmentBytes, "a disk cache has at least one segment");
@@ -49,7 +51,7 @@ Task<Result<void>> DiskCache::openFile(uint64_t sizeBytes) {
 }
 
 Task<void> DiskCache::close() {
-  co_await writers_.join();
+  co_await transfers_.join();
   closing_.set();
   co_await saver_.join();
   file_.reset();
@@ -96,9 +98,32 @@ Task<void> DiskCache::saveSummaries() {
 
 // ---- Pieces ----
 
+struct DiskCache::DiskRead {
+  explicit DiskRead(Reactor& reactor) : done(reactor) {}
+  Event done;
+  Result<void> result;
+  bool overdue = false;
+};
+
+Task<Result<void>> DiskCache::readInTime(Buffer into, uint64_t position) {
+  const auto read = std::make_shared<DiskRead>(env_.reactor);
+  transfers_.spawn(perform(read, std::move(into), position));
+  (void)co_await read->done.waitFor(kDiskPatience);
+  if (read->done.isSet()) co_return read->result;
+  read->overdue = true;
+  ++overdueReads_;
+  co_return fail(Errc::kIo, "a read of " + path_ + " hangs");
+}
+
+Task<void> DiskCache::perform(std::shared_ptr<DiskRead> read, Buffer into, uint64_t position) {
+  read->result = co_await file_->read(std::move(into), position);
+  if (read->overdue) --overdueReads_;
+  read->done.set();
+}
+
 Task<std::optional<Buffer>> DiskCache::read(Key key, uint64_t offset, uint64_t length) {
   if (const auto it = index_.find(key);
-      it != index_.end() && offset + length <= it->second.length) {
+      overdueReads_ == 0 && it != index_.end() && offset + length <= it->second.length) {
     const disk_cache::Entry entry = it->second;  // it may be evicted during the read
     Segment& segment = segments_[entry.segment];
     segment.used = env_.reactor.now();
@@ -107,7 +132,7 @@ Task<std::optional<Buffer>> DiskCache::read(Key key, uint64_t offset, uint64_t l
     const uint64_t to = std::min<uint64_t>(roundUp(offset + length, kUnitBytes), entry.length);
     const uint64_t position = entry.segment * kSegmentBytes + entry.offset + from;
     Buffer units = env_.buffers.get(to - from);
-    auto done = co_await file_->read(units, position);
+    auto done = co_await readInTime(units, position);
     if (done) {
       const std::vector<uint64_t> found = disk_cache::checksumsOf(units.bytes());
       if (std::equal(found.begin(), found.end(), &entry.checksums[from / kUnitBytes])) {
@@ -128,7 +153,8 @@ Task<std::optional<Buffer>> DiskCache::read(Key key, uint64_t offset, uint64_t l
 void DiskCache::add(Key key, Buffer piece) {
   if (index_.contains(key)) return;
   const auto length = static_cast<uint32_t>(piece.size());
-  const auto i = writingBytes_ < kMaxWritingBytes ? segmentFor(length) : std::nullopt;
+  const bool busy = overdueReads_ != 0 || writingBytes_ >= kMaxWritingBytes;
+  const auto i = busy ? std::nullopt : segmentFor(length);
   if (!i) {
     stats_.skippedBytes += length;
     return;
@@ -139,7 +165,7 @@ void DiskCache::add(Key key, Buffer piece) {
   segment.used = env_.reactor.now();
   ++segment.writes;
   writingBytes_ += length;
-  writers_.spawn(store(key, std::move(entry), std::move(piece)));
+  transfers_.spawn(store(key, std::move(entry), std::move(piece)));
 }
 
 Task<void> DiskCache::store(Key key, disk_cache::Entry entry, Buffer piece) {

@@ -29,7 +29,7 @@ class DiskCache {
   // Opens or creates the cache file in `directory`. A cache file of another size is replaced.
   // Requires: `sizeBytes` is at least one segment. Errors: those of Disk::open().
   Task<Result<void>> open(std::string directory, uint64_t sizeBytes);
-  // Finishes all writes and closes the file. Requires: no read() is in progress.
+  // Waits for the disk, and closes the file. Requires: no read() is in progress.
   Task<void> close();
   [[nodiscard]] bool isOpen() const { return file_ != nullptr; }
 
@@ -53,6 +53,11 @@ class DiskCache {
     size_t operator()(const Key& key) const { return key.low; }
   };
 
+  struct DiskRead;
+
+  // Reads from the cache file, but fails if the disk takes too long.
+  Task<Result<void>> readInTime(Buffer into, uint64_t position);
+  Task<void> perform(std::shared_ptr<DiskRead> read, Buffer into, uint64_t position);
   Task<Result<void>> openFile(uint64_t sizeBytes);
   Task<void> loadSummaries(uint32_t first, uint32_t step);
   Task<void> saveSummaries();
@@ -71,9 +76,10 @@ class DiskCache {
   std::vector<uint32_t> unfilled_;  // segments that may have room; new pieces go to the last
   std::set<uint32_t> unsaved_;      // segments whose summary on disk is out of date
   uint64_t writingBytes_ = 0;
+  size_t overdueReads_ = 0;  // while this is not 0, the disk gets no new pieces or reads
   DiskCacheStats stats_;
   Event closing_;
-  TaskScope writers_, saver_;
+  TaskScope transfers_, saver_;
 };
 
 }  // namespace cairn::client

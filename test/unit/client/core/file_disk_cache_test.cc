@@ -114,6 +114,18 @@ TEST_CASE("disk cache: a slow disk holds a bounded amount of memory") {
   CHECK(p.cache->stats().skippedBytes == 6 * kMiB);
 }
 
+TEST_CASE("disk cache: a disk that hangs is bypassed until it answers") {
+  NumberedPieces p(16 * kMiB, kBlockSize);
+  p.pass(10);
+  p.disk.options.readLatency = 60s;
+  const TimePoint start = p.c.env.reactor.now();
+  CHECK(p.pass(10) == 0);
+  CHECK(p.c.env.reactor.now() - start < 6s);
+  p.disk.options = {};
+  p.c.world.run(60s);
+  CHECK(p.pass(10) == 9);
+}
+
 TEST_CASE("disk cache: a faulty disk causes misses, but no wrong bytes") {
   NumberedPieces p(16 * kMiB, 40 * kKiB);
   p.disk.faults = {.readError = 0.05,
