@@ -116,7 +116,7 @@ Task<Result<void>> Server::start(CommandLog& log) {
   // A run grants less than one lease per nanosecond, so serials based on the clock grow from run to
   // run. If the clock was set back, reclaims report the serials that sessions have seen.
   leases_.start(now, static_cast<uint64_t>(std::max<WallNs>(env_.reactor.wallNow(), 1)));
-  leases_.fencedUnknown(state_.fenceEpoch());
+  leases_.fencedUnknown(dataFence());
   locks_.start(now);
   osds_.start();
   serving_ = true;
@@ -195,6 +195,12 @@ void Server::onDisconnected(RpcPeer& peer) {
 void Server::forgetSession(RpcPeer& peer) {
   auto newest = peerOf_.find(peerAt_.at(&peer)->session);
   if (newest != peerOf_.end() && newest->second == &peer) peerOf_.erase(newest);
+}
+
+// Restored metadata repeats old versions and epochs, but the OSDs have newer data. So until the map
+// is found, the value is one that no client has seen. Clients only test it for equality.
+MapEpoch Server::dataFence() {
+  return state_.mapLost() ? MapEpoch(env_.random.next() >> 1) : state_.fenceEpoch();
 }
 
 Task<Result<OutMessage>> Server::handle(const InMessage& request, RpcPeer& peer) {
@@ -281,8 +287,11 @@ void Server::applied(schema::Command::Reader command, const Applied& result) {
         osds_.registered(OsdId(static_cast<uint32_t>(reply.root<schema::MdsReply>().getId())));
       }
       break;
+    case Kind::MAP_LOST:
+      leases_.fencedUnknown(dataFence());
+      break;
     case Kind::MAP_FOUND:
-      leases_.fencedUnknown(state_.fenceEpoch());
+      leases_.fencedUnknown(dataFence());
       osds_.start();
       before_ = MapEpoch(UINT64_MAX);  // OSDs that appear later start no new search
       break;
@@ -298,7 +307,7 @@ void Server::applied(schema::Command::Reader command, const Applied& result) {
       break;
     case Kind::SESSION_END: {
       const SessionId session{mutation.getSessionEnd().getSession()};
-      if (mutation.getSessionEnd().getExpired()) leases_.fenced(session, state_.fenceEpoch());
+      if (mutation.getSessionEnd().getExpired()) leases_.fenced(session, dataFence());
       sessions_.remove(session);
       keyOf_.erase(session);
       unreached_.forget(session);

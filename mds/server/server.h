@@ -232,6 +232,8 @@ class Server final : public RpcHandler {
   void applied(schema::Command::Reader command, const Applied& result);
   void afterGroup();
   Task<void> tick();
+  // The Attr.dataFence for files whose data may just have changed without a commit.
+  MapEpoch dataFence();
   Task<void> watchSpace();
   Task<void> keepProgress();
   Task<void> checkpoints();
