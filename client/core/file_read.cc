@@ -11,7 +11,8 @@ namespace cairn::client {
 Task<Result<std::vector<Buffer>>> File::read(Handle& handle, uint64_t offset, uint32_t length,
                                              Reading how) {
   KernelFiles::PageWait pages;
-  if (how.intoPages) pages = {roundDown(offset, kBlockSize), roundUp(offset + length, kBlockSize)};
+  if (how.intoPages)
+    pages = {roundDown(offset, pageBytes()), roundUp(offset + length, pageBytes())};
   PageRequest request(kernel_, pages);
   while (true) {
     // The file may be opened for mapping while this read waits.

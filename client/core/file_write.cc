@@ -33,7 +33,7 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
   KernelFiles::PageWait pages;
   if (how.fromMapping || how.intoPages) {
     urgency = how.fromMapping ? Urgency::kFromMapping : Urgency::kLocksPages;
-    pages = {roundDown(offset, kBlockSize), roundUp(offset + data.size(), kBlockSize), true};
+    pages = {roundDown(offset, pageBytes()), roundUp(offset + data.size(), pageBytes()), true};
   }
   PageRequest request(kernel_, pages);
   const uint64_t lossesBefore = kernel_.losses();

@@ -7,6 +7,8 @@
 // hooks. Each hook may be empty. Only a hook that returns a Task may wait.
 #pragma once
 
+#include <unistd.h>
+
 #include <functional>
 #include <optional>
 #include <string>
@@ -17,6 +19,11 @@
 #include "common/reactor/task.h"
 
 namespace cairn::client {
+
+// The size of the kernel's pages. On arm64, a page can be larger than a block.
+inline uint64_t pageBytes() {
+  return static_cast<uint64_t>(::getpagesize());
+}
 
 // The kernel's state of regular files: cached pages, cached sizes, and closes that the kernel has
 // not yet reported to the mount. A mount has only one KernelFiles, even if a layer (client/views)

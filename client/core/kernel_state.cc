@@ -60,7 +60,7 @@ void KernelState::pagesDropped(uint64_t losses) {
 
 // Keeps only the bytes in the file's old last page. The pages after it cannot be mapped yet.
 void KernelState::guardAppend(uint64_t offset, Bytes data) {
-  const Bytes first = data.first(std::min(data.size(), roundUp(offset, kBlockSize) - offset));
+  const Bytes first = data.first(std::min(data.size(), roundUp(offset, pageBytes()) - offset));
   if (first.empty()) return;
   guard_ =
       std::make_unique<Guard>(Guard{{offset, offset + data.size()}, {first.begin(), first.end()}});

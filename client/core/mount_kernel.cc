@@ -56,7 +56,7 @@ void MountKernel::endGuard(InodeId ino) {
 bool MountKernel::copyLosesStores(InodeId ino, uint64_t from, uint64_t to) const {
   auto file = table_.find(ino);
   if (!file || !file->mapped()) return false;
-  return from % kBlockSize != 0 || (to % kBlockSize != 0 && to < file->size());
+  return from % pageBytes() != 0 || (to % pageBytes() != 0 && to < file->size());
 }
 
 std::vector<KernelFiles::PageWait> MountKernel::pageWaits(InodeId ino) const {

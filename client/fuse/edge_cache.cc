@@ -114,7 +114,7 @@ Task<void> FuseEdge::writeFailed(InodeId ino, OpenFile& file, uint32_t caller, u
 Task<std::optional<uint64_t>> FuseEdge::dropCachedEnd(InodeId ino, std::optional<uint64_t> again) {
   std::optional<uint64_t> end = files_.takeCachedEnd(ino);
   if (again) end = std::min(*again, end.value_or(*again));
-  if (end && mounted_) co_await drops_.drop(ino, {roundDown(*end, kBlockSize), UINT64_MAX});
+  if (end && mounted_) co_await drops_.drop(ino, {roundDown(*end, pageBytes()), UINT64_MAX});
   co_return end;
 }
 
@@ -122,11 +122,11 @@ Task<void> FuseEdge::settleAppend(InodeId ino) {
   const auto append = files_.guardedAppend(ino);
   if (!append) co_return;
   co_await raiseSize(ino, append->to);
-  const uint64_t page = roundDown(append->from, kBlockSize);
-  if (mounted_) co_await drops_.drop(ino, {page, page + kBlockSize});
+  const uint64_t page = roundDown(append->from, pageBytes());
+  if (mounted_) co_await drops_.drop(ino, {page, page + pageBytes()});
   if (files_.writeWaits(ino)) {  // the drop has skipped the pages of those writes
     co_await files_.writesAdmitted(ino);
-    if (mounted_) co_await drops_.drop(ino, {page, page + kBlockSize});
+    if (mounted_) co_await drops_.drop(ino, {page, page + pageBytes()});
   }
   // If the appending process was killed, the next append may have begun.
   if (files_.guardedAppend(ino) == append) files_.endGuard(ino);
