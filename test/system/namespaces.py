@@ -161,8 +161,8 @@ class Programs:
         with os.fdopen(ours) as f:
             check(f.readline().startswith("ready"), f"{program} does not start")
 
-    def mount(self, program):
-        self.start(program, CAIRN, "mount", "--foreground", self.mds, self.mounts[program])
+    def mount(self, program, *options):
+        self.start(program, CAIRN, "mount", "--foreground", *options, self.mds, self.mounts[program])
 
     def umount(self, program):
         sh(["umount", self.mounts[program]], timeout=60)
