@@ -97,8 +97,8 @@ class Mount final : public Filesystem {
   Attr see(const ServerAttr& a) { return access_.shown(files_.see(a)); }
   Task<Result<Attr>> make(MakeRequest what);
   bool hasNoXattrs(InodeId ino);
-  // Returns the session in which the handle `lock` took its file locks (see Filesystem::link), or
-  // nullopt if `lock` is null.
+  // `lock` is a handle through which the caller holds a file lock (see Filesystem::link). Returns
+  // the current session, or nullopt if `lock` is null. Fails if the file lock was lost.
   Result<std::optional<SessionId>> sessionOf(const std::shared_ptr<Handle>& lock) const;
   Task<Result<void>> sendHeld(InodeId ino);
   Task<Result<void>> storeReplacement(InodeId parent, std::string name, InodeId newParent,

@@ -60,7 +60,8 @@ class Backups {
   // Errors: kCorrupt (the metadata is damaged), kNoSpace, kNotSupported (no dump directory),
   // kCanceled.
   Task<Result<Backup>> make();
-  // Reads part of a dump. Returns an empty string at the end of the dump. Errors: kNotFound.
+  // Reads part of a dump. Returns an empty string at the end of the dump.
+  // Errors: kNotFound; kInvalid if the name is not that of a dump.
   Task<Result<std::string>> read(std::string name, uint64_t offset);
 
   // For `cairn status`: the metadata damage that a dump found. Empty again once a dump succeeds.
@@ -71,9 +72,10 @@ class Backups {
 
  private:
   Task<Result<Backup>> makeAlone();
-  // Lists the dumps whose names are greater than `after`, sorted by name. Only listed dumps count
-  // for the schedule and may be deleted. Leaves out files that were named by hand, names that are
-  // dated in the future, and files whose header is unreadable or names another cluster.
+  // Lists the dumps whose names are greater than `after`, sorted by name. Leaves out files that
+  // were named by hand, names that are dated in the future, and files whose header is unreadable or
+  // names another cluster.
+  // run() uses this list to decide whether a dump is due. prune() deletes only dumps in this list.
   Task<Result<std::vector<Backup>>> list(std::string after);
   Task<void> prune();
   void note(const Result<Backup>& made);

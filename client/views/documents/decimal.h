@@ -19,7 +19,7 @@ class Decimal {
   std::strong_ordering operator<=>(const Decimal& other) const;
 
   [[nodiscard]] bool isInteger() const { return exponent_ >= 0; }
-  // Returns the number if it is an integer from 0 to 2^64 - 1, and otherwise null.
+  // Returns the number if it is an integer from 0 to 2^64 - 1, and otherwise nullopt.
   [[nodiscard]] std::optional<uint64_t> toUnsigned() const;
   // True if this number can be the divisor in isMultipleOf(): it is positive and has at most 18
   // significant digits.
