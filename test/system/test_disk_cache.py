@@ -49,7 +49,7 @@ def read_all(cluster: Cluster, files: dict[str, bytes]) -> dict[str, int]:
 
 def write_and_die(cluster: Cluster, files: dict[str, bytes], name: str) -> None:
     """Changes a file at the OSDs, but not at the MDS. A handle's first write is committed for the audit trail."""
-    with mounted(cluster, "writer", "flush_age=10m") as (top, process), mmap.mmap(-1, BLOCK) as block:
+    with mounted(cluster, "writer", "flush_age=600s") as (top, process), mmap.mmap(-1, BLOCK) as block:
         fd = os.open(f"{top}/{name}", os.O_WRONLY | os.O_DIRECT)
         block[:] = files[name][:BLOCK]
         os.pwrite(fd, block, 0)
@@ -68,7 +68,7 @@ def refused(command: list[str], words: str) -> None:
     check(told.returncode == 1 and words in told.stderr, f"{command} is refused with '{words}': {told.stderr}")
 
 
-with Cluster("disk_cache", osds=1, replicas=1, osd_size="256MiB") as c:
+with Cluster("disk_cache", osds=1, replicas=1, osd_size="512MiB") as c:
     expected = {name: DICE.randbytes(size) for name, size in SIZES.items()}
     for file, content in expected.items():
         write(f"{c.mount}/{file}", content)

@@ -89,6 +89,7 @@ void FakeCluster::remount() {
   if (fs) {
     CHECK(run(fs->unmount()));
     fs.reset();
+    mds.leases.clear();  // they end with the session
   }
   auto mounted = run(Filesystem::mount(env, options, {"/mnt", "client", 1}));
   REQUIRE(mounted);
