@@ -18,6 +18,13 @@ namespace {
 constexpr uint32_t kStretch = 16 * kBlockSize;  // bytes per write
 constexpr size_t kStretches = 160;
 
+// The word at offset `at` of a write. A quarter of each block repeats the write's number, and the
+// rest looks random. So a pool compresses the data, but still fills up.
+uint64_t fillerWord(uint64_t number, size_t at) {
+  if (number == 0 || at % kBlockSize < kBlockSize / 4) return number;
+  return SeededRandom(number * kStretch + at).next();
+}
+
 // An application that writes with O_DIRECT and tracks the possible contents of each block.
 class Filler {
  public:
@@ -51,7 +58,7 @@ class Filler {
   [[nodiscard]] size_t refused() const { return refused_; }
 
  private:
-  // Each block is filled with one number; 0 is a hole.
+  // Each block has the number of its write; 0 is a hole.
   struct Block {
     uint64_t now = 0;
     std::optional<uint64_t> orElse = {};  // the number of a refused write
@@ -60,7 +67,10 @@ class Filler {
   Task<void> write(std::shared_ptr<client::Handle> h, size_t stretch) {
     const uint64_t number = ++written_;
     Buffer data = env_.buffers.get(kStretch);
-    for (size_t at = 0; at < kStretch; at += 8) std::memcpy(data.data() + at, &number, 8);
+    for (size_t at = 0; at < kStretch; at += 8) {
+      const uint64_t word = fillerWord(number, at);
+      std::memcpy(data.data() + at, &word, 8);
+    }
     auto done = co_await fs_.write(h, stretch * kStretch, data);
     if (!done && done.error().code != Errc::kNoSpace) {
       failure_ = "write: " + done.error().text();
@@ -92,8 +102,10 @@ class Filler {
       uint64_t number = 0;
       std::memcpy(&number, got.data() + i * kBlockSize, 8);
       bool whole = true;
-      for (size_t at = 0; at < kBlockSize; at += 8)
-        whole &= std::memcmp(got.data() + i * kBlockSize + at, &number, 8) == 0;
+      for (size_t at = i * kBlockSize; at < (i + 1) * kBlockSize; at += 8) {
+        const uint64_t word = fillerWord(number, at);
+        whole &= std::memcmp(got.data() + at, &word, 8) == 0;
+      }
       if (!whole || (number != block.now && number != block.orElse)) {
         failure_ = name_ + ": block " + std::to_string(stretch * 16 + i) + " holds " +
                    std::to_string(number) + (whole ? "" : ", in part") + ", not " +
@@ -166,10 +178,9 @@ class FullRun : public Load {
 }  // namespace
 
 TEST_CASE("full: writes are refused, nothing else is wrong, and room comes back") {
-  size_t refused = 0;
-  forSeeds(4, [&](uint64_t seed) {
+  forSeeds(4, [](uint64_t seed) {
     ClusterOptions options = copiesOrShards(seed, seed / 2 % 2);
-    options.storeBytes = options.striped ? 16 * kMiB : 24 * kMiB;
+    options.storeBytes = options.striped ? 9 * kMiB : 14 * kMiB;
     FullRun run(seed, options);
     SimCluster& c = run.cluster;
     run.begin(200);
@@ -177,12 +188,11 @@ TEST_CASE("full: writes are refused, nothing else is wrong, and room comes back"
     while (run.go(upTo(c.world, 2s)))
       if (!calm) c.world.chance(0.5) ? killDaemon(run) : disturb(run, 2s);
     run.finish();
-    refused += run.refused();
+    CHECK(run.refused() > 0);
     c.world.run(5s);
     c.waitForService();
     run.check();
   });
-  if (!numberOf("CAIRN_SEED")) CHECK(refused > 0);
 }
 
 }  // namespace cairn::sim::test

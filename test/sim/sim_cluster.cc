@@ -39,7 +39,8 @@ SimCluster::SimCluster(uint64_t seed, ClusterOptions options) : SimCluster(seed,
   if (options_.striped) makeStripedPool(*options_.striped);
   // Some runs have a quota without limits, so that its counting and reservations meet all faults.
   if (seed % 3 == 2) administer([](auto m) { m.initQuotaSet().setDir(kRootInode.value); });
-  if (options_.compresses && seed % 2 == 1)
+  // Many scenarios choose the kind of pool by `seed % 2`, and both kinds must be compressed.
+  if (options_.compresses && seed % 4 < 2)
     administer([&](schema::Mutation::Builder m) {
       auto set = m.initPoolSet();
       set.setName(options_.striped ? kStripedPool : "default");

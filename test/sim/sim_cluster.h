@@ -50,7 +50,7 @@ struct ClusterOptions {
   [[nodiscard]] size_t width() const {
     return striped ? size_t{striped->data} + striped->parity : replicas;
   }
-  bool compresses = true;  // if true, the pool has compression in runs with an odd seed
+  bool compresses = true;  // if true, the pool has compression in half of the runs
 };
 
 class SimCluster {
