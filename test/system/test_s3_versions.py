@@ -278,6 +278,33 @@ def lifecycle_rules() -> None:
     refused("NoSuchLifecycleConfiguration", two.s3.get_bucket_lifecycle_configuration, Bucket=b.name)
 
 
+def rules_spare_the_target_of_a_mirror() -> None:
+    copied, demoted, control = (Bucket(name, "") for name in ("mirror-copied", "mirror-demoted", "mirror-control"))
+    for b in (copied, demoted, control):
+        b.put("k")
+        b.rules({"Expiration": EXPIRED, "AbortIncompleteMultipartUpload": {"DaysAfterInitiation": 1}})
+    upload = s3.create_multipart_upload(**demoted.at("u"))["UploadId"]
+    stale = f"{demoted.top}/.cairn-s3/{int(upload[:16], 16) - 2 * DAY_NS:016x}{upload[16:]}"
+    os.rename(f"{demoted.top}/.cairn-s3/{upload}", stale)
+    source, target = f"{c.mount}/primary", f"{c.mount}/standby"
+    os.mkdir(source)
+    os.rename(copied.top, f"{source}/{copied.name}")
+    c.cairn("mirror", "set", source, target)
+    c.cairn("mirror", "run", "--once", source, target)
+    c.cairn("mirror", "set", demoted.top, f"{c.mount}/unused")
+    c.cairn("mirror", "demote", demoted.top)
+    due = (f"{target}/{copied.name}/k", f"{demoted.top}/k", stale)
+    with gateway(c, s3_root="/standby", s3_lifecycle_interval="100ms"), gateway(c, s3_lifecycle_interval="100ms"):
+        for _ in range(3):
+            control.put("k")
+            eventually(lambda: not os.path.exists(f"{control.top}/k"), "other buckets are swept")
+        check(all(map(os.path.exists, due)), "nothing expires in a target")
+        c.cairn("mirror", "run", "--once", source, target)
+        for top in (target, demoted.top):
+            c.cairn("mirror", "promote", top)
+        eventually(lambda: not any(map(os.path.exists, due)), "the rules apply after a promotion")
+
+
 with Cluster("s3_versions", osds=1, replicas=1) as c:
     os.mkdir(f"{c.mount}/s3")
     sections = (f"[{n}]\naws_access_key_id = {n}\naws_secret_access_key = {n * 4}\n" for n in ("user", "admin"))
@@ -287,6 +314,6 @@ with Cluster("s3_versions", osds=1, replicas=1) as c:
         s3 = one.s3
         for test in (versions_agree_with_a_model, copies_and_tags, mounts_change_only_the_current_version,
                      interrupted_changes_lose_nothing, a_waiting_upload_obeys_new_versioning, races_and_a_kill_lose_nothing,
-                     a_full_bucket_can_be_emptied, object_lock, lifecycle_rules):
+                     a_full_bucket_can_be_emptied, object_lock, lifecycle_rules, rules_spare_the_target_of_a_mirror):
             say(test.__name__)
             test()

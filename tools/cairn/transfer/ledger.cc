@@ -6,17 +6,13 @@
 #include "common/base/codec.h"
 #include "common/base/text.h"
 #include "tools/cairn/snapshot_list.h"
+#include "tools/cairn/transfer/ledger_names.h"
 
 namespace cairn::tools::transfer {
 
 namespace {
 
-constexpr const char* kLedgers = ".transfers";
 constexpr const char* kTaking = "taking";
-
-std::string xattrOfNote(const std::string& note) {
-  return "trusted." + note;
-}
 
 std::string idNote(uint64_t snapshot) {
   return "id." + std::to_string(snapshot);
@@ -40,7 +36,7 @@ Task<Result<void>> Ledger::hold(Site& site, Directory dir, Work work, Duration p
     co_return fail(Errc::kInvalid,
                    quotedName(dir.path) +
                        " holds the filesystem's own files; name a directory below the root");
-  auto file = co_await lockFile(site, all->ino, std::to_string(dir.ino.value), dir.path, patience);
+  auto file = co_await lockFile(site, all->ino, ledgerName(dir.ino), dir.path, patience);
   CO_TRY(file);
   Ledger ledger(site, dir, file->attr.ino);
   auto done = co_await ledger.settle();
@@ -51,7 +47,7 @@ Task<Result<void>> Ledger::hold(Site& site, Directory dir, Work work, Duration p
 
 Task<Result<Ledger>> Ledger::open(Site& site, Directory dir) {
   auto file = co_await site.fs.lookup(kRootInode, kLedgers);
-  if (file) file = co_await site.fs.lookup(file->ino, std::to_string(dir.ino.value));
+  if (file) file = co_await site.fs.lookup(file->ino, ledgerName(dir.ino));
   CO_TRY(file);
   co_return Ledger(site, dir, file->ino);
 }

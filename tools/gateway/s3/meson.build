@@ -3,7 +3,7 @@ s3_lib = static_library('cairn_s3',
     'history.cc', 'lifecycle.cc', 'lifecycle_xml.cc', 'list_ops.cc', 'listing.cc', 'object_ops.cc', 'objects.cc',
     'payload.cc', 'protection.cc', 'record.cc', 'request.cc', 'routes.cc', 'service.cc', 'setting_ops.cc',
     'signature.cc', 'store.cc', 'sweep.cc', 'tags.cc', 'text.cc', 'upload.cc', 'upload_ops.cc', 'version.cc',
-    'version_listing.cc', 'version_ops.cc', 'versioning.cc', 'xml_body.cc', 'xml_tree.cc'),
+    'version_listing.cc', 'version_ops.cc', 'versioning.cc', 'xml_body.cc', 'xml_tree.cc', '../../cairn/mirror/records.cc'),
   override_options: edge_options,
   cpp_pch: '../../../common/pch/common_pch.h', include_directories: root_inc,
   dependencies: [dep_gateway, dep_isal, dep_pugixml])

@@ -4,6 +4,8 @@
 
 #include "common/logging/log.h"
 #include "common/metrics/metrics.h"
+#include "tools/cairn/mirror/records.h"
+#include "tools/cairn/transfer/ledger_names.h"
 #include "tools/gateway/s3/lifecycle.h"
 #include "tools/gateway/s3/listing.h"
 #include "tools/gateway/s3/objects.h"
@@ -20,6 +22,37 @@ VersionFacts factsOf(const Object& object) {
   return {.createdMs = std::max(object.attr.mtimeNs, object.attr.btimeNs) / kMillisecondNs,
           .size = object.attr.size,
           .tags = object.record.tags};
+}
+
+Task<Outcome<bool>> isMirrorTarget(Store& store, InodeId ledgers, InodeId dir) {
+  using tools::mirror::Membership;
+  using tools::mirror::Role;
+  auto ledger = co_await store.find(ledgers, tools::transfer::ledgerName(dir));
+  CO_TRY(ledger);
+  if (!*ledger) co_return false;
+  auto note =
+      co_await store.attribute((*ledger)->ino, tools::transfer::xattrOfNote(Membership::kNote));
+  CO_TRY(note);
+  if (note->empty()) co_return false;
+  auto member = tools::mirror::decode<Membership>(*note);
+  CO_TRY(member);
+  co_return member->role == Role::kTarget || member->role == Role::kDemoted;
+}
+
+// True if `dir` or a directory above it is the target of a mirror. The mirror copies the rules to
+// its target, but any change there makes all later rounds fail.
+Task<Outcome<bool>> inMirrorTarget(Store& store, InodeId dir) {
+  auto ledgers = co_await store.findDirectory(kRootInode, tools::transfer::kLedgers);
+  CO_TRY(ledgers);
+  if (!*ledgers) co_return false;
+  while (dir != kRootInode) {
+    auto target = co_await isMirrorTarget(store, (*ledgers)->ino, dir);
+    if (!target || *target) co_return target;
+    auto attr = co_await store.fs.getattr(dir);
+    CO_TRY(attr);
+    dir = attr->parent;
+  }
+  co_return false;
 }
 
 class BucketSweep {
@@ -55,6 +88,9 @@ class BucketSweep {
     auto document = co_await store_.attribute(bucket_.attr().ino, kLifecycleXattr);
     CO_TRY(document);
     if (document->empty()) co_return false;
+    auto standby = co_await inMirrorTarget(store_, bucket_.attr().ino);
+    CO_TRY(standby);
+    if (*standby) co_return false;
     if (*document != document_) {
       auto rules = Lifecycle::parse(*document);
       CO_TRY(rules);

@@ -1,6 +1,6 @@
 // A *sweep* applies the lifecycle rules of all buckets once. It keeps no state. Before each
 // removal, it locks the key and checks the rules again. So a gateway may be killed during a sweep,
-// and several gateways may sweep at once.
+// and several gateways may sweep at once. A sweep skips the buckets in a mirror's target.
 // One reactor thread.
 #pragma once
 
