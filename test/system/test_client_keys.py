@@ -66,6 +66,29 @@ def commands() -> None:
     c.admin("fsck", "--key", key("ops"))
 
 
+def transfers() -> None:
+    def too_weak(*words: str, stream: bytes = b"") -> None:
+        r = subprocess.run([CAIRN, *words, key("laptop")], input=stream, capture_output=True, timeout=60, check=False)
+        check(r.returncode == 1 and b"use a key with the role admin" in r.stderr, f"{words} should name the role: {r}")
+        check(not os.listdir(target), f"{words} leaves the target unchanged")
+
+    source, target = f"{c.mount}/source", f"{c.mount}/target"
+    run = ("mirror", "run", "--once", source, target, "--target-key")
+    os.mkdir(source)
+    c.cairn("mirror", "set", source, target)
+    c.cairn(*run, key("ops"))
+    (base,) = os.listdir(f"{source}/.snap")
+    os.mkdir(f"{source}/new")
+    os.mkdir(f"{source}/.snap/next")
+    changes = subprocess.check_output([CAIRN, "snapshot", "send", f"{source}@next", "--since", base], timeout=60)
+    too_weak("snapshot", "receive", target, "--key", stream=changes)
+    too_weak(*run)
+    too_weak("mirror", "promote", target, "--key")
+    c.cairn(*run, key("ops"))
+    check(os.listdir(target) == ["new"], "the target accepts rounds after a refused promotion")
+    c.cairn("mirror", "promote", target, "--as-is", "--key", key("laptop"))
+
+
 def roles(laptop: Path, backup: Path) -> None:
     write(laptop / "file", DATA)
     (laptop / ".snap/kept").mkdir()
@@ -135,6 +158,7 @@ def rotation() -> None:
 
 with Cluster("client_keys", osds=2, replicas=2, osd_size="512MiB") as c:
     commands()
+    transfers()
     with mounted("laptop") as writer, mounted("backup") as reader:
         roles(writer, reader)
         c.admin("mds", "dump", f"{c.root}/dump")

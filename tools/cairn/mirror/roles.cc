@@ -114,6 +114,11 @@ Task<Result<void>> promoteAt(bool asIs, Site& site, Directory dir) {
     std::cout << quotedName(dir.path) << " is a source already\n";
     co_return {};
   }
+  if (member->role == Role::kTarget && !asIs) {
+    auto allowed = transfer::checkSnapshotRight(site, dir.path);
+    if (!allowed) allowed.error().message += ", or add --as-is to keep the files as they are";
+    CO_TRY(allowed);
+  }
   CO_TRY(co_await ledger->set(kFenceNote, "1"));
   co_return co_await afterRound(site, dir, std::bind_front(becomeSource, asIs));
 }

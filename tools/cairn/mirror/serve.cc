@@ -29,6 +29,7 @@ class TargetRound {
     CO_TRY(offer);
     offer_ = std::move(*offer);
     startNs_ = site.fs.mdsTimeNs();
+    CO_TRY(transfer::checkSnapshotRight(site, to_.path));
     CO_TRY(co_await checkAncestors(site));
     auto found = co_await site.fs.lookup(to_.parent, to_.name);
     if (failedWith(found, Errc::kNotFound))

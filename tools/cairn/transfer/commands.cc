@@ -107,6 +107,7 @@ Task<Result<void>> writeStream(Site& site, const Request& request, ByteSink sink
 
 Task<Result<void>> receiveSnapshot(Site& site, const Request& request) {
   const Destination& to = request.to;
+  CO_TRY(checkSnapshotRight(site, to.path));
   StreamInput input(site, standardInput(site.env.reactor));
   CO_TRY(co_await input.start());
   if (input.base) {

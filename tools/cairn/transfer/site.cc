@@ -7,6 +7,7 @@
 #include "common/base/snapshot_inodes.h"
 #include "common/base/text.h"
 #include "common/daemon/daemon.h"
+#include "common/wire/cluster_key.h"
 #include "tools/cairn/snapshot_list.h"
 
 namespace cairn::tools::transfer {
@@ -69,6 +70,14 @@ Task<Result<Snapshot>> findSnapshot(Site& site, Directory dir, std::string name)
     if (!s.getRemoved() && nameText(s.getName()) == name)
       co_return Snapshot{name, top, s.getNumber(), s.getTimeNs(), liveOf(list) != dir.ino};
   co_return fail(missing);
+}
+
+Result<void> checkSnapshotRight(const Site& site, const std::string& path) {
+  const ClusterKeys* keys = site.env.keys;
+  if (keys == nullptr || keys->own().checkRole(KeyRole::ADMIN)) return {};
+  return fail(Errc::kPermission,
+              quotedName(path) + ": this command takes snapshots, but its key has the role " +
+                  roleName(keys->own().role) + "; use a key with the role admin");
 }
 
 Task<Result<Snapshot>> takeSnapshot(Site& site, Directory dir, std::string name) {

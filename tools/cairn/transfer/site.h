@@ -42,6 +42,9 @@ struct Snapshot {
 
 // Finds DIR/.snap/NAME. Errors: kNotFound.
 Task<Result<Snapshot>> findSnapshot(Site& site, Directory dir, std::string name);
+// Fails with kPermission if this process's key may not take and drop snapshots. `path` is used only
+// in the message.
+Result<void> checkSnapshotRight(const Site& site, const std::string& path);
 Task<Result<Snapshot>> takeSnapshot(Site& site, Directory dir, std::string name);
 Task<Result<void>> dropSnapshot(Site& site, InodeId dir, std::string name);
 
