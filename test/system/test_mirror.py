@@ -75,9 +75,9 @@ def signal_receiver(number: int) -> None:
 
 
 @contextlib.contextmanager
-def runner(*options: str) -> Iterator[subprocess.Popen[str]]:
+def runner(*options: str, top: str = "src") -> Iterator[subprocess.Popen[str]]:
     """Ends with kill -9."""
-    with subprocess.Popen([CAIRN, "mirror", "run", "src", *run_words["src"], *options], stderr=subprocess.PIPE, text=True) as process:
+    with subprocess.Popen([CAIRN, "mirror", "run", top, *run_words[top], *options], stderr=subprocess.PIPE, text=True) as process:
         try:
             yield process
         finally:
@@ -227,6 +227,20 @@ def failover() -> None:
     check(sorted(os.listdir(COPY)) == ["f", "mine", "new"], "the promoted target has other files")
 
 
+def replaced_directories() -> None:
+    set_target("src", COPY, "--every=1s")
+    once()
+    run_words[COPY] = ["src"]
+    with runner() as sending, runner(top=COPY) as waiting:
+        eventually(lambda: status()["running"] and status(COPY)["running"], "the runners start")
+        for top, process in (("src", sending), (COPY, waiting)):
+            os.rename(top, f"{top}.bad")
+            os.mkdir(top)
+            said = process.communicate(timeout=60)[1]
+            check(process.returncode == 1 and "names another directory" in said, f"{top}: {process.returncode} {said}")
+    check(not status("src.bad")["healthy"], "the mirror of a replaced directory is healthy")
+
+
 def quick_cluster(name: str) -> Cluster:
     """Small logs shorten the start, and a short lease shortens the wait for a killed process."""
     cluster = Cluster(name, osds=1, replicas=1, osd_size="512MiB")
@@ -238,7 +252,7 @@ def quick_cluster(name: str) -> Cluster:
 
 with quick_cluster("mirror_near") as near, quick_cluster("mirror_far") as far:
     write(f"{near.root}/shell", SHELL.encode())
-    for part in (rounds, refusals, broken_links, seeded_and_full, failover):
+    for part in (rounds, refusals, broken_links, seeded_and_full, failover, replaced_directories):
         say(part.__name__)
         os.makedirs(f"{near.mount}/{part.__name__}/src")
         os.mkdir(f"{far.mount}/{part.__name__}")

@@ -16,7 +16,8 @@ namespace {
 // Runs the rounds of one mirror, while it holds kRunnerLock.
 class Runner {
  public:
-  Runner(UringReactor& reactor, const Arguments& args) : reactor_(reactor), args_(args) {}
+  Runner(Env& env, UringReactor& reactor, const Arguments& args)
+      : env_(env), reactor_(reactor), args_(args) {}
 
   Task<Result<void>> run(Site& site, Directory dir) {
     auto ledger = co_await openMirror(site, dir);
@@ -27,7 +28,7 @@ class Runner {
     do {  // a lost session takes the lock with it
       site.expired = false;
       done = co_await lockAndRun(*ledger);
-    } while (site.expired && !args_.once && !stop_.isSet());
+    } while (site.expired && !args_.once && !replaced_ && !stop_.isSet());
     reactor_.closeSignals();
     co_await signals.join();
     co_return done;
@@ -60,9 +61,9 @@ class Runner {
   }
 
   Task<Result<void>> repeat(Ledger& ledger) {
-    constexpr Duration kFirstRetry = 5s;
+    constexpr Duration kFirstRetry = 5s, kPathCheckInterval = 5s;
     Duration retry = kFirstRetry;
-    TimePoint due;
+    TimePoint due, pathCheckDue;
     std::optional<Settings> used;
     while (!stop_.isSet() && !ledger.site.expired) {
       auto member = co_await load<Membership>(ledger);
@@ -74,12 +75,18 @@ class Runner {
         if (std::exchange(due, TimePoint::max()) != TimePoint::max())
           std::cout << "waiting until the directory is a source and has a target" << std::endl;
         used.reset();
+        if (reactor_.now() >= pathCheckDue) {
+          pathCheckDue = reactor_.now() + kPathCheckInterval;
+          if (auto same = co_await checkPath(ledger.dir); replaced_) co_return same;
+        }
       } else if (reactor_.now() >= due || used != *settings) {
         used = *settings;
         const Duration every = settings->inRange() ? settings->every : Settings().every;
         due = reactor_.now() + every;
         if (auto done = co_await round(ledger)) {
           retry = kFirstRetry;
+        } else if (replaced_) {
+          co_return done;
         } else {
           printError(done.error());
           retry = std::min(retry, every);
@@ -93,11 +100,24 @@ class Runner {
 
   Task<Result<void>> round(Ledger& ledger) {
     CO_TRY(co_await checkSource(ledger));
-    auto done = co_await Ledger::hold(ledger.site, ledger.dir,
-                                      std::bind_front(&Runner::connectAndSend, this));
+    auto done = co_await checkPath(ledger.dir);
+    if (done)
+      done = co_await Ledger::hold(ledger.site, ledger.dir,
+                                   std::bind_front(&Runner::connectAndSend, this));
     // The caller prints the round's error, also if it cannot be stored.
     if (!done && !stop_.isSet()) (void)co_await noteFailure(ledger, done.error());
     co_return done;
+  }
+
+  // A path that cannot be resolved does not set `replaced_`: its mount or cluster may come back.
+  Task<Result<void>> checkPath(Directory dir) {
+    auto ino = co_await resolveDirectory(env_, dir.path);
+    CO_TRY(ino);
+    if (*ino == dir.ino) co_return {};
+    replaced_ = true;
+    co_return fail(Errc::kStale, quotedName(dir.path) +
+                                     " now names another directory; check it with `cairn mirror "
+                                     "status`, and start the runner again");
   }
 
   static Task<Result<Membership>> checkSource(Ledger& ledger) {
@@ -161,17 +181,19 @@ class Runner {
     co_return {};
   }
 
+  Env& env_;
   UringReactor& reactor_;
   const Arguments& args_;
   Event stop_{reactor_};
   std::optional<Link> link_;  // during a round
   std::string kept_;          // the last Progress::kept that was announced
+  bool replaced_ = false;     // true once the path has named another directory
 };
 
 }  // namespace
 
 Task<Result<void>> runMirror(Env& env, UringReactor& reactor, const Arguments& args) {
-  Runner runner(reactor, args);
+  Runner runner(env, reactor, args);
   co_return co_await withDirectory(env, args.dir, std::bind_front(&Runner::run, &runner));
 }
 

@@ -15,7 +15,10 @@ namespace cairn::tools::mirror {
 
 namespace {
 
-Task<Result<void>> enterDirectory(Env& env, std::string path, MountEntry mount, DirectoryWork work,
+// The Env has the key of the cluster in which the directory was found.
+using FoundWork = std::function<Task<Result<void>>(Env&, const MountEntry&, InodeId)>;
+
+Task<Result<void>> enterDirectory(Env& env, std::string path, MountEntry mount, FoundWork work,
                                   int linksLeft) {
   MdsConnection mds(env, mount.servers);
   auto walked = co_await walk(mds, mount);
@@ -25,9 +28,7 @@ Task<Result<void>> enterDirectory(Env& env, std::string path, MountEntry mount, 
     if (!S_ISDIR(walked->file.mode) || inSnapshot(walked->file.ino))
       co_return fail(Errc::kInvalid,
                      quotedName(path) + " is a file, or lies in a snapshot; name a directory");
-    co_return co_await transfer::withSite(env, mount.servers, "cairn mirror", [&](Site& site) {
-      return work(site, {path, walked->file.ino});
-    });
+    co_return co_await work(env, mount, walked->file.ino);
   }
   if (linksLeft == 0) co_return fail(Errc::kLoop, quotedName(path) + ": too many symbolic links");
   auto next = enterMount(walked->elsewhere);
@@ -40,13 +41,31 @@ Task<Result<void>> enterDirectory(Env& env, std::string path, MountEntry mount, 
   co_return co_await enterDirectory(there, path, *next, work, linksLeft - 1);
 }
 
-}  // namespace
-
-Task<Result<void>> withDirectory(Env& env, std::string path, DirectoryWork work) {
+Task<Result<void>> enterPath(Env& env, std::string path, FoundWork work) {
   constexpr int kMaxLinks = 40;
   auto mount = enterMount(path);
   CO_TRY(mount);
   co_return co_await enterDirectory(env, path, *mount, work, kMaxLinks);
+}
+
+Task<Result<void>> noteInode(InodeId& found, Env&, const MountEntry&, InodeId ino) {
+  found = ino;
+  co_return {};
+}
+
+}  // namespace
+
+Task<Result<void>> withDirectory(Env& env, std::string path, DirectoryWork work) {
+  co_return co_await enterPath(env, path, [&](Env& there, const MountEntry& mount, InodeId ino) {
+    return transfer::withSite(there, mount.servers, "cairn mirror",
+                              [&work, &path, ino](Site& site) { return work(site, {path, ino}); });
+  });
+}
+
+Task<Result<InodeId>> resolveDirectory(Env& env, std::string path) {
+  InodeId found;
+  CO_TRY(co_await enterPath(env, path, std::bind_front(noteInode, std::ref(found))));
+  co_return found;
 }
 
 Task<Result<Membership>> membershipOf(Site& site, Directory dir) {

@@ -27,6 +27,8 @@ using DirectoryWork = std::function<Task<Result<void>>(Site&, Directory)>;
 // Runs `work` in a session with the cluster that is mounted at `path`. No system call reaches the
 // mount, so this works while the mount hangs.
 Task<Result<void>> withDirectory(Env& env, std::string path, DirectoryWork work);
+// Finds the same directory as withDirectory(), but opens no session.
+Task<Result<InodeId>> resolveDirectory(Env& env, std::string path);
 
 // Returns a record with default values if the note does not exist.
 template <class Record>
