@@ -90,8 +90,9 @@ Task<Result<void>> Ledger::set(std::string note, std::string value) {
 Task<Result<Snapshot>> Ledger::takeReceived(Step sent) {
   CO_TRY(co_await set(kTaking, encodeStep(sent)));
   auto taken = co_await takeSnapshot(site, dir, sent.name);
-  // Without an answer, the snapshot may exist.
-  if (!taken && !taken.error().retryable()) CO_TRY(co_await set(kTaking, ""));
+  // Without an answer, the snapshot may exist. A metadata group reports a lost answer as kIo.
+  if (!taken && !taken.error().retryable() && !failedWith(taken, Errc::kIo))
+    CO_TRY(co_await set(kTaking, ""));
   if (taken) CO_TRY(co_await settle());
   co_return taken;
 }
