@@ -129,6 +129,10 @@ Task<Result<void>> RequestGate::catchUp(const Context& ctx) {
 
 Task<Result<Served>> RequestGate::admit(const Context& ctx, Need need,
                                         std::optional<ChunkId> chunk) {
+  // After a restart of the MDS, a primary may get its lease before our next attempt to get one. A
+  // refusal would make that primary exclude us.
+  if (need == Need::kMember && !ctx.session && map_.map() && !map_.leased())
+    (void)co_await source_.refresh(MapEpoch{map_.epoch().value + 1});
   if (isBehind(ctx)) CO_TRY(co_await catchUp(ctx));
   if (need == Need::kPrimary) {
     const TimePoint until = std::min(ctx.deadline, env_.reactor.now() + kActivation);

@@ -61,6 +61,7 @@ class RequestGate {
 
   // Checks map, lease and fence. If `chunk` is given, also checks that it belongs to the group. The
   // call may wait before the checks:
+  //   - If our lease has expired and the sender is not a client, asks the MDS once for a new lease.
   //   - If the sender's map is newer, refreshes ours, with at most one MDS call.
   //   - With Need::kPrimary, waits until the group can serve (Group::committable). This wait ends
   //     after one second or at the sender's deadline, whichever comes first.

@@ -24,6 +24,20 @@ TEST_CASE("OSDs: away for longer than their lease, as many as may be") {
   });
 }
 
+TEST_CASE("OSDs: stay in their groups when the MDS is away for longer than their lease") {
+  forSeeds(4, [](uint64_t seed) {
+    Run run(seed, copiesOrShards(seed, seed / 2 % 3));
+    SimCluster& c = run.cluster;
+    for (int round = 0; round < 3; ++round) {
+      c.waitForService();
+      c.endMds();
+      c.world.run(2s + upTo(c.world, 1s));
+      c.startMds();
+      CHECK_FALSE(c.world.runUntil([&] { return !c.whole(); }, 3s));
+    }
+  });
+}
+
 TEST_CASE("OSDs: away for long, while the network and the other daemons fail too") {
   forSeeds(4, [](uint64_t seed) {
     Run run(seed, copiesOrShards(seed, seed / 2 % 3));

@@ -57,8 +57,7 @@ with Cluster("rebalance", osds=3, replicas=2) as c:
     c.kill("mds")
     c.up()
     p.says_so()
-    # If the restart outlasts the OSDs' leases, the last OSD to reconnect leaves its groups and joins them again.
-    eventually(c.whole, "all copies are in sync", 60)
+    check(c.whole(), f"nothing is on its way: {p.groups()}")
     for n in range(5 if SANITIZED else 20):
         write(os.path.join(c.mount, f"more{n}"), pick.randbytes(100_000))
     kept = fingerprint(c.mount)
