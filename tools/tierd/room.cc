@@ -19,6 +19,14 @@ double overhead(const Pool& pool) {
   return static_cast<double>(pool.width()) / static_cast<double>(pool.needed());
 }
 
+// The ratio of compression is unknown here, and may outweigh any difference in redundancy.
+bool isDenser(const Pool& pool, const Pool& than) {
+  const bool compresses = pool.compression != Compression::kNone;
+  if (compresses == (than.compression != Compression::kNone))
+    return overhead(pool) < overhead(than);
+  return compresses && overhead(pool) <= overhead(than);
+}
+
 }  // namespace
 
 uint64_t bytesPerMember(const Pool& pool, uint64_t bytes) {
@@ -68,7 +76,7 @@ bool Room::relieves(PoolId from, PoolId to) const {
   const OsdEntry* osd = fullest(from);
   const Pool* target = map_.pool(to);
   return osd != nullptr && target != nullptr &&
-         (!serves(*osd, *target) || overhead(*target) < overhead(*map_.pool(from)));
+         (!serves(*osd, *target) || isDenser(*target, *map_.pool(from)));
 }
 
 void Room::apply(const Move& move) {

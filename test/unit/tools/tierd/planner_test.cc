@@ -83,6 +83,18 @@ TEST_CASE_FIXTURE(Site, "above the high mark the oldest files leave, but not pin
   CHECK(poolOf(3) == kSlow);
 }
 
+TEST_CASE_FIXTURE(Site, "on shared OSDs, compression decides whether a move frees space") {
+  const auto relieves = [&] { return Room(map).relieves(kSlow, kArchive); };
+  CHECK_FALSE(relieves());
+  map.pools[kArchive].compression = Compression::kZstd;
+  CHECK(relieves());
+  map.pools[kSlow].replicas = 2;
+  map.pools[kSlow].compression = Compression::kLz4;
+  CHECK(relieves());
+  map.pools[kArchive].compression = Compression::kNone;
+  CHECK_FALSE(relieves());
+}
+
 TEST_CASE_FIXTURE(Site, "a full target takes nothing, also from a pin") {
   add(kSlow, 0, 895 * kMiB);
   add(kFast, 40);
