@@ -144,6 +144,7 @@ class File : public std::enable_shared_from_this<File> {
   void doubtData() {
     if (core_.leases.since(ino_) == 0) state_.doubtData();
   }
+  void forgetVersions() { state_.forgetVersions(); }
   [[nodiscard]] uint64_t foreignWrites() const { return state_.foreignWrites(); }
   // Whether attr() is up to date with the MDS.
   [[nodiscard]] bool current() const;

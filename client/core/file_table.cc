@@ -367,6 +367,7 @@ void FileTable::doubtData() {
 
 void FileTable::sessionLost(const std::vector<InodeId>& written) {
   for (auto& [ino, file] : pending_) file->loseUnflushed("the session expired");
+  for (auto& [ino, file] : files_) file->forgetVersions();
   for (InodeId ino : written)
     if (auto file = find(ino); file && file->mapped()) file->kernel().losePages();
 }

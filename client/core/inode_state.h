@@ -31,6 +31,14 @@ class InodeState {
   // example, a client whose session has expired may have written data without committing it.
   // knows() is then false until the next takeOver().
   void doubtData() { doubted_ = true; }
+  // Call when the session is lost. The MDS may have been restored from a dump, which sets version
+  // numbers back. So the next reply counts as the newest, and the cached data as stale. Also
+  // discards the size of a commit that is still in flight.
+  void forgetVersions() {
+    server_.changeVersion = 0;
+    doubtData();
+    abandonCommit();
+  }
   // Whether `a` describes the same data that this client last saw.
   [[nodiscard]] bool knows(const ServerAttr& a) const {
     return loaded_ && !doubted_ && a.dataVersion == dataVersion_;

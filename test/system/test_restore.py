@@ -4,10 +4,12 @@ an error."""
 import json
 import os
 import shutil
+import signal
 import subprocess
 import time
 
 from harness import CAIRN, Cluster, check, eventually, say, write
+from view_tools import read
 
 FILES = 8
 
@@ -90,6 +92,21 @@ with Cluster("restore", osds=3, replicas=2, osd_size="512MiB") as c:
     for i in range(FILES):
         with open(path("kept", i), "rb") as f:
             check(f.read() == content("KEPT", i), f"kept{i} is read from the newest copy")
+
+    say("a mount outlives a restore, and forgets the newer versions of its files")
+    outliving = f"{c.mount}/outliving"
+    write(outliving, b"old")
+    c.admin("mds", "dump", dump)
+    for i in range(20):
+        write(outliving, content("outliving", i))
+    c.kill("mds", signal.SIGTERM)
+    c.admin("mds", "restore", dump)
+    c.up()
+    eventually(lambda: c.status()["clients"], "the mount has a new session")
+    write(outliving, b"newer")
+    c.down()
+    c.up()
+    check(read(outliving) == b"newer", f"the write after the restore is durable: {read(outliving)[:20]!r}")
 
     say("what was stored since the dump stays")
     for words in ([], ["--repair"], []):
