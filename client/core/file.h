@@ -83,7 +83,8 @@ struct Core {
   // request. If the counter has grown since a file's attributes were requested, those attributes
   // may be stale.
   uint64_t nameChanges = 0;
-  Uuid cluster = {};  // set when a session is opened
+  Uuid cluster = {};      // set when a session is opened
+  uint64_t timeline = 0;  // likewise; see Filesystem::timeline()
 };
 
 class Handle {

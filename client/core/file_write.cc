@@ -82,6 +82,8 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
   if (how.fromMapping) CO_TRY(checkMapping(lossesBefore));
   CO_TRY(handle.usable());
   if (how.lock) CO_TRY(how.lock->usable());
+  if (how.timeline && how.timeline != core_.timeline)
+    co_return fail(Errc::kStale, "the metadata was restored; try again");
   CO_TRY(stillIn(accepted));
   // If the caller was killed during a wait, the write must not overwrite newer data.
   if (!how.fromMapping && co_await unwanted())

@@ -198,6 +198,8 @@ struct Writing {
   std::shared_ptr<Handle> lock = {};  // see Filesystem::link
   // A write that would end past this offset fails with kTooBig and writes nothing.
   uint64_t endAtMost = kMaxFileSize;
+  // If this is set and differs from Filesystem::timeline(), the write fails with kStale.
+  std::optional<uint64_t> timeline = {};
 };
 
 class Filesystem {
@@ -268,6 +270,9 @@ class Filesystem {
   // request. The estimate may step back. Returns this machine's time if the MDS has not sent its
   // own.
   [[nodiscard]] virtual WallNs mdsTimeNs() const = 0;
+  // A number that changes when the metadata is restored from a dump or from an old copy. Files can
+  // then shrink, vanish or reappear. Sends no request: the number comes with each new session.
+  [[nodiscard]] virtual uint64_t timeline() const = 0;
   // Makes all earlier writes durable, including stores into mapped memory. Fails if a file has a
   // write-back error that is not reported yet, and returns the first such error. An error counts as
   // reported once flush() or fsync() has returned it. It also counts as reported if an earlier

@@ -45,6 +45,7 @@ Mount::Mount(Env& env, Options options, MountInfo info)
                   [this](SessionId id) {
                     links_.identify(session_.cluster(), id.value);
                     core_.cluster = session_.cluster();
+                    core_.timeline = session_.timeline();
                     io_.sessionOpened(id);
                     // If this machine was suspended, its estimate of the MDS's time is behind.
                     if (maps_.mdsTimeNs() != 0) maps_.poke();

@@ -25,6 +25,7 @@ class Mount final : public Filesystem {
   Task<void> abandon() override;
   [[nodiscard]] Result<void> health() const override;
   [[nodiscard]] WallNs mdsTimeNs() const override;
+  [[nodiscard]] uint64_t timeline() const override { return session_.timeline(); }
   KernelCache& kernelCache() override { return kernel_; }
   void recordAccesses(AccessPolicy policy) override { access_.follow(policy); }
 

@@ -289,10 +289,11 @@ Task<Result<void>> Session::openNew(Duration patience) {
   while (!stop_.isSet()) {
     auto reply = co_await attempt(fill, SessionId{}, 0, retry.limit(kAttemptTimeout));
     if (reply) {
-      auto id = decode(*reply, [](const InMessage& m) -> Result<uint64_t> {
+      auto id = decode(*reply, [this](const InMessage& m) -> Result<uint64_t> {
         auto body = m.body<schema::MdsReply>();
         if (!body.isId() || body.getId() == 0)
           return fail(Errc::kBadMessage, "the MDS replied without a session id");
+        timeline_ = body.getTimeline();
         return body.getId();
       });
       CO_TRY(id);

@@ -235,7 +235,7 @@ Task<Result<DirPage>> MountedViews::readdir(InodeId dir, uint64_t cookie, uint32
     CO_TRY(page);
     // Without attributes the kernel looks the directory up, and noted() learns what it is.
     for (DirEntry& entry : page->entries)
-      if (entry.attr && entry.attr->view != (viewAt(entry.ino) != nullptr)) entry.attr.reset();
+      if (entry.attr && !isNoted(*entry.attr)) entry.attr.reset();
     co_return page;
   }
   if (!place.view->engine) co_return fail(Errc::kNotSupported);

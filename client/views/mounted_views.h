@@ -54,6 +54,7 @@ class MountedViews final : public Filesystem, private KernelCache {
   Trash& trash() override { return below_->trash(); }
   [[nodiscard]] Result<void> health() const override { return below_->health(); }
   [[nodiscard]] WallNs mdsTimeNs() const override { return below_->mdsTimeNs(); }
+  [[nodiscard]] uint64_t timeline() const override { return below_->timeline(); }
   Task<Result<void>> sync() override { return below_->sync(); }
   Task<Result<void>> audit(Audited what, InodeId ino, std::string path, Caller caller) override {
     return below_->audit(what, ino, std::move(path), std::move(caller));
@@ -105,6 +106,7 @@ class MountedViews final : public Filesystem, private KernelCache {
         : directory(ino), kind(std::move(mark)), releasing(reactor) {}
     const InodeId directory;
     const std::string kind;
+    uint64_t timeline = 0;               // Filesystem::timeline() when the view was loaded
     std::unique_ptr<Engine> engine;      // null if the kind or version is unknown to this program
     std::unordered_set<InodeId> cached;  // derived directories whose attributes the kernel may keep
     // A cached copy of the directory's access ACL (acl.h), valid as long as `aclStamp` is valid.
@@ -159,8 +161,11 @@ class MountedViews final : public Filesystem, private KernelCache {
   [[nodiscard]] bool inView(InodeId parent) const { return isDerived(parent) || viewAt(parent); }
 
   // view_lifecycle.cc
+  // True if `views_` is up to date for this inode, so that noted() has nothing to do.
+  [[nodiscard]] bool isNoted(const Attr& attr) const;
   // Returns the result of `task`. If that result is a directory, also updates `views_`:
-  //   - If the directory has the xattr kViewMark, loads the directory's view.
+  //   - If the directory has the xattr kViewMark, loads the directory's view. A view that was
+  //     loaded before a restore of the metadata is loaded again.
   //   - Otherwise, unloads any view that is still loaded for the directory (retire()).
   Task<Result<Attr>> noted(Task<Result<Attr>> task);
   Task<Result<void>> load(Attr directory);

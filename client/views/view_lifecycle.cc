@@ -41,14 +41,18 @@ Task<Result<void>> removeTree(Filesystem& fs, InodeId parent, std::string name, 
 
 }  // namespace
 
+bool MountedViews::isNoted(const Attr& attr) const {
+  const ViewPtr view = viewAt(attr.ino);
+  return attr.view ? view && view->timeline == timeline() : !view;
+}
+
 Task<Result<Attr>> MountedViews::noted(Task<Result<Attr>> task) {
   auto attr = co_await std::move(task);
-  if (!attr || !S_ISDIR(attr->mode)) co_return attr;
-  if (!attr->view) {
-    if (!views_.empty()) retire(attr->ino);
-  } else if (!views_.contains(attr->ino)) {
+  if (!attr || !S_ISDIR(attr->mode) || isNoted(*attr)) co_return attr;
+  if (attr->view)
     CO_TRY(co_await load(*attr));
-  }
+  else
+    retire(attr->ino);
   co_return attr;
 }
 
@@ -60,9 +64,16 @@ Task<Result<void>> MountedViews::load(Attr directory) {
   if (series || *kind == kDocumentsKind || *kind == kKeyValueKind)
     state = co_await stateDirectory(*below_, directory);
   CO_TRY(state);
-  ViewPtr& view = views_[directory.ino];
-  if (view) co_return {};  // another request was first
-  view = std::make_shared<View>(env_.reactor, directory.ino, *kind);
+  if (isNoted(directory)) co_return {};  // another request was first
+  const ViewPtr outdated = viewAt(directory.ino);
+  retire(directory.ino);
+  const auto view = std::make_shared<View>(env_.reactor, directory.ino, *kind);
+  view->timeline = timeline();
+  views_[directory.ino] = view;
+  // The kernel keeps the names of some derived directories, and does not look them up again.
+  if (outdated && outdated->kind == *kind)
+    for (auto& [ino, place] : places_)
+      if (place.view == outdated && place.item.directory) place.view = view;
   const Maker owner = ownerOf(directory);
   if (series)
     view->engine = makeTimeSeries(env_, *below_, directory.ino, *state, owner);

@@ -306,6 +306,7 @@ struct Mutation {
     trashExpire @48 :List(TrashRef);  # from the leader -> purged
     keyCreate @49 :KeyCreate;       # from administrators with the cluster's key
     keyRevoke @50 :Text;            # from administrators: by name. Answered once no server accepts the key.
+    newTimeline @51 :Void;          # from the leader: the metadata went back to an earlier state
   }
 }
 
@@ -617,6 +618,7 @@ struct MdsReply {
   times @17 :Times;           # readlink, readdir: the inode's times, to decide whether an atime update is due
   changed @27 :List(Types.Attr);  # make, link, remove, rename: the directories and the renamed inode afterwards
   nextSnapshots @30 :UInt64;  # snapshots: MdsRequest.snapshotsFrom for the next page; 0: this page is the last
+  timeline @37 :UInt64;       # sessionOpen: changes whenever the metadata goes back to an earlier state
   union {
     none @0 :Void;            # lookup: there is no such name (sessions without leases are told kNotFound)
     entry @1 :Entry;          # lookup, make, link, open, resolve, lease

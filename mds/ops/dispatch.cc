@@ -81,6 +81,8 @@ Result<void> dispatch(OpContext& ctx) {
       return started(ctx);
     case Kind::MAP_LOST:
       return mapLost(ctx);
+    case Kind::NEW_TIMELINE:
+      return newTimeline(ctx);
     case Kind::MAP_FOUND:
       return mapFound(ctx, m.getMapFound());
     case Kind::SNAPSHOT_CREATE:

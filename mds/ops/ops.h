@@ -41,6 +41,7 @@ Result<void> rebalancePause(OpContext& ctx, bool paused);
 Result<void> chunksLeaked(OpContext& ctx, schema::ChunksLeaked::Reader args);
 Result<void> started(OpContext& ctx);
 Result<void> mapLost(OpContext& ctx);
+Result<void> newTimeline(OpContext& ctx);
 Result<void> mapFound(OpContext& ctx, schema::ClusterMap::Reader args);
 Result<void> snapshotCreate(OpContext& ctx, schema::SnapshotCreate::Reader args);
 Result<void> snapshotRemove(OpContext& ctx, schema::SnapshotCreate::Reader args);

@@ -13,6 +13,9 @@ Result<void> sessionOpen(OpContext& ctx, schema::SessionOpen::Reader args) {
   session.key = KeyId{ctx.command().getKey()};
   if (session.addr.size() + session.mount.size() + session.host.size() > 3 * kMaxTextBytes)
     return fail(Errc::kInvalid, "address, mount point or host name too long");
+  auto timeline = ctx.state().timeline();
+  TRY(timeline);
+  ctx.reply().setTimeline(*timeline);
   session.id = SessionId(ctx.counters().nextSession++);
   ctx.reply().setId(session.id.value);
   ctx.openSession(std::move(session));

@@ -296,6 +296,7 @@ Result<void> admitMutation(MdsRequest::Reader request, Role role) {
     case Mutation::TIER:
     case Mutation::STARTED:
     case Mutation::MAP_LOST:
+    case Mutation::NEW_TIMELINE:
     case Mutation::MAP_FOUND:
       return onlyLeader();
     default:

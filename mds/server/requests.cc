@@ -427,6 +427,13 @@ Task<Result<OutMessage>> Server::heartbeat(schema::Heartbeat::Reader beat) {
   co_return out;
 }
 
+Task<Result<void>> Server::beginTimeline() {
+  Draft draft;
+  draft.mutation().setNewTimeline();
+  CO_TRY(co_await proposer_.propose(std::move(draft)));
+  co_return {};
+}
+
 // The mounts' caches are newer than this metadata, so all sessions are expired.
 Task<Result<void>> Server::beginSearch() {
   env_.log.error("this metadata is an old copy: OSDs have served newer metadata since");
@@ -434,6 +441,7 @@ Task<Result<void>> Server::beginSearch() {
   draft.mutation().setMapLost();
   auto lost = co_await proposer_.propose(std::move(draft));
   CO_TRY(lost);
+  CO_TRY(co_await beginTimeline());
   for (const SessionInfo& s : state_.sessions()) CO_TRY(co_await endSession(s.id, true));
   co_return Result<void>{};
 }

@@ -109,6 +109,7 @@ KeyRole roleForMutation(schema::Mutation::Reader m) {
     case Kind::TIER:
     case Kind::STARTED:
     case Kind::MAP_LOST:
+    case Kind::NEW_TIMELINE:
     case Kind::MAP_FOUND:
       break;
   }

@@ -104,6 +104,7 @@ Task<Result<void>> Server::start(CommandLog& log) {
   started.mutation().setStarted();
   auto jumped = co_await proposer_.propose(std::move(started));
   CO_TRY(jumped);
+  if (state_.mapLost()) CO_TRY(co_await beginTimeline());
   CO_TRY(co_await tiering_->start());
   const TimePoint now = env_.reactor.now();
   for (const SessionInfo& s : state_.sessions()) {

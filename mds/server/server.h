@@ -177,6 +177,7 @@ class Server final : public RpcHandler {
   Answer blockers(InodeId ino);  // blockers.cc
   Task<Answer> heartbeat(schema::Heartbeat::Reader beat);
   Task<Result<void>> beginSearch();
+  Task<Result<void>> beginTimeline();
   Task<Answer> dump(schema::DumpPart::Reader part);
   // snapshots.cc
   Task<Answer> snapshotCreate(schema::MdsRequest::Reader request, RpcPeer& peer);

@@ -42,6 +42,10 @@ void State::putForeignChunks(uint64_t from, uint64_t to) {
   txn.put(keys::foreign(from), encodeNumber(to));
 }
 
+void State::putTimeline(uint64_t timeline) {
+  txn.put(keys::timeline(), encodeNumber(timeline));
+}
+
 void State::putProgress(OsdId id, uint64_t progress) {
   txn.put(keys::mapProgress(id), encodeNumber(progress));
 }

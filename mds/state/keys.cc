@@ -105,6 +105,9 @@ std::string foreign(uint64_t first) {
 std::string foreigners() {
   return Key(kMap).sub('i').take();
 }
+std::string timeline() {
+  return Key(kMap).sub('l').take();
+}
 std::string mapLost() {
   return Key(kMap).sub('w').take();
 }

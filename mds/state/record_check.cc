@@ -29,6 +29,7 @@ Result<void> checkMap(std::string_view key, std::string_view value) {
       return outcome(decodePause(key, value));
     case 'i':
       return outcome(decodeForeign(key, value));
+    case 'l':
     case 'n':
       return outcome(decodeNumber(key, value));
     case 'a':

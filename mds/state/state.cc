@@ -307,6 +307,13 @@ Result<IntervalSet> State::foreignChunks() {
   return out;
 }
 
+Result<uint64_t> State::timeline() {
+  auto value = txn.get(keys::timeline());
+  TRY(value);
+  if (!*value) return 0;
+  return decodeNumber(keys::timeline(), **value);
+}
+
 Result<uint64_t> State::progressOf(OsdId id) {
   const std::string key = keys::mapProgress(id);
   auto value = txn.get(key);

@@ -131,6 +131,7 @@ struct State {
   // an old copy, OSDs may still hold chunks with such ids, written after that copy was made.
   Result<IntervalSet> foreignChunks();
   Result<uint64_t> progressOf(OsdId id);  // see StateMachine::progressOf()
+  Result<uint64_t> timeline();            // see mds/ops/new_timeline.cc; 0 before the first restore
   Result<std::vector<std::string>> xattrNames(InodeId ino, size_t limit);
 
   // ---- changes.cc ----
@@ -146,6 +147,7 @@ struct State {
   void eraseGarbage(uint64_t position);
   void putForeignChunks(uint64_t from, uint64_t to);
   void putProgress(OsdId id, uint64_t progress);
+  void putTimeline(uint64_t timeline);
   // The methods from here to setCluster() also change the in-memory parts, which cannot be rolled
   // back. Only OpContext::finish() may call these methods.
   void setInode(const Inode& record);

@@ -8,8 +8,8 @@ import signal
 import subprocess
 import time
 
-from harness import CAIRN, Cluster, check, eventually, say, write
-from view_tools import read
+from harness import CAIRN, Cluster, check, eventually, need, say, sh, write
+from view_tools import bash, equal, read, redis_gateway
 
 FILES = 8
 
@@ -22,6 +22,47 @@ def now():
     return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
 
 
+def clients_outlive_a_restore(cluster: Cluster, dump_file: str) -> None:
+    say("a mount and a gateway outlive a restore, and their later writes are durable")
+    top = cluster.mount
+    for name, view_kind in (("keys", "kv"), ("redis", "kv"), ("docs", "documents"), ("metrics", "timeseries")):
+        cluster.cairn("view", "create", view_kind, f"{top}/{name}")
+    os.mkdir(f"{top}/docs/c")
+
+    def store(word: str, sample: str) -> None:
+        write(f"{top}/plain", word.encode())
+        write(f"{top}/keys/{word}", b"1")
+        write(f"{top}/docs/c/{word}.json", b"{}")
+        bash(top, f"echo '{sample}' | cat >> metrics/input.prom")
+
+    def verify() -> None:
+        equal(read(f"{top}/plain"), b"new")
+        equal(bash(top, "echo keys/* redis/* docs/c/*.json"), "keys/new keys/old redis/new redis/old docs/c/new.json docs/c/old.json\n")
+        equal(bash(top, "find metrics/late -type f -exec cat {} + | wc -l"), "1\n")
+
+    with redis_gateway(cluster, "/redis") as (_, port, password):
+        def redis_set(key: str) -> str:
+            return sh(["redis-cli", "-p", str(port), "-a", password, "SET", key, "1"]).strip()
+
+        store("old", "early 1")
+        equal(redis_set("old"), "OK")
+        cluster.admin("mds", "dump", dump_file)
+        for n in range(10):
+            store(f"lost{n}", "late 2")
+            equal(redis_set(f"lost{n}"), "OK")
+        cluster.kill("mds", signal.SIGTERM)
+        cluster.admin("mds", "restore", dump_file)
+        cluster.up()
+        eventually(lambda: len(cluster.status()["clients"]) >= 2, "both have new sessions")
+        store("new", "late 3")
+        check(redis_set("new") == "OK" or redis_set("new") == "OK", "the gateway fails at most one request")
+    verify()
+    cluster.down()
+    cluster.up()
+    verify()
+
+
+need("redis-cli")
 with Cluster("restore", osds=3, replicas=2, osd_size="512MiB") as c:
     dump = f"{c.root}/dump"
 
@@ -93,20 +134,7 @@ with Cluster("restore", osds=3, replicas=2, osd_size="512MiB") as c:
         with open(path("kept", i), "rb") as f:
             check(f.read() == content("KEPT", i), f"kept{i} is read from the newest copy")
 
-    say("a mount outlives a restore, and forgets the newer versions of its files")
-    outliving = f"{c.mount}/outliving"
-    write(outliving, b"old")
-    c.admin("mds", "dump", dump)
-    for i in range(20):
-        write(outliving, content("outliving", i))
-    c.kill("mds", signal.SIGTERM)
-    c.admin("mds", "restore", dump)
-    c.up()
-    eventually(lambda: c.status()["clients"], "the mount has a new session")
-    write(outliving, b"newer")
-    c.down()
-    c.up()
-    check(read(outliving) == b"newer", f"the write after the restore is durable: {read(outliving)[:20]!r}")
+    clients_outlive_a_restore(c, dump)
 
     say("what was stored since the dump stays")
     for words in ([], ["--repair"], []):

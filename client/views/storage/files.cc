@@ -16,8 +16,14 @@ Files::Files(Env& env, Filesystem& fs, InodeId directory, Maker owner)
       fs(fs),
       directory(directory),
       owner(owner),
+      timeline(fs.timeline()),
       tasks_(env.reactor),
       closing_(env.reactor) {}
+
+Result<void> Files::checkTimeline() const {
+  if (timeline == fs.timeline()) return {};
+  return fail(Errc::kStale, "the metadata was restored; try again");
+}
 
 FilePtr Files::own(Filesystem::Opened opened) {
   return {new Filesystem::Opened(std::move(opened)), [this](Filesystem::Opened* file) {
@@ -35,6 +41,7 @@ Task<Result<FilePtr>> Files::create(std::string name, uint32_t mode) {
 Task<Result<Attr>> Files::findOrCreate(std::string name, uint32_t mode) {
   while (true) {
     auto found = co_await fs.lookup(directory, name);
+    CO_TRY(checkTimeline());
     if (found || found.error().code != Errc::kNotFound) co_return found;
     auto made = co_await fs.mknod(directory, name, S_IFREG | mode, 0, owner);
     if (made || made.error().code != Errc::kExists) co_return made;
@@ -133,6 +140,7 @@ Task<Result<FilePtr>> Files::lock(std::string name, std::shared_ptr<LockWait> wa
   LockRequest request{.space = LockSpace::kFlock, .owner = env.random.next(), .piece = {}};
   request.piece.type = LockType::kWrite;
   CO_TRY(co_await fs.lock(file->handle, request, std::move(wait)));
+  CO_TRY(checkTimeline());
   co_return file;
 }
 

@@ -28,6 +28,11 @@ class Files {
   Filesystem& fs;
   const InodeId directory;
   const Maker owner;
+  const uint64_t timeline;  // Filesystem::timeline() when this object was made
+
+  // Fails with kStale if the metadata was restored after this object was made. The engine's state
+  // may then be ahead of its files, so the engine must be replaced.
+  [[nodiscard]] Result<void> checkTimeline() const;
 
   // Errors: kExists.
   Task<Result<FilePtr>> create(std::string name, uint32_t mode = 0600);
@@ -53,7 +58,7 @@ class Files {
   Task<Result<std::vector<std::string>>> names();
 
   // Takes the exclusive lock of a file. Creates the file if it is missing. Errors: kWouldBlock if
-  // another owner holds the lock and `wait` is null; kInterrupted.
+  // another owner holds the lock and `wait` is null; kInterrupted; kStale after a restore.
   Task<Result<FilePtr>> lock(std::string name, std::shared_ptr<LockWait> wait = {});
 
   Task<void> close();

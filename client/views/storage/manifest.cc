@@ -81,6 +81,7 @@ Task<Result<ManifestPtr>> ManifestFile::current() {
   CO_TRY(expected);
   while (true) {
     auto attr = co_await files_.fs.lookup(files_.directory, kManifestName);
+    CO_TRY(files_.checkTimeline());
     if (!attr) {
       if (attr.error().code != Errc::kNotFound) co_return fail(attr.error());
       auto directory = co_await files_.fs.getattr(files_.directory);

@@ -29,7 +29,7 @@ class ManifestFile {
   explicit ManifestFile(Files& files) : files_(files), reading_(files.env.reactor) {}
 
   // Returns a manifest that was current at some moment during the call. Errors: kCorrupt if the
-  // manifest file is damaged or lost.
+  // manifest file is damaged or lost; kStale if the view was removed or the metadata restored.
   Task<Result<ManifestPtr>> current();
   // Stores `next` as the next generation of the manifest. Then removes the old tables and logs that
   // `next` does not need. Durable when it completes. Requires: the new tables are finished, and all

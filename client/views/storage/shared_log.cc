@@ -84,6 +84,7 @@ Task<Result<bool>> SharedLog::appendTo(uint64_t log, std::string_view records,
   CO_TRY(attr);
   Writing how;
   how.endAtMost = limits_.logBytes;
+  how.timeline = files_.timeline;
   how.lock = std::move(lock);
   auto written = co_await files_.fs.write((*file)->handle, 0,
                                           files_.env.buffers.copyOf(bytesOf(records)), how);
@@ -149,6 +150,7 @@ Task<Result<void>> SharedLog::replay(Attr log, LogFollower& follower) {
   while (position_.offset + bytes.size() < log.size) {
     const uint64_t from = position_.offset + bytes.size();
     auto more = co_await files_.read(log.ino, from, std::min(kReplayStepBytes, log.size - from));
+    CO_TRY(files_.checkTimeline());
     CO_TRY(more);
     bytes += *more;
     bytes.erase(0, handOn(bytes, follower));

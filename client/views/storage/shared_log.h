@@ -53,7 +53,7 @@ class SharedLog {
   // Errors:
   //   - kBusyTryLater: the number of sealed logs has reached `maxLogs`. Compact, then try again.
   //   - kTooBig: `records` is larger than a whole log.
-  //   - kStale: the view was removed.
+  //   - kStale: the view was removed, or the metadata was restored.
   Task<Result<void>> append(std::string_view records, std::shared_ptr<Handle> lock = {});
 
   // Like append() and then follow(). Where possible, passes `records` to `follower` from memory
