@@ -32,7 +32,7 @@ edge_options = []
 if get_option('b_sanitize') != 'none'
   # Sizes of objects are looked at by the address sanitizer; as undefined behaviour they take a fifth of the compiler's time.
   add_project_arguments('-fno-sanitize-recover=all', '-fno-sanitize=vptr,object-size', language: 'cpp')
-  # For unit tests, tools and views: optimising them takes longer than it saves in their tests.
+  # For tools and views: optimising them takes longer than it saves in their tests.
   edge_options = ['optimization=0']
 endif
 add_project_link_arguments('-fuse-ld=lld-19', language: 'cpp')

@@ -33,7 +33,8 @@ for _sanitizer in ("ASAN", "UBSAN", "TSAN"):
 shutil.rmtree(REPORTS, ignore_errors=True)
 os.makedirs(REPORTS)
 
-# Sanitized tests share the CPUs, so daemons do not poll. Small logs are quick to create and to scan, and wrap often.
+# Tests share the CPUs, so daemons do not poll. Small logs are quick to create and to scan, and wrap often.
+# Benchmarks use this module too, and get the defaults.
 SETTINGS = """\
 [mds]
 poll = "0s"
@@ -43,7 +44,11 @@ poll = "0s"
 wal_bytes = "32MiB"
 [client]
 poll = "0s"
-""" if SANITIZED else ""
+""" if os.path.basename(sys.argv[0]).startswith("test_") else ""
+# For the tests of races and crashes, which should see the daemons as users run them.
+DEFAULT_SETTINGS = SETTINGS if SANITIZED else ""
+# Shortens the wait for a killed client.
+SHORT_LEASE = SETTINGS if SANITIZED else SETTINGS.replace("[mds]", '[mds]\nclient_lease = "2s"')
 
 
 # Whoever runs out of patience with a test ends it so; what it started must go with it.
@@ -110,7 +115,7 @@ def write(path, data):
 class Cluster:
     """An embedded cluster in a directory of its own under the build directory, taken down at exit."""
 
-    def __init__(self, name, osds=3, replicas=3, osd_size="1GiB", mounted=True):
+    def __init__(self, name, osds=3, replicas=3, osd_size="1GiB", mounted=True, settings=SETTINGS):
         if not os.path.exists("/dev/fuse"):
             skip("no /dev/fuse on this machine: modprobe fuse")
         self.root = os.path.join(BUILD, "system", name)
@@ -119,9 +124,9 @@ class Cluster:
         self.data = os.path.join(self.root, "data")
         self.mount = os.path.join(self.root, "mnt")
         self.mounted = mounted
-        if SETTINGS:
+        if settings:
             os.makedirs(self.data)
-            write(os.path.join(self.data, "cairn.conf"), SETTINGS.encode())
+            write(os.path.join(self.data, "cairn.conf"), settings.encode())
         self.options = ["--osds", str(osds), "--replicas", str(replicas), "--osd-size", osd_size]
         self.new = True
         self.own_mds = None

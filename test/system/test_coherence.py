@@ -18,7 +18,7 @@ import sys
 import threading
 import time
 
-from harness import CAIRN, Cluster, check, say, sh
+from harness import CAIRN, DEFAULT_SETTINGS, Cluster, check, say, sh
 
 ROUNDS = int(os.environ.get("CAIRN_ROUNDS", "150"))
 SEED = int(os.environ.get("CAIRN_SEED", str(random.randrange(1 << 32))))
@@ -461,7 +461,7 @@ def inside(a, b, _dice):
         subprocess.run(["umount", inner], check=False)
 
 
-with Cluster("coherence") as c:
+with Cluster("coherence", settings=DEFAULT_SETTINGS) as c:
     second = os.path.join(c.root, "mnt2")
     os.makedirs(second)
     mds = c.status()["mds"][0]["addr"]

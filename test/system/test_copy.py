@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """copy_file_range shares the blocks of its source: no space is taken until one of the two is changed, and then each has what is its own."""
-import hashlib
 import os
 
 from harness import Cluster, check, eventually, say, sh
@@ -13,10 +12,6 @@ with Cluster("copy", osds=3, replicas=2) as c:
     def used():
         return sum(o["bytes_used"] for o in c.status()["osds"])
 
-    def digest(name):
-        with open(f"{m}/{name}", "rb") as f:
-            return hashlib.file_digest(f, "sha256").hexdigest()
-
     def copy(source, target):
         """As cp(1) does it, and durable."""
         with open(f"{m}/{source}", "rb") as i, open(f"{m}/{target}", "wb") as o:
@@ -26,9 +21,11 @@ with Cluster("copy", osds=3, replicas=2) as c:
             os.fsync(o.fileno())
             return copied
 
-    def checks(expected, what):
-        for name, wanted in expected.items():
-            check(digest(name) == wanted, f"{name} is not what it was: {what}")
+    def checks(what):
+        for name, twin in twins.items():
+            with open(f"{m}/{name}", "rb") as f:
+                for at in range(0, len(twin.data) + 1, MIB):
+                    check(f.read(MIB) == twin.data[at:at + MIB], f"{name} differs in the MiB at {at}: {what}")
 
     # Changes to the file and to bytes in memory, which are then compared.
     class Twin:
@@ -42,9 +39,6 @@ with Cluster("copy", osds=3, replicas=2) as c:
                 f.write(data)
                 f.flush()
                 os.fsync(f.fileno())
-
-        def digest(self):
-            return hashlib.sha256(self.data).hexdigest()
 
     empty = used()
     original = os.urandom(SIZE)
@@ -60,7 +54,7 @@ with Cluster("copy", osds=3, replicas=2) as c:
     check(copy("original", "b") == SIZE, "all of it is copied")
     check(copy("a", "c") == SIZE, "all of it is copied")
     twins = {name: Twin(name, original) for name in ("original", "a", "b", "c")}
-    checks({name: t.digest() for name, t in twins.items()}, "after the copy")
+    checks("after the copy")
     # Heartbeats tell of space: one more file shows that they have come.
     with open(f"{m}/mark", "wb") as f:
         f.write(os.urandom(4 * MIB))
@@ -81,7 +75,7 @@ with Cluster("copy", osds=3, replicas=2) as c:
         c.kill(name)
     c.up()
     sh("echo 3 > /proc/sys/vm/drop_caches")
-    checks({name: t.digest() for name, t in twins.items()}, "after overwrites and kills")
+    checks("after overwrites and kills")
 
     say("truncate, punch and delete either side, and stop and start everything")
     os.truncate(f"{m}/original", 100 * MIB + 1)
@@ -92,11 +86,11 @@ with Cluster("copy", osds=3, replicas=2) as c:
     twins["a"].data[30 * MIB + 5:94 * MIB + 5] = bytes(64 * MIB)
     os.remove(f"{m}/b")
     del twins["b"]
-    checks({name: t.digest() for name, t in twins.items()}, "after changes of one side")
+    checks("after changes of one side")
     c.down()
     c.check_stores()
     c.up()
-    checks({name: t.digest() for name, t in twins.items()}, "after a restart")
+    checks("after a restart")
 
     say("delete the source, then the copies")
     os.remove(f"{m}/original")
@@ -105,7 +99,7 @@ with Cluster("copy", osds=3, replicas=2) as c:
     for name in c.osd_names():
         c.kill(name)
     c.up()
-    checks({name: t.digest() for name, t in twins.items()}, "after the source was deleted")
+    checks("after the source was deleted")
     for name in list(twins):
         os.remove(f"{m}/{name}")
     eventually(lambda: used() - empty < 2 * MIB, "all space is back", 20)

@@ -27,7 +27,7 @@ if len(sys.argv) == 4 and sys.argv[1] == "--writer":
             n += 1
     sys.exit(0)
 
-from harness import Cluster, check, eventually, say  # noqa: E402  (the writer needs none of it)
+from harness import DEFAULT_SETTINGS, Cluster, check, eventually, say  # noqa: E402  (the writer needs none of it)
 
 ROUNDS = 2
 
@@ -49,7 +49,7 @@ def advances_again(cluster):
     os.unlink(path + "2")
 
 
-with Cluster("kill") as c:
+with Cluster("kill", settings=DEFAULT_SETTINGS) as c:
     device = os.stat(c.mount).st_dev
     journal = os.path.join(c.root, "journal")
     writer = subprocess.Popen([sys.executable, os.path.abspath(__file__), "--writer", c.mount, journal])

@@ -24,7 +24,6 @@ from library_random import Comparison, outcome
 from library_tools import LIBRARY_DIR, PYTHON_DIR, ROOT, cairn, libcairn
 
 ENVIRONMENT = {**os.environ, "LD_LIBRARY_PATH": LIBRARY_DIR, "PYTHONPATH": PYTHON_DIR}
-SMALL_LOGS = '[mds]\nlog_bytes = "32MiB"\n[osd]\nwal_bytes = "32MiB"\n'  # quick to create and to scan
 CARELESS_USE = """
 import concurrent.futures, contextlib, gc, multiprocessing, fsspec, cairn.fsspec
 spec = fsspec.filesystem("cairn", mds="storage1:7700")
@@ -240,10 +239,7 @@ def killed_daemons() -> None:
 need("clang-19", "nm")
 if os.geteuid() != 0:
     skip("needs root, because the library checks no permissions")
-c = Cluster("library", osds=2, replicas=2)
-os.mkdir(c.data)
-Path(c.data, "cairn.conf").write_text(SMALL_LOGS)
-with c:
+with Cluster("library", osds=2, replicas=2) as c:
     mds, mount = c.status()["mds"][0]["addr"], Path(c.mount)
     with cairn.Filesystem(mds, f"{c.data}/key", timeout=60) as fs:
         for part in (like_linux, coherent_with_a_mount, file_objects, views_and_snapshots, threads, fork, c_interface,

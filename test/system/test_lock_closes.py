@@ -14,7 +14,7 @@ import subprocess
 import sys
 import time
 
-from harness import CAIRN, SANITIZED, Cluster, check, say, sh
+from harness import CAIRN, DEFAULT_SETTINGS, SANITIZED, Cluster, check, say, sh
 
 ROUNDS = 300 if SANITIZED else 1000
 FLOCK = struct.pack("hhqqi4x", fcntl.F_WRLCK, os.SEEK_SET, 0, 0, 0)
@@ -211,7 +211,7 @@ def spinning(here, there):
     os.close(b)
 
 
-with Cluster("lock_closes", osds=1, replicas=1, osd_size="512MiB") as cluster:
+with Cluster("lock_closes", osds=1, replicas=1, osd_size="512MiB", settings=DEFAULT_SETTINGS) as cluster:
     first, second = cluster.mount, os.path.join(cluster.root, "mnt2")
     os.makedirs(second)
     sh([CAIRN, "mount", cluster.status()["mds"][0]["addr"], second], timeout=60)

@@ -134,7 +134,7 @@ def recover_from_one() -> None:
 
 with Cluster("mds_group", osds=2, replicas=2, osd_size="512MiB") as c:
     # The test must know which member leads, so a busy machine must cause no takeover.
-    write(f"{c.data}/cairn.conf", (SETTINGS or "[mds]").replace("[mds]", '[mds]\ngroup_timeout = "2s"').encode())
+    write(f"{c.data}/cairn.conf", SETTINGS.replace("[mds]", '[mds]\ngroup_timeout = "2s"').encode())
     grow_and_fail()
     move_a_file()
     lose_an_audit_file()

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from harness import CAIRN, SANITIZED, Cluster, check, eventually, fingerprint, same, say, sh, write
+from harness import CAIRN, SHORT_LEASE, Cluster, check, eventually, fingerprint, same, say, sh, write
 
 KIB = 1 << 10
 COPY = "far/it's a $copy"
@@ -242,12 +242,7 @@ def replaced_directories() -> None:
 
 
 def quick_cluster(name: str) -> Cluster:
-    """Small logs shorten the start, and a short lease shortens the wait for a killed process."""
-    cluster = Cluster(name, osds=1, replicas=1, osd_size="512MiB")
-    if not SANITIZED:
-        os.makedirs(cluster.data)
-        write(f"{cluster.data}/cairn.conf", b'[mds]\nclient_lease = "2s"\nlog_bytes = "32MiB"\n[osd]\nwal_bytes = "32MiB"\n')
-    return cluster
+    return Cluster(name, osds=1, replicas=1, osd_size="512MiB", settings=SHORT_LEASE)
 
 
 with quick_cluster("mirror_near") as near, quick_cluster("mirror_far") as far:

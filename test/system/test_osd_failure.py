@@ -2,10 +2,10 @@
 """OSDs die, stop, are lost with all they had, and lie: what is mounted goes on, nothing is wrong, and the cluster heals itself."""
 import signal
 
-from harness import SANITIZED, Cluster, say
+from harness import DEFAULT_SETTINGS, SANITIZED, Cluster, say
 from osd_failures import Failures
 
-with Cluster("osd_failure") as c:
+with Cluster("osd_failure", settings=DEFAULT_SETTINGS) as c:
     osds = Failures(c, c.mount, "default")
     osds.fail_and_return(["osd2"], signal.SIGKILL)
     osds.fail_and_return(["osd1"], signal.SIGSTOP)

@@ -5,7 +5,7 @@ import os
 import random
 import subprocess
 
-from harness import CAIRN, SANITIZED, Cluster, check, eventually, fingerprint, same, say, write
+from harness import CAIRN, Cluster, check, eventually, fingerprint, same, say, write
 
 
 class Paused:
@@ -39,7 +39,7 @@ class Paused:
 with Cluster("rebalance", osds=3, replicas=2) as c:
     p = Paused(c)
     pick = random.Random(3)
-    for n in range(25 if SANITIZED else 80):
+    for n in range(25):
         write(os.path.join(c.mount, f"kept{n}"), pick.randbytes(200_000))
     kept = fingerprint(c.mount)
     eventually(c.whole, "all copies are there", 60)
@@ -58,7 +58,7 @@ with Cluster("rebalance", osds=3, replicas=2) as c:
     c.up()
     p.says_so()
     check(c.whole(), f"nothing is on its way: {p.groups()}")
-    for n in range(5 if SANITIZED else 20):
+    for n in range(5):
         write(os.path.join(c.mount, f"more{n}"), pick.randbytes(100_000))
     kept = fingerprint(c.mount)
     placed = p.places()

@@ -13,7 +13,7 @@ import subprocess
 import time
 from pathlib import Path
 
-from harness import CAIRN, SANITIZED, Cluster, check, eventually, fingerprint, need, same, say, sh, write
+from harness import CAIRN, SHORT_LEASE, Cluster, check, eventually, fingerprint, need, same, say, sh, write
 
 SEED = int(os.environ.get("CAIRN_SEED", str(random.randrange(1 << 32))))
 ROUNDS = int(os.environ.get("CAIRN_ROUNDS", "4"))
@@ -274,12 +274,7 @@ def random_history() -> None:
 
 
 def quick_cluster(name: str) -> Cluster:
-    """Small logs shorten the start, and a short lease shortens the wait for a killed receiver."""
-    cluster = Cluster(name, osds=1, replicas=1, osd_size="512MiB")
-    if not SANITIZED:
-        os.makedirs(cluster.data)
-        write(f"{cluster.data}/cairn.conf", b'[mds]\nclient_lease = "2s"\nlog_bytes = "32MiB"\n[osd]\nwal_bytes = "32MiB"\n')
-    return cluster
+    return Cluster(name, osds=1, replicas=1, osd_size="512MiB", settings=SHORT_LEASE)
 
 
 need("setfacl")

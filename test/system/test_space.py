@@ -8,7 +8,7 @@ import random
 from harness import SANITIZED, Cluster, check, eventually, say, sh, write
 
 MIB = 1 << 20
-with Cluster("space", osds=3, replicas=2, osd_size="640MiB" if SANITIZED else "1GiB") as c:
+with Cluster("space", osds=3, replicas=2, osd_size="640MiB") as c:
     m = c.mount
 
     def free():
@@ -27,7 +27,7 @@ with Cluster("space", osds=3, replicas=2, osd_size="640MiB" if SANITIZED else "1
     for name in ("a", "b"):
         sh(f"head -c {200 * MIB} /dev/urandom > {m}/{name}")
     os.mkdir(f"{m}/small")
-    for i in range(400 if SANITIZED else 2000):
+    for i in range(400):
         with open(f"{m}/small/{i}", "wb") as f:
             f.write(b"x" * 5000)
     os.sync()

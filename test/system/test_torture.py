@@ -4,7 +4,7 @@ import os
 import subprocess
 import sys
 
-from harness import CAIRN, SANITIZED, Cluster, check, say, sh
+from harness import CAIRN, DEFAULT_SETTINGS, SANITIZED, Cluster, check, say, sh
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../torture"))
 import database  # noqa: E402
@@ -20,7 +20,7 @@ SHARE = 0.25 if SANITIZED else 1.0
 CHUNK_BORDER = 67_000_000  # 64 MiB is in the window of fsx from here
 
 model.prepare()
-with Cluster("torture") as c:
+with Cluster("torture", settings=DEFAULT_SETTINGS) as c:
     mounts = [c.mount, os.path.join(c.root, "mnt2")]
     os.makedirs(mounts[1])
     sh([CAIRN, "mount", c.status()["mds"][0]["addr"], mounts[1]], timeout=60)

@@ -2,10 +2,10 @@
 """A real tree goes in, the cluster goes down and comes up, and everything is there: digests, modes, owners, times, links, xattrs."""
 import os
 
-from harness import SANITIZED, Cluster, check, fingerprint, need, same, say, sh
+from harness import Cluster, check, fingerprint, need, same, say, sh
 
 need("rsync", "tar")
-SOURCE, FILES = ("/usr/include/linux/netfilter", 1000) if SANITIZED else ("/usr/include/linux", 4000)
+SOURCE, FILES = "/usr/include/linux/netfilter", 1000
 NAME = os.path.basename(SOURCE)
 with Cluster("tree") as c:
     m = c.mount

@@ -9,7 +9,7 @@ import signal
 import ssl
 import subprocess
 
-from harness import CAIRN, SETTINGS, Cluster, check, eventually, need, say, sh, write
+from harness import CAIRN, Cluster, check, eventually, need, say, sh, write
 
 
 class Web:
@@ -124,11 +124,7 @@ def outages(c, web):
 
 
 need("openssl")
-cluster = Cluster("web")
-os.makedirs(cluster.data, exist_ok=True)
-# Small logs are quick to create.
-write(f"{cluster.data}/cairn.conf", (SETTINGS or '[mds]\nlog_bytes = "32MiB"\n[osd]\nwal_bytes = "32MiB"\n').encode())
-with cluster, serving(cluster) as server:
+with Cluster("web") as cluster, serving(cluster) as server:
     page(server)
     token_and_tls(cluster)
     figures(cluster, server)
