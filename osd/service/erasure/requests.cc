@@ -72,6 +72,7 @@ Task<Result<std::shared_ptr<ErasurePool::RowLock>>> ErasurePool::lockRowsToChang
 // Our own shard may rightly be empty, so ask the other members. Skip that during or just after a
 // change of the chunk: its first change may be decided but not yet applied.
 Task<Result<void>> ErasurePool::checkShards(const Served& served, ChunkId chunk) {
+  if (chunks_.buried(chunk)) co_return fail(Errc::kStale, "the chunk was removed");
   auto here = store_.stat(inStore(chunk, served.at.group->shardOf(map_.self())));
   CO_TRY(here);
   if (*here || slots_.knows(served.group, chunk)) co_return Result<void>{};

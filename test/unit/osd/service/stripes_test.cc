@@ -158,6 +158,23 @@ TEST_CASE("stripes: what was zeroed is a hole, and SEEK_DATA finds what is not")
   for (size_t i = 1; i <= 6; ++i) CHECK(c.disk(i).blocks() == 0);
 }
 
+TEST_CASE("stripes: a chunk that is removed just after a write does not read as zeros") {
+  TestCluster c(kSix);
+  REQUIRE(c.write(1, 42, 2 * kB, bytesOf(100, 1)));
+  OutMessage remove = c.request();
+  remove.body<schema::OsdRequest>().initRemove().initChunks(1).set(0, 42);
+  REQUIRE(c.ask(1, std::move(remove), schema::Hello::Role::MDS));
+  auto isStale = [&](OutMessage m) {
+    m.body<schema::OsdRequest>().setWritten(true);
+    auto answer = c.ask(1, std::move(m));
+    return !answer && answer.error().code == Errc::kStale;
+  };
+  CHECK(isStale(c.readRequest(42, 2 * kB, kB)));
+  OutMessage extents = c.request();
+  extents.body<schema::OsdRequest>().initExtents().setChunk(42);
+  CHECK(isStale(std::move(extents)));
+}
+
 TEST_CASE("stripes: what was written and is on no shard any more is not made anew") {
   TestCluster c(kSix);
   auto ofWritten = [&](OutMessage m) {
