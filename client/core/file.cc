@@ -242,7 +242,11 @@ uint64_t File::pushOut() {
 Task<Result<void>> File::commit(bool sizeOnly) {
   // Data is not acknowledged as durable before the audit trail has its writer.
   if (!writers_.empty()) sizeOnly = false;
-  // Direct writes inside the file do not wait for a commit of its times. A replaced chunk counts as
+  // Nor before the ctime shows that the file changed under this lease. If this client died first,
+  // an incremental backup would skip the file.
+  const uint64_t since = core_.leases.since(ino_);
+  if (datedUnder_ != since) sizeOnly = false;
+  // Later writes inside the file do not wait for a commit of its times. A replaced chunk counts as
   // growth: its data is not part of the file until the MDS knows of the replacement.
   if (sizeOnly && !state_.grown() && !chunks_.anyReplaced()) co_return Result<void>{};
   auto lock = co_await committing_.lock();
@@ -293,6 +297,7 @@ Task<Result<void>> File::commit(bool sizeOnly) {
     }
     state_.learnOwn(*attr);
     state_.committed(what);
+    if (what.mtimeNs) datedUnder_ = since;
     // More chunks or writers are pending than fit into one commit.
     if (chunks_.untold() || named == kMaxWritersPerCommit) state_.commitFailed();
     const bool full = std::max(replaced.size(), written.size()) == kMaxChunksPerCall ||
@@ -340,7 +345,7 @@ Task<void> File::writeBack() {
       kernel_.attrsUntrue();
     }
   } while (pending() && !core_.stop.isSet());
-  announcedUnder_ = 0;
+  announcedUnder_ = datedUnder_ = 0;
 }
 
 // Under our write lease no other mount has pages of the file. Without it, our pages may have been

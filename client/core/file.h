@@ -164,6 +164,7 @@ class File : public std::enable_shared_from_this<File> {
   //   - The file has grown.
   //   - A spare has replaced a frozen chunk.
   //   - A process that wrote the file has not been reported to the audit trail yet.
+  //   - No write has been committed under the current lease.
   Task<Result<void>> sync(bool sizeOnly);
   // Changes any attributes. A new size truncates or extends the file, under the write lease.
   Task<Result<Attr>> setattr(AttrChange change);
@@ -397,6 +398,7 @@ class File : public std::enable_shared_from_this<File> {
   uint64_t learnedAt_ = 0;       // Core::nameChanges when the state was requested
   uint64_t incapableUnder_ = 0;  // LeaseTable::since() when security.capability was absent
   uint64_t announcedUnder_ = 0;  // LeaseTable::since() at announceChange(); 0 after writeBack()
+  uint64_t datedUnder_ = 0;      // LeaseTable::since() at an mtime's commit; 0 after writeBack()
   uint64_t reservedSize_ = 0;    // the quota lets the file grow to this size under this write lease
   uint64_t grantedSize_ = 0;     // the last reservation, under any lease; 0 after returnQuota()
   bool wasPending_ = false;

@@ -273,6 +273,28 @@ def random_history() -> None:
                 equal(f"src/.snap/{name}", top)
 
 
+def killed_writer() -> None:
+    """A synced write into a hole changes neither the size nor a frozen chunk."""
+    mount = f"{near.root}/writer"
+    os.mkdir(mount)
+    sh("truncate -s 70M src/sparse")
+    command = [CAIRN, "mount", "-f", "--ready-fd", "1", "-o", "flush_age=600s", near.status()["mds"][0]["addr"], mount]
+    with subprocess.Popen(command, stdout=subprocess.PIPE) as writer:
+        try:
+            check(writer.stdout and writer.stdout.readline() == b"ready\n", "the writer is mounted")
+            fd = os.open(f"{mount}/killed_writer/src/sparse", os.O_WRONLY | os.O_DSYNC)
+            os.pwrite(fd, b"first", 0)
+            receive("a", send("a"))
+            os.pwrite(fd, b"second", 65 * MIB)
+        finally:
+            writer.kill()
+    with contextlib.suppress(OSError):
+        os.close(fd)
+    sh(["umount", "-l", mount])
+    receive("b", send("b", since="a"))
+    check("sparse" in snapshot("diff src a b").decode(), "the write is listed")
+
+
 def quick_cluster(name: str) -> Cluster:
     return Cluster(name, osds=1, replicas=1, osd_size="512MiB", settings=SHORT_LEASE)
 
@@ -281,7 +303,7 @@ need("setfacl")
 with quick_cluster("send_near") as near, quick_cluster("send_far") as far:
     say(f"seed {SEED} (CAIRN_SEED), {ROUNDS} rounds (CAIRN_ROUNDS)")
     for part in (all_kinds, shared_blocks, views, refusals, refused_removals, late_writers, full_quota, ill_formed,
-                 writers_during_receive, random_history, killed_receiver):
+                 writers_during_receive, random_history, killed_receiver, killed_writer):
         say(part.__name__)
         os.makedirs(f"{near.mount}/{part.__name__}/src")
         os.mkdir(f"{far.mount}/{part.__name__}")
