@@ -74,6 +74,7 @@ Task<Result<std::optional<MountedViews::Place>>> MountedViews::find(InodeId pare
                    "a view of the kind '" + view.kind + "' needs a later release of Cairn");
   co_await view.releasing.lock();
   auto item = co_await view.engine->find(place->path);
+  if (!item && item.error().code == Errc::kStale) co_await reloadIfReplaced(place->view);
   if (!item && item.error().code == Errc::kNotFound && !isDerived(parent) &&
       !view.engine->manages(name))
     co_return std::nullopt;
@@ -95,7 +96,10 @@ Task<Result<Attr>> MountedViews::remember(Place place) {
   }
   auto directory = co_await directoryOf(*place.view);
   CO_TRY(directory);
-  const InodeId ino = numberOf(*place.view, place.path, place.item.version);
+  // Versions repeat after a restore, while a file of the lost version may still be open.
+  const bool versioned = !place.item.directory && place.item.version != 0;
+  const InodeId ino = numberOf(*place.view, place.path,
+                               place.item.version + (versioned ? place.view->timeline : 0));
   Place& known = places_[ino];
   if (known.view && place.item.version != 0 && open_.contains(ino)) place.item = known.item;
   known = std::move(place);
@@ -190,6 +194,7 @@ Attr MountedViews::describe(InodeId ino, const Item& item, const Attr& directory
 Task<Result<std::vector<DirEntry>>> MountedViews::listing(Place place, InodeId dir) {
   co_await place.view->releasing.lock();
   auto derived = co_await place.view->engine->list(place.path);
+  if (!derived && derived.error().code == Errc::kStale) co_await reloadIfReplaced(place.view);
   CO_TRY(derived);
   std::vector<DirEntry> out;
   if (place.path.empty()) {

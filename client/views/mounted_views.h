@@ -106,6 +106,8 @@ class MountedViews final : public Filesystem, private KernelCache {
         : directory(ino), kind(std::move(mark)), releasing(reactor) {}
     const InodeId directory;
     const std::string kind;
+    InodeId state;  // the hidden directory
+    bool stateRemoved = false;
     uint64_t timeline = 0;               // Filesystem::timeline() when the view was loaded
     std::unique_ptr<Engine> engine;      // null if the kind or version is unknown to this program
     std::unordered_set<InodeId> cached;  // derived directories whose attributes the kernel may keep
@@ -169,6 +171,9 @@ class MountedViews final : public Filesystem, private KernelCache {
   //   - Otherwise, unloads any view that is still loaded for the directory (retire()).
   Task<Result<Attr>> noted(Task<Result<Attr>> task);
   Task<Result<void>> load(Attr directory);
+  // Call when the engine has failed with kStale. Another mount may have removed the view and made a
+  // new view in the same directory. If so, loads the new view for the next request.
+  Task<void> reloadIfReplaced(ViewPtr view);
   void retire(InodeId directory);
   Task<void> closeRetired(ViewPtr view);
   Task<void> closeEngines();

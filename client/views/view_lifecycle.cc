@@ -43,7 +43,7 @@ Task<Result<void>> removeTree(Filesystem& fs, InodeId parent, std::string name, 
 
 bool MountedViews::isNoted(const Attr& attr) const {
   const ViewPtr view = viewAt(attr.ino);
-  return attr.view ? view && view->timeline == timeline() : !view;
+  return attr.view ? view && !view->stateRemoved && view->timeline == timeline() : !view;
 }
 
 Task<Result<Attr>> MountedViews::noted(Task<Result<Attr>> task) {
@@ -68,6 +68,7 @@ Task<Result<void>> MountedViews::load(Attr directory) {
   const ViewPtr outdated = viewAt(directory.ino);
   retire(directory.ino);
   const auto view = std::make_shared<View>(env_.reactor, directory.ino, *kind);
+  view->state = *state;
   view->timeline = timeline();
   views_[directory.ino] = view;
   // The kernel keeps the names of some derived directories, and does not look them up again.
@@ -82,6 +83,14 @@ Task<Result<void>> MountedViews::load(Attr directory) {
   else if (*kind == kKeyValueKind)
     view->engine = kv::makeEngine(env_, *below_, *state, owner);
   co_return {};
+}
+
+Task<void> MountedViews::reloadIfReplaced(ViewPtr view) {
+  // Without this lookup, load() would make the hidden directory of a view that is being removed.
+  auto state = co_await below_->lookup(view->directory, kStateName);
+  if (!state || state->ino == view->state) co_return;
+  view->stateRemoved = true;
+  (void)co_await noted(below_->getattr(view->directory));  // the next lookup tries again
 }
 
 void MountedViews::retire(InodeId directory) {

@@ -41,6 +41,15 @@ with Cluster("data_views", osds=1, replicas=1) as c:
         view_kv.redis_clients(c, "/redis", f"{b}/redis")
         equal([v["kind"] for v in json.loads(c.admin("view", "ls", "--json"))], ["documents", "kv", "kv"])
 
+        say("a view that is made anew in the same directory works on the other mount")
+        c.cairn("view", "create", "kv", f"{a}/again")
+        save(f"{b}/again/key", b"old")
+        os.setxattr(f"{a}/again", "user.cairn.kind", b"delete")
+        c.cairn("view", "create", "kv", f"{a}/again")
+        save(f"{a}/again/key", b"new")
+        equal(read(f"{b}/again/key"), b"new")
+        c.cairn("view", "rm", "--delete", f"{a}/again")
+
         say("a mount without views refuses to remove a view")
         mark = os.getxattr(f"{raw}/kv", "user.cairn.kind")
         for flags in (["--delete"], []):

@@ -47,6 +47,8 @@ def clients_outlive_a_restore(cluster: Cluster, dump_file: str) -> None:
         store("old", "early 1")
         equal(redis_set("old"), "OK")
         cluster.admin("mds", "dump", dump_file)
+        write(f"{top}/keys/old", b"lost")
+        stale_reader = os.open(f"{top}/keys/old", os.O_RDONLY)
         for n in range(10):
             store(f"lost{n}", "late 2")
             equal(redis_set(f"lost{n}"), "OK")
@@ -54,6 +56,9 @@ def clients_outlive_a_restore(cluster: Cluster, dump_file: str) -> None:
         cluster.admin("mds", "restore", dump_file)
         cluster.up()
         eventually(lambda: len(cluster.status()["clients"]) >= 2, "both have new sessions")
+        write(f"{top}/keys/old", b"same version")
+        equal(read(f"{top}/keys/old"), b"same version")
+        os.close(stale_reader)
         store("new", "late 3")
         check(redis_set("new") == "OK" or redis_set("new") == "OK", "the gateway fails at most one request")
     verify()

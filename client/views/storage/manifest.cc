@@ -1,5 +1,6 @@
 #include "client/views/storage/manifest.h"
 
+#include <algorithm>
 #include <charconv>
 #include <set>
 
