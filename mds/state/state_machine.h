@@ -300,6 +300,8 @@ class StateMachine {
   // The recorded *progress* of the OSD's store: a number that grows with each durable change of the
   // store (mds/ops/osd_progress.cc). 0 if no progress is recorded.
   virtual Result<uint64_t> progressOf(OsdId id) = 0;
+  // The time of the last restore (mds/ops/new_timeline.cc), or 0.
+  virtual Result<uint64_t> timeline() = 0;
 };
 
 }  // namespace cairn::mds

@@ -30,8 +30,12 @@ uint64_t TrashExpiry::roomIfPurged(const ClusterMap& map, std::span<const PoolId
   return std::min(room, size);
 }
 
-Result<void> TrashExpiry::addExpired(const TrashBin& bin, std::vector<TrashRef>& batch) {
-  const int64_t cutoffNs = env_.reactor.wallNow() - Duration(bin.keepSec * 1s).count();
+Result<void> TrashExpiry::addExpired(const TrashBin& bin, WallNs restoredNs,
+                                     std::vector<TrashRef>& batch) {
+  const WallNs now = env_.reactor.wallNow();
+  int64_t cutoffNs = now - Duration(bin.keepSec * 1s).count();
+  // A restore puts files back that had been rescued from the trash, so their time begins again.
+  if (cutoffNs < restoredNs && restoredNs <= now) cutoffNs = INT64_MIN;
   uint64_t excess = bin.maxBytes != 0 && bin.bytes > bin.maxBytes ? bin.bytes - bin.maxBytes : 0;
   // Entries join bin 0 in any order, so its head is not remembered.
   const Head head = bin.dir ? heads_[bin.dir] : Head();
@@ -131,8 +135,11 @@ Task<Result<bool>> TrashExpiry::step() {
   std::vector<TrashRef> batch;
   planRound();
   CO_TRY(addForRoom(batch));
+  auto restoredNs = state_.timeline();
+  CO_TRY(restoredNs);
   if (batch.empty())
-    for (const auto& [dir, bin] : bins) CO_TRY(addExpired(bin, batch));
+    for (const auto& [dir, bin] : bins)
+      CO_TRY(addExpired(bin, static_cast<WallNs>(*restoredNs), batch));
   if (batch.empty()) co_return search_.wantedBytes != 0 && !search_.exhausted;
   Draft draft(2 * batch.size());
   auto refs = draft.mutation().initTrashExpire(static_cast<uint32_t>(batch.size()));

@@ -43,7 +43,7 @@ class TrashExpiry {
     int64_t timeNs = 0;
   };
 
-  Result<void> addExpired(const TrashBin& bin, std::vector<TrashRef>& batch);
+  Result<void> addExpired(const TrashBin& bin, WallNs restoredNs, std::vector<TrashRef>& batch);
   void planRound();
   Result<void> addForRoom(std::vector<TrashRef>& batch);
   Result<bool> freesRoom(const Inode& file);

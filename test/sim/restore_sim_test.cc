@@ -7,6 +7,7 @@
 #include <cstring>
 
 #include "mds/state/dump.h"
+#include "mds/trash/table.h"
 #include "test/sim/cluster_checks.h"
 #include "test/sim/seeds.h"
 #include "test/sim/sim_cluster.h"
@@ -79,6 +80,26 @@ std::string nameOf(const char* kind, uint64_t i) {
 }
 
 }  // namespace
+
+TEST_CASE("restore: files in the trash get their time again") {
+  SimCluster c(1, {.clients = 1});
+  c.mount(0);
+  c.administer([](auto m) {
+    m.initTrashSet().setDir(kRootInode.value);
+    m.getTrashSet().setKeepSec(30);
+  });
+  done(c, writeFile(c.clientEnv(0), c.fs(0), {"removed", 1}));
+  done(c, c.fs(0).unlink(kRootInode, "removed"));
+  c.unmount(0);
+  c.dumpMds("dumps/one");
+  c.endMds();
+  c.world.run(40s);
+  c.restoreMds("dumps/one");
+  c.startMds();
+  const auto purged = [&] { return c.metadata().trash().bins().at(kRootInode).entries == 0; };
+  CHECK_FALSE(c.world.runUntil(purged, 20s));
+  CHECK(c.world.runUntil(purged, 20s));
+}
 
 TEST_CASE("restore: files are as they were or fail, and the newest copies count") {
   forSeeds(2, [](uint64_t seed) {
