@@ -3,8 +3,10 @@
 import json
 import os
 import re
+import signal
 import subprocess
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from csi_tools import MIB, SOURCE, WRITE, Driver, act_as_node, fails, m, outcome
@@ -167,6 +169,27 @@ def interrupted_calls_can_be_repeated() -> None:
     check(keyless.process.wait() == 0, "the exit status after SIGTERM")
 
 
+def a_controller_without_its_lock_changes_no_record() -> None:
+    gate, wrapper = Path(c.root, "gate"), Path(c.root, "waiter")
+    os.mkfifo(gate)
+    wrapper.write_text(f'#!/bin/sh\n"{CAIRN}" "$@" || exit\nif [ "$1 $2" = "quota set" ]; then cat "{gate}"; fi\n')
+    wrapper.chmod(0o755)
+    with another_mount(c, "paused") as mount, ThreadPoolExecutor() as pool:
+        pid = next(client["pid"] for client in c.status()["clients"] if client["mount"] == mount)
+        slow = Driver(mount, program=str(wrapper))
+        call = pool.submit(outcome, lambda: slow.create("a"))
+        with open(gate, "wb"):
+            os.kill(pid, signal.SIGSTOP)
+            try:
+                eventually(lambda: outcome(lambda: d.create("a")) == "OK", "the other controller takes over")
+                volume = d.create("a")
+            finally:
+                os.kill(pid, signal.SIGCONT)
+        check(call.result().startswith("UNAVAILABLE"), f"the late call: {call.result()}")
+        slow.kill()
+    unpublish(volume, publish(volume, "pod"))
+
+
 def pods_survive_the_driver() -> None:
     global d
     volume = d.create("a")
@@ -218,7 +241,7 @@ with c:
     d = Driver(c.mount)
     for case in (volumes_are_limited_and_grow, bad_requests_change_nothing, snapshots_outlive_their_volume,
                  static_volumes_are_only_mounted, deletion_stays_in_the_volume, interrupted_calls_can_be_repeated,
-                 nomksnap_leaves_snapshots_to_the_driver,
+                 nomksnap_leaves_snapshots_to_the_driver, a_controller_without_its_lock_changes_no_record,
                  pods_survive_the_driver, a_lost_mount_is_reported, options_are_documented):
         say(case.__name__.replace("_", " "))
         case()

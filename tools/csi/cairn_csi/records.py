@@ -6,6 +6,7 @@ import json
 import os
 import re
 import secrets
+from collections.abc import Callable
 
 from .errors import Code, Failure
 from .mounts import closing
@@ -45,9 +46,10 @@ def new_id(key: str) -> str:
 class Records:
     """The records of one kind, "volume" or "snapshot". A change requires the record's lock, and is durable on return."""
 
-    def __init__(self, kind: str, directory: int) -> None:
+    def __init__(self, kind: str, directory: int, check_locks: Callable[[], None] = lambda: None) -> None:
         self.kind = kind
         self._directory = directory
+        self._check_locks = check_locks
 
     def keys(self) -> list[str]:
         return sorted(os.listdir(self._directory))
@@ -83,10 +85,12 @@ class Records:
 
     def write(self, record: Record) -> None:
         with closing(self._open(key_of_id(record.id), os.O_CREAT)) as file:
+            self._check_locks()
             os.setxattr(file, _ATTRIBUTE, json.dumps({"format": _FORMAT, **vars(record)}).encode())
             os.fsync(file)
 
     def remove(self, record: Record) -> None:
+        self._check_locks()
         os.unlink(key_of_id(record.id), dir_fd=self._directory)
         os.fsync(self._directory)
 

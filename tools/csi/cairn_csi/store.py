@@ -38,8 +38,8 @@ class Store:
         with contextlib.suppress(FileExistsError):
             os.mkdir(site.directory, 0o700, dir_fd=root)
         home = stack.enter_context(site.open_home(root))
-        self.volumes = Records("volume", subdirectory("volumes"))
-        self.snapshots = Records("snapshot", subdirectory("snapshots"))
+        self.volumes = Records("volume", subdirectory("volumes"), self._check_locks)
+        self.snapshots = Records("snapshot", subdirectory("snapshots"), self._check_locks)
         self._site = site
         self._servers = mount.source
         self._trees = subdirectory("trees")
@@ -167,6 +167,10 @@ class Store:
         except OSError as error:
             if error.errno not in (errno.ENOTEMPTY, errno.ENOENT):
                 raise
+
+    def _check_locks(self) -> None:
+        """Fails with EIO if the locks went with the mount's session: another controller may have replaced the record."""
+        os.lockf(self._locks, os.F_TEST, 1)
 
     def _set_lock(self, kind: int, start: int, length: int) -> None:
         fcntl.fcntl(self._locks, fcntl.F_OFD_SETLK, struct.pack("hhqqi4x", kind, os.SEEK_SET, start, length, 0))
