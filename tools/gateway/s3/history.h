@@ -44,12 +44,13 @@ class History {
   // Errors: kNoSuchVersion; kAccessDenied if the version is protected; kPathConflict if another
   // entry, such as a directory, keeps the older version from returning to the key's path.
   Task<Outcome<void>> remove(std::string id, bool bypassGovernance);
+  // Reads the versions again. Mounts do not take the lock, so the current version may have changed.
+  Task<Outcome<void>> load();
 
  private:
   History(Bucket& bucket, std::string key, Bucket::NameLock held)
       : bucket_(bucket), store_(bucket.store()), key_(std::move(key)), held_(std::move(held)) {}
 
-  Task<Outcome<void>> load();
   Task<Outcome<void>> repair();
   Task<Outcome<void>> finish(Task<Outcome<void>> change);
   Task<Outcome<void>> makeDirectory();

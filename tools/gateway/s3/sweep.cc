@@ -215,6 +215,7 @@ class BucketSweep {
     };
     if (conditions.unversioned || key.ends_with('/'))
       co_return co_await bucket_.remove(key, std::move(conditions));
+    CO_TRY(co_await history.load());  // removing the older versions may have taken long
     CO_TRY(co_await history.pushMarker(std::move(conditions)));
     co_return Outcome<void>{};
   }
