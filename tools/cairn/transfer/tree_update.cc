@@ -221,7 +221,8 @@ Task<Result<void>> rollBackTree(Ledger& ledger, Snapshot snapshot) {
       co_return fail(Errc::kBusy,
                      quotedName(ledger.dir.path + "/" + pair.after->path) +
                          " has changed inside a view, which cannot go back in place; move the view "
-                         "out of the directory first, or use: cairn snapshot clone");
+                         "out of the directory first (with its gateways stopped), or use: cairn "
+                         "snapshot clone");
   CO_TRY(co_await restoreTree(ledger, snapshot));
   co_return {};
 }
