@@ -10,6 +10,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <charconv>
 #include <chrono>
 #include <cstdlib>
 #include <cstring>
@@ -35,6 +36,15 @@ int remainingMs(std::chrono::steady_clock::time_point deadline) {
   auto left = std::chrono::duration_cast<std::chrono::milliseconds>(
       deadline - std::chrono::steady_clock::now());
   return static_cast<int>(std::max<int64_t>(0, left.count()));
+}
+
+// Async-signal-safe. Two processes may record the same pid at once.
+bool recordPid(int fd, pid_t pid) {
+  char text[16];
+  char* end = std::to_chars(text, text + sizeof text - 1, pid).ptr;
+  *end++ = '\n';
+  const ssize_t size = end - text;
+  return ::pwrite(fd, text, static_cast<size_t>(size), 0) == size && ::ftruncate(fd, size) == 0;
 }
 
 // In the child between fork and exec: only async-signal-safe calls.
@@ -135,7 +145,8 @@ Result<void> DaemonProcess::start(const std::vector<std::string>& argv, int time
   pid_t pid = ::fork();
   if (pid == 0) {
     ::fcntl(ready[1], F_SETFD, 0);
-    ::fcntl(pidFd, F_SETFD, 0);  // keeps the lock for as long as the daemon lives
+    ::fcntl(pidFd, F_SETFD, 0);    // keeps the lock for as long as the daemon lives
+    recordPid(pidFd, ::getpid());  // the parent may be killed before it does
     becomeDaemon(log, pointers.data());
   }
   int forkErr = errno;
@@ -146,8 +157,7 @@ Result<void> DaemonProcess::start(const std::vector<std::string>& argv, int time
     ::close(pidFd);
     return fail(errnoError(forkErr, "fork"));
   }
-  std::string text = std::to_string(pid) + "\n";
-  bool recorded = ::ftruncate(pidFd, 0) == 0 && ::pwrite(pidFd, text.data(), text.size(), 0) > 0;
+  const bool recorded = recordPid(pidFd, pid);
   ::close(pidFd);
   if (!recorded) {
     ::kill(pid, SIGKILL);
