@@ -38,7 +38,7 @@ def clients_outlive_a_restore(cluster: Cluster, dump_file: str) -> None:
     def verify() -> None:
         equal(read(f"{top}/plain"), b"new")
         equal(bash(top, "echo keys/* redis/* docs/c/*.json"), "keys/new keys/old redis/new redis/old docs/c/new.json docs/c/old.json\n")
-        equal(bash(top, "find metrics/late -type f -exec cat {} + | wc -l"), "1\n")
+        equal(bash(top, "cat metrics/late/*/????-??-??").split()[1::2], ["3"])
 
     with redis_gateway(cluster, "/redis") as (_, port, password):
         def redis_set(key: str) -> str:
