@@ -471,8 +471,7 @@ TEST_CASE("time series: an index rewrite that has filled the pool is put off") {
 
 TEST_CASE("time series: blocks stay below their limit, and retention works in a full pool") {
   constexpr uint64_t kBlockLimit = 150 * kKiB;
-  SeriesView view(1, {.osds = 1, .replicas = 1, .clients = 1, .storeBytes = 48 * kMiB},
-                  {.logs = {.logBytes = kMiB}, .blockBytes = kBlockLimit});
+  SeriesView view(1, poolToFill(), {.logs = {.logBytes = kMiB}, .blockBytes = kBlockLimit});
   Database& database = view.database(0);
   Samples model;
   for (int64_t i = 0; i < 40'000; ++i)
