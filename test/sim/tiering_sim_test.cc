@@ -26,7 +26,7 @@ struct Tiers {
   T must(Task<Result<T>> task) {
     return succeeded(c.clientNode(0), std::move(task));
   }
-  // Writes durably. An overwrite within the file does not by itself contact the MDS.
+  // Writes durably. Without `commit`, uses fdatasync and leaves the file open.
   void write(InodeId ino, char byte, bool commit = true) {
     auto opened = must(c.fs(0).open(ino, O_WRONLY | O_DIRECT));
     Buffer data = c.clientEnv(0).buffers.get(kBytes);
@@ -87,14 +87,25 @@ void moveToAndFro(Load& load, const std::function<void()>& begin) {
 
 }  // namespace
 
-TEST_CASE_FIXTURE(Tiers, "tiering: a synced write during the copy outlives its mount") {
+// A mount of the first release syncs an overwrite without any commit.
+TEST_CASE_FIXTURE(Tiers, "tiering: a write lease spoils the copy, even without a commit") {
   const InodeId file = make('a');
   const uint64_t move = admin.copy(file, slow), version = c.metadata().inode(file)->dataVersion;
+  must(c.fs(0).write(must(c.fs(0).open(file, O_WRONLY)).handle, 0, c.clientEnv(0).buffers.get(1)));
+  c.killMount(0);
+  c.mount(0);
+  CHECK(read(file) == 'a');
+  REQUIRE(c.metadata().inode(file)->dataVersion == version);
+  CHECK(admin.finish(move) == Errc::kLeaseLost);
+}
+
+TEST_CASE_FIXTURE(Tiers, "tiering: a synced write during the copy outlives its mount") {
+  const InodeId file = make('a');
+  const uint64_t move = admin.copy(file, slow);
   write(file, 'b', false);
   c.killMount(0);
   c.mount(0);
   CHECK(read(file) == 'b');
-  REQUIRE(c.metadata().inode(file)->dataVersion == version);
   CHECK(admin.finish(move) == Errc::kLeaseLost);
   CHECK(admin.finish(admin.copy(file, slow)) == Errc::kOk);
   CHECK(poolOf(file) == slow);
