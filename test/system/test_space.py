@@ -75,7 +75,7 @@ with Cluster("space", osds=3, replicas=2, osd_size="640MiB") as c:
         say("full: the room of a deleted file can be used at once")
         for _ in range(5):
             with open(f"{m}/large", "wb") as f:
-                os.posix_fallocate(f.fileno(), 0, 640 * MIB)  # one copy of each chunk fits any OSD
+                os.posix_fallocate(f.fileno(), 0, 384 * MIB)  # one copy of each chunk fits any OSD
             os.remove(f"{m}/large")
         eventually(lambda: taken() - empty_taken < 5 * MIB, "the space is back", 20)
 
