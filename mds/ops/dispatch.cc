@@ -93,6 +93,8 @@ Result<void> dispatch(OpContext& ctx) {
       return snapshotSchedule(ctx, m.getSnapshotSchedule());
     case Kind::FILL_PARENTS:
       return fillParents(ctx, m.getFillParents());
+    case Kind::SNAPSHOT_REVIVED:
+      return snapshotRevived(ctx, m.getSnapshotRevived());
     case Kind::SNAPSHOT_PURGE:
       return snapshotPurge(ctx, m.getSnapshotPurge());
     case Kind::QUOTA_SET:

@@ -44,6 +44,7 @@ Result<void> mapLost(OpContext& ctx);
 Result<void> newTimeline(OpContext& ctx);
 Result<void> mapFound(OpContext& ctx, schema::ClusterMap::Reader args);
 Result<void> snapshotCreate(OpContext& ctx, schema::SnapshotCreate::Reader args);
+Result<void> snapshotRevived(OpContext& ctx, uint64_t number);
 Result<void> snapshotRemove(OpContext& ctx, schema::SnapshotCreate::Reader args);
 Result<void> snapshotSchedule(OpContext& ctx, schema::SnapshotSchedule::Reader args);
 Result<void> fillParents(OpContext& ctx, schema::FillParents::Reader args);

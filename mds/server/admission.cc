@@ -289,6 +289,7 @@ Result<void> admitMutation(MdsRequest::Reader request, Role role) {
     case Mutation::GARBAGE_DONE:
     case Mutation::CHUNKS_LEAKED:
     case Mutation::SNAPSHOT_PURGE:
+    case Mutation::SNAPSHOT_REVIVED:
     case Mutation::FILL_PARENTS:
     case Mutation::QUOTA_RECOUNT:
     case Mutation::TRASH_EXPIRE:

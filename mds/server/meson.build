@@ -29,6 +29,7 @@ mds_sources += files(
   'reach.cc',
   'requests.cc',
   'rekey.cc',
+  'removed_snapshots.cc',
   'restore.cc',
   'retention.cc',
   'rights.cc',

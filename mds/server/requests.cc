@@ -443,7 +443,7 @@ Task<Result<void>> Server::beginSearch() {
   CO_TRY(lost);
   CO_TRY(co_await beginTimeline());
   for (const SessionInfo& s : state_.sessions()) CO_TRY(co_await endSession(s.id, true));
-  co_return Result<void>{};
+  co_return co_await removedSnapshots_.renameRevived();
 }
 
 Task<Result<OutMessage>> Server::dump(schema::DumpPart::Reader part) {

@@ -102,6 +102,7 @@ KeyRole roleForMutation(schema::Mutation::Reader m) {
     case Kind::GARBAGE_DONE:
     case Kind::CHUNKS_LEAKED:
     case Kind::SNAPSHOT_PURGE:
+    case Kind::SNAPSHOT_REVIVED:
     case Kind::FILL_PARENTS:
     case Kind::QUOTA_RECOUNT:
     case Kind::TRASH_EXPIRE:

@@ -56,7 +56,6 @@ Server::Server(Env& env, StateMachine& state, ServerOptions options)
       backups_(env, state, options_.dumps()),
       search_(env, state, proposer_),
       stopped_(env.reactor),
-      snapshotRemoved_(env.reactor),
       scope_(env.reactor) {
   proposer_.continueFrom(options_.lastCommandNs);
   proposer_.onFatal = [this](const Error& error) {
@@ -68,9 +67,8 @@ Server::Server(Env& env, StateMachine& state, ServerOptions options)
                                        options_.audit);
   leases_.watched = [&trail = state.trail()](const Inode& inode) { return trail.watched(inode); };
   tiering_ = std::make_unique<TierService>(
-      env, state, proposer_, leases_, sessions_, removals_, osds_,
-      TierService::Options{.backupDirectory = options_.backup.directory,
-                           .clientLease = options_.clientLease,
+      env, state, proposer_, leases_, sessions_, removals_, osds_, journal_,
+      TierService::Options{.clientLease = options_.clientLease,
                            .clientUs = [this] { return activity().opsUs; }});
 }
 
@@ -106,6 +104,7 @@ Task<Result<void>> Server::start(CommandLog& log) {
   CO_TRY(jumped);
   if (state_.mapLost()) CO_TRY(co_await beginTimeline());
   CO_TRY(co_await tiering_->start());
+  if (state_.mapLost()) CO_TRY(co_await removedSnapshots_.renameRevived());
   const TimePoint now = env_.reactor.now();
   for (const SessionInfo& s : state_.sessions()) {
     sessions_.addKnown(s.id, now);
@@ -132,8 +131,7 @@ Task<Result<void>> Server::start(CommandLog& log) {
   scope_.spawn(tiering_->run(stopped_));
   scope_.spawn(quotas_.run(stopped_));
   scope_.spawn(trash_.run(stopped_));
-  snapshotRemoved_.set();
-  scope_.spawn(purgeSnapshots());
+  scope_.spawn(removedSnapshots_.run(stopped_));
   scope_.spawn(keepSchedules());
   scope_.spawn(fillParents());
   scope_.spawn(checkpoints());
@@ -143,7 +141,7 @@ Task<Result<void>> Server::start(CommandLog& log) {
 
 Task<void> Server::close() {
   stopped_.set();
-  snapshotRemoved_.set();
+  removedSnapshots_.kick();
   scheduler_.leave();
   orphans_.stop();
   // The commands of these two may wait for a checkpoint.
@@ -279,7 +277,7 @@ void Server::applied(schema::Command::Reader command, const Applied& result) {
       }
       break;
     case Kind::SNAPSHOT_REMOVE:
-      snapshotRemoved_.set();
+      removedSnapshots_.kick();
       break;
     case Kind::OSD_REGISTER:
       if (result.code == Errc::kOk) {

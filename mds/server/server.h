@@ -35,6 +35,7 @@
 #include "mds/server/osd_monitor.h"
 #include "mds/server/proposer.h"
 #include "mds/server/queries.h"
+#include "mds/server/removed_snapshots.h"
 #include "mds/server/sessions.h"
 #include "mds/server/space_watch.h"
 #include "mds/server/unfit_osds.h"
@@ -207,7 +208,6 @@ class Server final : public RpcHandler {
   Answer snapshotChunks(schema::SnapshotPlace::Reader after);
   Task<Answer> snapshotChanges(schema::SnapshotChanges::Reader args, RpcPeer& peer);
   Result<void> checkMayWrite(SessionId session, InodeId ino);
-  Task<void> purgeSnapshots();
   Task<Answer> reach(schema::Reach::Reader sender);  // reach.cc
   Answer statfs(InodeId of);
   void writeMap(MapEpoch known, Duration lease, schema::MapReply::Builder reply);
@@ -266,6 +266,8 @@ class Server final : public RpcHandler {
   MapSearch search_;
   QuotaService quotas_{env_, state_, proposer_, leases_};
   TrashExpiry trash_{env_, state_, proposer_, osds_};
+  MoveJournal journal_{env_, state_, options_.backup.directory};
+  RemovedSnapshots removedSnapshots_{env_, state_, proposer_, leases_, journal_};
   std::unique_ptr<Auditor> auditor_;
   // The map epoch that the metadata had when this server started. If an OSD's first heartbeat
   // reports a higher epoch, this server's metadata is an old copy (map_search.h).
@@ -284,7 +286,7 @@ class Server final : public RpcHandler {
   std::map<SessionId, KeyId> keyOf_;  // the live sessions that a client key has opened
   bool serving_ = false;
   std::set<std::string_view> gauges_;  // the names that the destructor removes from the registry
-  Event stopped_, snapshotRemoved_;
+  Event stopped_;
   Caller scheduler_;
   // The latest attempts of a snapshot schedule since this server started.
   struct ScheduleRun {

@@ -1,4 +1,4 @@
-// Taking, listing and purging snapshots.
+// Taking, listing and scheduling snapshots.
 #include <algorithm>
 #include <ctime>
 
@@ -417,28 +417,6 @@ Task<Result<void>> Server::pruneSnapshots(InodeId dir) {
     if (!removed && removed.error().code != Errc::kNotFound) co_return fail(removed.error());
   }
   co_return Result<void>{};
-}
-
-// Oldest first, so that a version is not passed on to a snapshot that is about to be purged too.
-Task<void> Server::purgeSnapshots() {
-  while (!stopped_.isSet()) {
-    co_await snapshotRemoved_.wait();
-    snapshotRemoved_.reset();
-    leases_.recallAll([this](InodeId ino) {
-      return viewOf(ino) != 0 && viewOf(ino) != kListView && !state_.inode(ino);
-    });
-    for (const Snapshot& s : state_.snapshots()) {
-      for (bool more = s.removed; more && !stopped_.isSet();) {
-        Draft draft;
-        auto purge = draft.mutation().initSnapshotPurge();
-        purge.setNumber(s.number);
-        purge.setLimit(kVersionsAtOnce);
-        auto done = co_await proposer_.propose(std::move(draft));
-        if (!done && done.error().code != Errc::kNotFound) co_return;  // the log is closed: we stop
-        more = done.has_value();
-      }
-    }
-  }
 }
 
 }  // namespace cairn::mds

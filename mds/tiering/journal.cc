@@ -15,7 +15,7 @@ namespace cairn::mds {
 namespace {
 
 constexpr size_t kEntryBytes = 42, kSummedBytes = 34, kEntriesPerRedo = 1024;
-constexpr uint8_t kEntryVersion = 1;
+constexpr uint8_t kSwitchEntry = 1, kRemovalEntry = 2;
 
 // 2026-01-31.moves
 std::string journalName(WallNs now) {
@@ -35,7 +35,7 @@ uint64_t entrySum(std::string_view entry, Uuid cluster) {
 std::optional<MoveJournal::Entry> decodeJournalEntry(std::string_view bytes, Uuid cluster) {
   Decoder in(bytes);
   MoveJournal::Entry entry;
-  const uint8_t version = in.u8();
+  const uint8_t kind = in.u8();
   entry.to.written = in.u8() != 0;
   entry.ino = InodeId(in.fixed64());
   entry.from = ChunkId(in.fixed64());
@@ -44,9 +44,16 @@ std::optional<MoveJournal::Entry> decodeJournalEntry(std::string_view bytes, Uui
   entry.to.index = static_cast<uint32_t>(place);
   entry.to.pool = PoolId(static_cast<uint32_t>(place >> 32));
   const uint64_t sum = in.fixed64();
-  if (!in.done() || version != kEntryVersion || sum != entrySum(bytes, cluster))
-    return std::nullopt;
+  if (!in.done() || kind != kSwitchEntry || sum != entrySum(bytes, cluster)) return std::nullopt;
   return entry;
+}
+
+std::optional<MoveJournal::Removal> decodeRemoval(std::string_view bytes, Uuid cluster) {
+  if (bytes.size() != kEntryBytes || bytes.front() != kRemovalEntry ||
+      Decoder(bytes.substr(kSummedBytes)).fixed64() != entrySum(bytes, cluster))
+    return std::nullopt;
+  Decoder in(bytes.substr(2));
+  return MoveJournal::Removal{in.fixed64(), static_cast<int64_t>(in.fixed64())};
 }
 
 Result<void> journalOutcome(const leveldb::Status& status) {
@@ -104,12 +111,20 @@ Result<void> adoptJournal(Env& env, const std::string& dump, const std::string& 
 }
 
 void MoveJournal::add(const Entry& entry) {
-  if (directory_.empty()) return;
   Encoder out;
-  out.u8(kEntryVersion).u8(entry.to.written ? 1 : 0).fixed64(entry.ino.value);
+  out.u8(kSwitchEntry).u8(entry.to.written ? 1 : 0).fixed64(entry.ino.value);
   out.fixed64(entry.from.value).fixed64(entry.to.id.value);
-  const std::string bytes =
-      out.fixed64(uint64_t{entry.to.pool.value} << 32 | entry.to.index).take();
+  addWithSum(out.fixed64(uint64_t{entry.to.pool.value} << 32 | entry.to.index).take());
+}
+
+void MoveJournal::add(const Removal& removal) {
+  Encoder out;
+  out.u8(kRemovalEntry).u8(0).fixed64(removal.number);
+  addWithSum(out.fixed64(static_cast<uint64_t>(removal.takenNs)).fixed64(0).fixed64(0).take());
+}
+
+void MoveJournal::addWithSum(const std::string& bytes) {
+  if (directory_.empty()) return;
   pending_ += bytes + Encoder().fixed64(entrySum(bytes, state_.map().cluster)).take();
 }
 
@@ -151,30 +166,54 @@ void MoveJournal::prune() {
       static_cast<void>(env_.kv.files().RemoveFile(directory_ + "/" + name));
 }
 
-Task<Result<void>> MoveJournal::replay(Redo redo) {
-  std::vector<std::string> days;
+Task<std::vector<std::string>> MoveJournal::days() {
+  std::vector<std::string> names;
   if (!directory_.empty())
     co_await offloaded(env_.reactor,
-                       [&] { days = namesEndingIn(env_, directory_, kJournalSuffix); });
-  if (days.empty() && state_.mapLost())
+                       [&] { names = namesEndingIn(env_, directory_, kJournalSuffix); });
+  co_return names;
+}
+
+Task<Result<std::string>> MoveJournal::read(std::string day) {
+  std::string bytes;
+  leveldb::Status status;
+  co_await offloaded(env_.reactor, [&] {
+    status = leveldb::ReadFileToString(&env_.kv.files(), directory_ + "/" + day, &bytes);
+  });
+  CO_TRY(journalOutcome(status));
+  co_return bytes;
+}
+
+Task<Result<std::set<MoveJournal::Removal>>> MoveJournal::removals() {
+  std::set<Removal> all;
+  for (const std::string& name : co_await days()) {
+    const auto bytes = co_await read(name);
+    CO_TRY(bytes);
+    for (size_t at = 0; at < bytes->size(); at += kEntryBytes)
+      if (auto removal =
+              decodeRemoval(std::string_view(*bytes).substr(at, kEntryBytes), state_.map().cluster))
+        all.insert(*removal);
+  }
+  co_return all;
+}
+
+Task<Result<void>> MoveJournal::replay(Redo redo) {
+  const std::vector<std::string> names = co_await days();
+  if (names.empty() && state_.mapLost())
     env_.log.warning(
         "no journal of moves: if tiering has moved files since the dump, restore again with the "
         "*.moves files beside it",
         {{"directory", directory_}});
-  for (const std::string& name : days) {
-    std::string bytes;
-    leveldb::Status status;
-    co_await offloaded(env_.reactor, [&] {
-      status = leveldb::ReadFileToString(&env_.kv.files(), directory_ + "/" + name, &bytes);
-    });
-    CO_TRY(journalOutcome(status));
+  for (const std::string& name : names) {
+    const auto bytes = co_await read(name);
+    CO_TRY(bytes);
     std::vector<Entry> batch;
     uint64_t damaged = 0;
-    for (size_t at = 0; at < bytes.size(); at += kEntryBytes) {
-      if (auto entry = decodeJournalEntry(std::string_view(bytes).substr(at, kEntryBytes),
-                                          state_.map().cluster))
+    for (size_t at = 0; at < bytes->size(); at += kEntryBytes) {
+      const auto raw = std::string_view(*bytes).substr(at, kEntryBytes);
+      if (auto entry = decodeJournalEntry(raw, state_.map().cluster))
         batch.push_back(*entry);
-      else
+      else if (!decodeRemoval(raw, state_.map().cluster))
         ++damaged;
       if (batch.size() == kEntriesPerRedo) CO_TRY(co_await redo(std::exchange(batch, {})));
     }

@@ -2,10 +2,12 @@
 // switch then replaces the old chunk with the new chunk in the file's chunk map. The journal files
 // lie beside the metadata dumps (mds/FORMAT.md). A dump may refer to old chunks that a later move
 // has replaced and deleted. Without the journal, a restore would lose every file that was moved
-// since the dump. One reactor thread; the journal files are read and written on worker threads.
+// since the dump. The journal also records removed snapshots (mds/server/removed_snapshots.h).
+// One reactor thread; the journal files are read and written on worker threads.
 #pragma once
 
 #include <functional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -20,6 +22,12 @@ inline constexpr std::string_view kJournalSuffix = ".moves";
 class MoveJournal {
  public:
   using Entry = Switched;
+  // A removed snapshot. Its number alone would not identify it: numbers repeat after a restore.
+  struct Removal {
+    uint64_t number = 0;
+    int64_t takenNs = 0;
+    auto operator<=>(const Removal&) const = default;
+  };
 
   // `directory` holds the dumps. If it is the empty string, no journal is kept. `env` and `state`
   // must outlive the journal.
@@ -27,14 +35,19 @@ class MoveJournal {
       : env_(env), state_(state), directory_(std::move(directory)), turn_(env.reactor) {}
 
   void add(const Entry& entry);
+  void add(const Removal& removal);
   // Writes the added entries; they are durable when the call succeeds. After a failure, the next
   // call writes the entries that are still pending.
   Task<Result<void>> flush();
-  // Hands all readable entries to `redo`, in batches, the oldest first.
+  // Hands all readable switches to `redo`, in batches, the oldest first.
   using Redo = std::function<Task<Result<void>>(std::vector<Entry>)>;
   Task<Result<void>> replay(Redo redo);
+  Task<Result<std::set<Removal>>> removals();
 
  private:
+  void addWithSum(const std::string& bytes);
+  Task<std::vector<std::string>> days();
+  Task<Result<std::string>> read(std::string day);
   // append() and prune() block the calling thread.
   Result<void> append(const std::string& name, std::string bytes);
   void prune();

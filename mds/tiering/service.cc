@@ -34,16 +34,15 @@ Result<void> checkTierRequest(TierRequest::Reader request) {
 
 TierService::TierService(Env& env, StateMachine& state, Proposer& proposer, Leases& leases,
                          const Sessions& sessions, RemovalGate& opens, const OsdMonitor& osds,
-                         Options options)
+                         MoveJournal& journal, Options options)
     : env_(env),
       state_(state),
       proposer_(proposer),
       leases_(leases),
       osds_(osds),
       options_(std::move(options)),
-      journal_(env, state, options_.backupDirectory),
       // A mount sends four keepalives in the time of its lease.
-      moves_(env, state, proposer, leases, sessions, opens, journal_, options_.clientLease / 2),
+      moves_(env, state, proposer, leases, sessions, opens, journal, options_.clientLease / 2),
       overflow_(env.reactor, state, osds) {}
 
 Task<Result<void>> TierService::start() {

@@ -12,14 +12,13 @@ namespace cairn::mds {
 class TierService {
  public:
   struct Options {
-    std::string backupDirectory;
     Duration clientLease;
     std::function<uint64_t()> clientUs;  // total time that this MDS has spent on client requests
   };
   // The references must outlive this object.
   TierService(Env& env, StateMachine& state, Proposer& proposer, Leases& leases,
               const Sessions& sessions, RemovalGate& opens, const OsdMonitor& osds,
-              Options options);
+              MoveJournal& journal, Options options);
 
   // Call before the first request.
   Task<Result<void>> start();
@@ -58,7 +57,6 @@ class TierService {
   Leases& leases_;
   const OsdMonitor& osds_;
   const Options options_;
-  MoveJournal journal_;
   Moves moves_;
   Overflow overflow_;
   uint64_t version_ = 0;

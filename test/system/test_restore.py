@@ -37,6 +37,7 @@ def clients_outlive_a_restore(cluster: Cluster, dump_file: str) -> None:
 
     def verify() -> None:
         equal(read(f"{top}/plain"), b"new")
+        equal(sorted(os.listdir(f"{top}/shots/.snap")), ["kept", "removed.2.dropped"])
         equal(bash(top, "echo keys/* redis/* docs/c/*.json"), "keys/new keys/old redis/new redis/old docs/c/new.json docs/c/old.json\n")
         equal(bash(top, "cat metrics/late/*/????-??-??").split()[1::2], ["3"])
 
@@ -46,7 +47,12 @@ def clients_outlive_a_restore(cluster: Cluster, dump_file: str) -> None:
 
         store("old", "early 1")
         equal(redis_set("old"), "OK")
+        os.makedirs(f"{top}/shots/.snap/kept")
+        write(f"{top}/shots/file", b"old")
+        os.mkdir(f"{top}/shots/.snap/dropped")
         cluster.admin("mds", "dump", dump_file)
+        os.rmdir(f"{top}/shots/.snap/dropped")
+        bash(top, "echo -n new | dd of=shots/file conv=notrunc,fsync status=none")
         write(f"{top}/keys/old", b"lost")
         stale_reader = os.open(f"{top}/keys/old", os.O_RDONLY)
         for n in range(10):

@@ -1,0 +1,63 @@
+#include "mds/server/removed_snapshots.h"
+
+#include "common/logging/log.h"
+#include "mds/state/versions.h"
+
+namespace cairn::mds {
+
+// Oldest first, so that a version is not passed on to a snapshot that is about to be purged too.
+Task<void> RemovedSnapshots::run(const Event& stopped) {
+  constexpr uint32_t kVersionsPerCommand = 1024;
+  while (!stopped.isSet()) {
+    work_.reset();
+    leases_.recallAll([this](InodeId ino) {
+      return viewOf(ino) != 0 && viewOf(ino) != kListView && !state_.inode(ino);
+    });
+    auto removed = state_.snapshots();
+    std::erase_if(removed, [](const Snapshot& s) { return !s.removed; });
+    co_await journal(removed);
+    // A further removal interrupts the purge, because it must reach the journal soon.
+    for (auto next = removed.begin(); next != removed.end() && !stopped.isSet();) {
+      Draft draft;
+      auto purge = draft.mutation().initSnapshotPurge();
+      purge.setNumber(next->number);
+      purge.setLimit(kVersionsPerCommand);
+      auto done = co_await proposer_.propose(std::move(draft));
+      if (!done && done.error().code != Errc::kNotFound) co_return;  // the log is closed
+      if (!done) ++next;
+      if (work_.isSet()) break;
+    }
+    co_await work_.wait();
+  }
+}
+
+// A failure does not hold up the purge, because the cluster may need the space urgently.
+Task<void> RemovedSnapshots::journal(const std::vector<Snapshot>& removed) {
+  const std::set<uint64_t> before = std::exchange(journaled_, {});
+  if (removed.empty()) co_return;
+  for (const Snapshot& s : removed) {
+    journaled_.insert(s.number);
+    if (!before.contains(s.number)) journal_.add(MoveJournal::Removal{s.number, s.timeNs});
+  }
+  auto done = co_await journal_.flush();
+  if (done) done = co_await proposer_.shareFiles(FileArea::kMoves);
+  if (!done)
+    env_.log.warning("the removal of a snapshot is not in the journal yet",
+                     {{"reason", done.error().text()}});
+}
+
+Task<Result<void>> RemovedSnapshots::renameRevived() {
+  auto removals = co_await journal_.removals();
+  CO_TRY(removals);
+  for (const Snapshot& s : state_.snapshots()) {
+    if (s.removed || !removals->contains({s.number, s.timeNs})) continue;
+    env_.log.warning("a removed snapshot is back, and may show newer data: it is renamed",
+                     {{"name", s.name}, {"number", s.number}});
+    Draft draft;
+    draft.mutation().setSnapshotRevived(s.number);
+    CO_TRY(co_await proposer_.propose(std::move(draft)));
+  }
+  co_return {};
+}
+
+}  // namespace cairn::mds
