@@ -82,6 +82,11 @@ void DamageList::suspect(GroupId group, ChunkId chunk, BlockRange blocks) {
   work_.set();
 }
 
+void DamageList::repairLater(GroupId group, ChunkId chunk) {
+  suspects_.try_emplace(chunk, Suspect{group}).first->second.due = true;
+  keep(chunk);
+}
+
 void DamageList::changed(ChunkId chunk) {
   if (suspects_.empty()) return;
   if (auto at = suspects_.find(chunk); at != suspects_.end()) at->second.due = true;

@@ -67,6 +67,8 @@ class DamageList {
   //   - Some of `blocks` are unreadable on this OSD.
   //   - This OSD is the primary, and some of `blocks` have no valid copy on any member.
   void suspect(GroupId group, ChunkId chunk, BlockRange blocks);
+  // Makes the chunk a suspect and saves it. Call it if a repair has found no room.
+  void repairLater(GroupId group, ChunkId chunk);
   // Reports that the chunk was written, zeroed or removed.
   void changed(ChunkId chunk);
   // Schedules another check of the group's suspects.

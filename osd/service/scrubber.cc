@@ -262,7 +262,14 @@ Task<Result<size_t>> Scrubber::scrub(GroupRef group, bool deep) {
     if (exists) existing.insert(chunk);
     if (!deep && versions && (sizes || wereEqual(group->id, chunk))) continue;
     if (stopped_ || group->over) co_return fail(Errc::kCanceled, "not the primary any more");
-    CO_TRY(co_await look(group, chunk));
+    const auto looked = co_await look(group, chunk);
+    if (!looked && looked.error().code == Errc::kNoSpace) {
+      env_.log.warning("a chunk cannot be repaired until an OSD has room",
+                       {{"chunk", chunk.value}});
+      damage_.repairLater(group->id, chunk);
+      continue;
+    }
+    CO_TRY(looked);
     if (const PlacementGroup* now = groups_.lists(group->id))
       members = std::min(members, now->inSync());
     if (!deep && versions) noteEqual(group->id, chunk, copies);

@@ -30,6 +30,23 @@ TEST_CASE("a deep scrub finds flipped bytes on every member and repairs them") {
     CHECK(c.everywhere(chunk, 0, 8 * kB) == bytesOf(8 * kB, static_cast<uint32_t>(chunk)));
 }
 
+TEST_CASE("a repair that has no room does not stop the scrub, and is repeated") {
+  for (size_t full : {1u, 2u}) {
+    CAPTURE(full);
+    TestCluster c(3);
+    for (uint32_t chunk : {41u, 42u}) REQUIRE(c.write(1, chunk, 0, bytesOf(kB, chunk)));
+    flipBit(c, full, 41, 0);
+    flipBit(c, 3, 42, 0);
+    c.disk(full).capacityBlocks = 0;
+    startScrubs(c, true);
+    REQUIRE(scrubsEnd(c));
+    CHECK(c.everywhere(42, 0, kB) == bytesOf(kB, 42));
+    c.disk(full).capacityBlocks = UINT64_MAX;
+    c.world.run(10s);
+    CHECK(c.everywhere(41, 0, kB) == bytesOf(kB, 41));
+  }
+}
+
 TEST_CASE("a block that is damaged everywhere is counted until it is rewritten or removed") {
   TestCluster c(3);
   REQUIRE(c.write(1, 42, 0, bytesOf(8 * kB, 1)));
