@@ -18,10 +18,30 @@ bool TrashExpiry::mayFree() const {
   return bytes != 0 && (!search_.exhausted || bytes != search_.trashBytes);
 }
 
-// The trash is not counted by pool, so all of it is assumed to lie in `pools`.
+// The sizes of the compressed data in `pools`, counting one copy.
+CompressedSize TrashExpiry::compressedIn(const ClusterMap& map,
+                                         std::span<const PoolId> pools) const {
+  CompressedSize sum;
+  for (const auto& [osd, activity] : osds_.activities())
+    for (const auto& [id, size] : activity.compressed)
+      if (const Pool* pool = map.pool(id); pool != nullptr && std::ranges::count(pools, id) != 0)
+        sum += {dataBytes(size.originalBytes, *pool), dataBytes(size.storedBytes, *pool)};
+  return sum;
+}
+
+// The trash is not counted by pool, so all of it is assumed to lie in `pools`. Its compressed size
+// is unknown too. An estimate that is too high lets a hopeless request empty the trash, so the
+// trash is assumed to hold as much of the compressed data as it can.
 uint64_t TrashExpiry::roomIfPurged(const ClusterMap& map, std::span<const PoolId> pools) const {
   uint64_t room = total(&TrashBin::bytes), size = 0;
   if (room == 0) return 0;
+  const CompressedSize packed = compressedIn(map, pools);
+  if (packed.storedBytes < packed.originalBytes) {
+    const double saving =
+        1 - static_cast<double>(packed.storedBytes) / static_cast<double>(packed.originalBytes);
+    room -=
+        static_cast<uint64_t>(saving * static_cast<double>(std::min(room, packed.originalBytes)));
+  }
   for (PoolId id : pools) {
     const Capacity space = map.pool(id) ? capacity(map, *map.pool(id)) : Capacity{};
     room += space.bytesFree;

@@ -44,6 +44,8 @@ class TrashExpiry {
   };
 
   Result<void> addExpired(const TrashBin& bin, WallNs restoredNs, std::vector<TrashRef>& batch);
+  [[nodiscard]] CompressedSize compressedIn(const ClusterMap& map,
+                                            std::span<const PoolId> pools) const;
   void planRound();
   Result<void> addForRoom(std::vector<TrashRef>& batch);
   Result<bool> freesRoom(const Inode& file);

@@ -7,7 +7,7 @@ import random
 import shutil
 import subprocess
 
-from harness import CAIRN, Cluster, check, eventually, say, write
+from harness import CAIRN, Cluster, check, eventually, say, sh, write
 
 MIB = 1 << 20
 ZSTD_MAGIC = bytes.fromhex("28b52ffd")
@@ -103,3 +103,12 @@ with Cluster("compression", osds=3, replicas=2, osd_size="512MiB") as c:
         c.cairn("snapshot", "rm", f"{c.mount}/{name}", "before")
         shutil.rmtree(f"{c.mount}/{name}")
     eventually(lambda: used(c) == 0 and compressed(c, "striped") == (0, 0), "the stores are empty", 120)
+
+    say("a reservation that the compressed trash cannot make room for purges nothing")
+    c.cairn("trash", "set", c.mount, "--keep", "1d")
+    sh("fallocate -l 200M used", cwd=c.mount)
+    write(f"{c.mount}/removed", b"x" * 200 * MIB)
+    os.unlink(f"{c.mount}/removed")
+    eventually(lambda: compressed(c, "default")[0] == 3 * 200 * MIB, "the OSDs have reported")
+    sh(f"fallocate -l {shutil.disk_usage(c.mount).free + 170 * MIB} huge 2>&1 | grep 'No space'", cwd=c.mount)
+    c.cairn("trash", "restore", f"{c.mount}/removed")
