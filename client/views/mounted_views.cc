@@ -194,7 +194,12 @@ Attr MountedViews::describe(InodeId ino, const Item& item, const Attr& directory
 Task<Result<std::vector<DirEntry>>> MountedViews::listing(Place place, InodeId dir) {
   co_await place.view->releasing.lock();
   auto derived = co_await place.view->engine->list(place.path);
-  if (!derived && derived.error().code == Errc::kStale) co_await reloadIfReplaced(place.view);
+  if (!derived && derived.error().code == Errc::kStale) {
+    co_await reloadIfReplaced(place.view);
+    // The kernel repeats a lookup after ESTALE, but not a listing.
+    if (ViewPtr view = viewAt(dir); view && view != place.view && view->engine)
+      co_return co_await listing({std::move(view), ""}, dir);
+  }
   CO_TRY(derived);
   std::vector<DirEntry> out;
   if (place.path.empty()) {

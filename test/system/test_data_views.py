@@ -7,7 +7,7 @@ import subprocess
 import view_documents
 import view_kv
 import view_quotas
-from harness import CAIRN, Cluster, need, say, sh
+from harness import CAIRN, Cluster, check, need, say, sh
 from view_tools import another_mount, equal, fails, load, read, save
 
 need("jq", "pgrep", "vim", "rsync", "setfacl", "setfattr", "redis-cli", "redis-benchmark")
@@ -44,10 +44,12 @@ with Cluster("data_views", osds=1, replicas=1) as c:
         say("a view that is made anew in the same directory works on the other mount")
         c.cairn("view", "create", "kv", f"{a}/again")
         save(f"{b}/again/key", b"old")
-        os.setxattr(f"{a}/again", "user.cairn.kind", b"delete")
-        c.cairn("view", "create", "kv", f"{a}/again")
-        save(f"{a}/again/key", b"new")
-        equal(read(f"{b}/again/key"), b"new")
+        for key, lists_first in (("key", False), ("other", True)):
+            os.setxattr(f"{a}/again", "user.cairn.kind", b"delete")
+            c.cairn("view", "create", "kv", f"{a}/again")
+            save(f"{a}/again/{key}", b"new")
+            check(not lists_first or key in os.listdir(f"{b}/again"), "the first listing shows the new view")
+            equal(read(f"{b}/again/{key}"), b"new")
         c.cairn("view", "rm", "--delete", f"{a}/again")
 
         say("a mount without views refuses to remove a view")
