@@ -84,6 +84,7 @@ Task<Result<InMessage>> ChunkIo::attempt(const ClusterMap& map, ChunkAddr at, co
   request.setSession(session().value);
   request.setMapEpoch(barrier_.value);
   request.setWritten(at.written);
+  request.setPermit(at.permit);
   fill(request);
   for (const Buffer& part : payload) message.addPayload(part);
   auto reply = co_await (*link)->call(std::move(message), timeout);
@@ -253,6 +254,7 @@ Task<Result<void>> ChunkIo::clone(ChunkAddr source, ChunkAddr target, uint32_t o
     clone.setTargetOffset(offset);
     clone.setLength(length);
     clone.setSourceWritten(source.written);
+    clone.setSourcePermit(source.permit);
   };
   return ask(session, target, std::move(fill), {}, anyAnswer);
 }

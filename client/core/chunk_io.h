@@ -44,6 +44,7 @@ struct ChunkAddr {
   // True if a snapshot holds the chunk. Such a chunk must not change, so a writer first replaces it
   // in the file with a copy (File::ownChunk). The flag is valid while the write lease is held.
   bool frozen = false;
+  uint64_t permit = 0;  // see OsdRequest.permit
   bool operator==(const ChunkAddr& o) const { return chunk == o.chunk && pool == o.pool; }
 };
 

@@ -44,7 +44,8 @@ Task<Result<void>> File::copyChunk(ChunkAddr from, ChunkAddr& to, SessionId sess
   to.written = from.written;
   // moveChunk() does not create the copy if the source has been emptied.
   if (cloned && from.written && !core_.io.erasureCoded(to.pool)) co_return Result<void>{};
-  auto extents = co_await core_.io.extents({to.chunk, to.pool}, 0, session, {});
+  to.written = false;
+  auto extents = co_await core_.io.extents(to, 0, session, {});
   to.written = extents && !extents->data.empty();
   if (!extents && extents.error().code != Errc::kStale) co_return fail(extents.error());
   co_return Result<void>{};

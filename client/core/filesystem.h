@@ -273,6 +273,8 @@ class Filesystem {
   // A number that changes when the metadata is restored from a dump or from an old copy. Files can
   // then shrink, vanish or reappear. Sends no request: the number comes with each new session.
   [[nodiscard]] virtual uint64_t timeline() const = 0;
+  // The directory at which paths begin: the realm of a confined key, otherwise kRootInode.
+  [[nodiscard]] virtual InodeId root() const = 0;
   // Makes all earlier writes durable, including stores into mapped memory. Fails if a file has a
   // write-back error that is not reported yet, and returns the first such error. An error counts as
   // reported once flush() or fsync() has returned it. It also counts as reported if an earlier

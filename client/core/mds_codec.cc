@@ -20,14 +20,19 @@ uint64_t blocksOf(const ServerAttr& a) {
   return std::min(roundUp(a.size, kBlockSize), uint64_t{a.chunkCount} * kChunkSize) / 512;
 }
 
-ChunkList readChunks(capnp::List<schema::ChunkRef>::Reader refs) {
+ChunkList readChunks(capnp::List<schema::ChunkRef>::Reader refs,
+                     capnp::List<schema::Permits>::Reader permits) {
   ChunkList list;
   list.chunks.reserve(refs.size());
-  for (auto r : refs) {
+  for (uint32_t i = 0; i < refs.size(); ++i) {
+    const auto r = refs[i];
+    const auto permit = i < permits.size() ? permits[i] : schema::Permits::Reader();
     const PoolId pool{r.getPool()};
-    list.chunks.emplace_back(r.getIndex(),
-                             ChunkAddr{ChunkId{r.getChunk()}, pool, r.getWritten(), r.getFrozen()});
-    if (r.getSpare() != 0) list.spares.push_back({ChunkId{r.getSpare()}, pool});
+    list.chunks.emplace_back(r.getIndex(), ChunkAddr{ChunkId{r.getChunk()}, pool, r.getWritten(),
+                                                     r.getFrozen(), permit.getChunk()});
+    if (r.getSpare() != 0)
+      list.spares.push_back(
+          {.chunk = ChunkId{r.getSpare()}, .pool = pool, .permit = permit.getSpare()});
   }
   std::ranges::sort(list.chunks, {}, [](const auto& c) { return c.first; });
   return list;
@@ -90,7 +95,7 @@ Result<ServerEntry> readEntryReply(const InMessage& m) {
   auto body = m.body<schema::MdsReply>();
   if (!body.isEntry()) return otherKind();
   auto entry = body.getEntry();
-  ServerEntry out{readAttr(entry.getAttr()), readChunks(entry.getChunks())};
+  ServerEntry out{readAttr(entry.getAttr()), readChunks(entry.getChunks(), entry.getPermits())};
   out.attr.leaseSerial = body.getLeaseSerial();
   return out;
 }
@@ -104,7 +109,7 @@ Result<std::string> readDataReply(const InMessage& m) {
 Result<ChunkList> readChunksReply(const InMessage& m) {
   auto body = m.body<schema::MdsReply>();
   if (!body.isChunks()) return otherKind();
-  return readChunks(body.getChunks().getChunks());
+  return readChunks(body.getChunks().getChunks(), body.getChunks().getPermits());
 }
 
 void writeCaller(const Caller& caller, schema::Caller::Builder out) {

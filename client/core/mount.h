@@ -26,6 +26,7 @@ class Mount final : public Filesystem {
   [[nodiscard]] Result<void> health() const override;
   [[nodiscard]] WallNs mdsTimeNs() const override;
   [[nodiscard]] uint64_t timeline() const override { return session_.timeline(); }
+  [[nodiscard]] InodeId root() const override { return session_.root(); }
   KernelCache& kernelCache() override { return kernel_; }
   void recordAccesses(AccessPolicy policy) override { access_.follow(policy); }
 

@@ -294,6 +294,7 @@ Task<Result<void>> Session::openNew(Duration patience) {
         if (!body.isId() || body.getId() == 0)
           return fail(Errc::kBadMessage, "the MDS replied without a session id");
         timeline_ = body.getTimeline();
+        if (body.getRealm() != 0) root_ = InodeId{body.getRealm()};
         return body.getId();
       });
       CO_TRY(id);

@@ -110,6 +110,7 @@ class Session {
   [[nodiscard]] SessionId id() const { return id_; }
   [[nodiscard]] Uuid cluster() const { return cluster_; }
   [[nodiscard]] uint64_t timeline() const { return timeline_; }  // see Filesystem::timeline()
+  [[nodiscard]] InodeId root() const { return root_; }
   // Counts the connections made to the MDS. If two calls return the same count, no reclaim began
   // between them.
   [[nodiscard]] uint64_t connections() const { return mds_.connections(); }
@@ -136,6 +137,7 @@ class Session {
   SessionId id_;  // 0: none open
   Uuid cluster_;
   uint64_t timeline_ = 0;
+  InodeId root_ = kRootInode;
   uint64_t nextSeq_ = 1;
   std::set<uint64_t> unanswered_;  // sequence numbers in session `id_` that await a reply
   AsyncMutex renewing_;

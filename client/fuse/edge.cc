@@ -92,12 +92,13 @@ void initCallback(void*, fuse_conn_info* conn) {
 }
 
 void forgetCallback(fuse_req_t request, fuse_ino_t ino, uint64_t count) {
-  FuseEdge::of(request).entriesForgotten(ino, count);
+  FuseEdge::of(request).entriesForgotten(InodeId(ino), count);
   fuse_reply_none(request);
 }
 void forgetMultiCallback(fuse_req_t request, size_t count, fuse_forget_data* forgets) {
+  FuseEdge& edge = FuseEdge::of(request);
   for (size_t i = 0; i < count; ++i)
-    FuseEdge::of(request).entriesForgotten(forgets[i].ino, forgets[i].nlookup);
+    edge.entriesForgotten(edge.inodeOf(forgets[i].ino), forgets[i].nlookup);
   fuse_reply_none(request);
 }
 
@@ -159,11 +160,12 @@ class FuseSays {
 
 }  // namespace
 
-FuseEdge::FuseEdge(Env& e, UringReactor& r, Filesystem& f)
+FuseEdge::FuseEdge(Env& e, UringReactor& r, Filesystem& f, InodeId top)
     : env(e),
       reactor(r),
       fs(f),
       cache(f.kernelCache()),
+      top_(top),
       files_(cache.files()),
       underWay_(r, kMaxBackground),
       notified_(r),
@@ -329,7 +331,8 @@ FuseEdge::Taken FuseEdge::takeRequests() {
       return Taken::kGone;
     }
     buf.size = static_cast<size_t>(got);
-    const auto* header = reinterpret_cast<const fuse_in_header*>(receive_.data());
+    auto* header = reinterpret_cast<fuse_in_header*>(receive_.data());
+    header->nodeid = inodeOf(header->nodeid).value;
     if (refusing_) {
       (void)tell(header->unique, ENOTCONN, {});
       continue;

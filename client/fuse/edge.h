@@ -1,7 +1,8 @@
 // The FUSE edge: turns kernel requests into calls of client::Filesystem, and results into replies.
 // libfuse3's low-level API parses the requests and formats the replies. /dev/fuse is polled on the
 // reactor and read without blocking, so one thread handles FUSE, network and timers. The kernel's
-// inode number is the InodeId; the edge keeps only a lookup count for each inode.
+// inode number is the InodeId, except at the top of a mounted subdirectory (nodeOf). The edge keeps
+// only a lookup count for each inode.
 //
 // The kernel checks permissions (mount option default_permissions), using the attributes in our
 // replies.
@@ -118,7 +119,8 @@ struct OpenDir {
 
 class FuseEdge {
  public:
-  FuseEdge(Env& env, UringReactor& reactor, Filesystem& fs);
+  // The mount shows the directory `top`.
+  FuseEdge(Env& env, UringReactor& reactor, Filesystem& fs, InodeId top);
   ~FuseEdge();
   FuseEdge(const FuseEdge&) = delete;
   FuseEdge& operator=(const FuseEdge&) = delete;
@@ -151,6 +153,14 @@ class FuseEdge {
   Filesystem& fs;
   KernelCache& cache;
   Processes processes;
+
+  // The kernel requires the node id 1 for the top of a mount. So that directory and the root of the
+  // filesystem swap their numbers. The id in a request's header is translated when the request is
+  // read. A handler must translate any other id that can name a directory. st_ino stays as it is.
+  [[nodiscard]] uint64_t nodeOf(InodeId ino) const {
+    return (ino == top_ ? kRootInode : ino == kRootInode ? top_ : ino).value;
+  }
+  [[nodiscard]] InodeId inodeOf(uint64_t node) const { return InodeId(nodeOf(InodeId(node))); }
 
   // The caller's ids as the kernel sent them.
   static Caller threadOf(fuse_req_t request) {
@@ -217,9 +227,9 @@ class FuseEdge {
   // Call before replying to an append; see KernelFiles::guardedAppend.
   Task<void> settleAppend(InodeId ino);
   // Adds one to the kernel's lookup count of the inode.
-  void entryGiven(uint64_t ino) { ++known_[InodeId(ino)]; }
+  void entryGiven(uint64_t node) { ++known_[inodeOf(node)]; }
   // Subtracts `count` from the kernel's lookup count of the inode.
-  void entriesForgotten(uint64_t ino, uint64_t count);
+  void entriesForgotten(InodeId ino, uint64_t count);
   // Builds an entry reply that has a cache timeout for the attributes, but none for the name.
   [[nodiscard]] fuse_entry_param entryOf(const Attr& attr);
   // Builds an entry reply that has cache timeouts for both the attributes and the name. The caller
@@ -292,6 +302,7 @@ class FuseEdge {
   Task<void> notifyOnPool(std::function<void()> notify);
   Task<void> disconnect();
 
+  const InodeId top_;
   KernelFiles& files_;
   fuse_session* session_ = nullptr;
   int ready_ = -1;  // an epoll instance that watches /dev/fuse and quit_

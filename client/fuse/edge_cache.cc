@@ -62,7 +62,7 @@ double FuseEdge::attrTimeout(InodeId ino) {
 
 fuse_entry_param FuseEdge::entryOf(const Attr& attr) {
   fuse_entry_param e{};  // with a timeout of zero for the name
-  e.ino = attr.ino.value;
+  e.ino = nodeOf(attr.ino);
   e.generation = attr.generation;
   e.attr = statOf(attr);
   e.attr_timeout = attrTimeout(attr.ino);
@@ -177,15 +177,15 @@ Task<void> FuseEdge::raiseSize(InodeId ino, uint64_t size,
 
 // ---- Forgetting ----
 
-void FuseEdge::entriesForgotten(uint64_t ino, uint64_t count) {
-  auto it = known_.find(InodeId(ino));
+void FuseEdge::entriesForgotten(InodeId ino, uint64_t count) {
+  auto it = known_.find(ino);
   if (it == known_.end()) return;  // the root has no lookup count
   if (it->second > count) {
     it->second -= count;
     return;
   }
   known_.erase(it);
-  cache.forgotten(InodeId(ino));
+  cache.forgotten(ino);
 }
 
 void FuseEdge::doubtAllAttrs() {
@@ -195,18 +195,18 @@ void FuseEdge::doubtAllAttrs() {
 
 Task<void> FuseEdge::forgetAllAttrs() {
   while (std::exchange(forgetAgain_, false) && mounted_) {
-    std::vector<InodeId> all;
+    std::vector<uint64_t> all;
     all.reserve(known_.size());
-    for (const auto& [ino, entries] : known_) all.push_back(ino);
+    for (const auto& [ino, entries] : known_) all.push_back(nodeOf(ino));
     co_await notifyOnPool([session = session_, all = std::move(all)] {
-      for (InodeId ino : all) fuse_lowlevel_notify_inval_inode(session, ino.value, -1, 0);
+      for (uint64_t node : all) fuse_lowlevel_notify_inval_inode(session, node, -1, 0);
     });
   }
   forgettingAll_ = false;
 }
 
 bool FuseEdge::forgetAttr(InodeId ino) {
-  return !mounted_ || fuse_lowlevel_notify_inval_inode(session_, ino.value, -1, 0) != -ENOENT;
+  return !mounted_ || fuse_lowlevel_notify_inval_inode(session_, nodeOf(ino), -1, 0) != -ENOENT;
 }
 
 Task<void> FuseEdge::attrForgotten(InodeId ino) {
@@ -219,11 +219,11 @@ void FuseEdge::startDrop(InodeId ino) {
 }
 
 Task<void> FuseEdge::dropPages(InodeId ino, std::shared_ptr<PageDrops::Walk> walk) {
-  return notifyOnPool([session = session_, ino, walk = std::move(walk)] {
+  return notifyOnPool([session = session_, node = nodeOf(ino), walk = std::move(walk)] {
     for (const PageDrops::Span& span : walk->spans) {
       if (walk->superseded) return;
       fuse_lowlevel_notify_inval_inode(
-          session, ino.value, static_cast<off_t>(span.from),
+          session, node, static_cast<off_t>(span.from),
           span.to == UINT64_MAX ? 0 : static_cast<off_t>(span.to - span.from));
     }
   });

@@ -15,12 +15,14 @@
 #include <csignal>
 #include <cstdlib>
 #include <cstring>
+#include <filesystem>
 #include <fstream>
 
 #include "client/fuse/access_options.h"
 #include "client/fuse/asker.h"
 #include "client/fuse/edge.h"
 #include "client/fuse/mount_table.h"
+#include "common/base/text.h"
 #include "common/logging/log.h"
 #include "common/wire/cluster_key.h"
 
@@ -195,6 +197,25 @@ Options filesystemOptions(const MountOptions& options) {
   return o;
 }
 
+// Returns the directory that the mount shows. Does not follow symbolic links, because any user with
+// write access could point them elsewhere.
+Task<Result<InodeId>> findTop(Filesystem& fs, std::filesystem::path path) {
+  InodeId top = fs.root();
+  for (const auto& name : path.lexically_normal().relative_path()) {
+    if (name.empty()) continue;
+    auto found = co_await fs.lookup(top, name);
+    if (!found && found.error().code != Errc::kNotFound) co_return fail(found.error());
+    if (!found || !S_ISDIR(found->mode))
+      co_return fail(Errc::kNotFound, quotedName(path.string()) + ": " + quotedName(name.string()) +
+                                          (found ? " is not a directory" : " does not exist") +
+                                          "; give the path of a directory, starting from " +
+                                          (fs.root() == kRootInode ? "the root of the filesystem"
+                                                                   : "the directory of this key"));
+    top = found->ino;
+  }
+  co_return top;
+}
+
 }  // namespace
 
 Result<void> checkMountPoint(const std::string& directory) {
@@ -237,6 +258,10 @@ void clearDeadMount(const std::string& directory) {
 Task<Result<void>> runMount(Env& env, UringReactor& reactor, MountOptions options, Event& stop,
                             std::function<void()> onMounted) {
   CO_TRY(checkMountPoint(options.directory));
+  if (options.given.background && (!options.subdirectory.empty() || hasConfinedKey(env)))
+    co_return fail(Errc::kInvalid,
+                   "the option bg needs a mount of the whole filesystem; use retry= or "
+                   "x-systemd.automount instead");
   char host[256] = "";
   ::gethostname(host, sizeof host - 1);
   Progress progress;
@@ -251,10 +276,16 @@ Task<Result<void>> runMount(Env& env, UringReactor& reactor, MountOptions option
   if (options.inFront) *fs = options.inFront(env, std::move(*fs), supplementaryGroups);
 
   Ending ending(env, **fs, options.directory, stop, progress);
+  const auto top = co_await findTop(**fs, options.subdirectory);
   Result<void> outcome;
   std::vector<std::shared_ptr<Handle>> closed;
-  {
-    FuseEdge edge(env, reactor, **fs);
+  if (!top) {
+    outcome = fail(top.error());
+  } else {
+    // Tools rely on this suffix: see MountLine::subdirectory.
+    if (*top != kRootInode && options.subdirectory.empty()) options.subdirectory = "/";
+    if (!options.subdirectory.empty()) options.source += ":" + options.subdirectory;
+    FuseEdge edge(env, reactor, **fs, *top);
     outcome =
         edge.mount(options.directory, {"-o", fuseOptions(given, options.source, ::geteuid() == 0)});
     if (outcome && (given.flags & MS_NOSYMFOLLOW) != 0) outcome = followNoLinks(options.directory);

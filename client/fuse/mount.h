@@ -15,8 +15,9 @@
 namespace cairn::client {
 
 struct MountOptions {
-  std::string directory;  // absolute
-  std::string source;     // what /proc/mounts shows: the MDS addresses
+  std::string directory;     // absolute
+  std::string source;        // the addresses of the MDS, as the user gave them
+  std::string subdirectory;  // the absolute path of the directory to show; empty: the root
   Options filesystem;
   GivenOptions given;
   uint64_t kernelReadaheadBytes = 8 * kMiB;

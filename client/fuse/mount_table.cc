@@ -26,6 +26,14 @@ std::string unescaped(const std::string& text) {
 
 }  // namespace
 
+std::string takeSubdirectory(std::string& source) {
+  const size_t colon = source.find(":/");
+  if (colon == std::string::npos) return {};
+  std::string path = source.substr(colon + 1);
+  source.resize(colon);
+  return path;
+}
+
 std::vector<MountLine> mountTable(const std::string& file) {
   std::vector<MountLine> table;
   std::ifstream in(file);
@@ -38,6 +46,7 @@ std::vector<MountLine> mountTable(const std::string& file) {
     }
     fields >> m.type >> m.source >> ofFilesystem;
     for (std::string* field : {&m.root, &m.directory, &m.source}) *field = unescaped(*field);
+    if (m.isCairn()) m.subdirectory = takeSubdirectory(m.source);
     m.options += "," + ofFilesystem;
     table.push_back(std::move(m));
   }

@@ -16,9 +16,17 @@ struct MountLine {
   std::string directory;  // where it is mounted
   std::string options;    // the mount's options, then the filesystem's options
   std::string type, source;
+  // Empty if the mount shows the whole Cairn filesystem. Otherwise, the path that was given after
+  // the servers. That path may have been renamed since, and is relative to the realm of the mount's
+  // key.
+  std::string subdirectory;
 
   [[nodiscard]] bool isCairn() const { return type == "fuse.cairn"; }
 };
+
+// Splits "HOST:PORT:/PATH": returns "/PATH", and leaves the servers in `source`. Returns an empty
+// string if there is no path.
+std::string takeSubdirectory(std::string& source);
 
 // If several returned lines have the same directory, the last of them is the visible mount.
 std::vector<MountLine> mountTable(const std::string& file = kMountTable);

@@ -111,7 +111,7 @@ void rename(fuse_req_t r, fuse_ino_t parent, const char* name, fuse_ino_t newPar
             const char* newName, unsigned flags) {
   auto& e = FuseEdge::of(r);
   e.run(r, "rename",
-        replyDone(r, renameKept(e, InodeId(parent), name, InodeId(newParent), newName, flags,
+        replyDone(r, renameKept(e, InodeId(parent), name, e.inodeOf(newParent), newName, flags,
                                 e.callerOf(r))));
 }
 

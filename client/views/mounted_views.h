@@ -55,6 +55,7 @@ class MountedViews final : public Filesystem, private KernelCache {
   [[nodiscard]] Result<void> health() const override { return below_->health(); }
   [[nodiscard]] WallNs mdsTimeNs() const override { return below_->mdsTimeNs(); }
   [[nodiscard]] uint64_t timeline() const override { return below_->timeline(); }
+  [[nodiscard]] InodeId root() const override { return below_->root(); }
   Task<Result<void>> sync() override { return below_->sync(); }
   Task<Result<void>> audit(Audited what, InodeId ino, std::string path, Caller caller) override {
     return below_->audit(what, ino, std::move(path), std::move(caller));

@@ -139,13 +139,13 @@ Task<Result<void>> MountedViews::makeView(InodeId directory, std::string kind, C
   auto attr = co_await below_->getattr(directory);
   CO_TRY(attr);
   if (!S_ISDIR(attr->mode)) co_return fail(Errc::kNotDirectory);
-  if (directory == kRootInode) co_return fail(Errc::kInvalid, "the root cannot be a view");
+  if (directory == root()) co_return fail(Errc::kInvalid, "the root cannot be a view");
   if (attr->view) co_return fail(Errc::kExists, "the directory is a view already");
   auto names = co_await namesIn(*below_, directory);
   CO_TRY(names);
   if (!names->empty()) co_return fail(Errc::kNotEmpty);
   // The record first: `cairn view ls` passes over one without a view.
-  CO_TRY(co_await below_->setxattr(kRootInode, recordOf(directory), *mark, 0, false, caller));
+  CO_TRY(co_await below_->setxattr(root(), recordOf(directory), *mark, 0, false, caller));
   CO_TRY(co_await below_->setxattr(directory, std::string(kViewMark), *mark, 0, false, caller));
   Result<void> done;
   if (auto loaded = co_await noted(below_->getattr(directory)); !loaded)
@@ -197,7 +197,7 @@ Task<Result<void>> MountedViews::removeView(InodeId directory, Caller caller) {
   retire(directory);
   if (!done) (void)co_await noted(below_->getattr(directory));
   CO_TRY(done);
-  auto record = co_await below_->removexattr(kRootInode, recordOf(directory), caller);
+  auto record = co_await below_->removexattr(root(), recordOf(directory), caller);
   if (!record && record.error().code != Errc::kNoAttribute) co_return record;
   co_return {};
 }

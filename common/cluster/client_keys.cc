@@ -1,8 +1,23 @@
 #include "common/cluster/client_keys.h"
 
 #include <algorithm>
+#include <cstring>
 
 namespace cairn {
+
+uint64_t ClientKey::permitFor(PoolId pool, ChunkId chunk) const {
+  const uint64_t words[] = {pool.value, chunk.value};
+  const Secret mac =
+      hmac(permitSecret.value(), {reinterpret_cast<const char*>(words), sizeof words});
+  uint64_t permit = 0;
+  std::memcpy(&permit, mac.data(), sizeof permit);
+  return permit;
+}
+
+void ClientKey::takePermitSecret(std::string_view bytes) {
+  if (bytes.size() == kSecretBytes)
+    std::memcpy(permitSecret.emplace().data(), bytes.data(), kSecretBytes);
+}
 
 const ClientKey* ClientKeys::find(KeyId id) const {
   const auto found = all.find(id);
@@ -17,6 +32,8 @@ const ClientKey* ClientKeys::validNamed(std::string_view name) const {
 
 Result<void> ClientKeys::checkValid(KeyId id) const {
   const ClientKey* key = find(id);
+  // An older OSD stores the map without these fields, and a restore may take the key from there.
+  if (key != nullptr && key->confined() && !(key->realm && key->permitSecret)) key = nullptr;
   if (!id || (key != nullptr && !key->revoked())) return {};
   const std::string why = key != nullptr ? "the key " + key->name + " was revoked"
                                          : "this cluster does not list the client key";
@@ -46,7 +63,14 @@ ClientKeys ClientKeys::read(schema::ClusterMap::Reader map) {
   ClientKeys keys;
   for (auto k : map.getKeys()) {
     const KeyId id{k.getId()};
-    keys.all[id] = {id, k.getName().cStr(), k.getRole(), k.getCreatedNs(), k.getRevokedNs()};
+    keys.all[id] = {id,
+                    k.getName().cStr(),
+                    k.getRole(),
+                    k.getCreatedNs(),
+                    k.getRevokedNs(),
+                    InodeId{k.getRealm()}};
+    const auto secret = k.getPermitSecret().asChars();
+    keys.all[id].takePermitSecret({secret.begin(), secret.size()});
   }
   return keys;
 }
@@ -61,6 +85,8 @@ void ClientKeys::write(schema::ClusterMap::Builder map) const {
     k.setRole(key.role);
     k.setCreatedNs(key.createdNs);
     k.setRevokedNs(key.revokedNs);
+    k.setRealm(key.realm.value);
+    if (key.permitSecret) k.setPermitSecret({key.permitSecret->data(), kSecretBytes});
   }
 }
 

@@ -1,11 +1,12 @@
-// The list of client keys in the cluster map (cairn-keys(7)). It contains no secret. A revoked key
-// stays in the list, so that a merge with an older list cannot make the key valid again. A plain
-// value.
+// The list of client keys in the cluster map (cairn-keys(7)). It does not contain the secrets with
+// which clients connect. A revoked key stays in the list, so that a merge with an older list cannot
+// make the key valid again. A plain value.
 #pragma once
 
 #include <map>
 #include <string>
 
+#include "common/crypto/ciphers.h"
 #include "common/wire/credential.h"
 
 namespace cairn {
@@ -16,9 +17,18 @@ struct ClientKey {
   KeyRole role = KeyRole::READ_ONLY;
   int64_t createdNs = 0;
   int64_t revokedNs = 0;  // 0: valid
+  // These two are set only for a confined key. Only servers know `permitSecret`. It is not derived
+  // from the cluster's key, so the permits of open files stay valid when that key is replaced.
+  InodeId realm = {};
+  std::optional<Secret> permitSecret = {};
   bool operator==(const ClientKey&) const = default;
 
   [[nodiscard]] bool revoked() const { return revokedNs != 0; }
+  [[nodiscard]] bool confined() const { return Credential{id, role}.confined(); }
+  // The number that the key's holder shows to an OSD to use the chunk. Requires: `permitSecret`.
+  [[nodiscard]] uint64_t permitFor(PoolId pool, ChunkId chunk) const;
+  // Sets `permitSecret` if `bytes` has the right size.
+  void takePermitSecret(std::string_view bytes);
 };
 
 struct ClientKeys {
@@ -30,7 +40,8 @@ struct ClientKeys {
   [[nodiscard]] const ClientKey* find(KeyId id) const;
   // Null if no valid key has this name.
   [[nodiscard]] const ClientKey* validNamed(std::string_view name) const;
-  // Errors: kAccess if the key is revoked or unknown. Id 0, the cluster's key, always passes.
+  // For servers. Id 0, the cluster's key, always passes. Errors: kAccess if the key is revoked or
+  // unknown, or if it is confined and its realm or permit secret is missing.
   [[nodiscard]] Result<void> checkValid(KeyId id) const;
   // Adds the keys and the revocations of `other`.
   void merge(const ClientKeys& other);

@@ -314,7 +314,9 @@ struct Mutation {
 struct KeyCreate {
   name @0 :Text;
   role @1 :Types.KeyRole;
-  id @2 :UInt64;            # as in ClientKey
+  id @2 :UInt64;            # these three as in ClientKey
+  realm @3 :UInt64;
+  permitSecret @4 :Data;
 }
 
 struct Make {
@@ -351,7 +353,7 @@ struct Rename {
   name @1 :Data;
   newParent @2 :UInt64;
   newName @3 :Data;
-  flags @4 :UInt32;         # RENAME_NOREPLACE 1, RENAME_EXCHANGE 2, RENAME_WHITEOUT 4 (renameat2(2))
+  flags @4 :UInt32;         # RENAME_NOREPLACE 1, RENAME_EXCHANGE 2, RENAME_WHITEOUT 4 (renameat2(2)); kRenameParks
   keep @5 :Bool;            # as Remove.keep, for the replaced inode
 }
 
@@ -620,6 +622,7 @@ struct MdsReply {
   changed @27 :List(Types.Attr);  # make, link, remove, rename: the directories and the renamed inode afterwards
   nextSnapshots @30 :UInt64;  # snapshots: MdsRequest.snapshotsFrom for the next page; 0: this page is the last
   timeline @37 :UInt64;       # sessionOpen: changes whenever the metadata goes back to an earlier state
+  realm @38 :UInt64;          # the directory to which the receiver's key is confined; 0: none
   union {
     none @0 :Void;            # lookup: there is no such name (sessions without leases are told kNotFound)
     entry @1 :Entry;          # lookup, make, link, open, resolve, lease
@@ -702,6 +705,13 @@ struct LockReply {
 struct Entry {
   attr @0 :Types.Attr;
   chunks @1 :List(Types.ChunkRef);  # open and make with open: those with an index below 16
+  permits @2 :List(Permits);
+}
+
+struct Permits {
+  # Sent only to confined keys, one for each ChunkRef of the reply. See OsdRequest.permit.
+  chunk @0 :UInt64;
+  spare @1 :UInt64;
 }
 
 struct ReaddirReply {
@@ -718,6 +728,7 @@ struct ReaddirReply {
 
 struct ChunksReply {
   chunks @0 :List(Types.ChunkRef);  # those that exist in the range
+  permits @1 :List(Permits);
 }
 
 struct ChunkListReply {

@@ -49,6 +49,7 @@ struct OsdRequest {
   written @23 :Bool;       # read, write, zero, allocate, extents, clone: the (target) chunk is known to hold data. If
                            # it is missing, the OSD returns kStale instead of reading zeros or creating it.
   background @27 :Bool;    # read, write, extents: for a move between pools; it does not count as load of clients
+  permit @31 :UInt64;      # from a confined key: the MDS's proof that the (target) chunk lies in the key's realm
 }
 
 struct Read {
@@ -81,6 +82,7 @@ struct Clone {
   targetOffset @3 :UInt32;
   length @4 :UInt32;       # up to the end of both chunks; in one chunk the ranges do not overlap
   sourceWritten @5 :Bool;  # the source is known to hold data: the primary recovers it if only other members have it
+  sourcePermit @6 :UInt64; # as OsdRequest.permit
 }
 
 struct RemoveChunks {

@@ -135,20 +135,24 @@ struct ClusterMap {
 }
 
 enum KeyRole {
-  # What the holder of a key may do (cairn-keys(7)). Each role includes the later ones.
+  # What the holder of a key may do (cairn-keys(7)). Each of the first four roles includes the later ones.
   cluster @0;                 # the cluster's key; no client key has this role
   admin @1;
   mount @2;
   readOnly @3;
+  realmMount @4;              # like mount and readOnly, but confined to ClientKey.realm. These are roles of their own,
+  realmReadOnly @5;           # so that a server that cannot confine a key refuses it.
 }
 
 struct ClientKey {
-  # Contains no secret: servers derive that from the cluster's key (common/wire/PROTOCOL.md).
+  # Does not contain the key's secret: servers derive that from the cluster's key (common/wire/PROTOCOL.md).
   id @0 :UInt64;              # random, not 0
   name @1 :Text;
   role @2 :KeyRole;
   createdNs @3 :Int64;
   revokedNs @4 :Int64;        # 0: the key is valid
+  realm @5 :UInt64;           # of a confined key: the inode of its directory
+  permitSecret @6 :Data;      # of a confined key: 32 random bytes; sent only to OSDs
 }
 
 struct Fence {

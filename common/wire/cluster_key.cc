@@ -236,7 +236,11 @@ std::optional<std::pair<Credential, TlsSecret>> ClusterKeys::clientOf(
 }
 
 bool hasReadOnlyKey(const Env& env) {
-  return env.keys != nullptr && env.keys->own().role == KeyRole::READ_ONLY;
+  return env.keys != nullptr && baseRole(env.keys->own().role) == KeyRole::READ_ONLY;
+}
+
+bool hasConfinedKey(const Env& env) {
+  return env.keys != nullptr && env.keys->own().confined();
 }
 
 bool onOneMachine(const std::string& local, const std::string& peer) {

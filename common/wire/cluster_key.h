@@ -131,6 +131,7 @@ class ClusterKeys {
 
 // True if the servers refuse all changes by this process.
 bool hasReadOnlyKey(const Env& env);
+bool hasConfinedKey(const Env& env);
 
 // True if both ends of a connection have the same host address, or if the peer's address is
 // loopback.

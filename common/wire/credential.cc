@@ -3,16 +3,21 @@
 namespace cairn {
 
 bool Credential::isOfClient() const {
-  return id && role >= KeyRole::ADMIN && role <= KeyRole::READ_ONLY;
+  return id && role >= KeyRole::ADMIN && role <= KeyRole::REALM_READ_ONLY;
 }
 
 Result<void> Credential::checkRole(KeyRole needed) const {
-  if (role <= needed) return {};
+  if (baseRole(role) <= needed) return {};
   const std::string other =
       needed == KeyRole::CLUSTER ? "the cluster's key" : "a key with the role " + roleName(needed);
   return fail(needed == KeyRole::MOUNT ? Errc::kReadOnly : Errc::kPermission,
-              "this key has the role " + roleName(role) + ", and the request needs " + other +
-                  "; see cairn-keys(7)");
+              "this key has the role " + roleName(baseRole(role)) + ", and the request needs " +
+                  other + "; see cairn-keys(7)");
+}
+
+KeyRole baseRole(KeyRole role) {
+  if (role == KeyRole::REALM_MOUNT) return KeyRole::MOUNT;
+  return role == KeyRole::REALM_READ_ONLY ? KeyRole::READ_ONLY : role;
 }
 
 std::string roleName(KeyRole role) {
@@ -25,12 +30,17 @@ std::string roleName(KeyRole role) {
       return "mount";
     case KeyRole::READ_ONLY:
       return "read-only";
+    case KeyRole::REALM_MOUNT:
+      return "realm-mount";
+    case KeyRole::REALM_READ_ONLY:
+      return "realm-read-only";
   }
   return "unknown";
 }
 
 std::optional<KeyRole> clientRoleNamed(std::string_view name) {
-  for (KeyRole role : {KeyRole::ADMIN, KeyRole::MOUNT, KeyRole::READ_ONLY})
+  for (KeyRole role : {KeyRole::ADMIN, KeyRole::MOUNT, KeyRole::READ_ONLY, KeyRole::REALM_MOUNT,
+                       KeyRole::REALM_READ_ONLY})
     if (name == roleName(role)) return role;
   return std::nullopt;
 }

@@ -28,13 +28,17 @@ struct Credential {
 
   // True if `id` is set, and `role` is a role that a client key can have.
   [[nodiscard]] bool isOfClient() const;
+  // True if the key reaches only one directory, its *realm*.
+  [[nodiscard]] bool confined() const { return role > KeyRole::READ_ONLY; }
   // Fails if `role` is weaker than `needed`. The error is kReadOnly if `needed` is KeyRole::MOUNT,
   // and kPermission otherwise.
   [[nodiscard]] Result<void> checkRole(KeyRole needed) const;
 };
 
+// For the role of a confined key, returns MOUNT or READ_ONLY. Returns any other role unchanged.
+KeyRole baseRole(KeyRole role);
 std::string roleName(KeyRole role);
-// Parses "admin", "mount" or "read-only".
+// The inverse of roleName(), for the roles of client keys.
 std::optional<KeyRole> clientRoleNamed(std::string_view name);
 
 }  // namespace cairn

@@ -31,6 +31,7 @@ std::string structText(capnp::DynamicStruct::Reader fields, uint64_t& ino) {
     if (!fields.has(field, inUnion ? capnp::HasMode::NON_NULL : capnp::HasMode::NON_DEFAULT))
       continue;
     const std::string name = hyphenated(field.getProto().getName());
+    if (name.ends_with("secret")) continue;
     if ((name == "ino" || name == "dir") && field.getType().isUInt64())
       ino = fields.get(field).as<uint64_t>();
     else

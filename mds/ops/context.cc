@@ -64,11 +64,12 @@ Inode& OpContext::add(InodeId ino, uint32_t mode) {
   return i;
 }
 
-Inode& OpContext::newInode(uint32_t mode, uint32_t uid, uint32_t gid, PoolId pool) {
+Inode& OpContext::newInode(uint32_t mode, uint32_t uid, uint32_t gid, const Inode& dir) {
   Inode& i = add(InodeId(counters_.nextInode++), mode);
   i.uid = uid;
   i.gid = gid;
-  setPool(i, pool);
+  i.realm = dir.realm;
+  setPool(i, dir.pool);
   return i;
 }
 

@@ -50,7 +50,8 @@ class OpContext {
   // Like inode(). Further errors: kIsDirectory; kInvalid for any other non-regular file.
   Result<Inode*> regularFile(InodeId ino);
   // Creates an inode with number, generation and times set; the caller links it.
-  Inode& newInode(uint32_t mode, uint32_t uid, uint32_t gid, PoolId pool);
+  // It inherits the pool and the realm of `dir`.
+  Inode& newInode(uint32_t mode, uint32_t uid, uint32_t gid, const Inode& dir);
   // The root directory of a new filesystem.
   Inode& newRoot(PoolId pool);
   // Stores the record without raising the inode's change version, for example for a new atime. Do

@@ -1,7 +1,10 @@
 // Adds a client key to the cluster map, in a new epoch. Repeating the command changes nothing. If
 // the list is full, the key that was revoked first leaves it; an unlisted key is refused too.
+// The first key that is confined to a directory makes that directory a realm.
 //
-// Errors: kInvalid, kExists (the name or the id), kNoSpace (too many valid keys).
+// Errors: kInvalid, kExists (the name or the id), kNoSpace (too many valid keys), kNotEmpty,
+// and those of a directory (make.cc).
+#include "common/base/snapshot_inodes.h"
 #include "mds/ops/ops.h"
 
 namespace cairn::mds::ops {
@@ -14,11 +17,44 @@ KeyId firstRevoked(const ClientKeys& list) {
   return first != nullptr ? first->id : KeyId{};
 }
 
+// Existing files cannot join a realm: they may have names outside of it.
+Result<void> makeRealm(OpContext& ctx, InodeId ino) {
+  if (ino == kRootInode || viewOf(ino) != 0)
+    return fail(Errc::kInvalid,
+                "a key cannot be confined to the root or to a snapshot; name another directory");
+  auto found = ctx.directory(ino);
+  TRY(found);
+  Inode& dir = **found;
+  if (dir.realm == ino) return {};
+  if (dir.realm)
+    return fail(Errc::kInvalid,
+                "a directory above this one has or had a confined key; name that directory, or one "
+                "outside of it");
+  if (dir.size != 0 || dir.trashEntries != 0 || ctx.state().snapshots.shownOf(ino))
+    return fail(Errc::kNotEmpty,
+                "the directory has files, snapshots or entries in the trash; name a new directory, "
+                "and move the files there afterwards");
+  // A restore keeps later keys, and can give the number of their directory to another one.
+  for (const auto& [id, key] : ctx.cluster().map.keys.all)
+    if (key.realm == ino && !key.revoked())
+      return fail(Errc::kExists,
+                  "the key " + key.name +
+                      " lost its directory in a restore, and would get this one; revoke it first");
+  ctx.touch(dir);
+  dir.realm = ino;
+  return {};
+}
+
 }  // namespace
 
 Result<void> keyCreate(OpContext& ctx, schema::KeyCreate::Reader args) {
-  const ClientKey key{KeyId{args.getId()}, std::string(textOf(args.getName())), args.getRole(),
-                      ctx.timeNs()};
+  ClientKey key{KeyId{args.getId()}, std::string(textOf(args.getName())), args.getRole(),
+                ctx.timeNs()};
+  if (key.confined()) {
+    key.realm = InodeId{args.getRealm()};
+    key.takePermitSecret(nameOf(args.getPermitSecret()));
+    if (!key.permitSecret) return fail(Errc::kInvalid, "a confined key needs a secret for permits");
+  }
   TRY(ClientKeys::checkName(key.name));
   if (!Credential{key.id, key.role}.isOfClient())
     return fail(Errc::kInvalid, "a client key needs an id, and the role admin, mount or read-only");
@@ -35,6 +71,7 @@ Result<void> keyCreate(OpContext& ctx, schema::KeyCreate::Reader args) {
   if (full && !dropped)
     return fail(Errc::kNoSpace, "a cluster has at most " + std::to_string(ClientKeys::kMaxKeys) +
                                     " client keys; revoke one first");
+  if (key.confined()) TRY(makeRealm(ctx, key.realm));
   ClusterMap& map = ctx.changeCluster().map;
   map.keys.all.erase(dropped);
   map.keys.all[key.id] = key;

@@ -1,7 +1,8 @@
 // One more name for an inode that is not a directory; symlinks may have several names.
 //
 // Errors: kPermission (a directory), kNotFound (unlinked meanwhile, and not made without a name),
-// kTooManyLinks, kExists, and those of a directory and a name (make.cc).
+// kTooManyLinks, kExists, kCrossDevice (another realm), and those of a directory and a name
+// (make.cc).
 #include "mds/ops/limits.h"
 #include "mds/ops/ops.h"
 #include "mds/ops/unlink.h"
@@ -17,6 +18,7 @@ Result<void> link(OpContext& ctx, schema::Link::Reader args) {
   TRY(source);
   Inode& inode = **source;
   if (inode.isDirectory()) return fail(Errc::kPermission);
+  if (inode.realm != (*parent)->realm) return fail(Errc::kCrossDevice);
   // An unlinked inode cannot be relinked, because purge relies on it staying unlinked. An inode
   // that never had a name may be linked while it is held.
   if (inode.nlink == 0 && !inode.linkable) return fail(Errc::kNotFound);

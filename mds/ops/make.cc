@@ -68,7 +68,7 @@ Result<void> make(OpContext& ctx, schema::Make::Reader args) {
     gid = dir.gid;
     if (S_ISDIR(mode)) mode |= S_ISGID;
   }
-  Inode& made = ctx.newInode(mode, args.getUid(), gid, dir.pool);
+  Inode& made = ctx.newInode(mode, args.getUid(), gid, dir);
   made.quota = ctx.quotas().inside(dir);
   ctx.quotas().enforce(dir);
   ctx.owners().enforce();

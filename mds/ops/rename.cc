@@ -2,9 +2,10 @@
 //
 // Errors: kNotFound, kExists (NOREPLACE), kIsDirectory / kNotDirectory / kNotEmpty (the inode to be
 // replaced), kLoop (a directory below itself), kTooManyLinks (also: a directory too deep), kInvalid
-// (flags), and the directory and name errors of make.cc.
+// (flags), kCrossDevice (another realm), and the directory and name errors of make.cc.
 #include <sys/stat.h>
 
+#include "common/base/rename_flags.h"
 #include "mds/ops/limits.h"
 #include "mds/ops/ops.h"
 #include "mds/ops/unlink.h"
@@ -13,7 +14,7 @@
 namespace cairn::mds::ops {
 namespace {
 
-enum Flag : uint32_t { kNoReplace = 1, kExchange = 2, kWhiteout = 4, kAllFlags = 7 };
+enum Flag : uint32_t { kNoReplace = 1, kExchange = 2, kWhiteout = 4, kAllFlags = 7 | kRenameParks };
 
 // True if `dir` is `ancestor` or lies below it. Directories have one parent, so this walks to the
 // root. Any user can nest directories without limit, so the walk fails at kMaxDepth.
@@ -38,6 +39,14 @@ Result<void> refuseLoop(OpContext& ctx, const Inode& moved, const Inode& from, c
   TRY(below);
   if (*below) return fail(Errc::kLoop);
   return {};
+}
+
+// A realm can move as a whole, but not into another realm.
+Result<void> checkRealm(const Inode& moved, const Inode& to, uint32_t flags) {
+  const bool outside = moved.realm == moved.ino || (flags & kRenameParks) != 0;
+  if (to.realm == (outside ? InodeId{} : moved.realm)) return {};
+  return fail(Errc::kCrossDevice,
+              "a file cannot move into or out of the directory of a confined key");
 }
 
 Result<void> checkReplaceable(OpContext& ctx, const Inode& source, const Inode& target) {
@@ -85,6 +94,8 @@ Result<void> rename(OpContext& ctx, schema::Rename::Reader args) {
     TRY(refuseLoop(ctx, *target, to, from));
   else if (target != nullptr)
     TRY(checkReplaceable(ctx, *source, *target));
+  TRY(checkRealm(*source, to, flags));
+  if (exchange) TRY(checkRealm(*target, from, flags));
   const bool gainsDirectory =
       source->isDirectory() && (target == nullptr || !target->isDirectory()) && &from != &to;
   const bool losesDirectory = exchange && target->isDirectory() && !source->isDirectory();
@@ -100,7 +111,7 @@ Result<void> rename(OpContext& ctx, schema::Rename::Reader args) {
     // Overlay filesystems mark a deleted entry with a character device 0:0.
     const auto caller = ctx.command().getCaller();
     const uint32_t gid = (from.mode & S_ISGID) != 0 ? from.gid : rootIfUnknown(caller.getGid());
-    Inode& whiteout = ctx.newInode(S_IFCHR, rootIfUnknown(caller.getUid()), gid, from.pool);
+    Inode& whiteout = ctx.newInode(S_IFCHR, rootIfUnknown(caller.getUid()), gid, from);
     TRY(inheritAcl(ctx, from, whiteout, 0));
     ctx.attach(from, name, whiteout);
     ctx.owners().enforce();

@@ -253,6 +253,7 @@ Result<void> admitMutation(MdsRequest::Reader request, Role role) {
       TRY(only(role, Role::ADMIN, "administrators"));
       const auto name = m.isKeyCreate() ? m.getKeyCreate().getName() : m.getKeyRevoke();
       TRY(ClientKeys::checkName({name.begin(), name.size()}));
+      if (m.isKeyCreate()) (void)m.getKeyCreate().getPermitSecret();
       needsSession = false;
       break;
     }

@@ -17,6 +17,10 @@ Result<void> Server::checkKey(KeyId key, SessionId session) const {
               "session " + std::to_string(session.value) + " belongs to another key");
 }
 
+InodeId Server::realmOf(const Credential& key) const {
+  return key.confined() ? state_.map().keys.all.at(key.id).realm : InodeId{};
+}
+
 std::vector<SessionId> Server::revokedSessions() const {
   std::vector<SessionId> revoked;
   for (const auto& [session, key] : keyOf_)

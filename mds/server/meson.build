@@ -27,6 +27,7 @@ mds_sources += files(
   'proposer.cc',
   'queries.cc',
   'reach.cc',
+  'realm_guard.cc',
   'requests.cc',
   'rekey.cc',
   'removed_snapshots.cc',

@@ -143,7 +143,7 @@ bool isOutsideSessions(Mutation::Which which) {
 
 // Limit on the map's estimated message size. The whole map must fit in one message.
 constexpr size_t kMaxMapBytes = 768u << 10;
-constexpr size_t kClientKeyBytes = 48;  // without the name
+constexpr size_t kClientKeyBytes = 96;  // without the name
 
 size_t mapBytes(const ClusterMap& map) {
   constexpr size_t kOsdBytes = 136, kPoolBytes = 64;

@@ -261,6 +261,7 @@ uint64_t OsdMonitor::beats(OsdId id) const {
 
 ClusterMap OsdMonitor::currentMap() const {
   ClusterMap map = state_.map();
+  for (auto& [id, key] : map.keys.all) key.permitSecret.reset();
   for (const auto& [id, h] : heard_) {
     auto it = map.osds.find(id);
     if (it == map.osds.end() || !h.told) continue;

@@ -95,6 +95,7 @@ class OsdMonitor {
   // before T, but the OSD sends the second only after the reply to the first.
   [[nodiscard]] uint64_t beats(OsdId id) const;
   // The state machine's map, with the latest heartbeat data.
+  // It lacks the secrets for permits, so it can be sent to any peer.
   [[nodiscard]] ClusterMap currentMap() const;
   // The pools that use a nearly full OSD, in ascending order.
   [[nodiscard]] std::vector<PoolId> nearlyFull() const;

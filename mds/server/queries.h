@@ -23,9 +23,9 @@ class Queries {
   OutMessage attr(const Inode& inode, Grants& grants);
   // Returns a page of entries from StateMachine::readdir, within the limits of admission.h. If
   // `leases` is true (see lookup()), omits the attributes of files that another session may be
-  // writing.
+  // writing. If `realm` is set, also omits the attributes of inodes outside that realm.
   Result<OutMessage> readdir(schema::Readdir::Reader args, SessionId session, bool leases,
-                             Grants& grants);
+                             InodeId realm, Grants& grants);
   Result<OutMessage> readlink(const Inode& inode);
   Result<OutMessage> getxattr(schema::XattrName::Reader args);
   Result<OutMessage> listxattr(InodeId ino);

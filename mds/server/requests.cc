@@ -6,6 +6,7 @@
 #include "common/wire/cluster_key.h"
 #include "mds/audit/auditor.h"
 #include "mds/server/admission.h"
+#include "mds/server/realm_guard.h"
 #include "mds/server/rights.h"
 #include "mds/server/server.h"
 #include "mds/server/status.h"
@@ -38,6 +39,8 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
   CO_TRY(checkKey(key.id, session));
   CO_TRY(admit(request, peer.identity().role));
   CO_TRY(key.checkRole(roleNeeded(request)));
+  const InodeId realm = realmOf(key);
+  if (key.confined()) CO_TRY(checkInRealm(state_, realm, request));
   if (session) {
     CO_TRY(sessions_.touch(session, env_.reactor.now()));
     if (sessions_.heardAnswers(session, 0, request.getAckedBelow())) orphans_.kick();
@@ -50,7 +53,7 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
         CO_TRY(co_await tiering_->redoJournal());
       co_return co_await mutate(request, peer);
     case MdsRequest::LOOKUP:
-      co_return co_await lookup(request, peer);
+      co_return co_await lookup(request, peer, realm);
     case MdsRequest::GETATTR:
       co_return co_await queryInode(request, InodeId{request.getGetattr()}, peer);
     case MdsRequest::READLINK:
@@ -61,8 +64,8 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
       co_return co_await queryInode(request, InodeId{request.getListxattr()}, peer);
     case MdsRequest::READDIR: {
       Leases::Grants grants(leases_, session);
-      auto out =
-          queries_.readdir(request.getReaddir(), session, sessions_.takesLeases(session), grants);
+      auto out = queries_.readdir(request.getReaddir(), session, sessions_.takesLeases(session),
+                                  realm, grants);
       addTimes(out, InodeId{request.getReaddir().getIno()});
       co_return sealed(std::move(out), grants);
     }
@@ -183,7 +186,7 @@ Task<Result<void>> Server::settle(SessionId session, InodeId ino, RpcPeer& peer,
   co_return co_await claim->wait();
 }
 
-Task<Result<OutMessage>> Server::lookup(MdsRequest::Reader request, RpcPeer& peer) {
+Task<Result<OutMessage>> Server::lookup(MdsRequest::Reader request, RpcPeer& peer, InodeId realm) {
   const SessionId session{request.getSession()};
   const InodeId parent{request.getLookup().getParent()};
   auto data = request.getLookup().getName();
@@ -194,6 +197,8 @@ Task<Result<OutMessage>> Server::lookup(MdsRequest::Reader request, RpcPeer& pee
     CO_TRY(co_await settle(session, found->ino, peer, claim));
     found = state_.lookup(parent, name);  // may be a different inode
   }
+  // This refuses ".." of the realm's top, and snapshots that are older than the realm.
+  if (found && realm && found->realm != realm) co_return fail(Errc::kAccess);
   Leases::Grants grants(leases_, session);
   auto out = queries_.lookup(parent, found, sessions_.takesLeases(session), grants);
   co_return sealed(std::move(out), grants);
@@ -345,11 +350,15 @@ Task<void> Server::resend(SessionId session, std::vector<Recall> recalls) {
   co_return;
 }
 
-void Server::writeMap(MapEpoch known, Duration lease, schema::MapReply::Builder reply) {
+void Server::writeMap(MapEpoch known, Duration lease, schema::MapReply::Builder reply,
+                      bool forOsd) {
   const ClusterMap& map = state_.map();
   reply.setEpoch(map.epoch.value);
   reply.setLeaseMs(static_cast<uint32_t>(lease / 1ms));
-  if (known < map.epoch) osds_.currentMap().write(reply.initMap());
+  if (known >= map.epoch) return;
+  ClusterMap sent = osds_.currentMap();
+  if (forOsd) sent.keys = map.keys;  // with the secrets for permits
+  sent.write(reply.initMap());
 }
 
 void Server::writeSpace(schema::MapReply::Builder reply) {
@@ -420,7 +429,7 @@ Task<Result<OutMessage>> Server::heartbeat(schema::Heartbeat::Reader beat) {
     CO_TRY(co_await osds_.heartbeat(beat));
   else if (beat.getUnleased())
     osds_.resigned(id);
-  writeMap(MapEpoch{beat.getMapEpoch()}, rests ? Duration::zero() : options_.osdLease, reply);
+  writeMap(MapEpoch{beat.getMapEpoch()}, rests ? Duration::zero() : options_.osdLease, reply, true);
   reply.setAdopted(osds_.adopted().value);
   const std::string& seal = auditor_->publishedSeal();
   if (!seal.empty()) reply.setSeal(kj::arrayPtr(seal.data(), seal.size()).asBytes());

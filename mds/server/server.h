@@ -164,7 +164,7 @@ class Server final : public RpcHandler {
   // claim exists, no later request of another session gets a lease on the inode. The query must
   // keep the claim until its reply is built.
   using MaybeClaim = std::optional<Leases::Claim>;
-  Task<Answer> lookup(schema::MdsRequest::Reader request, RpcPeer& peer);
+  Task<Answer> lookup(schema::MdsRequest::Reader request, RpcPeer& peer, InodeId realm);
   Task<Answer> queryInode(schema::MdsRequest::Reader request, InodeId ino, RpcPeer& peer);
   Task<Answer> resolve(schema::MdsRequest::Reader request, RpcPeer& peer);
   Task<Answer> open(schema::MdsRequest::Reader request, RpcPeer& peer);
@@ -209,8 +209,11 @@ class Server final : public RpcHandler {
   Task<Answer> snapshotChanges(schema::SnapshotChanges::Reader args, RpcPeer& peer);
   Result<void> checkMayWrite(SessionId session, InodeId ino);
   Task<Answer> reach(schema::Reach::Reader sender);  // reach.cc
+  // 0 if the key is not confined. Requires: the key has just passed checkKey().
+  [[nodiscard]] InodeId realmOf(const Credential& key) const;
   Answer statfs(InodeId of);
-  void writeMap(MapEpoch known, Duration lease, schema::MapReply::Builder reply);
+  void writeMap(MapEpoch known, Duration lease, schema::MapReply::Builder reply,
+                bool forOsd = false);
   // Sets three fields: the nearly full pools, whether space is being freed, and the current time.
   void writeSpace(schema::MapReply::Builder reply);
   // status_reply.cc

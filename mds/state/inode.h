@@ -76,6 +76,9 @@ struct Inode {
   // TrashBin::bytes.
   TrashRef mainEntry;
   uint64_t trashEntries = 0;  // directories: the number of their entries that are in the trash
+  // The top directory of the inode's realm (mds/server/README.md); 0: none. Once set, it never
+  // changes.
+  InodeId realm;
 
   // True if the chunk is condemned (see Condemned). Queries hide such chunks.
   [[nodiscard]] bool condemns(uint32_t index, ChunkId id) const;

@@ -66,6 +66,7 @@ class Machine final : public StateMachine {
   Result<uint64_t> timeline() override { return state_.timeline(); }
   Result<std::vector<FileChunk>> keptChunks(InodeId ino, uint32_t index, size_t limit) override;
   [[nodiscard]] ChunkId nextChunk() const override { return ChunkId{state_.counters.nextChunk}; }
+  [[nodiscard]] InodeId nextInode() const override { return InodeId{state_.counters.nextInode}; }
 
  private:
   // The methods from here to viewedReaddir() handle inodes inside snapshots (views.cc). The upper

@@ -45,6 +45,7 @@ enum InodeFlag : uint64_t {
   kLinkable = 16,
   kHasSince = 32,
   kHasParent = 64,  // of a non-directory
+  kHasRealm = 256,
   kSparse = 512,
   kHasBlocks = 1024,
   kView = 2048,
@@ -52,8 +53,8 @@ enum InodeFlag : uint64_t {
   kAllocatedPastEnd = 8192,
   kHasTrashNames = 16384,
   kHasTrashEntries = 32768,
-  kKnownInodeFlags = 127 | kSparse | kHasBlocks | kView | kHasQuota | kAllocatedPastEnd |
-                     kHasTrashNames | kHasTrashEntries,
+  kKnownInodeFlags = 127 | kHasRealm | kSparse | kHasBlocks | kView | kHasQuota |
+                     kAllocatedPastEnd | kHasTrashNames | kHasTrashEntries,
 };
 
 bool hasDevice(uint32_t mode) {
@@ -93,7 +94,7 @@ std::string encodeInode(const Inode& i) {
                    (i.blocks ? kHasBlocks : 0u) | (i.view ? kView : 0u) |
                    (i.quota ? kHasQuota : 0u) | (i.allocatedEnd > i.size ? kAllocatedPastEnd : 0u) |
                    (i.trashNames != 0 ? kHasTrashNames : 0u) |
-                   (i.trashEntries != 0 ? kHasTrashEntries : 0u);
+                   (i.trashEntries != 0 ? kHasTrashEntries : 0u) | (i.realm ? kHasRealm : 0u);
   Encoder out;
   out.u8(kRecordVersion).varint(flags).varint(i.mode).varint(i.nlink).varint(i.uid).varint(i.gid);
   out.varint(i.size).varint(i.generation).varint(i.pool.value).varint(i.chunkCount);
@@ -118,6 +119,7 @@ std::string encodeInode(const Inode& i) {
   if (i.trashNames != 0)
     out.varint(i.trashNames).varint(i.mainEntry.dir.value).varint(i.mainEntry.id);
   if (i.trashEntries != 0) out.varint(i.trashEntries);
+  if (i.realm) out.varint(i.realm.value);
   return out.take();
 }
 
@@ -175,6 +177,7 @@ Result<Inode> decodeInode(std::string_view key, std::string_view value) {
     i.mainEntry = {InodeId(in.varint()), in.varint()};
   }
   if ((flags & kHasTrashEntries) != 0) i.trashEntries = in.varint();
+  if ((flags & kHasRealm) != 0) i.realm = InodeId(in.varint());
   if (!in.done()) return fail(damaged(key, version));
   return i;
 }
@@ -276,7 +279,11 @@ Result<SessionInfo> decodeSession(std::string_view key, std::string_view value) 
 std::string encodeClientKey(const ClientKey& k) {
   Encoder out;
   out.u8(kRecordVersion).bytes(k.name).u8(static_cast<uint8_t>(k.role));
-  return out.delta(k.createdNs, 0).delta(k.revokedNs, 0).take();
+  out.delta(k.createdNs, 0).delta(k.revokedNs, 0);
+  if (k.confined())
+    out.varint(k.realm.value)
+        .bytes(k.permitSecret ? std::string(k.permitSecret->begin(), k.permitSecret->end()) : "");
+  return out.take();
 }
 
 Result<ClientKey> decodeClientKey(std::string_view key, std::string_view value) {
@@ -288,6 +295,10 @@ Result<ClientKey> decodeClientKey(std::string_view key, std::string_view value) 
   k.role = static_cast<KeyRole>(in.u8());
   k.createdNs = in.delta(0);
   k.revokedNs = in.delta(0);
+  if (k.confined()) {
+    k.realm = InodeId(in.varint());
+    k.takePermitSecret(in.bytes());
+  }
   if (!Credential{k.id, k.role}.isOfClient()) in.fail();
   if (version != kRecordVersion || !in.done()) return fail(damaged(key, version));
   return k;

@@ -51,7 +51,7 @@ class AuditTrail;
 // differ. Increase the version with each new kind or field of a command. A new release must not
 // change the result of an existing command. The reason is that a member that catches up may apply
 // commands which the other members applied under an older release.
-inline constexpr uint32_t kCommandRules = 5;
+inline constexpr uint32_t kCommandRules = 6;
 
 struct Dentry {
   std::string name;
@@ -286,6 +286,7 @@ class StateMachine {
   virtual Result<std::vector<FileChunk>> keptChunks(InodeId ino, uint32_t index, size_t limit) = 0;
   // All allocated chunk ids are below this one.
   [[nodiscard]] virtual ChunkId nextChunk() const = 0;
+  [[nodiscard]] virtual InodeId nextInode() const = 0;
   // True if the cluster map comes from an old copy of the metadata. No OSD may act on such a map
   // (mds/server/map_search.h).
   [[nodiscard]] virtual bool mapLost() const = 0;

@@ -90,6 +90,7 @@ Result<Inode> Machine::viewed(InodeId ino) {
       list.mtimeNs = list.ctimeNs =
           std::max(dir->btimeNs, state_.snapshots.all.rbegin()->second.timeNs);
     list.pool = dir->pool;
+    list.realm = dir->realm;
     list.parent = live;
     list.changeVersion = state_.snapshots.last + 1;
     return list;

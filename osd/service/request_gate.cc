@@ -48,6 +48,33 @@ KeyRole roleNeeded(schema::OsdRequest::Reader request) {
   return KeyRole::CLUSTER;
 }
 
+// A request that is not listed here is refused.
+bool hasPermits(const ClientKey& key, schema::OsdRequest::Reader r) {
+  const auto permits = [&](uint64_t permit, uint64_t chunk) {
+    return key.permitSecret && permit == key.permitFor(PoolId{r.getPool()}, ChunkId{chunk});
+  };
+  using Kind = schema::OsdRequest::Which;
+  switch (r.which()) {
+    case Kind::READ:
+      return permits(r.getPermit(), r.getRead().getChunk());
+    case Kind::EXTENTS:
+      return permits(r.getPermit(), r.getExtents().getChunk());
+    case Kind::STAT:
+      return permits(r.getPermit(), r.getStat().getChunk());
+    case Kind::WRITE:
+      return permits(r.getPermit(), r.getWrite().getChunk());
+    case Kind::ZERO:
+      return permits(r.getPermit(), r.getZero().getChunk());
+    case Kind::ALLOCATE:
+      return permits(r.getPermit(), r.getAllocate().getChunk());
+    case Kind::CLONE:
+      return permits(r.getPermit(), r.getClone().getTarget()) &&
+             permits(r.getClone().getSourcePermit(), r.getClone().getSource());
+    default:
+      return r.isPing();
+  }
+}
+
 }  // namespace
 
 Task<Result<void>> RequestGate::admitKey(Credential key, schema::OsdRequest::Reader request) {
@@ -57,7 +84,12 @@ Task<Result<void>> RequestGate::admitKey(Credential key, schema::OsdRequest::Rea
   if (!listed())
     co_return fail(Errc::kUnavailable, "osd." + std::to_string(map_.self().value) +
                                            ": its map does not list this client key; try again");
-  co_return map_.map()->keys.checkValid(key.id);
+  const ClientKeys& keys = map_.map()->keys;
+  CO_TRY(keys.checkValid(key.id));
+  if (key.confined() && !hasPermits(keys.all.at(key.id), request))
+    co_return fail(Errc::kAccess,
+                   "this key is confined to a directory, and the request has no valid permit");
+  co_return {};
 }
 
 OutMessage RequestGate::reply(const Target& target) const {

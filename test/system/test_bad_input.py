@@ -133,7 +133,7 @@ with Cluster("bad-input", osds=1, replicas=1, osd_size="512MiB") as c:
     refused([CAIRN, "mount", osd, f"{d}/point"], timeout=90)
     refused([CAIRN, "mount", "-o", "frobnicate", mds, f"{d}/point"], "frobnicate", "mount.cairn")
     check(os.listdir(f"{d}/point") == [] and not os.path.ismount(f"{d}/point"), "nothing is mounted")
-    refused([CAIRN, "mount", f"{mds}:/home", f"{d}/point"], "whole filesystem", "--bind")
+    refused([CAIRN, "mount", f"{mds}/home", f"{d}/point"], "HOST:PORT:/PATH")
     os.symlink(CAIRN, f"{d}/mount.cairn")
     refused([f"{d}/mount.cairn", mds, f"{d}/point", "-N", "/proc/self/ns/net"], "nsenter", code=2)
     sh([f"{d}/mount.cairn", mds, f"{d}/point", "-f", "-N", "/proc/self/ns/mnt"])

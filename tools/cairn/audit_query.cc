@@ -69,6 +69,7 @@ std::optional<std::string> patternOnMount(std::filesystem::path directory, std::
   if (mount == nullptr) return std::nullopt;
   if (target.cluster.empty() && target.data.empty()) target.cluster = mount->source;
   const std::string fixed =
+      mount->subdirectory.substr(0, mount->subdirectory.find_last_not_of('/') + 1) +
       (mount->root == "/" ? "" : mount->root) + directory.string().substr(mount->directory.size());
   return literalPattern(fixed) + "/" + rest;
 }

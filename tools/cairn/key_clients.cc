@@ -1,6 +1,7 @@
 // The secret of a client key is derived in this process. It is never sent to a server.
 #include "tools/cairn/key_clients.h"
 
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
@@ -13,6 +14,7 @@
 #include "tools/cairn/cluster_view.h"
 #include "tools/cairn/command.h"
 #include "tools/cairn/output.h"
+#include "tools/cairn/path_walk.h"
 
 namespace cairn::tools {
 namespace {
@@ -20,6 +22,7 @@ namespace {
 struct ClientKeyArguments {
   Target target;
   std::string name, file, role = "mount";
+  std::optional<std::string> directory;
   bool json = false;
 };
 
@@ -44,17 +47,45 @@ Result<void> writeClientKey(const KeyCommand& c, const Credential& key) {
                                              c.secrets.linesOf(key));
 }
 
+// Finds the directory of --dir.
+Task<Result<InodeId>> findRealm(const KeyCommand& c) {
+  const std::string& path = *c.arguments.directory;
+  if (c.arguments.role == "admin")
+    co_return fail(
+        Errc::kInvalid,
+        "a key with the role admin cannot be confined to a directory; choose another role");
+  auto reply = co_await c.mds.ask([&](schema::MdsRequest::Builder b) { b.setResolve(path); },
+                                  kRecallPatience);
+  if (!reply && reply.error().code == Errc::kNotFound)
+    reply.error().message +=
+        "; --dir takes a path from the root of the filesystem, without the mount point";
+  CO_TRY(reply);
+  const auto attr = reply->body<schema::MdsReply>().getEntry().getAttr();
+  if (!S_ISDIR(attr.getMode()))
+    co_return fail(Errc::kNotDirectory, quotedName(path) + " is not a directory; name one");
+  co_return InodeId{attr.getIno()};
+}
+
 // The file comes first: it is worthless until the cluster lists the key.
 Task<Result<void>> createClientKey(const KeyCommand& c) {
   const ClientKeyArguments& a = c.arguments;
   CO_TRY(ClientKeys::checkName(a.name));
-  const Credential key{KeyId{systemRandom64() | 1}, clientRoleNamed(a.role).value()};
+  Credential key{KeyId{systemRandom64() | 1}, clientRoleNamed(a.role).value()};
+  Result<InodeId> realm;
+  if (a.directory) {
+    realm = co_await findRealm(c);
+    CO_TRY(realm);
+    key.role = key.role == KeyRole::MOUNT ? KeyRole::REALM_MOUNT : KeyRole::REALM_READ_ONLY;
+  }
+  const Secret permits = c.secrets.random();
   CO_TRY(writeClientKey(c, key));
   auto made = co_await c.mds.ask([&](schema::MdsRequest::Builder request) {
     auto create = request.initMutate().initKeyCreate();
     create.setName(a.name);
     create.setRole(key.role);
     create.setId(key.id.value);
+    create.setRealm(realm->value);
+    if (key.confined()) create.setPermitSecret({permits.data(), permits.size()});
   });
   if (!made) {
     ::unlink(a.file.c_str());
@@ -64,8 +95,8 @@ Task<Result<void>> createClientKey(const KeyCommand& c) {
       why.message += "; if `cairn key ls` shows the key, `cairn key export` writes its file";
     co_return fail(std::move(why));
   }
-  std::cout << "Created the key " << a.name << " with the role " << a.role << " in "
-            << shownName(a.file)
+  std::cout << "Created the key " << a.name << " with the role " << a.role
+            << (a.directory ? " for " + shownName(*a.directory) : "") << " in " << shownName(a.file)
             << ".\nMove the file to its machine. Mounts and commands find it there as "
             << shownName(c.status.getConnections().getKeyFile().cStr())
             << ", or with -o key=FILE and --key FILE.\n";
@@ -108,25 +139,33 @@ nlohmann::json clientsWithKey(schema::StatusReply::Reader status, KeyId key) {
   return clients;
 }
 
-void printKeysAsJson(const std::vector<ClientKey>& keys, schema::StatusReply::Reader status) {
+using RealmPaths = std::map<InodeId, std::string>;
+
+void printKeysAsJson(const std::vector<ClientKey>& keys, const RealmPaths& paths,
+                     schema::StatusReply::Reader status) {
   const auto time = [](int64_t ns) {
     return ns != 0 ? nlohmann::json(timeText(ns)) : nlohmann::json();
   };
   auto list = nlohmann::json::array();
-  for (const ClientKey& key : keys)
+  for (const ClientKey& key : keys) {
     list.push_back({{"name", key.name},
-                    {"role", roleName(key.role)},
+                    {"role", roleName(baseRole(key.role))},
                     {"created", time(key.createdNs)},
                     {"revoked", time(key.revokedNs)},
                     {"clients", clientsWithKey(status, key.id)}});
+    setName(list.back(), "dir", paths.at(key.realm));
+  }
   printJson(list);
 }
 
-void printKeysAsTable(const std::vector<ClientKey>& keys, schema::StatusReply::Reader status) {
+void printKeysAsTable(const std::vector<ClientKey>& keys, const RealmPaths& paths,
+                      schema::StatusReply::Reader status) {
   const auto time = [](int64_t ns) { return ns != 0 ? timeText(ns) : "-"; };
-  std::vector<std::vector<std::string>> rows{{"NAME", "ROLE", "CREATED", "REVOKED", "CLIENTS"}};
+  std::vector<std::vector<std::string>> rows{
+      {"NAME", "ROLE", "DIR", "CREATED", "REVOKED", "CLIENTS"}};
   for (const ClientKey& key : keys) {
-    rows.push_back({key.name, roleName(key.role), time(key.createdNs), time(key.revokedNs), "-"});
+    rows.push_back({key.name, roleName(baseRole(key.role)), shownName(paths.at(key.realm)),
+                    time(key.createdNs), time(key.revokedNs), "-"});
     for (bool first = true; auto client : status.getClients()) {
       if (client.getKey() != key.id.value) continue;
       if (!std::exchange(first, false)) rows.emplace_back(rows.front().size());
@@ -144,10 +183,18 @@ Task<Result<void>> listClientKeys(const KeyCommand& c) {
   for (const auto& [id, key] : c.keys.all) keys.push_back(key);
   std::ranges::sort(keys, {},
                     [](const ClientKey& key) { return std::tie(key.name, key.createdNs); });
+  RealmPaths paths{{InodeId{}, "/"}};
+  for (const ClientKey& key : keys) {
+    if (paths.contains(key.realm)) continue;
+    auto path = co_await pathOfDirectory(c.mds, key.realm);
+    if (!path && path.error().code != Errc::kStale && path.error().code != Errc::kNotFound)
+      co_return fail(path.error());
+    paths[key.realm] = path.value_or("(removed)");
+  }
   if (c.arguments.json)
-    printKeysAsJson(keys, c.status);
+    printKeysAsJson(keys, paths, c.status);
   else
-    printKeysAsTable(keys, c.status);
+    printKeysAsTable(keys, paths, c.status);
   co_return Result<void>{};
 }
 
@@ -190,6 +237,10 @@ void addClientKeyCommands(CLI::App& key, int& exitCode) {
     command->add_option("FILE", a->file, "Where to write the key; it must not exist")->required();
   create->add_option("--role", a->role, "What the key may do (default: mount)")
       ->check(CLI::IsMember({"read-only", "mount", "admin"}));
+  create
+      ->add_option("--dir", a->directory,
+                   "Confine the key to this directory: a path from the root of the filesystem")
+      ->type_name("PATH");
   list->add_flag("--json", a->json, "Print JSON");
 }
 

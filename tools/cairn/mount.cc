@@ -20,6 +20,7 @@
 #include <set>
 
 #include "client/fuse/mount.h"
+#include "client/fuse/mount_table.h"
 #include "client/views/views.h"
 #include "common/base/text.h"
 #include "common/config/config.h"
@@ -254,12 +255,11 @@ int mountIt(MountArguments a, const client::GivenOptions& given) {
     printError(serving.error());
     return 1;
   }
+  o.subdirectory = client::takeSubdirectory(a.source);
   auto servers = parseEndpoints(a.source);
   if (!servers && a.source.contains('/'))
     servers = fail(Errc::kInvalid,
-                   quotedName(a.source) +
-                       ": a mount shows the whole filesystem; give only HOST:PORT, and show a "
-                       "directory elsewhere with mount --bind");
+                   quotedName(a.source) + ": to mount a directory, write HOST:PORT:/PATH");
   if (!servers) {
     printError(servers.error());
     return 1;
@@ -307,7 +307,8 @@ void addMountCommand(CLI::App& app, int& exitCode) {
       ->type_name("FILE");
   c->add_option("--ready-fd", a->readyFd, "Write a line to this descriptor once mounted")
       ->type_name("N");
-  c->add_option("ADDR", a->source, "Addresses of the metadata servers: HOST:PORT[,HOST:PORT...]")
+  c->add_option("ADDR", a->source,
+                "Addresses of the metadata servers: HOST:PORT[,HOST:PORT...][:/PATH]")
       ->required();
   c->add_option("DIR", a->directory, "Where to mount")->required();
   c->callback([a, &exitCode] { exitCode = mountOrRemount(*a); });

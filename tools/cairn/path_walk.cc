@@ -1,5 +1,6 @@
 #include "tools/cairn/path_walk.h"
 
+#include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -17,7 +18,6 @@ namespace {
 
 using Names = std::deque<std::string>;
 constexpr int kMaxLinks = 40;  // the kernel's limit
-constexpr uint64_t kRoot = 1;
 
 void putInFront(Names& names, const std::string& path) {
   Names parts;
@@ -44,6 +44,17 @@ std::map<std::string, client::MountLine> cairnMounts() {
   return mounts;
 }
 
+// Until the kernel has asked for the attributes of a mount's top, it assumes the inode number 1.
+Result<InodeId> inodeAt(const std::string& point) {
+  struct statx st{};
+  for (int sync : {AT_STATX_DONT_SYNC, AT_STATX_SYNC_AS_STAT}) {
+    if (::statx(AT_FDCWD, point.c_str(), sync, STATX_INO, &st) != 0)
+      return fail(errnoError(errno, quotedName(point)));
+    if (st.stx_ino != kRootInode.value) break;
+  }
+  return InodeId(st.stx_ino);
+}
+
 WalkedFile fileOf(schema::Attr::Reader a) {
   return {InodeId(a.getIno()), PoolId(a.getPool()), a.getMode(), a.getChunkCount(), a.getSize()};
 }
@@ -55,9 +66,11 @@ Task<Result<WalkedFile>> attributes(MdsConnection& connection, InodeId ino) {
   co_return fileOf(reply->body<schema::MdsReply>().getAttr());
 }
 
-// Uses a listing, which the MDS serves from its own state. A lookup of a file that is being written
-// would wait for the writer's lease, and that writer may be the one that hangs.
-Task<Result<WalkedFile>> findName(MdsConnection& connection, InodeId dir, const std::string& name) {
+using Listed = schema::ReaddirReply::DirEntry::Reader;
+
+// Lists `dir` until `take` returns true. Errors: kNotFound if it never does.
+Task<Result<void>> search(MdsConnection& connection, InodeId dir,
+                          std::function<bool(Listed)> take) {
   constexpr uint32_t kPage = 1024;
   uint64_t cookie = 0;
   for (bool end = false; !end;) {
@@ -72,12 +85,25 @@ Task<Result<WalkedFile>> findName(MdsConnection& connection, InodeId dir, const 
     auto page = reply->body<schema::MdsReply>().getReaddir();
     for (auto e : page.getEntries()) {
       cookie = e.getCookie();
-      if (std::string_view(e.getName().asChars().begin(), e.getName().size()) == name)
-        co_return fileOf(e.getAttr());
+      if (take(e)) co_return {};
     }
     end = page.getEnd() || page.getEntries().size() == 0;
   }
-  co_return fail(Errc::kNotFound, quotedName(name) + ": there is no such name");
+  co_return fail(Errc::kNotFound);
+}
+
+// Uses a listing, which the MDS serves from its own state. A lookup of a file that is being written
+// would wait for the writer's lease, and that writer may be the one that hangs.
+Task<Result<WalkedFile>> findName(MdsConnection& connection, InodeId dir, const std::string& name) {
+  WalkedFile file;
+  auto found = co_await search(connection, dir, [&](Listed e) {
+    file = fileOf(e.getAttr());
+    return nameText(e.getName()) == name;
+  });
+  if (!found && found.error().code == Errc::kNotFound)
+    found.error().message = quotedName(name) + ": there is no such name";
+  CO_TRY(found);
+  co_return file;
 }
 
 Task<Result<std::string>> linkTarget(MdsConnection& connection, InodeId ino) {
@@ -110,7 +136,14 @@ Result<MountEntry> enterMount(const std::string& path) {
     if (auto m = mounts.find(at); m != mounts.end()) {
       auto servers = parseEndpoints(m->second.source);
       TRY(servers);
-      return MountEntry{at, m->second.root, std::move(*servers), {names.begin(), names.end()}};
+      const bool whole = m->second.subdirectory.empty();
+      const auto base = whole ? kRootInode : inodeAt(at);
+      TRY(base);
+      return MountEntry{at,
+                        *base,
+                        whole ? m->second.root : "/",
+                        std::move(*servers),
+                        {names.begin(), names.end()}};
     }
     if (names.empty()) break;
     const std::string name = names.front();
@@ -143,7 +176,7 @@ Result<MountEntry> enterMount(const std::string& path) {
 
 Task<Result<Walked>> walk(MdsConnection& connection, MountEntry entry) {
   Names names(entry.rest.begin(), entry.rest.end());
-  auto root = co_await attributes(connection, InodeId(kRoot));
+  auto root = co_await attributes(connection, entry.base);
   CO_TRY(root);
   WalkedFile at = *root;
   putInFront(names, entry.subtree);
@@ -182,6 +215,24 @@ Task<Result<Walked>> walk(MdsConnection& connection, MountEntry entry) {
     putInFront(names, *target);
   }
   co_return Walked{at, {}};
+}
+
+Task<Result<std::string>> pathOfDirectory(MdsConnection& connection, InodeId dir) {
+  std::string path, name;
+  while (dir != kRootInode) {
+    auto reply =
+        co_await connection.ask([dir](schema::MdsRequest::Builder b) { b.setGetattr(dir.value); });
+    CO_TRY(reply);
+    const InodeId parent{reply->body<schema::MdsReply>().getAttr().getParent()};
+    auto found = co_await search(connection, parent, [&](Listed e) {
+      name = nameText(e.getName());
+      return e.getIno() == dir.value;
+    });
+    CO_TRY(found);
+    path.insert(0, "/" + name);
+    dir = parent;
+  }
+  co_return path;
 }
 
 }  // namespace cairn::tools

@@ -1,6 +1,6 @@
 // Resolves a path on a mounted Cairn filesystem using only /proc and the metadata servers. No
-// system call reaches the mount, so this works while the mount hangs. The requests do not make the
-// MDS recall leases.
+// system call reaches the mount, so this works while the mount hangs. (The exception is a mount of
+// a subdirectory that no process has used yet.) The requests do not make the MDS recall leases.
 #pragma once
 
 #include "tools/cairn/command.h"
@@ -9,8 +9,10 @@ namespace cairn::tools {
 
 // A path, split at the Cairn mount point that it reaches.
 struct MountEntry {
-  std::string point;    // the mount point
-  std::string subtree;  // the directory that is mounted there: "/", except for a bind mount
+  std::string point;  // the mount point
+  // The mount point shows the path `subtree` below the directory `base`.
+  InodeId base;
+  std::string subtree;
   std::vector<Endpoint> servers;
   std::vector<std::string> rest;  // the unresolved path components, from the mount point on
 };
@@ -35,5 +37,9 @@ struct Walked {
   std::string elsewhere;
 };
 Task<Result<Walked>> walk(MdsConnection& connection, MountEntry entry);
+
+// The path of a live directory from the root of the filesystem. Errors: kStale or kNotFound if the
+// directory was removed.
+Task<Result<std::string>> pathOfDirectory(MdsConnection& connection, InodeId dir);
 
 }  // namespace cairn::tools

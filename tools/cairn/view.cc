@@ -15,6 +15,7 @@
 #include "common/base/text.h"
 #include "tools/cairn/command.h"
 #include "tools/cairn/output.h"
+#include "tools/cairn/path_walk.h"
 
 namespace cairn::tools {
 
@@ -132,42 +133,6 @@ std::string textOf(capnp::Data::Reader data) {
   return {reinterpret_cast<const char*>(data.begin()), data.size()};
 }
 
-// The name of `ino` in `parent`; kNotFound if it was just removed from there.
-Task<Result<std::string>> nameIn(MdsConnection& mds, uint64_t parent, uint64_t ino) {
-  uint64_t cookie = 0;
-  while (true) {
-    auto reply = co_await ask(mds, [=](schema::MdsRequest::Builder b) {
-      auto r = b.initReaddir();
-      r.setIno(parent);
-      r.setCookie(cookie);
-      r.setLimit(1024);
-    });
-    CO_TRY(reply);
-    auto page = reply->template body<schema::MdsReply>().getReaddir();
-    for (auto entry : page.getEntries()) {
-      if (entry.getIno() == ino && textOf(entry.getName()) != ".")
-        co_return textOf(entry.getName());
-      cookie = entry.getCookie();
-    }
-    if (page.getEnd() || page.getEntries().size() == 0) co_return fail(Errc::kNotFound);
-  }
-}
-
-// The path of `ino` from the root of the filesystem.
-Task<Result<std::string>> pathOf(MdsConnection& mds, uint64_t ino) {
-  std::string path;
-  while (ino != kRootInode.value) {
-    auto reply = co_await ask(mds, [=](schema::MdsRequest::Builder b) { b.setGetattr(ino); });
-    CO_TRY(reply);
-    const uint64_t parent = reply->template body<schema::MdsReply>().getAttr().getParent();
-    auto name = co_await nameIn(mds, parent, ino);
-    CO_TRY(name);
-    path = "/" + *name + path;
-    ino = parent;
-  }
-  co_return path;
-}
-
 // The root directory has an attribute for each view. Skips a view that was just removed.
 Task<Result<void>> findViews(MdsConnection& mds, std::vector<Found>& out) {
   auto reply =
@@ -189,7 +154,7 @@ Task<Result<void>> findViews(MdsConnection& mds, std::vector<Found>& out) {
       continue;
     CO_TRY(mark);
     std::string kind = textOf(mark->template body<schema::MdsReply>().getData());
-    auto path = co_await pathOf(mds, ino);
+    auto path = co_await pathOfDirectory(mds, InodeId{ino});
     if (!path && (path.error().code == Errc::kStale || path.error().code == Errc::kNotFound))
       continue;
     CO_TRY(path);

@@ -15,8 +15,10 @@
 
 #include "common/base/snapshot_inodes.h"
 #include "common/base/text.h"
+#include "common/cluster/cluster_map.h"
 #include "common/config/config.h"
 #include "common/daemon/daemon.h"
+#include "common/wire/cluster_key.h"
 #include "tools/cairn/cluster_view.h"
 #include "tools/nbd/owner.h"
 
@@ -67,7 +69,7 @@ Result<uint64_t> parseSize(const std::string& text) {
 }
 
 Task<Result<InodeId>> findDirectory(Filesystem& fs) {
-  auto found = co_await fs.lookup(kRootInode, std::string(kDirectory));
+  auto found = co_await fs.lookup(fs.root(), std::string(kDirectory));
   CO_TRY(found);
   if (!S_ISDIR(found->mode))
     co_return fail(Errc::kNotDirectory, "/.volumes is not a directory; rename it to keep volumes");
@@ -87,9 +89,9 @@ Task<Result<client::Maker>> makerIn(Filesystem& fs, InodeId directory) {
 Task<Result<InodeId>> makeDirectory(Filesystem& fs) {
   auto found = co_await findDirectory(fs);
   if (found || found.error().code != Errc::kNotFound) co_return found;
-  auto maker = co_await makerIn(fs, kRootInode);
+  auto maker = co_await makerIn(fs, fs.root());
   CO_TRY(maker);
-  auto made = co_await fs.mkdir(kRootInode, std::string(kDirectory), 0700, *maker);
+  auto made = co_await fs.mkdir(fs.root(), std::string(kDirectory), 0700, *maker);
   if (made) co_return made->ino;
   if (made.error().code != Errc::kExists) co_return fail(made.error());
   co_return co_await findDirectory(fs);  // another command created it first
@@ -113,12 +115,12 @@ Task<Result<Found>> find(Filesystem& fs, const std::string& name) {
                  quotedName(name) + ": there is no such volume; cairn volume ls lists the volumes");
 }
 
-Task<Result<ClusterView>> clusterView(Session s) {
+Task<Result<ClusterMap>> fetchMap(Session s) {
   MdsConnection connection(s.env, s.mds);
-  auto status = co_await connection.ask([](schema::MdsRequest::Builder b) { b.setStatus(); });
+  auto reply = co_await connection.ask([](schema::MdsRequest::Builder b) { b.setMap(0); });
   co_await connection.close();
-  CO_TRY(status);
-  co_return ClusterView::read(status->body<schema::MdsReply>().getStatus());
+  CO_TRY(reply);
+  co_return ClusterMap::read(reply->body<schema::MdsReply>().getMap().getMap());
 }
 
 // Sets the size of a new file, and its pool unless `pool` is empty.
@@ -185,7 +187,7 @@ Task<Result<client::Attr>> findSource(Filesystem& fs, std::string source) {
     co_return live->file;
   }
   // A snapshot of the directory also has the volumes that were removed since.
-  auto inode = co_await fs.lookup(kRootInode, std::string(kDirectory));
+  auto inode = co_await fs.lookup(fs.root(), std::string(kDirectory));
   for (const std::string& step : {std::string(".snap"), source.substr(at + 1), name})
     if (inode) inode = co_await fs.lookup(inode->ino, step);
   if (inode || (inode.error().code != Errc::kNotFound && inode.error().code != Errc::kInvalid))
@@ -210,9 +212,9 @@ Task<Result<void>> copyVolume(Session s, const VolumeCommand& o, const Filesyste
   auto before = co_await s.fs.getattr(from.attr.ino);
   CO_TRY(before);
   if (before->pool != to.attr.pool && before->size != 0) {  // blocks are shared only in one pool
-    auto view = co_await clusterView(s);
-    CO_TRY(view);
-    if (const Pool* pool = view->map.pool(before->pool))
+    auto map = co_await fetchMap(s);
+    CO_TRY(map);
+    if (const Pool* pool = map->pool(before->pool))
       CO_TRY(co_await shape(s, 1, pool->name, to));  // the copy extends the file
   }
   uint64_t done = 0;
@@ -301,8 +303,26 @@ Task<Result<std::vector<client::DirEntry>>> entries(Filesystem& fs) {
   }
 }
 
+// The clients whose paths begin at the root of the filesystem. A confined key may not ask for them.
+Task<Result<ClusterView>> unconfinedClients(Session s) {
+  MdsConnection connection(s.env, s.mds);
+  auto reply = co_await connection.ask([](schema::MdsRequest::Builder b) { b.setStatus(); });
+  co_await connection.close();
+  CO_TRY(reply);
+  const auto status = reply->body<schema::MdsReply>().getStatus();
+  ClusterView view = ClusterView::read(status);
+  for (auto client : status.getClients())
+    if (const ClientKey* key = view.map.keys.find(KeyId{client.getKey()}); key && key->confined())
+      std::erase_if(view.clients, [&](const auto& c) { return c.id == client.getId(); });
+  co_return view;
+}
+
 Task<Result<void>> list(Session s, const VolumeCommand& o) {
-  auto view = co_await clusterView(s);
+  auto map = co_await fetchMap(s);
+  CO_TRY(map);
+  const bool confined = hasConfinedKey(s.env);
+  Result<ClusterView> view;
+  if (!confined) view = co_await unconfinedClients(s);
   CO_TRY(view);
   auto found = co_await entries(s.fs);
   CO_TRY(found);
@@ -314,11 +334,11 @@ Task<Result<void>> list(Session s, const VolumeCommand& o) {
       if (!attr) continue;  // removed meanwhile
       e.attr = *attr;
     }
-    const Pool* pool = view->map.pool(e.attr->pool);
+    const Pool* pool = map->pool(e.attr->pool);
     const std::string poolName = pool == nullptr ? "" : pool->name;
     const std::string mount = "nbd:/" + std::string(kDirectory) + "/" + e.name;
-    std::string attached;
-    auto owners = nlohmann::json::array();
+    std::string attached = confined ? "?" : "";
+    auto owners = confined ? nlohmann::json() : nlohmann::json::array();
     for (const auto& c : view->clients) {
       if (c.mount != mount) continue;
       attached += (attached.empty() ? "" : ", ") + c.host + " (" + std::to_string(c.pid) + ")";

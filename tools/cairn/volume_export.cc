@@ -69,6 +69,11 @@ Result<OnMount> onMount(const std::string& path) {
       best = std::move(m);
   if (!best.isCairn())
     return fail(Errc::kInvalid, quotedName(path) + " is not on a mounted Cairn filesystem");
+  if (!best.subdirectory.empty())
+    return fail(
+        Errc::kCrossDevice,
+        quotedName(path) +
+            " is on a mount of a subdirectory; give its path within the cluster, and --cluster");
   std::string file = full.substr(best.directory == "/" ? 0 : best.directory.size());
   if (best.root != "/") file = best.root + file;
   if (file.empty())
@@ -94,7 +99,7 @@ Result<Exported> locate(const ExportCommand& o) {
   const bool named = !o.target.data.empty() || !o.target.cluster.empty();
   if (o.what.contains('/')) {
     auto on = onMount(o.what);
-    if (!on && !named) return fail(on.error());
+    if (!on && (!named || on.error().code == Errc::kCrossDevice)) return fail(on.error());
     e.file = on ? on->file : o.what;
     if (on) e.mds = on->servers;
     e.name = nameFor(e.file);

@@ -35,7 +35,7 @@ HttpAnswer failure(const Error& error) {
 // `path`: from the root of the filesystem.
 Task<Result<std::unique_ptr<Database>>> openDatabase(Env& env, client::Filesystem& fs,
                                                      std::string path) {
-  auto directory = co_await fs.getattr(kRootInode);
+  auto directory = co_await fs.getattr(fs.root());
   CO_TRY(directory);
   for (size_t at = 0; at < path.size();) {
     const size_t end = std::min(path.find('/', at), path.size());

@@ -20,7 +20,7 @@ constexpr Duration kEndWithin = 30s;
 
 // Does not follow symbolic links: a volume's path must keep referring to the same file.
 Task<Result<client::Attr>> find(client::Filesystem& fs, std::string path) {
-  auto at = co_await fs.getattr(kRootInode);
+  auto at = co_await fs.getattr(fs.root());
   CO_TRY(at);
   for (size_t from = 0; from < path.size();) {
     const size_t slash = std::min(path.find('/', from), path.size());

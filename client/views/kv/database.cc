@@ -50,7 +50,7 @@ Task<Result<void>> Database::write(Step step) {
 }
 
 Task<Result<std::shared_ptr<Database>>> Database::open(Env& env, Filesystem& fs, std::string path) {
-  auto directory = co_await fs.getattr(kRootInode);
+  auto directory = co_await fs.getattr(fs.root());
   for (std::string_view rest = path; directory && !rest.empty();)
     if (const std::string name(takeName(rest)); !name.empty())
       directory = co_await fs.lookup(directory->ino, name);

@@ -6,6 +6,7 @@
 
 #include "client/core/foreign_writes.h"
 #include "client/views/views.h"
+#include "common/base/rename_flags.h"
 #include "common/base/snapshot_inodes.h"
 #include "tools/cairn/cluster_view.h"
 #include "tools/cairn/snapshot_list.h"
@@ -258,8 +259,12 @@ class Applier {
       CO_TRY(made);
       slotDir_ = made->ino;
     }
-    co_return co_await fs_.rename(dir, step.name, slotDir_, std::to_string(step.node),
-                                  RENAME_NOREPLACE, caller_);
+    const std::string slot = std::to_string(step.node);
+    auto moved = co_await fs_.rename(dir, step.name, slotDir_, slot, RENAME_NOREPLACE, caller_);
+    if (!failedWith(moved, Errc::kCrossDevice)) co_return moved;
+    // The entry lies in a realm below the top. An older MDS has no realms, and refuses this flag.
+    co_return co_await fs_.rename(dir, step.name, slotDir_, slot, RENAME_NOREPLACE | kRenameParks,
+                                  caller_);
   }
 
   Task<Result<void>> attach(const Step& step, InodeId dir) {

@@ -41,7 +41,7 @@ class Store:
         self.volumes = Records("volume", subdirectory("volumes"), self._check_locks)
         self.snapshots = Records("snapshot", subdirectory("snapshots"), self._check_locks)
         self._site = site
-        self._servers = mount.source
+        self._servers = mount.source.partition(":/")[0]
         self._trees = subdirectory("trees")
         self._path = f"{site.mount}/{site.directory}/trees"  # only for cairn(1), which refuses an unmounted path
         self._locks = stack.enter_context(closing(os.open("locks", os.O_RDWR | os.O_CREAT, 0o600, dir_fd=home)))

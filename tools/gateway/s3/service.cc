@@ -73,7 +73,7 @@ Task<void> Service::keepSweeping(Duration pause) {
 
 // Each request looks the path up, so that the service follows a directory that is replaced.
 Task<Outcome<Attr>> Service::findRoot(Store& store) {
-  auto top = co_await fs_.getattr(kRootInode);
+  auto top = co_await fs_.getattr(fs_.root());
   CO_TRY(top);
   Attr at = *top;
   for (const std::string& name : split(root_, '/')) {

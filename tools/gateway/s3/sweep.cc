@@ -42,10 +42,10 @@ Task<Outcome<bool>> isMirrorTarget(Store& store, InodeId ledgers, InodeId dir) {
 // True if `dir` or a directory above it is the target of a mirror. The mirror copies the rules to
 // its target, but any change there makes all later rounds fail.
 Task<Outcome<bool>> inMirrorTarget(Store& store, InodeId dir) {
-  auto ledgers = co_await store.findDirectory(kRootInode, tools::transfer::kLedgers);
+  auto ledgers = co_await store.findDirectory(store.fs.root(), tools::transfer::kLedgers);
   CO_TRY(ledgers);
   if (!*ledgers) co_return false;
-  while (dir != kRootInode) {
+  while (dir != store.fs.root()) {
     auto target = co_await isMirrorTarget(store, (*ledgers)->ino, dir);
     if (!target || *target) co_return target;
     auto attr = co_await store.fs.getattr(dir);

@@ -1,55 +1,9 @@
 #include "common/schema/group.capnp.h"
-#include "test/unit/common/wire/test_keys.h"
-#include "test/unit/mds/server/fixture.h"
+#include "test/unit/mds/server/keyed_rig.h"
 
 using namespace cairn;
 using namespace cairn::mds;
 using namespace cairn::mds::test;
-
-namespace {
-
-struct KeyedRig {
-  using Role = schema::Hello::Role;
-  KeyedRig() {
-    rig.env->keys = keys.ofCluster();
-    rig.startOsds(3);
-  }
-  Errc create(const std::string& name, Credential key) {
-    return root
-        .call([&](auto r) {
-          auto create = r.initMutate().initKeyCreate();
-          create.setName(name);
-          create.setId(key.id.value);
-          create.setRole(key.role);
-        })
-        .code();
-  }
-  ClusterKeys* keyFor(const std::string& name, KeyRole role) {
-    const Credential key{KeyId{++lastId}, role};
-    REQUIRE(create(name, key) == Errc::kOk);
-    return keys.of(key);
-  }
-  Errc revoke(const std::string& name) {
-    return root.call([&](auto r) { r.initMutate().setKeyRevoke(name); }).code();
-  }
-  void restart() {
-    rig.restartMds(sim::Crash::kProcess);
-    rig.env->keys = keys.ofCluster();
-    rig.world.run(100ms);
-  }
-  Errc askAs(Identity self, ClusterKeys* key, const Peer::Fill& fill) {
-    Peer peer(rig.world, "other", self);
-    peer.env.keys = key;
-    return peer.call(fill).code();
-  }
-
-  TestKeys keys;
-  Rig rig;
-  Peer root{rig.world, "root", {}};
-  uint64_t lastId = 0;
-};
-
-}  // namespace
 
 TEST_CASE_FIXTURE(KeyedRig, "client keys: a read-only key gets no change and no write lease") {
   Client writer(rig.world), reader(rig.world);

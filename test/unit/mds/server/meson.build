@@ -7,6 +7,7 @@ mds_tests += files(
   'fixture.cc',
   'group_reports_test.cc',
   'key_checks_test.cc',
+  'realm_guard_test.cc',
   'leaks_test.cc',
   'lease_client.cc',
   'lease_failure_test.cc',

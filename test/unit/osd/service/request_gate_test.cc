@@ -39,3 +39,46 @@ TEST_CASE("client keys: an OSD enforces the role and the revocation, without a s
     CHECK(ask(c.readRequest(42, 0, kB)) == Errc::kAccess);
   }
 }
+
+TEST_CASE("realms: an OSD serves a confined key only with the permit for that chunk") {
+  const ClientKey key{.id = KeyId{5},
+                      .name = "tenant",
+                      .role = KeyRole::REALM_MOUNT,
+                      .realm = InodeId{2},
+                      .permitSecret = Secret{1}};
+  ClientKey other = key;
+  other.permitSecret = Secret{2};
+  TestKeys keys;
+  TestCluster c(1);
+  REQUIRE(c.waitForActive());
+  c.osd(1).env.keys = keys.ofCluster();
+  c.clientEnv().keys = keys.of({key.id, key.role});
+  c.mds.map.keys.all[key.id] = key;
+  ++c.mds.map.epoch.value;
+  const PoolId pool{c.request().body<schema::OsdRequest>().getPool()};
+  const auto ask = [&](OutMessage request, uint64_t permit) {
+    request.body<schema::OsdRequest>().setPermit(permit);
+    const auto reply = c.ask(1, std::move(request), schema::Hello::Role::ADMIN);
+    return reply ? Errc::kOk : reply.error().code;
+  };
+  const uint64_t right = key.permitFor(pool, ChunkId{42}), next = key.permitFor(pool, ChunkId{43});
+  for (uint64_t permit : {right, next, other.permitFor(pool, ChunkId{42}), uint64_t{0}}) {
+    const Errc expected = permit == right ? Errc::kOk : Errc::kAccess;
+    CHECK(ask(c.writeRequest(42, 0, bytesOf(kB, 1)), permit) == expected);
+    CHECK(ask(c.readRequest(42, 0, kB), permit) == expected);
+    OutMessage from = c.cloneRequest(42, 0, 43, 0, kB), to = c.cloneRequest(43, 0, 42, 0, kB);
+    from.body<schema::OsdRequest>().getClone().setSourcePermit(permit);
+    CHECK(ask(std::move(from), next) == expected);
+    to.body<schema::OsdRequest>().getClone().setSourcePermit(next);
+    CHECK(ask(std::move(to), permit) == expected);
+    std::array rest{c.request(), c.request(), c.request(), c.request()};
+    rest[0].body<schema::OsdRequest>().initStat().setChunk(42);
+    rest[1].body<schema::OsdRequest>().initExtents().setChunk(42);
+    for (auto range : {rest[2].body<schema::OsdRequest>().initZero(),
+                       rest[3].body<schema::OsdRequest>().initAllocate()}) {
+      range.setChunk(42);
+      range.setLength(kB);
+    }
+    for (OutMessage& request : rest) CHECK(ask(std::move(request), permit) == expected);
+  }
+}

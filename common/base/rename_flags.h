@@ -1,0 +1,12 @@
+// The flags of a rename, beyond those of renameat2(2). The kernel never passes them.
+#pragma once
+
+#include <cstdint>
+
+namespace cairn {
+
+// Allows a move out of a realm, into a directory that lies in no realm. The inode still belongs to
+// its realm, so the caller must move it back or remove it.
+inline constexpr uint32_t kRenameParks = 1u << 30;
+
+}  // namespace cairn
