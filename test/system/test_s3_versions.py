@@ -154,6 +154,24 @@ def mounts_change_only_the_current_version() -> None:
     check(latest and s3.head_object(**b.at("k"))["VersionId"] == edited, "rm acts as a marker that can be deleted")
 
 
+def a_moved_file_leaves_null_to_the_older_version() -> None:
+    b = Bucket("moved", "Suspended")
+    b.put("data", b"old")
+    b.delete("marker")
+    for key in ("data", "marker"):
+        b.put(f"to-{key}", b"moved")
+    b.set("Enabled")
+    b.delete("data")
+    for key in ("data", "marker"):
+        os.rename(f"{b.top}/to-{key}", f"{b.top}/{key}")
+    check(b.get("data", "null") == b"old", "the older version keeps its id")
+    for key in ("data", "marker"):
+        moved = s3.head_object(**b.at(key))["VersionId"]
+        for _ in range(2):  # a client may repeat the request
+            b.delete(key, "null")
+        check(b.listed(Prefix=key) == [(key, moved, True)] and b.get(key, moved) == b"moved", "the moved file stays, with one id")
+
+
 def interrupted_changes_lose_nothing() -> None:
     """Makes on the mount what a gateway leaves if it dies between two steps."""
     b = Bucket("steps")
@@ -313,6 +331,7 @@ with Cluster("s3_versions", osds=1, replicas=1) as c:
     with gateway(c) as one, gateway(c) as two:
         s3 = one.s3
         for test in (versions_agree_with_a_model, copies_and_tags, mounts_change_only_the_current_version,
+                     a_moved_file_leaves_null_to_the_older_version,
                      interrupted_changes_lose_nothing, a_waiting_upload_obeys_new_versioning, races_and_a_kill_lose_nothing,
                      a_full_bucket_can_be_emptied, object_lock, lifecycle_rules, rules_spare_the_target_of_a_mirror):
             say(test.__name__)

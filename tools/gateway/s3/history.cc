@@ -54,6 +54,8 @@ Task<Outcome<void>> History::load() {
   Outcome<std::vector<Store::Entry>> entries;
   if (directory_) entries = co_await store_.entries(directory_);
   CO_TRY(entries);
+  if (current && current->id == kNullVersion && hasOlderNull(current->ino, *entries))
+    current->id = versionIdOfInode(current_->attr);
   Arranged arranged = arrange(std::move(current), *entries);
   versions_ = std::move(arranged.versions);
   leftovers_ = std::move(arranged.leftovers);
@@ -78,10 +80,15 @@ Task<Outcome<Object>> History::object(std::string id, bool open) {
   co_return std::move(**found);
 }
 
-// Each change begins here. Stores the result of arrange(), which the change could otherwise alter.
+// Each change begins here. Stores the result of load(), which the change could otherwise alter.
 Task<Outcome<void>> History::repair() {
   if (stale_) CO_TRY(co_await load());
   CO_TRY(co_await bucket_.freeSpareName(held_));
+  // The current file must not become "null" again when the older "null" is removed.
+  if (current_ && versions_.front().id != versionIdOf(*current_, versioning_)) {
+    current_->record.version = versions_.front().id;
+    CO_TRY(co_await store_.rewriteRecord(*current_));
+  }
   for (; !leftovers_.empty(); leftovers_.pop_back())
     CO_TRY(co_await store_.fs.unlink(directory_, leftovers_.back(), store_.caller, held_.fence()));
   for (Version& version : versions_) {

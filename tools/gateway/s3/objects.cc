@@ -12,6 +12,15 @@ Task<Outcome<std::string>> sealVersion(Store& store, File draft, Record record,
   co_return record.version;
 }
 
+Task<Outcome<bool>> keyHasOlderNull(Bucket& bucket, std::string key, InodeId current) {
+  auto directory = co_await findHistory(bucket.store(), bucket.attr().ino, std::move(key));
+  CO_TRY(directory);
+  if (!*directory) co_return false;
+  auto entries = co_await bucket.store().entries(*directory);
+  CO_TRY(entries);
+  co_return hasOlderNull(current, *entries);
+}
+
 }  // namespace
 
 Task<Outcome<Object>> findObject(Bucket& bucket, Versioning versioning, std::string key,
@@ -21,10 +30,14 @@ Task<Outcome<Object>> findObject(Bucket& bucket, Versioning versioning, std::str
   if (current) {
     const std::string its = versionIdOf(*current, versioning);
     current->record.version = versioning.off() ? "" : its;
-    if (id.empty() || id == its) co_return current;
+    Outcome<bool> taken = false;
+    if (its == kNullVersion && !versioning.off())
+      taken = co_await keyHasOlderNull(bucket, key, current->attr.ino);
+    CO_TRY(taken);
+    if (!*taken && (id.empty() || id == its)) co_return current;
   }
   if (versioning.off()) co_return current ? noSuchVersion() : noSuchKey();
-  if (id.empty()) {
+  if (id.empty() && !current) {
     auto directory = co_await findHistory(bucket.store(), bucket.attr().ino, key);
     CO_TRY(directory);
     if (!*directory) co_return noSuchKey();

@@ -59,8 +59,19 @@ Version Version::impliedMarker() const {
 std::string versionIdOf(const Object& current, const Versioning& bucket) {
   if (bucket.off() || S_ISDIR(current.attr.mode)) return kNullVersion;
   // A file from a mount must not take the id "null" from an older version.
-  if (current.record.stamp.empty()) return etagWithoutMd5(current.attr).substr(0, kVersionIdDigits);
+  if (current.record.stamp.empty()) return versionIdOfInode(current.attr);
   return checkVersionId(current.record.version) ? current.record.version : kNullVersion;
+}
+
+std::string versionIdOfInode(const Attr& file) {
+  return etagWithoutMd5(file).substr(0, kVersionIdDigits);
+}
+
+bool hasOlderNull(InodeId current, const std::vector<Store::Entry>& entries) {
+  return std::ranges::any_of(entries, [current](const Store::Entry& entry) {
+    const auto version = versionOfEntry(entry);
+    return version && version->id == kNullVersion && version->ino != current;
+  });
 }
 
 Arranged arrange(std::optional<Version> current, const std::vector<Store::Entry>& entries) {

@@ -37,8 +37,13 @@ struct Version {
   [[nodiscard]] Version impliedMarker() const;
 };
 
-// The version id of a key's current file, or of a key that ends in '/'.
+// The version id of a key's current file, or of a key that ends in '/'. If the result is "null"
+// and hasOlderNull() is true, the file has the id versionIdOfInode() instead.
 std::string versionIdOf(const Object& current, const Versioning& bucket);
+// An id that depends only on the file's inode number, size and mtime.
+std::string versionIdOfInode(const Attr& file);
+// True if a history has a version or marker "null" other than the file `current`.
+bool hasOlderNull(InodeId current, const std::vector<Store::Entry>& entries);
 
 struct Arranged {
   std::vector<Version> versions;       // newest first; no two have the same id
