@@ -14,6 +14,7 @@ from harness import CAIRN, Cluster, check, eventually, say, sh, write
 from s3_tools import gateway, refused
 
 DAY_NS = 86400 * 10**9
+NAME_LOCKS, FIRST_KEY_LOCK = 4096, 2**33  # tools/gateway/s3/README.md
 EXPIRED = {"Date": "2020-01-01T00:00:00Z"}
 
 
@@ -296,6 +297,43 @@ def lifecycle_rules() -> None:
     refused("NoSuchLifecycleConfiguration", two.s3.get_bucket_lifecycle_configuration, Bucket=b.name)
 
 
+def expiry_spares_a_file_that_changed_during_its_wait() -> None:
+    b = Bucket("waiting", "")
+    for _ in range(2):  # the second upload makes the lock file
+        b.put("k")
+    b.rules({"Filter": {"ObjectSizeLessThan": 2}, "Expiration": EXPIRED})
+    with open(f"{b.top}/.cairn-s3/locks", "r+b") as locks:
+        fcntl.lockf(locks, fcntl.LOCK_EX, NAME_LOCKS)
+        with gateway(c):
+            why = [CAIRN, "why", locks.name]
+            eventually(lambda: b"waiting" in subprocess.run(why, capture_output=True, check=False).stdout, "the sweep waits")
+            write(f"{b.top}/k", b"new")
+            fcntl.lockf(locks, fcntl.LOCK_UN)
+            fcntl.lockf(locks, fcntl.LOCK_EX, 0, FIRST_KEY_LOCK)  # waits until the sweep has left the key
+    check(b.bodies("k") == [b"new"], "the rewritten file stays")
+
+
+def expiry_reloads_the_file_after_the_older_versions() -> None:
+    """A mount writes while the sweep removes older versions. If the write comes too late, tries again with more of them."""
+    for count in (200, 800, 3200):
+        b = Bucket(f"reload-{count}", "Suspended")
+        b.put("k")
+        os.makedirs(b.history("k"))
+        older = [f"{b.history('k')}/{n + 1}.{n:032x}" for n in range(count)]
+        for path in older:
+            os.mknod(path)
+        with gateway(c, s3_lifecycle_interval="100ms"), open(f"{b.top}/.cairn-s3/locks", "r+b") as locks:
+            b.rules({"Filter": {"ObjectSizeLessThan": 2}, "Expiration": EXPIRED, "NoncurrentVersionExpiration": {"NoncurrentDays": 1}})
+            eventually(lambda oldest=older[0]: not os.path.exists(oldest), "the sweep begins")
+            write(f"{b.top}/k", b"new")
+            in_time = os.path.exists(older[-1])
+            fcntl.lockf(locks, fcntl.LOCK_EX, 0, FIRST_KEY_LOCK)  # waits until the sweep has left the key
+        if in_time:
+            break
+    check(in_time, "the write comes during the sweep")
+    check(b.bodies("k") == [b"new"] and not b.listed("DeleteMarkers"), "the rewritten file stays the current version")
+
+
 def rules_spare_the_target_of_a_mirror() -> None:
     copied, demoted, control = (Bucket(name, "") for name in ("mirror-copied", "mirror-demoted", "mirror-control"))
     for b in (copied, demoted, control):
@@ -333,6 +371,7 @@ with Cluster("s3_versions", osds=1, replicas=1) as c:
         for test in (versions_agree_with_a_model, copies_and_tags, mounts_change_only_the_current_version,
                      a_moved_file_leaves_null_to_the_older_version,
                      interrupted_changes_lose_nothing, a_waiting_upload_obeys_new_versioning, races_and_a_kill_lose_nothing,
-                     a_full_bucket_can_be_emptied, object_lock, lifecycle_rules, rules_spare_the_target_of_a_mirror):
+                     a_full_bucket_can_be_emptied, object_lock, lifecycle_rules, rules_spare_the_target_of_a_mirror,
+                     expiry_spares_a_file_that_changed_during_its_wait, expiry_reloads_the_file_after_the_older_versions):
             say(test.__name__)
             test()
