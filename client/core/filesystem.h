@@ -240,12 +240,15 @@ class Filesystem {
   // not have been made.
   virtual Task<Result<Attr>> link(InodeId ino, InodeId newParent, std::string newName,
                                   Caller caller = {}, std::shared_ptr<Handle> lock = {}) = 0;
+  // If `victim` is given, unlink() and rename() remove a file's name only if the file still has the
+  // inode number, size and mtime of `victim`. Otherwise they fail with kBusy. `victim` must outlive
+  // the call. It does not apply to the files that a view shows.
   virtual Task<Result<void>> unlink(InodeId parent, std::string name, Caller caller = {},
-                                    std::shared_ptr<Handle> lock = {}) = 0;
+                                    std::shared_ptr<Handle> lock = {}, const Attr* victim = {}) = 0;
   virtual Task<Result<void>> rmdir(InodeId parent, std::string name, Caller caller = {}) = 0;
   virtual Task<Result<void>> rename(InodeId parent, std::string name, InodeId newParent,
                                     std::string newName, uint32_t flags, Caller caller = {},
-                                    std::shared_ptr<Handle> lock = {}) = 0;
+                                    std::shared_ptr<Handle> lock = {}, const Attr* victim = {}) = 0;
   // `plus`: also return attributes. `quiet`: do not update the access time (O_NOATIME).
   virtual Task<Result<DirPage>> readdir(InodeId dir, uint64_t cookie, uint32_t limit, bool plus,
                                         bool quiet = false) = 0;

@@ -163,13 +163,20 @@ Task<Result<ServerAttr>> MdsOps::link(InodeId ino, InodeId parent, std::string n
 }
 
 namespace {
+void writeVictim(const Attr& victim, schema::Victim::Builder out) {
+  out.setIno(victim.ino.value);
+  out.setSize(victim.size);
+  out.setMtimeNs(victim.mtimeNs);
+}
+
 Result<InodeId> readKept(const InMessage& m) {
   return InodeId{m.body<schema::MdsReply>().getKept()};
 }
 }  // namespace
 
 Task<Result<InodeId>> MdsOps::remove(InodeId parent, std::string name, bool directory, bool keep,
-                                     Caller caller, std::optional<SessionId> only) {
+                                     Caller caller, std::optional<SessionId> only,
+                                     const Attr* victim) {
   NameCache::Change changing(names_, {}, {{parent, name, true}});
   auto reply = co_await session_.mutate(
       [&](Request r) {
@@ -179,6 +186,7 @@ Task<Result<InodeId>> MdsOps::remove(InodeId parent, std::string name, bool dire
         m.setName(bytes(name));
         m.setDirectory(directory);
         m.setKeep(keep);
+        if (victim != nullptr) writeVictim(*victim, m.initOnly());
       },
       Repeat::kNever, only);
   CO_TRY(reply);
@@ -189,7 +197,7 @@ Task<Result<InodeId>> MdsOps::remove(InodeId parent, std::string name, bool dire
 
 Task<Result<InodeId>> MdsOps::rename(InodeId parent, std::string name, InodeId newParent,
                                      std::string newName, uint32_t flags, bool keep, Caller caller,
-                                     std::optional<SessionId> only) {
+                                     std::optional<SessionId> only, const Attr* victim) {
   NameCache::Change changing(names_, {}, {{parent, name, true}, {newParent, newName, true}});
   auto reply = co_await session_.mutate(
       [&](Request r) {
@@ -201,6 +209,7 @@ Task<Result<InodeId>> MdsOps::rename(InodeId parent, std::string name, InodeId n
         m.setNewName(bytes(newName));
         m.setFlags(flags);
         m.setKeep(keep);
+        if (victim != nullptr) writeVictim(*victim, m.initOnly());
       },
       Repeat::kNever, only);
   CO_TRY(reply);

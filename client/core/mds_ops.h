@@ -107,10 +107,11 @@ class MdsOps {
   // inode is not a regular file, the MDS keeps the inode until release() is called. The result is
   // the kept inode, or 0 if there is none.
   Task<Result<InodeId>> remove(InodeId parent, std::string name, bool directory, bool keep,
-                               Caller caller, std::optional<SessionId> only = {});
+                               Caller caller, std::optional<SessionId> only = {},
+                               const Attr* victim = {});
   Task<Result<InodeId>> rename(InodeId parent, std::string name, InodeId newParent,
                                std::string newName, uint32_t flags, bool keep, Caller caller,
-                               std::optional<SessionId> only = {});
+                               std::optional<SessionId> only = {}, const Attr* victim = {});
   Task<Result<LinkTarget>> readlink(InodeId ino);
   Task<Result<ServerPage>> readdir(InodeId dir, uint64_t cookie, uint32_t limit, bool plus);
   Task<Result<std::string>> getxattr(InodeId ino, std::string name);

@@ -42,11 +42,11 @@ class Mount final : public Filesystem {
   Task<Result<Attr>> link(InodeId ino, InodeId newParent, std::string newName, Caller caller = {},
                           std::shared_ptr<Handle> lock = {}) override;
   Task<Result<void>> unlink(InodeId parent, std::string name, Caller caller = {},
-                            std::shared_ptr<Handle> lock = {}) override;
+                            std::shared_ptr<Handle> lock = {}, const Attr* victim = {}) override;
   Task<Result<void>> rmdir(InodeId parent, std::string name, Caller caller = {}) override;
   Task<Result<void>> rename(InodeId parent, std::string name, InodeId newParent,
                             std::string newName, uint32_t flags, Caller caller = {},
-                            std::shared_ptr<Handle> lock = {}) override;
+                            std::shared_ptr<Handle> lock = {}, const Attr* victim = {}) override;
   Task<Result<DirPage>> readdir(InodeId dir, uint64_t cookie, uint32_t limit, bool plus,
                                 bool quiet) override;
   Task<Result<std::string>> getxattr(InodeId ino, std::string name) override;

@@ -201,13 +201,13 @@ Task<Result<Attr>> Mount::link(InodeId ino, InodeId newParent, std::string newNa
 }
 
 Task<Result<void>> Mount::unlink(InodeId parent, std::string name, Caller caller,
-                                 std::shared_ptr<Handle> lock) {
+                                 std::shared_ptr<Handle> lock, const Attr* victim) {
   OpGate::Pass pass(gate_);
   CO_TRY(pass.admitted());
   auto only = sessionOf(lock);
   CO_TRY(only);
-  co_return co_await dropName(
-      mds_.remove(parent, std::move(name), false, !!kernel_.hasInode, std::move(caller), *only));
+  co_return co_await dropName(mds_.remove(parent, std::move(name), false, !!kernel_.hasInode,
+                                          std::move(caller), *only, victim));
 }
 
 Task<Result<void>> Mount::rmdir(InodeId parent, std::string name, Caller caller) {
@@ -235,7 +235,7 @@ Task<Result<void>> Mount::storeReplacement(InodeId parent, std::string name, Ino
 
 Task<Result<void>> Mount::rename(InodeId parent, std::string name, InodeId newParent,
                                  std::string newName, uint32_t flags, Caller caller,
-                                 std::shared_ptr<Handle> lock) {
+                                 std::shared_ptr<Handle> lock, const Attr* victim) {
   OpGate::Pass pass(gate_);
   CO_TRY(pass.admitted());
   auto only = sessionOf(lock);
@@ -244,7 +244,8 @@ Task<Result<void>> Mount::rename(InodeId parent, std::string name, InodeId newPa
   if (!options_.closeWaits || kernel_.hasInode)
     CO_TRY(co_await storeReplacement(parent, name, newParent, newName));
   co_return co_await dropName(mds_.rename(parent, std::move(name), newParent, std::move(newName),
-                                          flags, !!kernel_.hasInode, std::move(caller), *only));
+                                          flags, !!kernel_.hasInode, std::move(caller), *only,
+                                          victim));
 }
 
 Task<Result<DirPage>> Mount::readdir(InodeId dir, uint64_t cookie, uint32_t limit, bool plus,

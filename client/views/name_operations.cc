@@ -65,13 +65,14 @@ Task<Result<void>> MountedViews::removeShown(Place place, bool directory, Caller
 }
 
 Task<Result<void>> MountedViews::unlink(InodeId parent, std::string name, Caller caller,
-                                        std::shared_ptr<Handle> lock) {
+                                        std::shared_ptr<Handle> lock, const Attr* victim) {
   if (inView(parent)) {
     auto place = co_await find(parent, name);
     CO_TRY(place);
     if (*place) co_return co_await removeShown(std::move(**place), false, std::move(caller));
   }
-  co_return co_await below_->unlink(parent, std::move(name), std::move(caller), std::move(lock));
+  co_return co_await below_->unlink(parent, std::move(name), std::move(caller), std::move(lock),
+                                    victim);
 }
 
 Task<Result<void>> MountedViews::rmdir(InodeId parent, std::string name, Caller caller) {
@@ -88,7 +89,7 @@ Task<Result<void>> MountedViews::rmdir(InodeId parent, std::string name, Caller 
 // After EXDEV, mv(1) copies.
 Task<Result<void>> MountedViews::rename(InodeId parent, std::string name, InodeId newParent,
                                         std::string newName, uint32_t flags, Caller caller,
-                                        std::shared_ptr<Handle> lock) {
+                                        std::shared_ptr<Handle> lock, const Attr* victim) {
   const auto from = managedAt(parent, name), to = managedAt(newParent, newName);
   if (!from && inView(parent)) CO_TRY(co_await checkOrdinary(parent, name));
   if (!to && inView(newParent)) CO_TRY(co_await checkOrdinary(newParent, newName));
@@ -100,7 +101,7 @@ Task<Result<void>> MountedViews::rename(InodeId parent, std::string name, InodeI
         co_return fail(Errc::kCrossDevice);
     }
     co_return co_await below_->rename(parent, std::move(name), newParent, std::move(newName), flags,
-                                      std::move(caller), std::move(lock));
+                                      std::move(caller), std::move(lock), victim);
   }
   if ((flags & ~RENAME_NOREPLACE) != 0) co_return fail(Errc::kInvalid);
   const ViewPtr view = to ? to->view : viewAt(newParent);

@@ -346,6 +346,15 @@ struct Remove {
   keep @3 :Bool;            # an inode that loses its last name is kept as if open until the session releases it,
                             # because the client cannot tell whether it is in use. Not for regular files, whose opens
                             # are known. -> MdsReply.kept
+  only @4 :Victim;
+}
+
+struct Victim {
+  # If present, the change fails with kBusy unless the file that loses its name has these attributes. An older MDS
+  # ignores the condition.
+  ino @0 :UInt64;
+  size @1 :UInt64;
+  mtimeNs @2 :Int64;
 }
 
 struct Rename {
@@ -355,6 +364,7 @@ struct Rename {
   newName @3 :Data;
   flags @4 :UInt32;         # RENAME_NOREPLACE 1, RENAME_EXCHANGE 2, RENAME_WHITEOUT 4 (renameat2(2)); kRenameParks
   keep @5 :Bool;            # as Remove.keep, for the replaced inode
+  only @6 :Victim;
 }
 
 struct Setattr {

@@ -1,7 +1,7 @@
 // unlink and rmdir.
 //
 // Errors: kNotFound, kIsDirectory (unlink of a directory), kNotDirectory (rmdir of something else),
-// kNotEmpty, and those of a directory and a name (make.cc).
+// kNotEmpty, kBusy (Remove.only), and those of a directory and a name (make.cc).
 #include "mds/ops/ops.h"
 #include "mds/ops/unlink.h"
 
@@ -16,6 +16,7 @@ Result<void> remove(OpContext& ctx, schema::Remove::Reader args) {
   TRY(found);
   if (*found == nullptr) return fail(Errc::kNotFound);
   Inode& victim = **found;
+  TRY(checkVictim(victim, args.getOnly()));
   if (args.getDirectory()) {
     if (!victim.isDirectory()) return fail(Errc::kNotDirectory);
     if (victim.size != 0 || ctx.state().snapshots.shownOf(victim.ino)) return fail(Errc::kNotEmpty);

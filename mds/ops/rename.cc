@@ -2,7 +2,8 @@
 //
 // Errors: kNotFound, kExists (NOREPLACE), kIsDirectory / kNotDirectory / kNotEmpty (the inode to be
 // replaced), kLoop (a directory below itself), kTooManyLinks (also: a directory too deep), kInvalid
-// (flags), kCrossDevice (another realm), and the directory and name errors of make.cc.
+// (flags), kCrossDevice (another realm), kBusy (Rename.only), and the directory and name errors
+// of make.cc.
 #include <sys/stat.h>
 
 #include "common/base/rename_flags.h"
@@ -87,6 +88,7 @@ Result<void> rename(OpContext& ctx, schema::Rename::Reader args) {
   Inode *source = *foundSource, *target = *foundTarget;
   if (source == nullptr || (exchange && target == nullptr)) return fail(Errc::kNotFound);
   if (target != nullptr && (flags & kNoReplace) != 0) return fail(Errc::kExists);
+  if (target != nullptr) TRY(checkVictim(*target, args.getOnly()));
   if (source == target) return {};  // POSIX: two names of one file, or one name: nothing happens
 
   TRY(refuseLoop(ctx, *source, from, to));

@@ -51,6 +51,14 @@ void addName(OpContext& ctx, Inode& dir, std::string_view name, Inode& inode) {
   ctx.owners().enforce();
 }
 
+Result<void> checkVictim(const Inode& victim, schema::Victim::Reader expected) {
+  if (expected.getIno() == 0 ||
+      (victim.ino.value == expected.getIno() && victim.size == expected.getSize() &&
+       victim.mtimeNs == expected.getMtimeNs()))
+    return {};
+  return fail(Errc::kBusy, "the file was changed meanwhile; repeat the request");
+}
+
 Result<void> dropName(OpContext& ctx, Inode& dir, std::string_view name, Inode& victim, bool keep) {
   ctx.changed(victim);
   TRY(trashName(ctx, dir, name, victim));

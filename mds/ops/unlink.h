@@ -8,6 +8,8 @@ namespace cairn::mds::ops {
 // Gives an existing inode another name. The command fails if that takes a quota over its limit. The
 // caller updates the times.
 void addName(OpContext& ctx, Inode& dir, std::string_view name, Inode& inode);
+// Errors: kBusy if `expected` is set and `victim` differs from it.
+Result<void> checkVictim(const Inode& victim, schema::Victim::Reader expected);
 // Drops one name of `victim` (a directory has only one). If that was the last name, the outcome
 // depends on the inode's *holders*. Without holders, dropName() calls release(), so `victim` may be
 // gone afterwards. With holders, the inode stays as an *orphan*: an inode without a name. The

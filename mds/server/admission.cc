@@ -143,10 +143,12 @@ Result<void> admitMutation(MdsRequest::Reader request, Role role) {
       break;
     case Mutation::REMOVE:
       TRY(checkName(m.getRemove().getName()));
+      (void)m.getRemove().getOnly();
       break;
     case Mutation::RENAME:
       TRY(checkName(m.getRename().getName()));
       TRY(checkName(m.getRename().getNewName()));
+      (void)m.getRename().getOnly();
       break;
     case Mutation::SETATTR:
       (void)m.getSetattr().getIno();

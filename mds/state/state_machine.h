@@ -51,7 +51,7 @@ class AuditTrail;
 // differ. Increase the version with each new kind or field of a command. A new release must not
 // change the result of an existing command. The reason is that a member that catches up may apply
 // commands which the other members applied under an older release.
-inline constexpr uint32_t kCommandRules = 6;
+inline constexpr uint32_t kCommandRules = 7;
 
 struct Dentry {
   std::string name;

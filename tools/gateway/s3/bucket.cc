@@ -282,9 +282,12 @@ Task<Outcome<void>> Bucket::removeName(InodeId directory, std::string name, Cond
   CO_TRY(old);
   if (!*old || !(isDirectory ? plainDirectory(**old) : S_ISREG((*old)->mode)))
     co_return Outcome<void>{};
+  // Mounts do not take the lock, so the MDS must confirm that the checked file is still there.
+  const Attr* checked = conditions.only || !conditions.ifMatch.empty() ? &**old : nullptr;
   CO_TRY(co_await check(directory, name, std::move(conditions)));
-  auto removed = co_await (isDirectory ? fs.rmdir(directory, bare, store_.caller)
-                                       : fs.unlink(directory, bare, store_.caller, held->fence()));
+  auto removed =
+      co_await (isDirectory ? fs.rmdir(directory, bare, store_.caller)
+                            : fs.unlink(directory, bare, store_.caller, held->fence(), checked));
   if (!removed && removed.error().code == Errc::kNotEmpty)
     removed = co_await fs.removexattr((*old)->ino, kRecordXattr, store_.caller);
   if (!removed && removed.error().code != Errc::kNoAttribute && !vanished(removed.error()))

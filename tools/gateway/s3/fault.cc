@@ -18,6 +18,7 @@ Code codeOf(const Error& error) {
     // Another client changed a path during the request, or the gateway lost its session.
     case Errc::kNotFound:
     case Errc::kStale:
+    case Errc::kBusy:
     case Errc::kIsDirectory:
     case Errc::kSessionExpired:
     case Errc::kLeaseLost:

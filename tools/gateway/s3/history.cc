@@ -167,7 +167,8 @@ Task<Outcome<void>> History::dropReplacedNull() {
 
 Task<Outcome<void>> History::unlink(Version version) {
   if (version.current())
-    CO_TRY(co_await store_.fs.unlink(parent_, name(), store_.caller, held_.fence()));
+    CO_TRY(
+        co_await store_.fs.unlink(parent_, name(), store_.caller, held_.fence(), &current_->attr));
   else if (!version.implied())
     CO_TRY(co_await store_.fs.unlink(directory_, version.entry, store_.caller, held_.fence()));
   co_return Outcome<void>{};
@@ -285,7 +286,7 @@ Task<Outcome<void>> History::removeLatest() {
     CO_TRY(co_await store_.rewriteRecord(*file));
   if (current_) {
     CO_TRY(co_await store_.fs.rename(directory_, next.entry, parent_, name(), 0, store_.caller,
-                                     held_.fence()));
+                                     held_.fence(), &current_->attr));
     co_return Outcome<void>{};
   }
   // The marker goes last, so that a refusal changes nothing. If a mount has just made a file at the
