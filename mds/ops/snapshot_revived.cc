@@ -15,6 +15,7 @@ Result<void> snapshotRevived(OpContext& ctx, uint64_t number) {
   const auto found = all.find(number);
   if (found == all.end() || found->second.name.starts_with(prefix)) return {};
   Snapshot renamed = found->second;
+  renamed.scheduled = false;
   const auto clashes = [&](const auto& other) {
     return other.second.isAt(renamed.home(), renamed.name);
   };

@@ -8,6 +8,7 @@ namespace cairn::mds {
 // Oldest first, so that a version is not passed on to a snapshot that is about to be purged too.
 Task<void> RemovedSnapshots::run(const Event& stopped) {
   constexpr uint32_t kVersionsPerCommand = 1024;
+  constexpr Duration kJournalAgain = 10s;
   while (!stopped.isSet()) {
     work_.reset();
     leases_.recallAll([this](InodeId ino) {
@@ -27,26 +28,32 @@ Task<void> RemovedSnapshots::run(const Event& stopped) {
       if (!done) ++next;
       if (work_.isSet()) break;
     }
-    co_await work_.wait();
+    if (unwritten_)
+      (void)co_await work_.waitFor(kJournalAgain);
+    else
+      co_await work_.wait();
   }
+  if (unwritten_) (void)co_await journal_.flush();
 }
 
 // A failure does not hold up the purge, because the cluster may need the space urgently.
 Task<void> RemovedSnapshots::journal(const std::vector<Snapshot>& removed) {
   const std::set<uint64_t> before = std::exchange(journaled_, {});
-  if (removed.empty()) co_return;
+  if (removed.empty() && !unwritten_) co_return;
   for (const Snapshot& s : removed) {
     journaled_.insert(s.number);
     if (!before.contains(s.number)) journal_.add(MoveJournal::Removal{s.number, s.timeNs});
   }
   auto done = co_await journal_.flush();
   if (done) done = co_await proposer_.shareFiles(FileArea::kMoves);
+  unwritten_ = !done;
   if (!done)
     env_.log.warning("the removal of a snapshot is not in the journal yet",
                      {{"reason", done.error().text()}});
 }
 
 Task<Result<void>> RemovedSnapshots::renameRevived() {
+  if (renamed_) co_return {};
   auto removals = co_await journal_.removals();
   CO_TRY(removals);
   for (const Snapshot& s : state_.snapshots()) {
@@ -57,6 +64,7 @@ Task<Result<void>> RemovedSnapshots::renameRevived() {
     draft.mutation().setSnapshotRevived(s.number);
     CO_TRY(co_await proposer_.propose(std::move(draft)));
   }
+  renamed_ = true;
   co_return {};
 }
 

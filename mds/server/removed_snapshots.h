@@ -24,7 +24,8 @@ class RemovedSnapshots {
   Task<void> run(const Event& stopped);
   // Call after each removal, and after `stopped` is set.
   void kick() { work_.set(); }
-  // Call when the metadata has gone back to an earlier state. The new names are durable on success.
+  // Call when the metadata has gone back to an earlier state. The new names are durable on success,
+  // and later calls then do nothing.
   Task<Result<void>> renameRevived();
 
  private:
@@ -36,6 +37,8 @@ class RemovedSnapshots {
   Leases& leases_;
   MoveJournal& journal_;
   std::set<uint64_t> journaled_;  // the numbers of snapshots that are not completely purged yet
+  bool unwritten_ = false;        // the last write of the journal has failed
+  bool renamed_ = false;
   Event work_{env_.reactor};
 };
 

@@ -50,7 +50,7 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
   switch (request.which()) {
     case MdsRequest::MUTATE:
       if (search_.lasts() && request.getMutate().isOsdRegister())  // it may end the search
-        CO_TRY(co_await tiering_->redoJournal());
+        CO_TRY(co_await redoJournal());
       co_return co_await mutate(request, peer);
     case MdsRequest::LOOKUP:
       co_return co_await lookup(request, peer, realm);
@@ -416,7 +416,7 @@ Task<Result<OutMessage>> Server::heartbeat(schema::Heartbeat::Reader beat) {
   if (!search_.lasts() && isNew && beat.getHeldEpoch() > before_.value)
     CO_TRY(co_await beginSearch());
   // A heartbeat may end the search, and another one may end it during this wait.
-  if (search_.lasts()) CO_TRY(co_await tiering_->redoJournal());
+  if (search_.lasts()) CO_TRY(co_await redoJournal());
   if (search_.lasts()) {
     CO_TRY(co_await search_.heartbeat(beat, reply));
     co_return out;
@@ -452,6 +452,11 @@ Task<Result<void>> Server::beginSearch() {
   CO_TRY(lost);
   CO_TRY(co_await beginTimeline());
   for (const SessionInfo& s : state_.sessions()) CO_TRY(co_await endSession(s.id, true));
+  co_return Result<void>{};
+}
+
+Task<Result<void>> Server::redoJournal() {
+  CO_TRY(co_await tiering_->redoJournal());
   co_return co_await removedSnapshots_.renameRevived();
 }
 

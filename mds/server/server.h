@@ -179,6 +179,7 @@ class Server final : public RpcHandler {
   Task<Answer> heartbeat(schema::Heartbeat::Reader beat);
   Task<Result<void>> beginSearch();
   Task<Result<void>> beginTimeline();
+  Task<Result<void>> redoJournal();  // must succeed before a search for the map ends
   Task<Answer> dump(schema::DumpPart::Reader part);
   // snapshots.cc
   Task<Answer> snapshotCreate(schema::MdsRequest::Reader request, RpcPeer& peer);
