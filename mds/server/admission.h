@@ -30,7 +30,7 @@ inline constexpr size_t kMaxPoolNameBytes = 64;
 // *reclaim*, which lists what the client holds and the highest serial that it has seen. The reclaim
 // is refused if that serial is kSerialsEnd or higher. Genuine serials are lower: the first serial
 // is the MDS's start time in nanoseconds since 1970, and the MDS counts up from there.
-inline constexpr uint64_t kSerialsEnd = uint64_t{1} << 62;
+inline constexpr uint64_t kSerialsEnd = uint64_t{1} << 63;
 
 // Errors: kPermission if `role` may not send the request, or if only the MDS itself may issue it;
 // kInvalid; kNameTooLong; kTooBig if the request exceeds a limit. Throws kj::Exception if the

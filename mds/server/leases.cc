@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "mds/server/admission.h"
 #include "mds/state/versions.h"
 
 namespace cairn::mds {
@@ -261,7 +262,11 @@ void Leases::giveBack(SessionId session, schema::LeaseReturn::Reader back, TimeP
 
 uint64_t Leases::reclaim(SessionId session, schema::Reclaim::Reader reclaim, uint64_t serial) {
   if (serial == 0) {
-    nextSerial_ = std::max(nextSerial_, reclaim.getSerial() + 1);
+    // Without this limit, one client could push the serials of all others past kSerialsEnd. The
+    // limit grows with the clock, so that the next run of the server still accepts those serials.
+    const uint64_t limit =
+        kSerialsEnd / 2 + static_cast<uint64_t>(std::max<WallNs>(reactor_.wallNow(), 0));
+    nextSerial_ = std::max(nextSerial_, std::min(reclaim.getSerial(), limit) + 1);
     serial = nextSerial_++;
   }
   if (!sessions_.takesLeases(session)) return serial;

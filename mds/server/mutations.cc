@@ -260,7 +260,7 @@ Result<void> checkNotInView(Mutation::Reader m) {
 void addDirectories(OutMessage& answer, const Changed& changed, StateMachine& state) {
   std::vector<Inode> directories;
   for (InodeId dir : std::set{changed.directory, changed.otherDirectory}) {
-    if (!dir) continue;
+    if (!dir || viewOf(dir) != 0) continue;
     if (auto inode = state.inode(dir)) directories.push_back(std::move(*inode));
   }
   auto body = answer.header().getBody().getAs<schema::MdsReply>();

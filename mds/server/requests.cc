@@ -323,6 +323,10 @@ Result<OutMessage> Server::release(SessionId session, capnp::List<uint64_t>::Rea
 
 Result<OutMessage> Server::reclaim(SessionId session, schema::Reclaim::Reader reclaim,
                                    RpcPeer& peer) {
+  // A correct client stays far below these limits.
+  if (sessions_.opens().opensOf(session) > 2 * Sessions::kMaxOpensPerSession ||
+      leases_.table().heldBy(session) > 2 * Leases::kMaxLeasesPerSession)
+    return fail(Errc::kTooManyFiles, "the session reclaims more files than it can have held");
   std::vector<InodeId> open;
   open.reserve(reclaim.getOpen().size());
   for (uint64_t id : reclaim.getOpen()) open.emplace_back(id);

@@ -25,6 +25,16 @@ InodeId openedBy(const Applied& answer) {
   return InodeId{reply.getEntry().getAttr().getIno()};
 }
 
+// `answer` can be of another kind: a client that reuses a sequence number gets the stored reply.
+std::vector<InodeId> purgedBy(const Applied& answer) {
+  std::vector<InodeId> purged;
+  if (answer.code != Errc::kOk || answer.reply.empty()) return purged;
+  FlatReader reader({reinterpret_cast<const uint8_t*>(answer.reply.data()), answer.reply.size()});
+  if (auto reply = reader.root<schema::MdsReply>(); reply.isPurged())
+    for (uint64_t ino : reply.getPurged()) purged.emplace_back(ino);
+  return purged;
+}
+
 }  // namespace
 
 BackupOptions ServerOptions::dumps() const {
@@ -266,22 +276,13 @@ void Server::applied(schema::Command::Reader command, const Applied& result) {
       break;
     case Kind::TRASH_PURGE:
     case Kind::TRASH_EXPIRE:
-      if (result.code == Errc::kOk) {
-        FlatReader reply(
-            {reinterpret_cast<const uint8_t*>(result.reply.data()), result.reply.size()});
-        for (uint64_t ino : reply.root<schema::MdsReply>().getPurged()) forgetIfGone(InodeId{ino});
-        orphans_.kick();
-      }
+      for (InodeId ino : purgedBy(result)) forgetIfGone(ino);
+      orphans_.kick();
       break;
     case Kind::MAKE:
       // Record the open before a later command can remove the file.
-      if (mutation.getMake().getOpen() && result.code == Errc::kOk) {
-        FlatReader reply(
-            {reinterpret_cast<const uint8_t*>(result.reply.data()), result.reply.size()});
-        const SessionId session{command.getSession()};
-        const InodeId ino{reply.root<schema::MdsReply>().getEntry().getAttr().getIno()};
-        sessions_.noteOpen(session, ino);
-      }
+      if (const InodeId made = openedBy(result))
+        sessions_.noteOpen(SessionId{command.getSession()}, made);
       break;
     case Kind::SNAPSHOT_REMOVE:
       removedSnapshots_.kick();
