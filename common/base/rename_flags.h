@@ -1,4 +1,4 @@
-// The flags of a rename, beyond those of renameat2(2). The kernel never passes them.
+// A flag that Cairn adds to those of renameat2(2). The kernel never passes it.
 #pragma once
 
 #include <cstdint>

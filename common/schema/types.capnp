@@ -41,6 +41,7 @@ struct Attr {
   underQuota @24 :Bool;       # a client reserves a new size before it extends the file (MdsRequest.quotaReserve)
   ownerQuotas @25 :Bool;      # users or groups have quotas, so the MDS may refuse a change of the owner or the group
   dataFence @26 :UInt64;      # a map epoch plus one; rises when a writer of the file expires (LEASES.md). 0: not sent
+  realmTop @27 :Bool;         # the directory is the top of a realm
 }
 
 enum Lease {

@@ -18,7 +18,9 @@ Result<void> link(OpContext& ctx, schema::Link::Reader args) {
   TRY(source);
   Inode& inode = **source;
   if (inode.isDirectory()) return fail(Errc::kPermission);
-  if (inode.realm != (*parent)->realm) return fail(Errc::kCrossDevice);
+  if (inode.realm != (*parent)->realm)
+    return fail(Errc::kCrossDevice,
+                "a link cannot lead into or out of the directory of a confined key");
   // An unlinked inode cannot be relinked, because purge relies on it staying unlinked. An inode
   // that never had a name may be linked while it is held.
   if (inode.nlink == 0 && !inode.linkable) return fail(Errc::kNotFound);

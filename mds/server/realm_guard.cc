@@ -144,8 +144,10 @@ class RealmGuard {
   Result<void> insideOrGone(uint64_t ino) {
     auto checked = inside(ino);
     if (checked || checked.error().code != Errc::kStale) return checked;
-    const bool future = viewOf(InodeId{ino}) == 0 && InodeId{ino} >= state_.nextInode();
-    return future ? checked : Result<void>{};
+    if (isFilesDirectory(InodeId{ino})) return {};
+    // A later snapshot can get this view.
+    if (viewOf(InodeId{ino}) != 0) return insideOrGone(liveOf(InodeId{ino}).value);
+    return InodeId{ino} >= state_.nextInode() ? checked : Result<void>{};
   }
 
   static Result<void> refused() {

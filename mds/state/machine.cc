@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "common/base/assert.h"
+#include "common/base/snapshot_inodes.h"
 #include "mds/audit/describe.h"
 #include "mds/ops/ops.h"
 #include "mds/state/keys.h"
@@ -77,6 +78,7 @@ void Inode::write(schema::Attr::Builder attr) const {
   attr.setDataVersion(dataVersion);
   attr.setBare(xattrCount == 0);
   attr.setView(view);
+  attr.setRealmTop(realm == liveOf(ino));
   attr.setUnderQuota(static_cast<bool>(quota));
   attr.setSparse(sparse);
   attr.setBlocks(blocks ? *blocks + 1 : 0);

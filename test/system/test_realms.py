@@ -24,7 +24,7 @@ def key(name: str) -> str:
 
 def refused(says: str, *words: str) -> None:
     r = subprocess.run([CAIRN, *words], capture_output=True, text=True, timeout=60, check=False)
-    check(r.returncode == 1 and says in r.stderr, f"{words} should say {says!r}: {r}")
+    check(r.returncode in (1, 2) and says in r.stderr, f"{words} should say {says!r}: {r}")
 
 
 def stored(path: Path) -> bytes:
@@ -56,12 +56,13 @@ def a_directory_as_the_top() -> None:
             equal(top.stat().st_mode & 0o777, mode)
         c.cairn("snapshot", "create", str(top), "s")
         refused("subdirectory", "volume", "export", str(top / "f"))
+        refused("subdirectory", "audit", "search", "--path", str(top / "f"))
     with mounted("any", ":/moved/b/.snap/s") as top:
         equal((top / "g").read_text(), "inner\n")
 
 
 def creating_keys() -> None:
-    bash(whole, "mkdir -p teams/red teams/blue")
+    bash(whole, "mkdir -p teams/red teams/blue && touch teams/red/early && mkdir teams/.snap/early && mv teams/red/early teams")
     for name in ("red", "blue"):
         c.admin("key", "create", name, key(name), "--dir", f"/teams/{name}")
     (whole / "teams/red/s3").mkdir()
@@ -104,9 +105,11 @@ def borders(red: Path) -> None:
     bash(whole, "mv f teams/red/ && mv teams/blue teams/green")
     equal((red / "f").read_text(), "outer\n")
     before = fingerprint(red)
+    refused("got a confined key", "snapshot", "rollback", f"{whole}/teams", "early")
+    fails("EACCES", os.listdir, red / ".snap/early")
     c.cairn("snapshot", "create", str(whole / "teams"), "good")
     bash(red, "mv default striped/moved && mv f g && rm striped/f")
-    c.cairn("snapshot", "rollback", f"{whole}/teams@good")
+    c.cairn("snapshot", "rollback", f"{whole}/teams", "good")
     same(before, fingerprint(red), "a rollback above the realm")
 
 
@@ -122,14 +125,15 @@ def other_clients(red: Path) -> None:
     uri = c.admin("volume", "export", "vm", "--key", key("red")).splitlines()[0]
     sh(["nbdcopy", str(red / "default/copy"), uri])
     check("vm" in c.admin("volume", "ls", "--key", key("red")), "the volume is listed")
-    c.admin("volume", "unexport", "vm")
+    refused("that name exports", "volume", "export", "vm", "--key", key("blue"), "--data", c.data)
+    c.admin("volume", "unexport", "vm", "--key", key("red"))
     equal((red / ".volumes/vm").read_bytes()[:len(DATA)], DATA)
 
 
 def restarts(red: Path) -> None:
     with open(red / "open", "wb", buffering=0) as f:
         fcntl.flock(f, fcntl.LOCK_EX)
-        bash(red, "ls -laR . .snap")  # leases that the mount must reclaim
+        bash(red, "ls -laR . .snap/good")  # leases that the mount must reclaim
         for name in ("mds", *c.osd_names()):
             c.kill(name)
         c.up()

@@ -7,6 +7,7 @@
 #include <filesystem>
 
 #include "client/fuse/mount_table.h"
+#include "common/base/text.h"
 #include "common/config/config.h"
 
 namespace cairn::tools {
@@ -49,9 +50,10 @@ const client::MountLine* cairnMountOf(const std::vector<client::MountLine>& moun
 
 // If the pattern `rest` in `directory` lies on a mount, returns a pattern from the root of the
 // filesystem. Symbolic links are followed only up to the mount. Names on the mount are not looked
-// up, because searches are often for deleted files.
-std::optional<std::string> patternOnMount(std::filesystem::path directory, std::string rest,
-                                          Target& target) {
+// up, because searches are often for deleted files. Any other pattern is only made absolute.
+Result<std::string> patternOnMount(std::filesystem::path directory, std::string rest,
+                                   Target& target) {
+  const std::string whole = (directory / rest).lexically_normal();
   const auto mounts = client::mountTable();
   while (!rest.empty()) {
     const std::string name = rest.substr(0, rest.find('/'));
@@ -66,23 +68,29 @@ std::optional<std::string> patternOnMount(std::filesystem::path directory, std::
     rest.erase(0, name.size() + 1);
   }
   const client::MountLine* mount = cairnMountOf(mounts, directory);
-  if (mount == nullptr) return std::nullopt;
+  if (mount == nullptr) return whole;
+  if (!mount->subdirectory.empty())
+    return fail(
+        Errc::kInvalid,
+        quotedName(whole) +
+            " is on a mount of a subdirectory; give --path from the root of the filesystem");
   if (target.cluster.empty() && target.data.empty()) target.cluster = mount->source;
   const std::string fixed =
-      mount->subdirectory.substr(0, mount->subdirectory.find_last_not_of('/') + 1) +
       (mount->root == "/" ? "" : mount->root) + directory.string().substr(mount->directory.size());
   return literalPattern(fixed) + "/" + rest;
 }
 
-std::string auditPattern(const std::string& typed, Target& target) {
-  std::string path = std::filesystem::path(typed).lexically_normal();
+Result<std::string> auditPattern(const std::string& typed, Target& target) {
+  Result<std::string> found = std::filesystem::path(typed).lexically_normal().string();
   if ((typed + "/").starts_with("./") || (typed + "/").starts_with("../")) {
     std::error_code ec;
     const std::filesystem::path here = std::filesystem::current_path(ec);
-    path = patternOnMount(here, path, target).value_or((here / path).lexically_normal());
-  } else if (path.starts_with('/')) {
-    path = patternOnMount("/", path.substr(1), target).value_or(path);
+    found = patternOnMount(here, *found, target);
+  } else if (found->starts_with('/')) {
+    found = patternOnMount("/", found->substr(1), target);
   }
+  TRY(found);
+  std::string path = std::move(*found);
   if (path.ends_with('/')) path.pop_back();
   if (path.empty()) return "*";
   return path.starts_with('/') || path.starts_with('*') ? path : "*/" + path;
@@ -113,7 +121,11 @@ Result<audit::Query> auditQueryOf(AuditArguments& a) {
     if (op.contains(' ') || (!op.contains('-') && !kAuditOps.contains(" " + op + " ")))
       return fail(Errc::kInvalid, "--op: there is no operation '" + op + "'; the operations are" +
                                       std::string(kAuditOps) + "and those in cairn-audit(7)");
-  if (!a.path.empty()) query.path = auditPattern(a.path, a.target);
+  if (!a.path.empty()) {
+    auto pattern = auditPattern(a.path, a.target);
+    TRY(pattern);
+    query.path = std::move(*pattern);
+  }
   auto uid = a.user.empty() ? query.uid : auditUid(a.user);
   TRY(uid);
   auto since = a.since.empty() ? query.sinceUs : auditTimeUs("--since", a.since);

@@ -167,6 +167,10 @@ Result<std::vector<Endpoint>> locate(Arguments& a, bool changes) {
                                     a.owner->type() +
                                     "'s quota covers the whole filesystem; name " +
                                     quotedName(at->mount) + ", or no path");
+  if (a.owner && changes && at->ino != kRootInode)
+    return fail(Errc::kInvalid,
+                quotedName(*a.path) + " shows only one directory, and a " + a.owner->type() +
+                    "'s quota covers the whole filesystem; give --cluster instead of a path");
   if (a.ofOwners()) return at->servers;
   if (viewOf(at->ino) != 0)
     return fail(Errc::kInvalid, quotedName(*a.path) +

@@ -295,7 +295,8 @@ DiffEntry::DiffEntry(Place at, std::string shown, schema::Attr::Reader attr)
       rdev(attr.getRdev()),
       dataVersion(attr.getDataVersion()),
       hasXattrs(!attr.getBare()),
-      isView(attr.getView()) {}
+      isView(attr.getView()),
+      isRealmTop(attr.getRealmTop()) {}
 
 Task<Result<std::vector<EntryPair>>> pairEntries(MdsConnection& mds, InodeId before,
                                                  InodeId after) {

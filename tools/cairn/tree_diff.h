@@ -38,7 +38,7 @@ struct DiffEntry {
   int64_t atimeNs, mtimeNs, ctimeNs;
   uint64_t size;  // of a directory: its number of entries
   uint64_t rdev, dataVersion;
-  bool hasXattrs, isView, belowView = false;
+  bool hasXattrs, isView, isRealmTop, belowView = false;
 };
 
 // A name of one inode in both states. An added name has no `before`, a removed one no `after`.

@@ -24,6 +24,7 @@
 #include "common/base/text.h"
 #include "common/config/config.h"
 #include "common/crc/crc32c.h"
+#include "common/wire/cluster_key.h"
 #include "tools/cairn/volume.h"
 
 namespace cairn::tools::volume {
@@ -93,6 +94,12 @@ std::string nameFor(std::string file) {
   return file.empty() ? "file" : file;
 }
 
+// The id of the key in `file` if that key is confined; otherwise 0.
+KeyId confinedKeyIn(const std::string& file) {
+  ClusterKeys keys(ClusterKeys::ofProcess(file));
+  return keys.load() && keys.own().confined() ? keys.own().id : KeyId{};
+}
+
 // Accepts a volume's name, or the path of any other file on a mount or in the named cluster.
 Result<Exported> locate(const ExportCommand& o) {
   Exported e;
@@ -100,6 +107,11 @@ Result<Exported> locate(const ExportCommand& o) {
   if (o.what.contains('/')) {
     auto on = onMount(o.what);
     if (!on && (!named || on.error().code == Errc::kCrossDevice)) return fail(on.error());
+    if (on && confinedKeyIn(o.target.keyFile()))
+      return fail(
+          Errc::kInvalid,
+          quotedName(o.what) +
+              ": with a confined key, give the path from the key's directory, and --cluster");
     e.file = on ? on->file : o.what;
     if (on) e.mds = on->servers;
     e.name = nameFor(e.file);
@@ -138,16 +150,19 @@ std::vector<Exported> exportsIn(const std::string& base) {
   return out;
 }
 
-// Several files can have one export name: volumes of two clusters, or /a/b-c and /a-b/c.
+// Several files can have one export name: volumes of two clusters or realms, or /a/b-c and /a-b/c.
 Result<void> checkSameFile(const Exported& e, const Config& stored) {
   const std::string &file = stored.text("nbd.file"), &mds = stored.text("nbd.mds");
   // The list of addresses grows with the group of metadata servers.
   const auto before = parseEndpoints(mds), now = parseEndpoints(e.mds);
-  if (file == e.file && before && now && std::ranges::find_first_of(*before, *now) != before->end())
+  const std::string& key = stored.text("nbd.key");
+  if (file == e.file && confinedKeyIn(key) == confinedKeyIn(e.key) && before && now &&
+      std::ranges::find_first_of(*before, *now) != before->end())
     return {};
   const bool isVolume = file == "/" + std::string(kDirectory) + "/" + e.name;
-  const std::string target =
+  std::string target =
       e.base == machineBase() ? " --cluster " + mds : " --data " + quotedName(e.base);
+  if (confinedKeyIn(key)) target += " --key " + quotedName(key);
   return fail(Errc::kExists, e.name + ": on this machine, that name exports " + quotedName(file) +
                                  " of the cluster at " + mds +
                                  "; to end that export: cairn volume unexport " +

@@ -223,6 +223,12 @@ Task<Result<void>> rollBackTree(Ledger& ledger, Snapshot snapshot) {
                          " has changed inside a view, which cannot go back in place; move the view "
                          "out of the directory first (with its gateways stopped), or use: cairn "
                          "snapshot clone");
+  // The former files cannot move back into the realm, and its keys are not meant to see them.
+  for (const EntryPair& pair : *drift)
+    if (pair.after->isRealmTop && pair.before && !pair.before->isRealmTop && pair.before->size != 0)
+      co_return fail(Errc::kBusy, quotedName(ledger.dir.path + "/" + pair.after->path) +
+                                      " got a confined key after this snapshot, so its earlier "
+                                      "files cannot return in place; use: cairn snapshot clone");
   CO_TRY(co_await restoreTree(ledger, snapshot));
   co_return {};
 }

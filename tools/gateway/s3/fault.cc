@@ -9,6 +9,8 @@ Code codeOf(const Error& error) {
       return kNoSpace;
     case Errc::kQuota:
       return kQuotaExceeded;
+    case Errc::kCrossDevice:  // a realm begins inside the bucket
+      return kInvalidBucketState;
     case Errc::kTooBig:
       return kEntityTooLarge;
     case Errc::kPermission:

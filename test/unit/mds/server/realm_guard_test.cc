@@ -1,5 +1,10 @@
 #include "common/base/snapshot_inodes.h"
+#include "mds/server/admission.h"
 #include "test/unit/mds/server/keyed_rig.h"
+// clang-format off
+#include <capnp/dynamic.h>
+#include <random>
+// clang-format on
 
 using namespace cairn;
 using namespace cairn::mds;
@@ -80,6 +85,56 @@ struct RealmRig : KeyedRig {
   InodeId realm;
 };
 
+// Fills any message from its schema, so that a new field or request is covered too. The values are
+// mostly small, and thus often name an inode or an entry that exists.
+class RandomFields {
+ public:
+  explicit RandomFields(uint64_t seed) : dice_(seed) {}
+
+  void fill(capnp::DynamicStruct::Builder message) {
+    for (auto field : message.getSchema().getNonUnionFields())
+      if (below(4) != 0) set(message, field);
+    if (auto members = message.getSchema().getUnionFields(); members.size() != 0)
+      set(message, members[below(below(2) == 0 ? std::min(members.size(), 10u) : members.size())]);
+  }
+  uint32_t below(uint32_t end) { return static_cast<uint32_t>(dice_() % end); }
+
+ private:
+  uint64_t number() {
+    const uint64_t odd[] = {UINT64_MAX, kSerialsEnd - 1, dice_() >> below(64), S_IFDIR,
+                            inView(below(2) == 0 ? kListView : below(3), InodeId{below(8)}).value};
+    return below(4) == 0 ? odd[below(5)] : below(below(2) == 0 ? 3 : 12);
+  }
+
+  void set(capnp::DynamicStruct::Builder message, capnp::StructSchema::Field field) {
+    const capnp::Type type = field.getType();
+    const char* const names[] = {"x", "y", "z", "s", "..", ".snap", "user.x"};
+    message.clear(field);
+    if (type.isBool()) message.set(field, below(2) == 0);
+    if (type.isUInt64()) message.set(field, number());
+    if (type.isInt64()) message.set(field, static_cast<int64_t>(number()));
+    if (type.isUInt32()) message.set(field, static_cast<uint32_t>(number()));
+    if (type.isEnum())
+      message.set(field, capnp::DynamicEnum(type.asEnum(), static_cast<uint16_t>(below(3))));
+    if (type.isData() || type.isText()) message.set(field, names[below(7)]);
+    if (type.isStruct()) fill(message.init(field).as<capnp::DynamicStruct>());
+    if (!type.isList()) return;
+    auto list = message.init(field, below(3)).as<capnp::DynamicList>();
+    for (uint32_t i = 0; i < list.size(); ++i) {
+      if (type.asList().getElementType().isUInt64()) list.set(i, number());
+      if (type.asList().getElementType().isStruct()) fill(list[i].as<capnp::DynamicStruct>());
+    }
+  }
+
+  std::mt19937_64 dice_;
+};
+
+void openAnotherSession(Client& client) {
+  client.rpc->setIdentity({schema::Hello::Role::CLIENT, kCluster, 0});
+  client.rpc->disconnect();
+  REQUIRE(client.openSession().code() == Errc::kOk);
+}
+
 }  // namespace
 
 TEST_CASE_FIXTURE(RealmRig, "realms: no request reaches an inode outside") {
@@ -96,6 +151,7 @@ TEST_CASE_FIXTURE(RealmRig, "realms: no request reaches an inode outside") {
     for (const auto& query : queriesOf(ino.value)) CHECK(tenant.ask(query).code() == refusal);
     for (const auto& change : changesOf(ino)) CHECK(tenant.mutate(change).code() == refusal);
   }
+  CHECK(tenant.reclaim({inView(viewOf(snapshot) + 1, file)}).code() == Errc::kAccess);
   CHECK(tenant.lookup(realm, "..").code() == Errc::kAccess);
   CHECK(tenant.lookup(inView(viewOf(snapshot), realm), "..").code() == Errc::kAccess);
   const Got listing = tenant.ask([&](auto r) {
@@ -130,4 +186,55 @@ TEST_CASE_FIXTURE(RealmRig, "realms: a client gets permits, but not their secret
   CHECK_FALSE(
       hasSecret(tenant.ask([](auto r) { r.initKeepalive(); }).reply().getKeepalive().getMap()));
   CHECK_FALSE(hasSecret(root.call([](auto r) { r.setStatus(); }).reply().getStatus().getMap()));
+}
+
+TEST_CASE("realms: random requests change nothing outside, and do not stop the MDS") {
+  for (uint64_t seed = 1; seed <= 4; ++seed) {
+    CAPTURE(seed);
+    RealmRig r;
+    const InodeId file = inoOf(r.owner.create(kRootInode, "x"));
+    for (const char* name : {"x", "y"}) REQUIRE(r.tenant.create(r.realm, name).code() == Errc::kOk);
+    REQUIRE(r.root
+                .call([&](auto b) {
+                  b.initMutate().initTrashSet().setDir(r.realm.value);
+                  b.getMutate().getTrashSet().setKeepSec(seed % 2 * 1000);
+                })
+                .code() == Errc::kOk);
+    REQUIRE(r.owner.makeDirectory(inView(kListView, kRootInode), "s").code() == Errc::kOk);
+    const auto outside = [&] {
+      return std::pair(r.rig.state().inode(kRootInode)->changeVersion,
+                       r.rig.state().inode(file)->changeVersion);
+    };
+    const auto before = outside();
+    RandomFields random(seed);
+    size_t accepted = 0;
+    for (int n = 0; n < 5000; ++n) {
+      const auto change = [&](schema::Mutation::Builder m) {
+        do random.fill(m);
+        while (m.isSessionOpen());
+      };
+      const auto query = [&](schema::MdsRequest::Builder b) {
+        do random.fill(b);
+        while (b.isSessionClose() || b.isMutate());
+        b.setSession(r.tenant.session);
+      };
+      const Got got =
+          n % 3 == 0 ? r.tenant.ask(query)
+                     : r.tenant.mutate(change, random.below(4) == 0 ? r.tenant.nextSeq - 1 : 0);
+      // This client may claim leases, but answers no recall.
+      if (got.code() == Errc::kTimeout || got.code() == Errc::kSessionExpired)
+        openAnotherSession(r.tenant);
+      if (!got.result) continue;
+      ++accepted;
+      const auto reply = got.reply();
+      REQUIRE(reply.getLeaseSerial() < kSerialsEnd);
+      if (!reply.isEntry() && !reply.isAttr()) continue;
+      const auto attr = reply.isEntry() ? reply.getEntry().getAttr() : reply.getAttr();
+      for (InodeId hidden : {kRootInode, file}) REQUIRE(liveOf(InodeId{attr.getIno()}) != hidden);
+    }
+    CHECK(accepted > 200);
+    CHECK(outside() == before);
+    openAnotherSession(r.owner);
+    CHECK(r.owner.create(kRootInode, "after").code() == Errc::kOk);
+  }
 }
