@@ -184,8 +184,7 @@ class Store {
   // Durable when it completes.
   virtual Task<Result<void>> recordOsdId(OsdId id) = 0;
 
-  // Says which space a write may use, and so whether it may use the reserve
-  // (StoreOptions::reserveBytes).
+  // Says whether a write may use the reserve (StoreOptions::reserveBytes).
   //  - kByBlock: writing into holes needs space outside the reserve. Overwriting written blocks may
   //    use the reserve. If no space is free, written blocks are overwritten in place, in steps of
   //    512 KiB. A crash can occur between two steps.

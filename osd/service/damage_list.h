@@ -52,9 +52,9 @@ class DamageList {
   [[nodiscard]] const std::map<ChunkId, Lost>& lost() const { return lost_; }
   // Up to `limit` groups that may have lost blocks:
   //   - The groups that this OSD leads and that have suspects.
-  //   - The groups for which this OSD has saved suspects, because a new primary does not know these
-  //     suspects yet. Such a group is returned only if this OSD is in sync, is listed in
-  //     PlacementGroup::complete, or has no cluster map yet.
+  //   - The groups for which this OSD has saved suspects in its store. They are included because a
+  //     new primary does not know these suspects yet. Once this OSD has a cluster map, such a group
+  //     is returned only if this OSD is in sync or in PlacementGroup::complete.
   [[nodiscard]] std::set<GroupId> damagedGroups(size_t limit) const;
   // The group's suspects whose ids are greater than `after`, ascending. This OSD need not lead the
   // group.
@@ -67,7 +67,8 @@ class DamageList {
   //   - Some of `blocks` are unreadable on this OSD.
   //   - This OSD is the primary, and some of `blocks` have no valid copy on any member.
   void suspect(GroupId group, ChunkId chunk, BlockRange blocks);
-  // Makes the chunk a suspect and saves it. Call it if a repair has found no room.
+  // Makes the chunk a suspect, and saves the suspect in the store. Call if a repair has failed for
+  // lack of disk space.
   void repairLater(GroupId group, ChunkId chunk);
   // Reports that the chunk was written, zeroed or removed.
   void changed(ChunkId chunk);

@@ -17,9 +17,9 @@ struct DiskHealthOptions {
   // lost time shrinks slowly. Each completed operation also reduces the lost time a little.
   Duration mostLost = 1500ms;
   // An unfit disk becomes fit after a *trial*: a period without a slow operation. A trial normally
-  // lasts `proof`. If the disk becomes unfit again within ten times the length of its last trial,
-  // the next trial is twice as long as the last, but at most `longestProof`. For example, a disk
-  // passes a trial of 10 s and becomes unfit again within 100 s: its next trial lasts 20 s.
+  // lasts `proof`. A disk *relapses* if it becomes unfit again within ten times the length of its
+  // last trial. Each relapse doubles the length of the trial, up to `longestProof`. For example, a
+  // disk passes a trial of 10 s and becomes unfit again within 100 s: its next trial lasts 20 s.
   Duration proof = 10s, longestProof = 10min;
 };
 

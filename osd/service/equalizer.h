@@ -46,10 +46,10 @@ class Equalizer {
   Task<Result<uint64_t>> range(GroupRef group, ChunkId chunk, OsdId member, BlockRange range);
 
   // Copies the chunk from the member to our store if the member's version is later than ours. A
-  // group numbers its mutations, and our version is the number of the chunk's last mutation in our
-  // store, even if that mutation removed the chunk. A later version on the member means that our
-  // store has lost acknowledged changes: it was reverted, or a disk dropped writes. Returns the
-  // bytes replaced.
+  // group numbers its mutations. Our version is the number of the chunk's last mutation in our
+  // store. A removal of the chunk also counts as a mutation. A later version on the member means
+  // that our store has lost acknowledged changes: the store was reverted to an older state, or a
+  // disk dropped writes. Returns the bytes replaced.
   Task<Result<uint64_t>> takeNewer(GroupRef group, ChunkId chunk, OsdId member, Throttle& throttle);
   // Restores a chunk that is missing or incomplete in our store. Copies the chunk from the first
   // OSD in `members` that has the chunk. Returns whether we have the chunk afterwards.

@@ -61,8 +61,9 @@ struct Joiner {
   std::set<ChunkId> cloned;        // the source chunk of each clone that the joiner missed
   std::shared_ptr<Sharing> sharing;
   // The number of *fills* (writes of whole stripes into a hole) that were sent to the joiner while
-  // Group::lacksCommitted() was true. The joiner must remember each of them, because it is not told
-  // that they are committed. To bound that memory, the primary stops using fills at a limit.
+  // Group::lacksCommitted() was true. The joiner is not told that these fills are committed, so it
+  // must keep a record of each fill. To keep these records few, the primary stops using fills when
+  // this count reaches a limit.
   size_t fills = 0;
   // While `following` is set, mutations from this number on are sent to the joiner. A mutation with
   // a lower number can still be in flight without having been sent to the joiner.
@@ -72,8 +73,8 @@ struct Joiner {
   // the joiner, or else the MDS must have confirmed that the joiner is excluded.
   bool announced = false;
   TimePoint failedAt{};  // when its recovery last failed
-  // True if the group is moving to the joiner, and the joiner has refused the data for lack of
-  // space (Recovery::checkRoom).
+  // True if the group's data is being moved to the joiner, and the joiner has refused the data for
+  // lack of space (Recovery::checkRoom).
   bool waitsForRoom = false;
   // While `waitsForRoom` is set, the primary periodically sends the chunk removals that the joiner
   // has missed. This is the earliest time to send them again.
@@ -142,9 +143,9 @@ class Group {
   Pulse changed;  // fires when a field above, the map or the committed number changes
 
   // ---- Numbers of mutations ----
-  // Sets the first number of this primaryship. A group must never use a number twice. This includes
-  // numbers that an earlier primary took but never stored. So the first number has two lower
-  // bounds:
+  // Sets the first number of this primaryship. A group must never use a number twice. A number
+  // counts as used even if an earlier primary took it but never stored it. So the first number has
+  // two lower bounds:
   //   - It is at least firstNumber(epoch), and thus above the numbers of earlier epochs.
   //   - It is well above `last`, the greatest known number. This gap matters if a primary restarts
   //     within one epoch. Its last mutations before the restart may have numbers above `last`, and
@@ -171,10 +172,11 @@ class Group {
   // True if `member` may lack committed changes, as a joiner may. Mutations for such a member must
   // carry 0 as the committed number.
   //
-  // Mutations for all other members must carry told(), because erasure-coded pools need it. There,
-  // a member first stores each change in a *slot* (erasure/staged_slots.h). A later mutation may
-  // overwrite or remove the slot. The committed number is then the member's only proof that it has
-  // the change. Without that proof, a new primary would conclude that the change never arrived.
+  // Mutations for all other members must carry told(), because erasure-coded pools depend on that
+  // number. In these pools, a member first stores each change in a *slot* (erasure/staged_slots.h).
+  // A later mutation may overwrite or remove the slot. The committed number is then the member's
+  // only proof that it has the change. Without that proof, a new primary would conclude that the
+  // change never arrived.
   [[nodiscard]] bool lacksCommitted(OsdId member) const;
   // Call before relying on `member`'s copy of a chunk, while that chunk is locked. Returns
   // kUnavailable if `member` is not in sync. The copy may then lack acknowledged writes, even if

@@ -1,7 +1,7 @@
 // Keeps, in the OSD's store, the newest cluster map that this OSD has acted on. After a metadata
-// restore, the MDS takes the groups' members from the newest map that any OSD has kept. Each run of
-// the daemon has an id, its *incarnation*. The cluster map lists the incarnation of each OSD. One
-// reactor thread.
+// restore, the MDS uses the newest of the OSDs' kept maps to learn the members of each group. Each
+// run of the daemon has an id, its *incarnation*. The cluster map lists the incarnation of each
+// OSD. One reactor thread.
 #pragma once
 
 #include <optional>

@@ -63,8 +63,8 @@ class MapState {
   [[nodiscard]] Duration leaseLeft() const;
   // How often this OSD has gone from having no lease to having one; the first lease counts too.
   // While this OSD has no lease, another OSD can take over a group as primary without this OSD
-  // noticing. If this OSD has a lease and the count is the same as at some earlier time, this OSD
-  // has missed no change of primary since that time.
+  // noticing. A caller can detect such a gap by saving the count. If this OSD later has a lease and
+  // the same count, it has missed no change of primary in between.
   [[nodiscard]] uint64_t lapses() const { return lapses_; }
   // According to the MDS, every OSD that may serve requests has a map of this epoch or a newer one.
   [[nodiscard]] MapEpoch adopted() const { return adopted_; }

@@ -62,7 +62,8 @@ class MapSource {
   virtual ~MapSource() = default;
   // Fetches the map, unless ours has at least epoch `atLeast`. Only one fetch runs at a time, and
   // the calls that wait meanwhile share the next fetch. If that fetch fails, at most one call gets
-  // the error. So after success the map may still be older than `atLeast`.
+  // the error, and the other calls succeed. So after success the map may still be older than
+  // `atLeast`.
   virtual Task<Result<void>> refresh(MapEpoch atLeast) = 0;
   // Sends a heartbeat at once. Its reply updates MapState::adopted(), the epoch that all serving
   // OSDs have reached.
@@ -84,8 +85,9 @@ struct MdsLinkOptions {
   Duration refusalPatience = 15s;  // how long to retry while the MDS refuses the registration
   // Called once, when this OSD is registered and ready: normally when it gets its first lease.
   // After a metadata restore, the MDS grants no lease until other OSDs have started too. But if the
-  // OSDs are started one by one, the next OSD starts only when this OSD is ready. To avoid that
-  // deadlock, this OSD counts as ready after a restore once it has sent its stored map to the MDS.
+  // OSDs are started one by one, the next OSD starts only when this OSD is ready. Waiting for the
+  // lease would then be a deadlock. So after a restore, this OSD is ready as soon as it has sent
+  // its stored map to the MDS.
   std::function<void()> onJoined;
   // Called before each heartbeat; returns an error if the disk is unfit. That error is reported to
   // the MDS, which may then tell this OSD to give up its lease, so that other OSDs take over.
@@ -101,7 +103,8 @@ class MdsLink final : public MapSource {
 
   // Sets our candidate addresses, as HOST:PORT, the likeliest first. Call before run(). The first
   // address that the MDS can reach is registered. If the MDS can reach none of the addresses, a new
-  // OSD is not registered. An OSD that has registered before uses the first address in that case.
+  // OSD is not registered. But an OSD that has registered before continues, and uses the first
+  // address in `addrs`.
   void setAddresses(std::vector<std::string> addrs) { candidates_ = std::move(addrs); }
   // The registered address; empty before registration.
   [[nodiscard]] const std::string& address() const { return addr_; }

@@ -35,7 +35,8 @@ struct MemberChanges {
   bool more = false;
 };
 
-// Identifies a block's contents by the first half of their SHA-256. A hole has the all-zero hash.
+// Identifies a block's contents: the first 16 bytes of the block's SHA-256. A hole has the all-zero
+// hash.
 using BlockHash = std::array<uint8_t, 16>;
 BlockHash hashOf(Bytes block);
 inline constexpr BlockHash kHoleHash{};

@@ -12,10 +12,10 @@
 // any member.
 //
 // To find the differences, each member, including the primary, finishes its mutations in flight and
-// then lists its changes. Two members can differ in a chunk only if the chunk's version is above C
-// on at least one of them. So only such chunks are compared. If a chunk's changes are recent, only
-// the changed blocks are compared (recent_changes.h). PacificA (Lin, Yang, Zhang, Zhou, Microsoft
-// Research 2008) calls this procedure *reconciliation*.
+// then lists its changes. If a chunk's version is at most C on two members, the chunk cannot differ
+// between these members. So a chunk is compared only if its version is above C on some member. If a
+// chunk's changes are recent, only the changed blocks are compared (recent_changes.h). PacificA
+// (Lin, Yang, Zhang, Zhou, Microsoft Research 2008) calls this procedure *reconciliation*.
 //
 // One reactor thread.
 #pragma once

@@ -9,8 +9,8 @@
 //
 // Invariant: a group's log lists every mutation that affected our store and has a number above
 // Log::since. For each such mutation, it lists all blocks that may have changed. A primary relies
-// on the invariant when it brings a joining member up to date (recovery), and when it compares the
-// in-sync members before it starts to serve (peering). To keep the invariant true, `since` advances
+// on the invariant when it brings a joining member up to date (recovery). A new primary also relies
+// on it when comparing the in-sync members (peering). To keep the invariant true, `since` advances
 // in these cases:
 //  - The process starts, or the group is new. `since` becomes the greatest number in the store.
 //  - Old entries are evicted.
@@ -31,8 +31,8 @@
 //
 // A mutation of case 2 shows as a number that is missing from this log. Example: K is 10, and a
 // chunk has version 13 on the member. If the log has 11, 12 and 13, case 2 is ruled out for that
-// chunk, and only its listed blocks can differ. If one of them is missing, the whole chunk is
-// compared.
+// chunk, and only its listed blocks can differ. If the log lacks one of the three numbers, the
+// whole chunk is compared.
 //
 // One reactor thread.
 #pragma once

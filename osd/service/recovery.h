@@ -1,6 +1,7 @@
 // Brings joiners up to date in the groups of which this OSD is the primary. A joiner is a member
-// that is new, or was away, or failed to apply a mutation. Recovery also frees the local data of
-// groups that this OSD has left, unless the group's primary may need that data (salvager.h).
+// that is new, or was away, or failed to apply a mutation. After this OSD has left a group,
+// Recovery also frees the group's local data. But the data stays while the group's primary may need
+// it (salvager.h).
 //
 // A group's changes are numbered. Each member stores a *committed number*: each change up to that
 // number had the same outcome on all in-sync members. The primary recovers a joiner in four steps:
@@ -12,9 +13,9 @@
 //
 // Step 2 reads the group's *history* in the primary's store and in the joiner's store. A history
 // has one entry for each chunk: the chunk's last change. A store may forget (*trim*) the entry of a
-// chunk that was removed some time ago. It keeps all other entries. If the joiner may have missed a
-// removal whose entry is trimmed, the primary checks all the joiner's chunks, and removes those
-// that do not exist in the group.
+// chunk that was removed some time ago. It keeps all other entries. The joiner may have missed a
+// removal whose entry is already trimmed. If that is possible, the primary checks every chunk of
+// the joiner. A chunk that does not exist in the group is removed from the joiner.
 //
 // The groups closest to losing data have priority. But two other kinds of work still get a small
 // share of the time:

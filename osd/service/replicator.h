@@ -2,16 +2,16 @@
 //
 // Invariants
 //  - A mutation succeeds only if it is durable on every member that is in sync at the time of the
-//    reply. Before the primary reports success, it has the MDS exclude each member that did not
+//    reply. Before the primary reports success, the MDS must exclude each member that did not
 //    confirm the mutation (Membership).
 //  - A mutation's blocks are locked exclusively before the mutation is sent. They stay locked until
 //    the mutation has the same outcome on all in-sync members. So members see the mutations of a
 //    block in the primary's order, and a read returns only data that all in-sync members hold.
-//  - If a mutation is known to have failed, no in-sync member keeps it. If the cause was a full
-//    member, the members that had applied the mutation roll it back.
-//  - The outcome of a mutation is unknown if, while the mutation runs, this OSD ceases to be the
-//    primary or loses its lease. The group is then not served until a primary has made the group's
-//    members equal (Peering).
+//  - If a mutation is known to have failed, no in-sync member keeps it. If the cause was a member's
+//    full store, the members that had applied the mutation roll it back.
+//  - While a mutation runs, this OSD may cease to be the primary or lose its lease. In that case
+//    the mutation's outcome is unknown. The group is then not served until a primary has made the
+//    group's members equal (Peering).
 #pragma once
 
 #include <functional>

@@ -97,9 +97,9 @@ class RequestGate {
 
 inline constexpr size_t kMaxExtents = 1024;  // the most extents in one reply
 
-// Makes `out` the answer to a read.
+// Fills `out` with the answer to a read.
 void fillRead(OutMessage& out, ReadData data);
-// Makes `out` the answer to an `extents` request, using only the local store.
+// Fills `out` with the answer to an `extents` request, using only the local store.
 Result<OutMessage> answerExtents(OutMessage out, Store& store, ChunkId stored, uint32_t offset);
 
 }  // namespace cairn::osd

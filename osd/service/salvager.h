@@ -7,8 +7,8 @@
 // primary also decodes the damaged block with the help of the sources' shards, and checks the
 // result in the same way.
 // The check is only as strong as CRC32C. If an application ends each block with the CRC32C of the
-// preceding bytes, all versions of the block have the same checksum (see Limits in
-// ARCHITECTURE.md).
+// preceding bytes, all versions of the block have the same checksum. A stale version then passes
+// the check (see Limits in ARCHITECTURE.md).
 //
 // The cluster map does not list former members. So each former member repeatedly *offers* its data
 // to the primary, and deletes the data only after the primary has declined the offer.
@@ -47,7 +47,8 @@ class Salvager {
   Task<ShardRows> salvage(GroupRef group, ChunkId chunk, uint32_t block);
   // Handles an offer from a former member. Returns false, which declines the offer, if the group
   // has no known damage. Returns true if the group has damage or if this OSD cannot tell. For
-  // example, this OSD cannot tell unless it is the primary and the group's epoch is `epoch`.
+  // example, returns true if this OSD is not the primary, or if the group's epoch differs from
+  // `epoch`.
   bool offered(GroupId group, MapEpoch epoch, Holder from);
 
   // ---- On any OSD ----

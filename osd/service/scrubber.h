@@ -9,10 +9,10 @@
 //    (copy_vote.h).
 //
 // Equal copies may have different block counts, because one member may store zeros or reserve space
-// where another member has a hole. The first light scrub that finds such a chunk gives it a deep
-// scrub, and remembers the chunk. Later light scrubs accept the different block counts until the
-// chunk changes. The list of remembered chunks is kept in memory only, and its size is limited
-// (ScrubOptions::remembered).
+// where another member has a hole. When a light scrub first finds different block counts, the chunk
+// gets a deep scrub. The scrubber then remembers that the chunk's copies are equal. Later light
+// scrubs accept the different block counts until the chunk changes. The list of remembered chunks
+// is kept in memory only, and its size is limited (ScrubOptions::remembered).
 //
 // A group is due for a scrub when the interval since its last scrub has passed, or when a scrub is
 // requested. If members were missing during a scrub, the group is due again as soon as it has more

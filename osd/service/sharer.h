@@ -7,8 +7,9 @@
 //   - A clone request is sent only while its source and target ranges are locked. Under these
 //     locks, the Sharer first proves that the joiner's copy of the source holds the bytes that the
 //     target needs.
-//   - A PlaceIndex only proposes a source; the proof is still required. The index finds a chunk
-//     that shares the needed block with the target on an in-sync member.
+//   - A PlaceIndex only proposes a source; the proof is still required. The index describes the
+//     disk of an in-sync member. It finds a chunk that shares the needed block with the target on
+//     that disk.
 //   - A clone goes only into holes of the joiner, so it overwrites none of the joiner's data.
 //
 // One reactor thread. Errors: those of MemberCalls, and those of the `copy` callback of bring().

@@ -21,8 +21,8 @@ class BlockGuard final : private Timer {
   BlockGuard(Reactor& reactor, Allocator& allocator)
       : Timer(reactor), clock_(reactor.clock()), allocator_(allocator), released_(reactor) {}
 
-  // Freeing one run of blocks takes microseconds, and a removed disk image can have millions of
-  // runs. So after freeing this many runs, the guard lets the reactor do other work. A timer then
+  // Freeing one run of blocks takes microseconds, and removing a disk image can free millions of
+  // runs. So after every kRunsAtOnce runs, the guard lets the reactor do other work. A timer then
   // resumes the freeing.
   static constexpr size_t kRunsAtOnce = 256;
 
@@ -53,8 +53,8 @@ class BlockGuard final : private Timer {
     return {this, epoch_};
   }
 
-  // *Retires* freed runs: they go back to the allocator once all tickets that are held at the time
-  // of this call have been released.
+  // *Retires* freed runs. The runs wait for the tickets that are held at the time of this call.
+  // When all these tickets have been released, the runs go back to the allocator.
   void retire(const std::vector<PhysRun>& runs) {
     if (runs.empty()) return;
     for (const PhysRun& run : runs) retiredBlocks_ += run.count;

@@ -105,7 +105,8 @@ class ChunkMaps {
 
   // Returns the chunk's map, with the extent groups of blocks [first, first+count) loaded. The
   // chunk need not exist. The map stays cached while the caller holds the ChunkRef. So a later
-  // apply() that changes these blocks need not load the map again, and cannot fail in loading it.
+  // apply() for these blocks finds the map in the cache, and no error from loading the map can
+  // occur.
   Result<ChunkRef> open(ChunkId chunk, uint32_t first, uint32_t count);
   Result<ChunkRef> openHeader(ChunkId chunk) { return open(chunk, 0, 0); }
   Result<ChunkRef> openAll(ChunkId chunk) { return open(chunk, 0, kChunkBlocks); }

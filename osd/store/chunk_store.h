@@ -141,7 +141,7 @@ class ChunkStore final : public Store {
   [[nodiscard]] bool isImmutable(const ExtentGroup::Run& run, uint32_t i) const {
     return inBlob(run.phys) || isShared(run, i);
   }
-  // Returns isImmutable() for each block of the range, or an empty vector if it is false for all.
+  // Returns isImmutable() for each block of the range; an empty vector if no block is immutable.
   // No further block can become shared while the caller holds the range's lock.
   [[nodiscard]] std::vector<bool> immutableBlocks(const ChunkMap& chunk, uint32_t first,
                                                   uint32_t count) const;

@@ -58,8 +58,8 @@ class ErasurePool final : public PoolKind {
                                                   BlockRange blocks, bool exclusive,
                                                   Served& served);
   // Like lockRows(), but locks exclusively, for a change. Returns kStale if the chunk was removed.
-  // Also returns kStale if the request says that the chunk was written, but no shard of the chunk
-  // exists.
+  // If `ctx.written` is set, the sender knows that the chunk was written. In that case the call
+  // also returns kStale if no shard of the chunk exists.
   Task<Result<std::shared_ptr<RowLock>>> lockRowsToChange(const Context& ctx, ChunkId chunk,
                                                           BlockRange blocks, Served& served);
   // Call for a chunk that is known to have been written. kStale if no shard of it exists.

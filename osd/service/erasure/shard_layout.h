@@ -1,10 +1,10 @@
 // How a chunk of an erasure-coded pool lies on its shards.
 //
-// A *unit* is a run of `unit` consecutive blocks. A stripe has one unit on each of the `data` data
-// shards, and one computed unit on each of the `parity` parity shards. *Row* r of a shard is the
-// shard's r-th block. Stripe s of a chunk takes the rows [s * unit, (s + 1) * unit) of every shard.
-// Row r of the parity shards is computed only from row r of the data shards. All sizes are in
-// blocks of 4 KiB.
+// A *unit* is a run of `unit` consecutive blocks. A stripe has one unit on each data shard, and one
+// computed unit on each parity shard. The fields `data` and `parity` count these shards. *Row* r of
+// a shard is the shard's r-th block. Stripe s of a chunk takes the rows [s * unit, (s + 1) * unit)
+// of every shard. Row r of the parity shards is computed only from row r of the data shards. All
+// sizes are in blocks of 4 KiB.
 //
 // For example, with data = 2 and unit = 16:
 //

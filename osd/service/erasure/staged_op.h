@@ -2,11 +2,11 @@
 //
 // New data must appear on all shards of a stripe or on none, or the stripe cannot be decoded. So a
 // change takes two steps:
-//  - Stage. Each affected member stores its new *rows* (row r is the shard's r-th block;
-//    shard_layout.h) in a *slot*: a head block that describes the change (an encoded StagedOp),
-//    followed by the rows. Slots lie in the *staged chunk*, a companion of the chunk (shard_ids.h).
-//    Once every affected in-sync member has its slot, the change is *decided*: it will be applied
-//    even after a crash. The primary acknowledges the change at that point.
+//  - Stage. Each affected member stores its new *rows* in a *slot*. Row r is the shard's r-th block
+//    (shard_layout.h). A slot begins with a head block that describes the change (an encoded
+//    StagedOp). The rows follow the head. Slots lie in the *staged chunk*, a companion of the chunk
+//    (shard_ids.h). Once every affected in-sync member has its slot, the change is *decided*: it
+//    will be applied even after a crash. The primary acknowledges the change at that point.
 //  - Apply. Each member clones the rows from the slot into the chunk.
 //
 // Whole stripes written into holes need no slot. Each shard is written directly, as a *fill* that
@@ -21,22 +21,22 @@
 //
 // A new primary resolves the slots and fills that it finds by these rules:
 //  1. A change is ignored if its number is at or below the committed number of some in-sync member.
-//  2. A change B depends on an older change A if B reads or writes rows that A writes, or if B
-//     writes rows that A clones from (StagedOp::source). B begins only after A is applied
-//     everywhere. So if any member has the slot or fill of B, the new primary does not apply A
-//     again.
+//  2. A change B depends on an older change A if B reads or writes rows that A writes. If A is a
+//     clone (StagedOp::source), B also depends on A if B writes A's source rows. B begins only
+//     after A is applied everywhere. So if any member has the slot or fill of B, the new primary
+//     does not apply A again.
 //  3. The remaining changes do not overlap. Such a change counts as decided if every affected
-//     in-sync member has the change's slot or fill. The slot is then applied, perhaps for the
-//     second time, or the fill is kept. If the change is not decided, its slot is ignored or its
-//     fill is rolled back.
+//     in-sync member has the change's slot or fill. If the change is decided, the new primary
+//     applies the slot (perhaps for the second time) or keeps the fill. Otherwise the primary
+//     ignores the slot or rolls back the fill.
 // Before the group serves, all members are told that the resolved changes are committed.
 //
 // Invariants for a decided change:
-//  - An in-sync member keeps the change's slot until the member stores a committed number that is
-//    at least the change's number. When the member removes the slot, the same atomic write stores
-//    such a committed number.
-//  - Before a joining member becomes in-sync, it gets a committed number that is at least the
-//    number of every change that it missed.
+//  - An in-sync member keeps the change's slot until the member's committed number has reached the
+//    change's number. The member removes the slot and stores this committed number in one atomic
+//    write.
+//  - If a joining member has missed the change, it gets a committed number before it becomes
+//    in-sync. That committed number is at least the change's number.
 #pragma once
 
 #include <vector>
@@ -76,8 +76,9 @@ Result<StagedOp> decodeStaged(Bytes block, ChunkId chunk, uint32_t slot);
 bool isZeroBlock(const uint8_t* block);
 
 // Stores a slot. The argument `slot` is a write to a staged chunk; its ids must include the shard
-// number (inStore() in shard_ids.h). The write may use the store's reserve of space only if
-// applying the staged change will not make the shard take more space. Durable when it completes.
+// number (inStore() in shard_ids.h). If the staged change will make the shard take more space, the
+// write must leave the store's reserve (StoreOptions::reserveBytes) free. Otherwise the write may
+// use the reserve. Durable when it completes.
 // Errors: as Store::write().
 Task<Result<void>> writeSlot(Store& store, Mutation slot, Stamp stamp, Compression method);
 

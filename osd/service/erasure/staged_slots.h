@@ -14,8 +14,8 @@
 //
 // Suppose that a new primary finds a change that no member has recorded as committed. The primary
 // can then reason as follows:
-//   - No member has overwritten or removed the slot of this change, or there would be such a
-//     record.
+//   - No member has overwritten or removed the slot of this change. Otherwise that member would
+//     have recorded the change as committed.
 //   - So an affected member that lacks the slot has never had the slot.
 //   - A change is acknowledged only after all affected in-sync members have its slot. So if one of
 //     these members lacks the slot, the change was never acknowledged.
@@ -55,8 +55,8 @@ class StagedSlots {
     GroupRef group;
     std::vector<ChunkId> chunks;  // ascending
   };
-  // The idle chunks. A chunk is idle if none of its slots is in use, and take() was last called for
-  // it earlier than `before`.
+  // The idle chunks. A chunk is idle if none of its slots is in use, and the chunk's last take()
+  // was earlier than the time `before`. Closed chunks (see close()) are left out.
   [[nodiscard]] std::vector<Idle> idleSince(TimePoint before) const;
   // Forgets the slots of ended primaryships. The next primaryship removes those slots from the
   // members.

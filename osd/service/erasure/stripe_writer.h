@@ -17,8 +17,8 @@
 //  - A joining member also takes part in the rounds, if Joiner::following or Joiner::announced is
 //    set for it (group_table.h). For a change that clones from another chunk (Change::source), only
 //    Joiner::announced counts. If a joining member misses a change of its shard, or fails a round,
-//    the chunk is added to the member's *backlog*: the chunks that recovery has yet to bring up to
-//    date on that member.
+//    the chunk is added to the member's *backlog*. The backlog lists the chunks that recovery must
+//    still bring up to date on that member.
 //
 // One reactor thread.
 #pragma once
