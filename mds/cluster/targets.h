@@ -19,8 +19,8 @@
 //   - Each OSD is the primary of about the same fraction of the groups that it holds.
 //   - Only slightly more data moves than is necessary to reach these shares. A returning OSD gets
 //     back nearly all the groups whose data it still has.
-//   - The other members of one OSD's groups are spread over all OSDs. So if that OSD fails, all
-//     OSDs take part in the rebuild.
+//   - Each OSD shares groups with OSDs all over the cluster, not with a few fixed partners. So if
+//     one OSD fails, all OSDs take part in the rebuild.
 //   - A second correction changes nothing.
 // Whether OSDs are up or down does not matter. The computation is deterministic and uses only
 // integers, because it is part of the state machine: every metadata server must compute exactly the

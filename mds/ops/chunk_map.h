@@ -15,7 +15,8 @@ inline constexpr size_t kMaxDiscards = 4096;
 inline constexpr uint32_t kMaxFreedAtOnce = 64;
 // Maximum number of chunks in one allocChunks or removeChunks command.
 inline constexpr uint32_t kMaxChunksPerCommand = 1024;
-// Maximum number of large truncations per file whose condemned chunks are not all freed yet.
+// Maximum number of unfinished large truncations per file. A truncation is finished when all its
+// condemned chunks are freed.
 inline constexpr size_t kMaxCondemned = 16;
 
 // Maximum number of `near` ids in one allocChunks command (see allocate()).

@@ -81,10 +81,10 @@ class OpContext {
   bool isFrozen(const Inode& file, ChunkId chunk) {
     return chunk.value < state_.snapshots.bound(snapshotOf(file.ino));
   }
-  // Returns the object that keeps old versions of records for snapshots. If a snapshot contains a
-  // directory entry or an xattr, save that record there before you change or delete it. Example: a
-  // record was written after snapshot 3, so its `since` is 3. If snapshotOf(ino) is 4 or more, the
-  // record must be saved.
+  // Returns the object that keeps old versions of records for snapshots. Use the object to save a
+  // directory entry or an xattr before you change or delete it. This is needed only if a snapshot
+  // contains that record. Example: a record was written after snapshot 3, so its `since` is 3. If
+  // snapshotOf(ino) is 4 or more, the record must be saved.
   KeptVersions& versions() { return versions_; }
   void putSnapshot(const Snapshot& snapshot) { newSnapshots_[snapshot.number] = snapshot; }
   void setParentsFilled() { parentsFilled_ = true; }

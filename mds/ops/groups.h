@@ -23,8 +23,8 @@
 //     in the same failure domain.
 // An OSD that was joining only to rebalance is not in the paused target. So it leaves `joining` as
 // the pause begins. That OSD deletes the data that it received, and starts over after the pause.
-// Keeping the data would be costly: the primary would have to send the OSD every write during the
-// pause, or compare all the OSD's data afterwards.
+// Keeping the data would be costly. The primary would have to send every write to the OSD during
+// the pause, or compare all the OSD's data afterwards.
 //
 // An OSD enters `osds` in one of three ways:
 //   - The group gets its first member list.

@@ -72,9 +72,9 @@ class Backups {
 
  private:
   Task<Result<Backup>> makeAlone();
-  // Lists the dumps whose names are greater than `after`, sorted by name. Leaves out files that
-  // were named by hand, names that are dated in the future, and files whose header is unreadable or
-  // names another cluster.
+  // Lists the dumps whose names are greater than `after`, sorted by name. Skips a file if it was
+  // named by hand, or if the date in its name is in the future. Also skips a file if its header is
+  // unreadable, or if the dump belongs to another cluster.
   // run() uses this list to decide whether a dump is due. prune() deletes only dumps in this list.
   Task<Result<std::vector<Backup>>> list(std::string after);
   Task<void> prune();

@@ -1,4 +1,5 @@
-// Tracks which files an expired client may have changed without a commit (Attr.dataFence in
+// A client may write data to the OSDs, and expire before it commits the write at the MDS. This
+// table tracks the files that may have changed in this way (Attr.dataFence in
 // common/schema/LEASES.md). The table is in memory only. One reactor thread.
 #pragma once
 
@@ -12,12 +13,13 @@ namespace cairn::mds {
 class DataFences {
  public:
   // If a session expired while it held the file's write lease, that session was fenced in the
-  // returned epoch or earlier.
+  // returned epoch or earlier. Exception: the result is random while the MDS searches for the
+  // newest cluster map (Server::dataFence).
   [[nodiscard]] MapEpoch of(InodeId ino) const {
     const auto it = files_.find(liveOf(ino));
     return it == files_.end() ? others_ : it->second;
   }
-  // In both calls, `fence` is the epoch of the newest fence.
+  // In raise() and raiseAll(), `fence` is the epoch of the newest fence.
   void raise(InodeId ino, MapEpoch fence) {
     files_[ino] = fence;
     if (files_.size() > kMaxFiles) raiseAll(fence);

@@ -1,9 +1,9 @@
 // Removes chunks that are stored on OSDs but are not referenced by any metadata record. An
 // administrator submits the *suspects*: chunks that seem unreferenced (`cairn fsck --repair`). The
 // MDS verifies the suspects itself. It scans the chunks of all files, the chunks of all snapshots,
-// and the garbage queue (the chunks that await deletion). It reads them in pages, and keeps serving
-// between pages. If the scan finds no reference to a chunk, the chunk cannot gain a reference
-// later; mds/ops/chunks_leaked.cc explains why. One reactor thread.
+// and the garbage queue (the chunks that await deletion). The scan proceeds in pages, and the MDS
+// serves other requests between pages. If the scan finds no reference to a chunk, the chunk cannot
+// gain a reference later; mds/ops/chunks_leaked.cc explains why. One reactor thread.
 #pragma once
 
 #include <vector>

@@ -88,8 +88,8 @@ class LeaseTable {
   // Call when the session makes progress in writing `ino` back. Does nothing unless the session
   // has an unanswered recall on `ino`.
   void progressed(SessionId session, InodeId ino, TimePoint now);
-  // Sessions with unanswered recalls. `since` is when the session's oldest such recall was sent, or
-  // the session's last progress, if that is later.
+  // Sessions with unanswered recalls. `since` is when the session's oldest unanswered recall was
+  // sent. If the session has made progress after that, `since` is the time of its last progress.
   struct Debtor {
     SessionId session;
     TimePoint since;

@@ -199,8 +199,9 @@ class Leases {
     //   - If the session already holds a stronger lease, that mode is granted again.
     //   - If `wanted` conflicts with another session's lease or with a Freeze, a weaker mode is
     //     granted.
-    // If another session has a claim on the inode, this session must have its own claim ahead of
-    // that one. Pass it as `claim`. Otherwise no lease is granted (Claim::acquired).
+    // `claim` is this session's own claim on the inode, if it has one. If another session has a
+    // claim on the inode, a lease is granted only if `claim` is ahead in the queue
+    // (Claim::acquired).
     // Requires: a non-null `claim` belongs to this session and is ready(). Its kind is kAcquireRead
     // or kAcquireWrite.
     void attr(const Inode& inode, schema::Attr::Builder attr, LeaseMode wanted = LeaseMode::kRead,
@@ -223,8 +224,8 @@ class Leases {
   // Handles one part of a reclaim; a long reclaim arrives in several parts. For the first part on a
   // connection, pass `serial` 0. Returns the serial to pass with the other parts.
   // A listed lease is recalled at once if it conflicts with a Freeze, or with another session's
-  // lease or Claim. A correct client lists no such lease. Claims are not counted as
-  // conflicts in a session's first reclaim after a restart of the MDS, because other sessions'
+  // lease or Claim. A correct client lists no such lease. In a session's first reclaim after a
+  // restart of the MDS, a Claim does not count as a conflict. The reason is that other sessions'
   // requests may have queued up before that reclaim.
   uint64_t reclaim(SessionId session, schema::Reclaim::Reader reclaim, uint64_t serial);
   // Completes a reclaim and drops the leases that the session did not list. Returns the session's
@@ -233,17 +234,16 @@ class Leases {
   // Call when the session has expired, before Sessions::remove() and drop(). `fence` is the map
   // epoch that fences the session.
   void fenced(SessionId session, MapEpoch fence);
-  // Like fenced(), but for sessions whose write leases are unknown. Assumes that the sessions
-  // fenced up to epoch `fence` may have written any file.
+  // Like fenced(), but for sessions whose write leases are unknown. These sessions were fenced in
+  // epoch `fence` or earlier. The call assumes that they may have written any file.
   void fencedUnknown(MapEpoch fence) { dataFences_.raiseAll(fence); }
   // The session was ended.
   void drop(SessionId session);
   // The inode is gone.
   void dropInode(InodeId ino);
 
-  // Returns the sessions to expire. The candidates are the sessions that have not answered a
-  // recall, and the sessions whose missing reclaim keeps others waiting. A candidate is returned if
-  // one of these holds:
+  // Returns the sessions to expire. A session is a candidate if it has an unanswered recall, or if
+  // other sessions are waiting for its reclaim. A candidate is returned if one of these holds:
   //   - It has been silent for more than `silence`.
   //   - It has had more than `patience` to answer. The time counts from the recall, or from start()
   //     for a missing reclaim. Time before `ableSince` does not count, because until then the OSDs

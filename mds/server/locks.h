@@ -28,9 +28,8 @@ namespace cairn::mds {
 class Locks {
  public:
   // `push` sends a grant if the session is connected. If a request of session A frees a lock that
-  // session B waits for, B's grant may be sent before A's reply. But B's grant never overtakes the
-  // reply which tells B that its request is queued. `reactor` and `sessions` must outlive this
-  // object.
+  // session B waits for, B's grant may be sent before A's reply. But B always gets its own reply
+  // ("the request is queued") before the grant. `reactor` and `sessions` must outlive this object.
   using Push = std::function<void(const LockGrant&)>;
   Locks(Reactor& reactor, const Sessions& sessions, Push push, LockProbes::Push probe)
       : reactor_(reactor),

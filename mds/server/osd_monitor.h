@@ -86,7 +86,7 @@ class OsdMonitor {
   void forgive(Duration gap, TimePoint now);
 
   [[nodiscard]] Duration lease() const { return options_.lease; }
-  // Every OSD that may serve has a map of this epoch or a newer one. The result is 0 while the
+  // Every OSD that may serve has a map of at least the returned epoch. The result is 0 while the
   // epoch of any such OSD is unknown. An OSD's epoch is unknown if the OSD was up when this server
   // started, and has not reported an epoch since.
   [[nodiscard]] MapEpoch adopted() const;
@@ -107,8 +107,8 @@ class OsdMonitor {
   // before this server started does not count.
   [[nodiscard]] Duration downFor(OsdId id) const;
   [[nodiscard]] size_t upCount() const;
-  // Every check() after the returned time has found all groups writable. The time is never earlier
-  // than the call of start(). Groups without any in-sync member are ignored.
+  // The last time at which check() found a group that accepts no writes. If check() has never found
+  // such a group, returns the time of start(). Groups without any in-sync member are ignored.
   [[nodiscard]] TimePoint writableSince() const { return writableSince_; }
   // The activity reported by the OSDs that are up.
   [[nodiscard]] std::map<OsdId, Activity> activities() const;
@@ -121,8 +121,8 @@ class OsdMonitor {
   // is to be removed (`removal`) do not count. The result comes from the OSDs' damage reports:
   //   - The primary of an available group reports for all members.
   //   - For an unavailable group, the call also uses the last report of each OSD that is down.
-  //   - A restart of this server loses those reports. So an unavailable group is also returned if a
-  //     member has not reported, unless OsdRemove.force is set.
+  //   - A restart of this server loses those reports. So the result also includes an unavailable
+  //     group if a member's report is missing. OsdRemove.force turns this rule off.
   // Fails with kBusy in two cases:
   //   - An OSD is up, but has not sent a heartbeat yet.
   //   - The OSD to remove has left a damaged group but keeps its old data, and OsdRemove.loseData

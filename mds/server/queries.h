@@ -1,8 +1,8 @@
 // Builds the replies to queries from the current state: lookup, getattr, readdir, readlink,
 // extended attributes, chunks, resolve. A method with a `grants` parameter also grants leases, as
-// part of the reply. One reactor thread. Nothing here waits. If another session may be writing a
-// file (Leases::behind), the caller must wait until that session has returned its write lease, and
-// only then build the reply.
+// part of the reply. One reactor thread. Nothing here waits. Another session may be writing the
+// queried file (Leases::behind). In that case, the caller must wait for the return of the write
+// lease before it builds the reply.
 #pragma once
 
 #include "mds/server/leases.h"

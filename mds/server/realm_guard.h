@@ -1,8 +1,8 @@
 // Keeps the requests of a *confined* key inside its realm (README.md, cairn-keys(7)). One reactor
 // thread; nothing here waits.
 //
-// One check before a request is enough, even if the request then waits. The reason is that an inode
-// never leaves its realm, and its number is never used again.
+// Each request is checked once, before it runs. The result stays valid even if the request then
+// waits, because inodes never leave their realm and inode numbers are never reused.
 #pragma once
 
 #include "common/cluster/client_keys.h"
@@ -10,8 +10,8 @@
 
 namespace cairn::mds {
 
-// Errors: kAccess if the request names an inode outside `realm`, kPermission if it concerns the
-// whole cluster, kStale if it asks about an inode that does not exist.
+// Errors: kAccess if the request names an inode outside `realm`, kPermission if the request
+// concerns the whole cluster, kStale if the request asks about an inode that does not exist.
 Result<void> checkInRealm(StateMachine& state, InodeId realm, schema::MdsRequest::Reader request);
 
 // Adds a permit for each chunk in the reply. Requires: the request has passed checkInRealm().

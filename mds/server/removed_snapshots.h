@@ -1,8 +1,11 @@
-// Frees removed snapshots in the background, and keeps a restore from passing them off as intact.
+// Frees removed snapshots in the background. If a restore of the metadata brings a removed snapshot
+// back, renames that snapshot to show that its data may have changed.
 //
-// Once a snapshot is removed, clients overwrite the chunks that it had frozen. An older dump still
-// has the snapshot, which would show these newer bytes. So each removal goes into the journal
-// beside the dumps, and a restored MDS renames the snapshots that it finds there.
+// Once a snapshot is removed, its chunks may stop being frozen, and clients can then overwrite
+// them. But an older *dump* (a backup of the metadata) still contains the snapshot. After a restore
+// of that dump, the snapshot would show the new data. So the MDS records each removal in a journal
+// (MoveJournal), which is stored beside the dumps. If a restored snapshot is listed in the journal,
+// the MDS renames it to `removed.NUMBER.NAME`.
 //
 // One reactor thread. The constructor's arguments must outlive the object.
 #pragma once
@@ -24,8 +27,8 @@ class RemovedSnapshots {
   Task<void> run(const Event& stopped);
   // Call after each removal, and after `stopped` is set.
   void kick() { work_.set(); }
-  // Call when the metadata has gone back to an earlier state. The new names are durable on success,
-  // and later calls then do nothing.
+  // Renames the removed snapshots that have come back. Call when the metadata has gone back to an
+  // earlier state. Once a call has succeeded, the new names are durable and later calls do nothing.
   Task<Result<void>> renameRevived();
 
  private:

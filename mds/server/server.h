@@ -71,8 +71,8 @@ struct ServerOptions {
   // Called once when the log or the database has failed: the daemon must exit.
   std::function<void(const Error&)> onFatal;
 
-  // Returns a copy of `backup` whose reserve is twice ServerOptions::reserve. A dump must leave
-  // more free space than the metadata itself needs.
+  // Returns a copy of `backup` whose reserve is twice ServerOptions::reserve. So on a disk that is
+  // filling up, dumps fail before the MDS has to refuse new metadata.
   [[nodiscard]] BackupOptions dumps() const;
 };
 
@@ -237,7 +237,8 @@ class Server final : public RpcHandler {
   void applied(schema::Command::Reader command, const Applied& result);
   void afterGroup();
   Task<void> tick();
-  // The Attr.dataFence for files whose data may just have changed without a commit.
+  // Returns a new value for Attr.dataFence (data_fences.h). This is the epoch of the newest fence,
+  // or a random number while the MDS searches for the newest cluster map.
   MapEpoch dataFence();
   Task<void> watchSpace();
   Task<void> keepProgress();

@@ -1,8 +1,10 @@
-// Finds the directories below which two states of a tree may differ, without walking the tree.
+// Compares two states of a directory tree, for example two snapshots, without walking the tree. The
+// result lists each directory whose subtree may have changed.
 //
-// The first change of an inode after a snapshot saves a version (versions.h), and each snapshot has
-// an index of its versions. Adding or removing a name also changes an inode: that of the directory.
-// So these indexes lead to every difference.
+// When an inode first changes after a snapshot, the MDS saves the old record as a *version*
+// (versions.h). Each snapshot has an index of its versions. Adding or removing a name changes the
+// directory's inode, so that inode is saved too. The indexes are therefore enough to find every
+// difference.
 #pragma once
 
 #include <set>
@@ -11,7 +13,8 @@
 
 namespace cairn::mds {
 
-// One page of the result. It may include directories without a change, or outside the tree.
+// One page of the result. The page may also include unchanged directories, and directories that are
+// outside the tree.
 struct ChangedDirectories {
   struct Cursor {
     uint64_t snapshot = 0;  // a snapshot number; 0 before the first page and after the last

@@ -72,8 +72,8 @@ struct Inode {
   // The end of the space that fallocate(2) has reserved. Has no meaning unless it is above `size`.
   uint64_t allocatedEnd = 0;
   uint64_t trashNames = 0;  // the number of this inode's names that are in the trash
-  // A file may have several trash entries. Only this entry counts the file's size in
-  // TrashBin::bytes.
+  // A file may have several trash entries. The file's size is added to TrashBin::bytes only once,
+  // for the entry `mainEntry`.
   TrashRef mainEntry;
   uint64_t trashEntries = 0;  // directories: the number of their entries that are in the trash
   // The top directory of the inode's realm (mds/server/README.md); 0: none. Once set, it never

@@ -93,8 +93,9 @@ struct State {
   //   - It has condemned chunks (see `condemned`).
   // The background command `purge` frees such inodes and chunks in steps. This map gives each
   // orphan's *holders*: the sessions that may still have the unlinked inode open. The inode is
-  // freed only when it has no holders. The map is a copy of the database's orphan records: the MDS
-  // lists the orphans often, and the tombstones of freed orphans make a scan in LevelDB slow.
+  // freed only when it has no holders. The map is a copy of the database's orphan records. The copy
+  // exists because the MDS lists the orphans often. A scan in LevelDB would be slow, because freed
+  // orphans leave tombstones.
   std::map<InodeId, std::vector<SessionId>> orphans;
   // The orphans that have *condemned* chunks: chunks that are cut off the file but not yet freed.
   std::set<InodeId> condemned;

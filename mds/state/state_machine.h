@@ -49,8 +49,9 @@ class AuditTrail;
 
 // The version of the set of commands. Members of an MDS group refuse each other if their versions
 // differ. Increase the version with each new kind or field of a command. A new release must not
-// change the result of an existing command. The reason is that a member that catches up may apply
-// commands which the other members applied under an older release.
+// change the result of an existing command. Otherwise the members' states could differ: one member
+// may apply a command under the old release, and another member may catch up later under the new
+// release.
 inline constexpr uint32_t kCommandRules = 7;
 
 struct Dentry {
@@ -224,10 +225,10 @@ class StateMachine {
   [[nodiscard]] virtual const std::map<InodeId, Schedule>& schedules() const = 0;
   // True once Inode::parent has been filled in for all files that predate this field.
   [[nodiscard]] virtual bool parentsFilled() const = 0;
-  // Returns one page of the chunks that removing the snapshot would free. `after` is a cursor that
-  // each call updates. Start with zero, and repeat the call until `after` comes back as zero. An
-  // empty page does not mean the end. (The cursor is the log index of a command that saved old
-  // records for the snapshot.)
+  // Returns one page of the chunks that would be freed if the snapshot were removed. `after` is a
+  // cursor that each call updates. Start with zero, and repeat the call until `after` comes back as
+  // zero. An empty page does not mean the end. (The cursor is the log index of a command that saved
+  // old records for the snapshot.)
   virtual Result<std::vector<Chunk>> onlyHeldBy(uint64_t number, LogIndex& after, size_t limit) = 0;
   // Returns one page of the directories that may differ between two states of a tree. `before` is
   // an inode in a snapshot. `after` is an inode in another snapshot, or a live inode. Each call

@@ -4,9 +4,9 @@
 //
 // Besides its view, each snapshot has a *snapshot number*. These numbers count the snapshots of the
 // whole filesystem in creation order. Taking a snapshot changes no live record. A snapshot *sees* a
-// record if the record is part of the snapshot. The first change to such a record after the
-// snapshot saves the old contents as a *version*. A version is labelled with one snapshot number.
-// If snapshots 3 and 5 both see the old contents, the label is the higher number, 5
+// record if the record is part of the snapshot. When such a record first changes after the
+// snapshot, the MDS saves the old contents as a *version*. A version is labelled with one snapshot
+// number. If snapshots 3 and 5 both see the old contents, the label is the higher number, 5
 // (OpContext::snapshotOf).
 //
 // A record's field `since` holds the newest snapshot number at the time the record was written.
