@@ -29,7 +29,8 @@ class Connection final : private Completion {
   // Runs `work` on the thread, concurrently with other calls, and waits for its end. So the work
   // may use the caller's memory.
   Outcome<int64_t> run(const Work& work);
-  // Stops the thread at a point where it holds no lock, until resume(). One caller at a time.
+  // Suspends the thread until resume() is called. The suspended thread holds no lock. One caller at
+  // a time.
   void pause();
   void resume() { resumed_.post(); }
 

@@ -1,5 +1,6 @@
 // Resolves paths as path_resolution(7) describes, with the cluster's root as both the root and the
-// working directory. Views are not entered: only their engines may touch the files in them.
+// working directory. A path cannot lead into a view: only the code that implements the view may
+// access the files stored in it.
 #pragma once
 
 #include <cstdint>

@@ -11,9 +11,10 @@
 //   - Call supersede() before this mount sets the atime explicitly, as for utimensat(2).
 //   - Call hurry() before returning the lease under which the inode was read. Another client's
 //     change waits for that lease, so the MDS applies the update before that change.
-//   - An update is not sent while this mount has changes of the inode's times that the MDS does not
-//     know yet (*uncommitted times*, Hooks::unsettled). With relatime, the MDS compares the atime
-//     with the mtime and ctime. If those two were outdated, the MDS might wrongly skip the update.
+//   - An update waits while the inode has *uncommitted times* (Hooks::unsettled). These are times
+//     that this mount has changed, but has not yet reported to the MDS. With relatime, the MDS
+//     compares the atime with the mtime and ctime. If those two were outdated, the MDS might
+//     wrongly skip the update.
 //
 // One reactor thread; the constructor's arguments outlive this object. Set `stop` and let run() end
 // before destruction.

@@ -78,8 +78,8 @@ class ChunkMap {
   void told(const Replacements& replacements);
 
   // Call when data has become durable in the chunk at `index`. The next commit makes the MDS mark
-  // the chunk as written; each chunk is reported only once. If the OSDs later lose the chunk, the
-  // mark tells readers that the chunk is lost and not a hole.
+  // the chunk as written; each chunk is reported only once. The mark lets readers distinguish a
+  // chunk that the OSDs have lost from a hole.
   void wrote(uint32_t index, ChunkAddr addr);
   [[nodiscard]] bool untold() const { return !untold_.empty(); }
   // toTell() returns the written chunks for the next commit, at most kMaxChunksPerCall.

@@ -1,8 +1,8 @@
 // The errors of one file's background flushes, like errseq_t in Linux. A sync (fsync) reports an
 // error once on every handle that was open when the error happened, regardless of which handle
-// wrote the data. A sync reports the error even if a write or close has already returned it,
-// because the application may never have seen the result of that write or close (see atWrite() and
-// atClose()). One reactor thread.
+// wrote the data. A sync reports the error even if a write or close has already returned it. The
+// reason is that the application may never have seen the result of that write or close (see
+// atWrite() and atClose()). One reactor thread.
 #pragma once
 
 #include <cstdint>

@@ -7,9 +7,10 @@
 //
 // A read needs a read lease on the inode, and a change of size or data needs a write lease
 // (lease_table.h). Each operation first calls enter() to begin using the lease. From then on, the
-// operation must not wait for an MDS request that another client could block, because that client
-// may itself be waiting for the lease. Two kinds of MDS requests are allowed: chunk lookups, and
-// requests that only the lease holder may send, such as commitWrite.
+// operation must not wait for an MDS request that another client could block. That client may
+// itself be waiting for the lease, and the two clients would deadlock. Two kinds of MDS requests
+// are allowed: chunk lookups, and requests that only the lease holder may send, such as
+// commitWrite.
 //
 // Order of locks, outermost first:
 //   the lease
@@ -27,11 +28,11 @@
 // Data is stored before its size is committed: commit() reports only bytes that are durable.
 //
 // Mappings: the kernel does not tell this client when a process modifies a mapped page. So the
-// client must already hold the write lease when it gives the kernel such a page. While a handle
-// that allows writable mappings (O_RDWR) is open, even reads into the kernel's page cache therefore
-// take the write lease. The pages are dropped when that lease is returned (lease_table.h). A
-// writable page thus exists in one mount at a time, and mappings are as coherent across mounts as
-// on one machine.
+// client must already hold the write lease when it gives the kernel such a page. Any O_RDWR handle
+// allows writable mappings. So while the file has such a handle, every read that fills the kernel's
+// page cache takes the write lease. The pages are dropped when that lease is returned
+// (lease_table.h). A writable page thus exists in one mount at a time, and mappings are as coherent
+// across mounts as on one machine.
 #pragma once
 
 #include <algorithm>
@@ -100,9 +101,9 @@ class Handle {
   bool filledPages = false;  // the kernel has read into its page cache through this handle
   bool released = false;
   bool broken = false;  // set once locks taken through this handle are lost, see FileLocks
-  // Fails if the handle's file locks were lost. Call under a lease. A valid lease shows that the
-  // session, which holds the locks, is alive. Success then means that no other client has taken
-  // over the locks.
+  // Fails if the handle's file locks were lost. Call under a lease. The locks belong to the
+  // session, and a valid lease shows that the session is alive. Success then means that no other
+  // client has taken over the locks.
   [[nodiscard]] Result<void> usable() const {
     if (broken) return fail(Errc::kIo, "the file locks of this handle were lost");
     return {};
@@ -201,9 +202,9 @@ class File : public std::enable_shared_from_this<File> {
   // Call when an OSD reports the chunk as missing; see ChunkMap::doubt().
   void doubtChunk(uint32_t index, ChunkAddr chunk) { chunks_.doubt(index, chunk); }
 
-  // Call at close(2). If the file may have holes and the MDS has no count of its stored blocks,
-  // counts them and sends the count to the MDS. If this client lacks the write lease, the count is
-  // sent later in the background.
+  // Call at close(2). Counts the file's stored blocks, and sends the count to the MDS. Does so only
+  // if the file may have holes and the MDS lacks that count. If this client lacks the write lease,
+  // the count is sent later in the background.
   Task<void> countBlocks();
   // Whether any change still has to be flushed, or sent to the MDS.
   [[nodiscard]] bool pending() const {
@@ -309,7 +310,7 @@ class File : public std::enable_shared_from_this<File> {
                                        SessionId session);
 
   // file_quota.cc
-  // True if the file may not grow to `end` without reserveQuota().
+  // True if reserveQuota() must be called before the file grows to `end`.
   [[nodiscard]] bool needsQuota(uint64_t end) const;
   // True if the quota of a user or a group may refuse the change.
   [[nodiscard]] bool needsQuota(const AttrChange& change) const;
@@ -377,8 +378,8 @@ class File : public std::enable_shared_from_this<File> {
   std::vector<Caller> writers_;  // writers that no commit has reported to the audit trail yet
   RangeLock gate_;
   // A lock on ranges of blocks, which keeps a read from seeing half of a write. A write holds the
-  // lock exclusively. A read that combines several sources (dirty bytes and stored data, or two
-  // pieces) holds the lock in shared mode.
+  // lock exclusively. A read holds the lock in shared mode if it combines dirty bytes with stored
+  // data. A read that bypasses the page cache also holds the lock if it spans two 1 MiB pieces.
   RangeLock mixing_;
   RangeLock onDisk_;
   AsyncMutex committing_;

@@ -220,7 +220,7 @@ class Filesystem {
   // is that a local write(2) may put its bytes into a cached page of such a file at any moment. A
   // reader may see those bytes only while this client holds the write lease.
   virtual Task<Result<Attr>> getattr(InodeId ino, bool toRead = false) = 0;
-  // The file's size as seen through the handle `h`, if the handle does not use the inode's size.
+  // The file's size as seen through the handle `h`; nullopt if the handle uses the inode's size.
   // For example, a draft (an unsaved version of a file in client/views) has its own size.
   [[nodiscard]] virtual std::optional<uint64_t> ownSize(const std::shared_ptr<Handle>& h) const {
     return std::nullopt;
@@ -242,7 +242,7 @@ class Filesystem {
                                   Caller caller = {}, std::shared_ptr<Handle> lock = {}) = 0;
   // If `victim` is given, unlink() and rename() remove a file's name only if the file still has the
   // inode number, size and mtime of `victim`. Otherwise they fail with kBusy. `victim` must outlive
-  // the call. It does not apply to the files that a view shows.
+  // the call. The check does not apply to the files that a view shows.
   virtual Task<Result<void>> unlink(InodeId parent, std::string name, Caller caller = {},
                                     std::shared_ptr<Handle> lock = {}, const Attr* victim = {}) = 0;
   virtual Task<Result<void>> rmdir(InodeId parent, std::string name, Caller caller = {}) = 0;
@@ -270,8 +270,8 @@ class Filesystem {
   // Fails if there is no session, or the MDS has not answered for a lease period. Sends no request.
   [[nodiscard]] virtual Result<void> health() const = 0;
   // The time of day on the MDS, as estimated from its reply to the latest keepalive. Sends no
-  // request. The estimate may step back. Returns this machine's time if the MDS has not sent its
-  // own.
+  // request. The estimate may step back. If the MDS has not sent its time, returns this machine's
+  // time.
   [[nodiscard]] virtual WallNs mdsTimeNs() const = 0;
   // A number that changes when the metadata is restored from a dump or from an old copy. Files can
   // then shrink, vanish or reappear. Sends no request: the number comes with each new session.
@@ -374,8 +374,8 @@ class Filesystem {
   virtual void recordAccesses(AccessPolicy policy) = 0;
 
   // ---- File locks, with the same guarantees as on one machine (common/schema/LOCKS.md) ----
-  // If the session expires and its locks are lost, operations on the handles that took those locks
-  // fail with kIo from then on.
+  // If the session expires, its locks are lost. If a lost lock was taken through a handle, later
+  // operations on that handle fail with kIo.
 
   // Locks or unlocks. If `wait` is given and is patient (see LockWait), the call waits until
   // conflicting locks are released. Otherwise a conflict makes the call fail with kWouldBlock.

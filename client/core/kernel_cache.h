@@ -25,10 +25,10 @@ inline uint64_t pageBytes() {
   return static_cast<uint64_t>(::getpagesize());
 }
 
-// The kernel's state of regular files: cached pages, cached sizes, and closes that the kernel has
-// not yet reported to the mount. A mount has only one KernelFiles, even if a layer (client/views)
-// wraps its Filesystem. Such a layer needs no KernelFiles of its own, because the files that it
-// adds bypass the page cache.
+// The kernel's state of regular files: cached pages, cached sizes, and close(2) calls that the
+// kernel has not yet reported to the mount. A mount has only one KernelFiles, even if a layer
+// (client/views) wraps its Filesystem. Such a layer needs no KernelFiles of its own, because the
+// files that it adds bypass the page cache.
 class KernelFiles {
  public:
   // The kernel reads only up to its cached file size. While a local write is in progress, the
@@ -52,8 +52,8 @@ class KernelFiles {
   // Write-back zeroes the part of a cached page that lies past the kernel's file size. The kernel
   // raises that size only when an append returns. So a mapped page can lose the appended bytes, and
   // its next write-back would store the zeros. The mount *guards* the appended bytes: it keeps a
-  // copy, and restores them in the data of such a write-back. After an append, do this if
-  // guardedAppend() returns a range:
+  // copy, and replaces the zeros in such a write-back with that copy. After an append, call
+  // guardedAppend(). If it returns a range, take these steps:
   //   1. Raise the kernel's size to the end of the range.
   //   2. Drop the page at the start of the range.
   //   3. Call endGuard().
@@ -64,7 +64,8 @@ class KernelFiles {
   [[nodiscard]] virtual std::optional<Append> guardedAppend(InodeId ino) const = 0;
   virtual void endGuard(InodeId ino) = 0;
   // After copy_file_range(2), the kernel discards each page that the target range touches, even a
-  // dirty one. Returns true if that could lose changes that a mapping has made outside the range.
+  // dirty one. The first and last pages may also hold bytes outside the range. Returns true if a
+  // mapping may have changed those bytes: the copy would lose the changes.
   [[nodiscard]] virtual bool copyLosesStores(InodeId ino, uint64_t from, uint64_t to) const = 0;
 
   // The byte range of a read or write request whose reply may take long. The kernel keeps the pages
@@ -158,8 +159,8 @@ class KernelCache {
   // onForget() call for `dir` ends the caching time early: when the hook completes, the kernel must
   // not have the name cached.
   // kPermanentName is a marker, not a time. It is returned for a name that a view always has, such
-  // as `.by`. The kernel caches such a name for 0.1 s, and onForget() does not wait for that. So
-  // the name can stay visible for 0.1 s after the view is removed.
+  // as `.by`. The kernel caches such a name for 0.1 s, and onForget() does not wait for that time
+  // to pass. So the name can stay visible for 0.1 s after the view is removed.
   static constexpr Duration kPermanentName = Duration::max();
   virtual Duration mayCacheName(InodeId dir, const std::string& name, InodeId ino) = 0;
 

@@ -34,9 +34,9 @@ class KernelState {
   //
   // The recall of a lease causes such an invalidation only if the kernel may have attributes or
   // pages cached (told()). So under each new lease, keepsAttrs() returns false for 1 s (kTakenUp),
-  // which gives the process time to run. That second begins when the mount first sends attributes
-  // to the kernel under the lease. Another client can change the size only after this lease has
-  // ended, and the next lease has the same delay.
+  // which gives the process time to run. This delay begins when the mount first sends attributes to
+  // the kernel under the lease. Another client can change the size only after this lease has ended,
+  // and the next lease has the same delay.
   bool keepsAttrs();
   void attrsKept() { attrsKept_ = true; }
   // Call when the kernel's cached attributes have become stale.
@@ -80,9 +80,9 @@ class KernelState {
   // back are then lost too.
   void losePages() { ++losses_; }
   [[nodiscard]] uint64_t losses() const { return losses_; }
-  // Call when the kernel writes back mapped pages. Returns true if the pages may hold changes that
-  // were made under a write lease that has since been lost; the write-back must then be rejected.
-  // `before` is the value of losses() when the write-back began.
+  // Call when the kernel writes back mapped pages. Returns true if the pages may hold changes from
+  // before the loss of a write lease. The write-back must then be rejected. `before` is the value
+  // of losses() when the write-back began.
   [[nodiscard]] bool mayBeLost(uint64_t before) const {
     return losses_ != before || losses_ != lossesDropped_;
   }

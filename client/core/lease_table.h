@@ -3,10 +3,10 @@
 // `stop` and join the scope before destruction.
 //
 // An operation that relies on a lease holds a Use object while it runs. When the MDS recalls a
-// lease, the mount *gives it up*: it returns the lease once the last Use has ended, buffered
-// changes are written back, and the kernel's cache is invalidated. Meanwhile no new Use may begin.
-// The exception is an operation that must finish before the kernel can complete the invalidation
-// (see Urgency).
+// lease, the mount *gives it up*. First, the mount waits for the last Use to end. Then it writes
+// back buffered changes and invalidates the kernel's cache. Finally, it returns the lease. During
+// these steps, no new Use may begin. The exception is an operation that must finish before the
+// kernel can complete the invalidation (see Urgency).
 //
 // Giving up a lease never waits for another client. It may wait for OSDs, and for two kinds of MDS
 // requests: chunk lookups, and requests that only the lease holder may send. The MDS answers both
@@ -69,10 +69,10 @@ class LeaseTable {
     // Whether to keep the lease even if it is unused. True if the inode is open or has buffered
     // changes.
     std::function<bool(InodeId)> keep;
-    // Called when the MDS has not replied for half a lease period. Return true if the kernel needs
-    // so long to drop its pages that it must start before the leases lapse. The table then calls
-    // the hook `lapsed` (below) right away. If the whole period passes without a reply, the table
-    // calls `lapsed` a second time.
+    // Called when the MDS has not replied for half a lease period. Dropping many of the kernel's
+    // pages takes a long time. Return true if the drop must therefore start before the leases
+    // lapse. The table then calls the hook `lapsed` (below) right away. If the whole period passes
+    // without a reply, the table calls `lapsed` a second time.
     std::function<bool()> lapsesEarly;
     // Called when the leases lapse: the MDS has not replied for a whole lease period. Nothing
     // cached may be served until the leases are valid again. The MDS's next reply makes the leases

@@ -120,8 +120,8 @@ class MdsOps {
                               bool dropSgid, Caller caller);
   Task<Result<void>> removexattr(InodeId ino, std::string name, Caller caller);
   Task<Result<Capacity>> statfs(InodeId ino);
-  // Reserves quota for the file to grow to `size`, and by up to `slack` bytes more. Returns the
-  // size that the file may grow to.
+  // Reserves quota so that the file can grow to `size`. May reserve up to `slack` extra bytes.
+  // Returns the size that the file may grow to.
   // Requires: the write lease is in use. Errors: kQuota.
   Task<Result<uint64_t>> reserveQuota(Clock& clock, InodeId ino, uint64_t size, uint64_t slack);
   // Lowers the file's reservation to `size`.
@@ -149,10 +149,10 @@ class MdsOps {
   // Cancels the waiting lock request `id`. If `once` is set, makes a single attempt; otherwise
   // retries until the MDS replies.
   Task<Result<void>> cancelLock(uint64_t id, bool once);
-  // Answers a *probe* (Session::Hooks::onLockProbe). The MDS sends a probe to a lock's holder
-  // before it reports a conflict with that lock, because the holder may already have closed the
-  // file. The answer says that the MDS has received all unlocks of the inode that began before the
-  // probe (common/schema/LOCKS.md).
+  // Answers a *probe* (Session::Hooks::onLockProbe). Before the MDS reports a conflict with a lock,
+  // it sends a probe to the lock's holder. The reason is that the holder may already have closed
+  // the file. The answer says that the MDS has received all unlocks of the inode that began before
+  // the probe (common/schema/LOCKS.md).
   Task<Result<void>> lockProbed(InodeId ino, uint64_t serial);
   // Requires: `count` is at most kMaxChunksPerCall.
   Task<Result<ChunkList>> chunks(InodeId ino, uint32_t first, uint32_t count);

@@ -48,8 +48,8 @@ class NameCache {
 
   // Create a Change before sending a mutation, and keep it until the reply is read. The Change ends
   // with done() or with its destructor. The cache then forgets the attributes of the affected
-  // inodes. The cache also forgets the affected names, unless the call of done() gives the inode
-  // that each name refers to afterwards.
+  // inodes. An affected name can stay in the cache only if the caller passes the name's new inode
+  // to done().
   class Change {
    public:
     struct Name {

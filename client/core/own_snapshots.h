@@ -1,4 +1,4 @@
-// Finds out whether snapshots keep a directory from being removed.
+// Finds out whether snapshots prevent the removal of a directory.
 #pragma once
 
 #include "client/core/filesystem.h"

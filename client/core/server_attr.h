@@ -23,8 +23,8 @@ struct ServerAttr : Attr {
   // For a sparse file, the number of stored 4 KiB blocks. Empty if the blocks have not been counted
   // since the file's last change.
   std::optional<uint64_t> blocks;
-  // A map epoch that rises when a client that may have written the file expires. Empty if the MDS
-  // does not send this field.
+  // A map epoch. It rises when a client's session expires, if that client may have written the
+  // file. Empty if the MDS does not send this field.
   std::optional<MapEpoch> dataFence;
 };
 

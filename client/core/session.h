@@ -120,8 +120,8 @@ class Session {
   Task<Result<InMessage>> attempt(const Fill& fill, SessionId session, uint64_t seq,
                                   Duration timeout, bool onlyIfDone = false);
   Task<Result<void>> reclaim(RpcClient& client);
-  // `expired` is the id of a session that has expired, or 0. Opens a new session if that session is
-  // still the current one, or if no session is open.
+  // `expired` is the id of a session that has expired, or 0. Opens a new session if `expired` is
+  // still the current session, or if no session is open.
   Task<Result<void>> renew(SessionId expired, Duration patience);
   Task<Result<void>> openNew(Duration patience);
   void identify(SessionId id);

@@ -38,8 +38,9 @@ class Asker {
   pid_t pid_;
 };
 
-// The supplementary groups of `caller`, which must be waiting for a reply. Null if proc(5) shows no
-// thread of that process with the caller's uid.
+// The supplementary groups of `caller`, which must be waiting for a reply. They are read from a
+// thread of that process that has the caller's uid. Returns nullopt if proc(5) shows no such
+// thread.
 std::optional<std::vector<uint32_t>> supplementaryGroups(const Caller& caller);
 
 }  // namespace cairn::client

@@ -16,16 +16,17 @@ constexpr unsigned kSyncMount = _IO(0xCA, 1);
 // An ioctl(2) on a directory: Trash::list(). Errors: ENOTTY as above.
 constexpr unsigned kListTrash = _IOWR(0xCA, 2, TrashPage);
 
-// An ioctl(2) on any file or directory: Filesystem::ownerUsage(). Errors: EPERM unless the caller
-// is root, the user in QuotaUsage::owner, or a member of the group in that field; ENOTTY as above.
+// An ioctl(2) on any file or directory: Filesystem::ownerUsage(). QuotaUsage::owner names a user or
+// a group. The caller must be that user, a member of that group, or root. Errors: EPERM for any
+// other caller; ENOTTY as above.
 constexpr unsigned kOwnerUsage = _IOWR(0xCA, 3, QuotaUsage);
 
 // An ioctl(2) on any file or directory: Filesystem::diskCacheStats(). Errors: ENOTTY as above.
 constexpr unsigned kDiskCacheStats = _IOR(0xCA, 4, DiskCacheStats);
 
 // Names for setxattr(2) on a directory: Trash::restore() and Trash::purge(). The value is the
-// request, and no attribute is stored. These commands are not ioctls, because a read-only bind
-// mount would not block an ioctl.
+// request, and no attribute is stored. These commands use setxattr(2) so that a read-only bind
+// mount blocks them. Such a mount would let an ioctl through.
 constexpr const char* kRestoreFromTrash = "system.cairn.trash.restore";
 constexpr const char* kPurgeFromTrash = "system.cairn.trash.purge";
 

@@ -81,7 +81,7 @@
 
 namespace cairn::client {
 
-// An open file. The kernel refers to it by its address, in fuse_file_info.fh.
+// An open file. The kernel identifies it by the address of this object, in fuse_file_info.fh.
 struct OpenFile {
   OpenFile(const Filesystem::Opened& opened, int openFlags)
       : handle(opened.handle),
@@ -135,8 +135,8 @@ class FuseEdge {
   void quit();
   [[nodiscard]] bool mounted() const { return mounted_; }
   // The closed files whose RELEASE has not arrived. The kernel drops the queued RELEASEs when it
-  // ends the mount. The result is empty after quit(), because a program that has closed one
-  // descriptor of a file may then still hold another.
+  // ends the mount. The result is empty after quit(), because quit() can end a mount that is still
+  // in use. A file that seems closed may then still be open through a second descriptor.
   [[nodiscard]] std::vector<std::shared_ptr<Handle>> unreleased() const;
 
   // Call for each reply to the kernel. Returns true only for the first reply, which answers INIT.
@@ -154,9 +154,10 @@ class FuseEdge {
   KernelCache& cache;
   Processes processes;
 
-  // The kernel requires the node id 1 for the top of a mount. So that directory and the root of the
-  // filesystem swap their numbers. The id in a request's header is translated when the request is
-  // read. A handler must translate any other id that can name a directory. st_ino stays as it is.
+  // The kernel requires the node id 1 for the top of a mount. The top directory therefore swaps its
+  // number with the root of the filesystem. The id in a request's header is translated when the
+  // request is read. A handler must translate any other id that can name a directory. st_ino stays
+  // as it is.
   [[nodiscard]] uint64_t nodeOf(InodeId ino) const {
     return (ino == top_ ? kRootInode : ino == kRootInode ? top_ : ino).value;
   }

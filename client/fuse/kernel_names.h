@@ -1,9 +1,9 @@
 // Tracks the directories in which the kernel may have names cached. One reactor thread.
 //
 // The kernel may cache an existing name for kTimeout. Resolving a path then costs one request,
-// instead of one for each directory. A cached name cannot be invalidated safely (edge.h). So before
-// the mount gives a directory's lease back to the MDS, the mount stops letting the kernel cache
-// names, and waits until the names already cached in that directory expire.
+// instead of one for each directory. A cached name cannot be invalidated safely (edge.h). So the
+// mount takes two steps before it gives a directory's lease back to the MDS. First, it turns off
+// the caching of further names. Then it waits until the directory's cached names expire.
 //
 // A name's timeout starts when the requesting thread *consumes* the lookup's reply, that is, runs
 // again and processes the reply in the kernel. If the thread gets no CPU, this can happen long

@@ -16,9 +16,9 @@ struct MountLine {
   std::string directory;  // where it is mounted
   std::string options;    // the mount's options, then the filesystem's options
   std::string type, source;
-  // Empty if the mount shows the whole Cairn filesystem. Otherwise, the path that was given after
-  // the servers. That path may have been renamed since, and is relative to the realm of the mount's
-  // key.
+  // Empty if the mount shows the whole Cairn filesystem. Otherwise, the "/PATH" of the
+  // "HOST:PORT:/PATH" that was mounted. That path may have been renamed since, and is relative to
+  // the realm of the mount's key.
   std::string subdirectory;
 
   [[nodiscard]] bool isCairn() const { return type == "fuse.cairn"; }

@@ -32,7 +32,7 @@ struct MountOption {
   Effect effect = Effect::kNone;
   unsigned long set = 0, clear = 0;
   // The text for the man page. A row without text is listed together with the next row that has
-  // text, as "nosuid" is with "symfollow".
+  // text. For example, "nosuid" shares the text of "symfollow".
   std::string_view text = {};
 };
 

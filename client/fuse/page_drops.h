@@ -13,8 +13,8 @@
 // thread of the thread pool. After a walk has begun, a request may lock a page and start waiting.
 // The walk may then get stuck at that page, so a new walk starts and skips the page. The old walk
 // is *superseded*: it ends after its current span. Each new walk occupies one more thread. But one
-// new walk can be enough for many requests, because a walk skips the pages of all requests that are
-// waiting when the walk starts.
+// new walk can be enough for many requests. It skips the pages of all requests that are waiting
+// when it starts.
 //
 // One reactor thread; join `scope` before destroying this object.
 #pragma once

@@ -7,10 +7,11 @@
 // FALLOCATE and COPY_FILE_RANGE have no such flag. For these requests the mount clears the bits
 // unless the caller is root.
 //
-// overlayfs passes a request on with the rights of the user who mounted the overlay, so the flag is
-// missing. The mount therefore looks up the caller's capabilities itself: for each truncation, and
-// for writes to a file with set-id bits. The mount recognizes those writes because the kernel first
-// sends a SETATTR that sets no attribute.
+// overlayfs forwards a request with the rights of the user that mounted the overlay. The kernel
+// checks those rights instead of the caller's rights, so the flag can be missing. The mount
+// therefore looks up the caller's capabilities itself: for each truncation, and for writes to a
+// file with set-id bits. The mount recognizes those writes because the kernel first sends a SETATTR
+// that sets no attribute.
 //
 // A new access ACL can clear the setgid bit. Since Linux 5.13 the kernel can flag that too, in a
 // longer form of SETXATTR (FUSE_SETXATTR_EXT) that libfuse 3.14 cannot parse.
