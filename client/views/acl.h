@@ -24,8 +24,8 @@ std::string aclWithMode(std::string_view acl, uint32_t mode);
 uint32_t withheldFromGroup(std::string_view acl);
 
 // True if `user` has `right` (R_OK or W_OK) on a file with this owner, group, mode and access list.
-// If the user's groups are not known, true only if the user has the right regardless of those
-// groups.
+// If the user's supplementary groups are unknown, the result is true only if every possible set of
+// groups would give the user this right.
 bool permits(uint32_t uid, uint32_t gid, uint32_t mode, std::string_view acl,
              const Credentials& user, uint32_t right);
 

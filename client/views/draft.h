@@ -53,8 +53,9 @@ class Draft : public OpenItem {
 
   // The number of writes and truncations.
   [[nodiscard]] uint64_t changes() const { return changes_; }
-  // If every change since the open or the last successful commit was an append, returns the offset
-  // of the first appended byte in commit()'s `bytes`; otherwise null. Always 0 for a stream.
+  // Describes the changes since the last successful commit, or since the open if no commit has
+  // succeeded. If all these changes were appends, returns the offset of the first appended byte in
+  // commit()'s `bytes`. Otherwise returns null. Always 0 for a stream.
   [[nodiscard]] std::optional<uint64_t> appendedFrom() const { return appendedFrom_; }
   // Call only from a commit() that is about to fail. All later writes and truncations then fail
   // with that commit's error.

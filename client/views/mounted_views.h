@@ -155,8 +155,8 @@ class MountedViews final : public Filesystem, private KernelCache {
   static constexpr uint64_t kDerivedBit = 1ull << 63;
   static bool isDerived(InodeId ino) { return (ino.value & kDerivedBit) != 0; }
   [[nodiscard]] bool isShown(InodeId ino) const { return isDerived(ino) || places_.contains(ino); }
-  // Returns the view at `directory`, or null. This function never loads a view: noted() has already
-  // done that when the kernel looked the directory up.
+  // Returns the view at `directory`, or null. This function never loads a view, because noted()
+  // loads each view when the kernel looks up the view's directory.
   [[nodiscard]] ViewPtr viewAt(InodeId directory) const {
     auto at = views_.find(directory);
     return at == views_.end() ? nullptr : at->second;

@@ -56,8 +56,9 @@ inline bool isShared(const Attr& directory) {
 }
 
 // True if `user` has the permission `right` (R_OK or W_OK) on `file`. The view opens files with the
-// rights of the mount, not those of `user`. So the view must call this function whenever the kernel
-// has checked the user's permission only on the collection, and not on `file`.
+// rights of the mount, not those of `user`. For some requests, the kernel checks the user's
+// permission only on the collection, not on `file`. The view must call this function for those
+// requests.
 bool mayAccess(const Credentials& user, const Metadata& file, uint32_t right);
 
 // Calls `job(i)` for each i from 0 to count - 1, several calls at a time. Stops at the first error,

@@ -1,6 +1,7 @@
-// A *collection* is a directory of JSON documents, and its changes are committed to a log. Stage
-// renames and unlinks files in that directory, so that the directory matches the log. A *step* is
-// one transaction, and a *turn* is a batch of steps that share one append to the log (kv/store.h).
+// A *collection* is a directory of JSON documents, and its changes are committed to a log. The
+// class Stage renames and unlinks files in that directory, so that the directory matches the log. A
+// *step* is one transaction, and a *turn* is a batch of steps that share one append to the log
+// (kv/store.h).
 // A turn does three things, in this order:
 //   - It *stages* its new files: it links them into the directory `.cairn/staged`.
 //   - It appends a log record that lists the changed names. This append is the commit.

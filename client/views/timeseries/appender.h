@@ -57,11 +57,11 @@ class Appender {
 
   AsyncMutex writing_;
   NumberCache numbers_;
-  // `log_` is the log number, and `retirements_` is the counter Catalog::retirements, both as of
-  // the last enterLog(). A series is *retired* when the last of its samples and roll-ups
-  // (aggregates of samples) are deleted from the compacted data; the counter then grows. If
-  // enterLog() sees that the counter has grown, it prunes `numbers_`, the cache of SeriesIds. Only
-  // the series that have compacted data stay in the cache.
+  // enterLog() saves the log's number in `log_`, and the counter Catalog::retirements in
+  // `retirements_`. A series is *retired* when the last of its samples and roll-ups (aggregates of
+  // samples) are deleted from the compacted data; the counter then grows. If enterLog() sees that
+  // the counter has grown, it prunes `numbers_`, the cache of SeriesIds. Only the series that have
+  // compacted data stay in the cache.
   uint64_t log_ = 0, retirements_ = 0;
   std::vector<Sample> samples_;
 };

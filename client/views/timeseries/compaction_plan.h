@@ -48,9 +48,9 @@ struct Circumstances {
   // identified by its first table, as in runsWithDeletions().
   std::set<TableId> runsToPurge = {};
   bool indexMayShrink = false;  // true if the index may hold names of retired series
-  // If true, Job::kMergeIndex and Job::kShrinkIndex are put off. If kShrinkIndex alone might bring
-  // the view within its size limit (Settings::maxBytes), dropping data to meet that limit is put
-  // off too.
+  // If true, Job::kMergeIndex and Job::kShrinkIndex are put off. Sometimes kShrinkIndex alone might
+  // bring the view within its size limit (Settings::maxBytes). In that case, the jobs that drop
+  // data to meet the limit are put off too.
   bool noRoomForIndex = false;
   // If true, Job::kMergeWindow and Job::kRollUp are put off, unless retention or the size limit
   // needs them to free space.
@@ -68,9 +68,11 @@ std::vector<TableId> expendableBlocks(const Catalog& catalog, const Circumstance
 std::optional<Job> nextRetentionJob(const Catalog& catalog, const Circumstances& now);
 // Returns the first table of each run that still holds deleted series.
 std::set<TableId> runsWithDeletions(const Catalog& catalog);
-// Returns a *required* job: a retention job, or a job that rewrites one of `now.runsToPurge`. While
-// runs outside that set hold deleted series, the function returns no job for the size limit.
-// Without this exception, continual deletions could produce required jobs without end.
+// Returns a *required* job: a retention job, or a job that rewrites one of `now.runsToPurge`.
+// Retention jobs enforce the age limits and the size limit.
+// Exception: the size limit is skipped while a run outside `now.runsToPurge` holds deleted series.
+// To enforce that limit, a job would first have to rewrite the run. Continual deletions could then
+// produce required jobs without end.
 std::optional<Job> nextRequiredJob(const Catalog& catalog, const Circumstances& now);
 // Returns a required job if there is one; otherwise any other job that is due.
 std::optional<Job> nextJob(const Catalog& catalog, const Circumstances& now);

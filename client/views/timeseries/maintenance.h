@@ -20,11 +20,13 @@ class Maintenance {
   // too many logs await compaction (LogLimits::maxLogs), this call waits for a compaction instead
   // of returning kBusyTryLater. If that compaction fails, the call returns the compaction's error.
   Task<Result<uint64_t>> openLog();
-  // Compacts everything that was written before the call, as far as possible. If writers fill a
-  // log meanwhile, the call still applies retention and erases the samples that were deleted before
-  // the call, but leaves other merges to the background task. If samples that were deleted during
-  // the call must be erased before the size limit can be enforced, the call leaves that limit to
-  // the background task too.
+  // Compacts everything that was written before the call, as far as possible. If writers fill a log
+  // during the call, the call does less:
+  //   - It still applies retention, and still erases the samples that were deleted before the call.
+  //   - It leaves other merges to the background task.
+  //   - It may also leave the size limit (Settings::maxBytes) to the background task. This happens
+  //     if the compacted data still holds samples that were deleted during the call. Those samples
+  //     must be erased before the limit is enforced.
   Task<Result<void>> compact();
   // Requires: `Store::closing` is set.
   Task<void> stop();
