@@ -39,7 +39,8 @@ class HttpConnection final : Timer {
   // empty. Errors: kInvalid for bad syntax, kUnavailable if the peer is gone.
   Task<Result<size_t>> read(MutBytes into);
 
-  // Sends a whole reply. A reply to HEAD gets the length of `body`, but not `body` itself.
+  // Sends a whole reply. A reply to a HEAD request states the length of `body`, but omits `body`
+  // itself.
   Task<void> reply(int status, HttpFields fields, std::string body = {});
   // Starts a reply, whose body follows in calls of send(). The first send() also sends the status
   // line and headers, so call send() even for an empty body. If `length` is not given, end the body

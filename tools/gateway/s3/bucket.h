@@ -48,7 +48,8 @@ class Bucket {
   // Reads the bucket's versioning settings. Needs no request to the MDS if the bucket's directory
   // has no extended attributes.
   Task<Outcome<Versioning>> versioning();
-  // The directory that holds the keys which begin with `path` and have no further '/'.
+  // Finds the directory for the key prefix `path`. For example, "a/b/" gives the directory a/b,
+  // which holds the key "a/b/c".
   Task<Outcome<std::optional<Attr>>> directoryOf(std::string path);
   // Errors: kNoSuchKey.
   Task<Outcome<Object>> object(std::string key, bool open);
@@ -79,9 +80,9 @@ class Bucket {
   Task<Outcome<File>> openLocks();
   // Returns the bucket's kWorkDirectory, and makes it if necessary.
   Task<Outcome<Attr>> workDirectory();
-  // Removes everything below the bucket's directory. Fails with kBucketNotEmpty, before any change,
-  // if the bucket has a snapshot, an object, a version, or an entry that is not a plain directory,
-  // such as a view.
+  // Removes everything below the bucket's directory. First checks that the bucket holds only plain
+  // directories. If the check finds a snapshot, an object, a version or any other entry (such as a
+  // view), the call changes nothing and fails with kBucketNotEmpty.
   Task<Outcome<void>> clear();
 
  private:

@@ -35,12 +35,13 @@ struct Call {
   [[nodiscard]] std::string versionId() const {
     return std::string(request.parameter("versionId"));
   }
-  // True if the request asks to bypass a governance retention, and its access key may do so.
+  // True if the request asks to bypass a retention in governance mode (protection.h), and the
+  // request's access key has the right to bypass it.
   [[nodiscard]] bool bypassesGovernance() const;
   // Finds the object version that the request names, without opening its file.
   Task<Outcome<Object>> object();
-  // Fails with kInvalidRequest if the object that the request names cannot have a retention or a
-  // legal hold.
+  // Checks that the request's object can have a retention or a legal hold. Errors: kInvalidRequest
+  // if the bucket has no object lock, or if the key ends in '/'.
   Task<Outcome<void>> checkProtectable();
   // The protection that the headers ask for. Errors: those of checkProtectable().
   Task<Outcome<Protection>> protection();
@@ -54,7 +55,8 @@ struct Call {
   Task<Outcome<Record>> receive(File draft, Record record);
   // The headers that acknowledge a stored payload.
   [[nodiscard]] HttpFields receipt(const Record& record) const;
-  // Opens the object that x-amz-copy-source names, and checks the conditions on it.
+  // Opens the object given in the header x-amz-copy-source. Checks that this object meets the
+  // request's conditions for the source.
   Task<Outcome<Object>> copySource();
   // Writes all of `source` to `draft` at `offset`. Shares blocks where possible.
   Task<Outcome<void>> copy(const Object& source, File draft, uint64_t offset);

@@ -25,8 +25,9 @@ class History {
   static Task<Outcome<History>> lock(Bucket& bucket, std::string key);
 
   [[nodiscard]] const Versioning& versioning() const { return versioning_; }
-  // versions(), find() and object() are valid only until the first change through this History. The
-  // versions are newest first; the first one is the current file or a marker.
+  // versions(), find() and object() are valid only until the first change through this History.
+  // versions() is sorted from newest to oldest. Its first element is the current file or a delete
+  // marker.
   [[nodiscard]] const std::vector<Version>& versions() const { return versions_; }
   [[nodiscard]] std::optional<Version> find(std::string_view id) const;
   // An empty `id` means the latest version. Errors: kNoSuchKey, kNoSuchVersion; kMethodNotAllowed
@@ -36,13 +37,15 @@ class History {
   // push(), pushMarker() and remove() require: versioning is not off, and the key does not end in
   // '/'.
 
-  // Makes a sealed draft the current version. Errors: those of Bucket::publish().
+  // Publishes `draft`, a finished file without a name (Store::seal), as the current version.
+  // Errors: those of Bucket::publish().
   Task<Outcome<void>> push(File draft, Conditions conditions);
   // Hides the key behind a new marker, and returns the marker's id.
   Task<Outcome<std::string>> pushMarker(Conditions conditions);
-  // Removes a version for good. If it was the latest, the next older version takes its place.
-  // Errors: kNoSuchVersion; kAccessDenied if the version is protected; kPathConflict if another
-  // entry, such as a directory, keeps the older version from returning to the key's path.
+  // Removes a version permanently. If it was the latest, the next older version takes its place.
+  // Errors: kNoSuchVersion; kAccessDenied if the version `id` is protected; kPathConflict if the
+  // older version must return to the key's path, but that path is blocked, for example by a
+  // directory.
   Task<Outcome<void>> remove(std::string id, bool bypassGovernance);
   // Reads the versions again. Mounts do not take the lock, so the current version may have changed.
   Task<Outcome<void>> load();

@@ -52,8 +52,9 @@ struct Lifecycle {
 
   // Only keys with one of these prefixes can expire. The prefixes do not overlap.
   [[nodiscard]] std::vector<std::string> prefixes() const;
-  // `versions` are those of `key`, newest first. Returns the indexes of the expired ones, oldest
-  // first. A marker at index 0 expires only if it is the key's only version.
+  // `versions` lists the versions of `key`, newest first. Returns the indexes of the expired
+  // versions, oldest first. A delete marker at index 0 expires only if it is the key's only
+  // version.
   [[nodiscard]] std::vector<size_t> expired(std::string_view key,
                                             std::span<const VersionFacts> versions,
                                             int64_t nowMs) const;

@@ -69,7 +69,7 @@ class Listing {
 class PausedListings {
  public:
   void keep(std::string id, Listing listing, TimePoint now);
-  // Returns the listing only if it continues exactly as `query` asks.
+  // Returns the listing `id` only if its Listing::rest() equals `query`.
   std::optional<Listing> take(std::string_view id, const Listing::Query& query, TimePoint now);
 
  private:

@@ -27,8 +27,8 @@ class Payload {
   // Checks the headers that describe the body. Call this first. If the body has more than
   // `mostBytes`, either this call or next() fails with kEntityTooLarge.
   Outcome<void> begin(uint64_t mostBytes);
-  // Returns the next piece of the body, or an empty buffer after the last piece. The pieces are
-  // verified only once the empty buffer is returned: do not act on them earlier.
+  // Returns the next piece of the body, or an empty buffer after the last piece. Do not act on the
+  // pieces until next() has returned the empty buffer. Before that, they may be unverified.
   Task<Outcome<Buffer>> next();
 
   // These two require that next() has returned the empty buffer.

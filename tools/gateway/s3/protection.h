@@ -20,8 +20,9 @@ struct Retention {
 
   // Parses the body of PutObjectRetention.
   static Outcome<Retention> parse(std::string_view body, int64_t nowMs);
-  // Fails with kAccessDenied if this retention is in force, and `next` is shorter or has another
-  // mode. If `bypass` is true, a retention of the mode kGovernance allows any `next`.
+  // Checks that `next` may replace this retention. While this retention is in force, `next` must
+  // have the same mode and must not end earlier. A violation fails with kAccessDenied. If `bypass`
+  // is true, a retention of the mode kGovernance allows any `next`.
   [[nodiscard]] Outcome<void> allows(const Retention& next, int64_t nowMs, bool bypass) const;
 };
 
@@ -45,7 +46,7 @@ struct Protection {
 Task<Outcome<Protection>> protectionOf(Store& store, InodeId ino);
 
 // Replaces the inode's protection `old` by `next`. Durable when it completes.
-// Requires: the inode is a draft, or its key is locked (history.h).
+// Requires: the inode has no name yet (Store::draft), or its key is locked (history.h).
 Task<Outcome<void>> protect(Store& store, InodeId ino, Protection old, Protection next);
 
 }  // namespace cairn::s3

@@ -9,8 +9,9 @@
 
 namespace cairn::s3 {
 
-// Verifies the signatures of one request in their order: first that of the head, then those of the
-// body's chunks and trailers. Each later signature covers the one before it.
+// Verifies the signatures of one request in order. The signature of the *head* (the request line
+// and the headers) comes first. The signatures of the body's chunks and trailers follow. Each of
+// these later signatures also covers the previous signature.
 class Signatures {
  public:
   // `scope` is DATE/REGION/s3/aws4_request.

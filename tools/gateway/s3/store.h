@@ -1,5 +1,5 @@
-// The file operations that S3 requests are made of. A Store belongs to one request, and runs on the
-// reactor's thread. It follows no symbolic link and enters no view.
+// The file operations with which the gateway serves S3 requests. A Store belongs to one request,
+// and runs on the reactor's thread. It follows no symbolic link and enters no view.
 #pragma once
 
 #include <list>
@@ -41,7 +41,7 @@ inline bool plainDirectory(const Attr& attr) {
 inline constexpr int kMostAttempts = 32;
 std::unexpected<Fault> keepsChanging();
 
-// The state that the stores of all requests share.
+// State that is shared by all Store objects.
 struct Pending {
   explicit Pending(Reactor& reactor) : closes(reactor) {}
   TaskScope closes;  // the tasks that close files
@@ -58,8 +58,8 @@ class Store {
   Task<Outcome<std::optional<Attr>>> find(InodeId parent, std::string name);
   Task<Outcome<std::optional<Attr>>> findDirectory(InodeId parent, std::string name);
   Task<Outcome<std::optional<Record>>> recordOf(InodeId ino);
-  // Finds a regular file, or a directory that has a record. If `name` ends in '/', finds only the
-  // directory; otherwise only the file.
+  // If `name` ends in '/', finds only a directory that has a record (record.h). For any other name,
+  // finds only a regular file.
   Task<Outcome<std::optional<Object>>> object(InodeId parent, std::string name, bool open);
   Task<Outcome<std::optional<Object>>> object(InodeId ino, bool open);
   // The names in a directory that begin with `prefix`, in no order.

@@ -17,7 +17,8 @@ using Tags = std::map<std::string, std::string>;
 
 inline constexpr size_t kMostObjectTags = 10, kMostBucketTags = 50;
 
-// "KEY=VALUE&KEY=VALUE", percent-encoded: the stored form, and that of the header x-amz-tagging.
+// Returns "KEY=VALUE&KEY=VALUE", percent-encoded. Tags are stored in this form, and the header
+// x-amz-tagging uses the same form.
 std::string encodeTags(const Tags& tags);
 // These three fail with kInvalidTag for more than `most` tags, a repeated key, or a key or value
 // that is too long.

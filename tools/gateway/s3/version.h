@@ -5,8 +5,8 @@
 //   - The key's *history* is a directory with one *entry* for each other version or delete marker.
 //   - The *version tree* holds the histories. Its directories are *mirrors* (unrelated to
 //     `cairn mirror`): each stands for the bucket's directory with the same path.
-//   - If a key has no current file, and its newest entry is not a delete marker, a marker is
-//     *implied*: clients see the marker, although it is not stored.
+//   - An *implied* delete marker is visible to clients, but is not stored. A key has such a marker
+//     if its current file is missing and its newest entry is a version with data.
 #pragma once
 
 #include <string>
@@ -33,7 +33,8 @@ struct Version {
   [[nodiscard]] bool implied() const { return marker && entry.empty(); }
   // The name that the version should have in the history.
   [[nodiscard]] std::string entryName() const;
-  // The marker that is implied if this is the newest entry, and the key has no file.
+  // Returns the key's implied marker. Use it if this version is the newest entry of the history,
+  // and the key has no current file.
   [[nodiscard]] Version impliedMarker() const;
 };
 
@@ -42,7 +43,8 @@ struct Version {
 std::string versionIdOf(const Object& current, const Versioning& bucket);
 // An id that depends only on the file's inode number, size and mtime.
 std::string versionIdOfInode(const Attr& file);
-// True if a history has a version or marker "null" other than the file `current`.
+// True if one of a history's `entries` is a version or delete marker with the id "null". Hard links
+// to the file `current` do not count.
 bool hasOlderNull(InodeId current, const std::vector<Store::Entry>& entries);
 
 struct Arranged {
