@@ -18,9 +18,10 @@ struct Verdict {
   uint64_t unsealed = 0;  // records not covered by the newest seal
   int64_t oldestUs = 0, newestUs = 0;
   std::optional<Seal> newestSeal;
-  // Describes the newest seal that was given to Verifier::expect() but could not be checked; empty
-  // if there is none. A seal cannot be checked if record Seal::number has expired from the trail,
-  // or lies before the `from` of Verifier's constructor. See also Verifier::acceptRestore().
+  // Describes the newest expected seal (Verifier::expect()) that could not be checked; empty if
+  // there is none. The check needs the last record that the seal covers (Seal::number). That record
+  // may have expired, or may lie before the `from` of Verifier's constructor. See also
+  // Verifier::acceptRestore().
   std::string expiredSeal;
 };
 
@@ -34,11 +35,11 @@ class Verifier {
   // first addFile(). `timeUs` is Seal::timeUs, if it is known.
   void expect(const std::string& holder, uint64_t number, const std::string& name,
               int64_t timeUs = INT64_MAX);
-  // Declares that the administrator restored the metadata at `timeUs`. If the record with the
-  // number `from` (see the constructor) reports a restore, the trail is allowed to lack the seals
-  // that are older than both that record and `timeUs`.
-  // Without this call, those seals are reported as missing, because an intruder on the MDS could
-  // forge the restore record.
+  // Declares that the administrator restored the metadata at `timeUs`. The call takes effect only
+  // if record number `from` (see the constructor) reports a restore. An expected seal may then be
+  // missing if the seal is older than both the restore record and `timeUs`. Without this call, the
+  // missing seal counts as a problem, because an intruder on the MDS could forge the restore
+  // record.
   void acceptRestore(int64_t timeUs) { acceptedUs_ = timeUs; }
   // `first` is the number of the file's first record. Add the files in ascending order of `first`.
   void addFile(uint64_t first, std::string_view bytes);

@@ -17,15 +17,17 @@ struct ClientKey {
   KeyRole role = KeyRole::READ_ONLY;
   int64_t createdNs = 0;
   int64_t revokedNs = 0;  // 0: valid
-  // These two are set only for a confined key. Only servers know `permitSecret`. It is not derived
-  // from the cluster's key, so the permits of open files stay valid when that key is replaced.
+  // These two are set only for a confined key. Only servers know `permitSecret`. This secret is not
+  // derived from the cluster's key. So the permits of open files stay valid when the cluster's key
+  // is replaced.
   InodeId realm = {};
   std::optional<Secret> permitSecret = {};
   bool operator==(const ClientKey&) const = default;
 
   [[nodiscard]] bool revoked() const { return revokedNs != 0; }
   [[nodiscard]] bool confined() const { return Credential{id, role}.confined(); }
-  // The number that the key's holder shows to an OSD to use the chunk. Requires: `permitSecret`.
+  // Returns the permit for the chunk. A client with this key must send the permit to the OSD in
+  // order to use the chunk. Requires: `permitSecret`.
   [[nodiscard]] uint64_t permitFor(PoolId pool, ChunkId chunk) const;
   // Sets `permitSecret` if `bytes` has the right size.
   void takePermitSecret(std::string_view bytes);
@@ -41,7 +43,7 @@ struct ClientKeys {
   // Null if no valid key has this name.
   [[nodiscard]] const ClientKey* validNamed(std::string_view name) const;
   // For servers. Id 0, the cluster's key, always passes. Errors: kAccess if the key is revoked or
-  // unknown, or if it is confined and its realm or permit secret is missing.
+  // unknown. A confined key counts as unknown if it lacks `realm` or `permitSecret`.
   [[nodiscard]] Result<void> checkValid(KeyId id) const;
   // Adds the keys and the revocations of `other`.
   void merge(const ClientKeys& other);

@@ -46,9 +46,9 @@ struct PlacementGroup {
   MapEpoch epoch;              // the epoch in which `osds` or `joining` last changed
   std::vector<OsdId> osds;     // in sync: each holds every acknowledged write; first = primary
   std::vector<OsdId> joining;  // up, and being brought up to date; disjoint from `osds`
-  // OSDs that went down and left `osds`, but have missed no acknowledged write. They have missed
-  // none because the group has acknowledged no write since they left: for all that time, it has had
-  // fewer than Pool::minSize members in sync.
+  // OSDs that went down and left `osds`, but have missed no acknowledged write. Ever since they
+  // left, the group has had fewer than Pool::minSize members in sync, so it could not acknowledge
+  // writes.
   std::vector<OsdId> complete;
   // In an erasure-coded pool, maps each member to the shard that it holds. If the MDS knows that an
   // OSD outside the group holds a shard, that OSD is listed too, so that it can reuse its data when

@@ -25,9 +25,10 @@ class MdsClients {
   // One attempt, like RpcClient::call(). After kTimeout the connection is closed, so that a retry
   // cannot overtake the request (see Hello.peer in rpc.capnp).
   Task<Result<InMessage>> call(OutMessage message, Duration timeout);
-  // For tools: tries each address once, and waits up to 5 s for a group to find a leader. `make`
-  // builds the request of each attempt. If the connection ends after a mutation may have reached a
-  // group's leader, the mutation is not sent again. The call then fails with kIo.
+  // For tools. Tries each address once. If the servers form a group, keeps trying for up to 5 s
+  // while the group finds a leader. `make` builds the request of each attempt. If the connection to
+  // a group's leader ends during a mutation, the leader may have made the change. The call then
+  // fails with kIo instead of sending the mutation again.
   Task<Result<InMessage>> callAny(std::function<OutMessage()> make, Duration timeout);
   // The RpcClient that carried the most recently completed call.
   [[nodiscard]] const RpcClient& asked() const { return servers_[asked_].calls; }

@@ -21,8 +21,8 @@ struct DirectFile {
 Result<DirectFile> openDirect(const std::string& path, const OpenOptions& options);
 
 // Allocates disk space for the holes in the first `bytes` of a regular file, for example after a
-// sparse copy. Creates or extends the file if necessary, and changes no data. Errors: kNoSpace,
-// with nothing changed, if less than `spareBytes` would stay free on the file system.
+// sparse copy. Creates or extends the file if necessary, and changes no data. At least `spareBytes`
+// must stay free on the file system. Otherwise the call changes nothing and fails with kNoSpace.
 Result<void> reserveAgain(const std::string& path, uint64_t bytes, uint64_t spareBytes);
 
 // As Disk::makeDirectory and Disk::remove; durable when they return.

@@ -1,9 +1,9 @@
 // Files and block devices on a UringReactor, with O_DIRECT. Use this class on the reactor's thread.
 // The reactor must outlive the UringDisk and all files opened through the UringDisk.
 //
-// open() may reserve and zero space, which blocks, so open() runs on the reactor's thread pool.
-// Reads and writes are io_uring operations. An operation uses io_uring's fixed buffers if the
-// operation's memory is one contiguous range within the region given to
+// open() may reserve space and fill it with zeros. These steps are blocking, so open() runs on the
+// reactor's thread pool. Reads and writes are io_uring operations. An operation uses io_uring's
+// fixed buffers if the operation's memory is one contiguous range within the region given to
 // UringReactor::registerArena(). A durable write uses RWF_DSYNC, and sync() uses fdatasync.
 #pragma once
 

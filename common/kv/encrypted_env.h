@@ -19,8 +19,8 @@ namespace cairn {
 // Encrypts the data that is appended to one file.
 class AppendEncrypter {
  public:
-  // For an empty file. encrypt() puts the key header in front of the first data, so an empty file
-  // stays empty.
+  // For an empty file. encrypt() returns the key header together with the first data. So a file
+  // without data has no header, and stays empty.
   explicit AppendEncrypter(const DiskKeys& keys) : AppendEncrypter(keys, keys.newSecret()) {}
   // For a file that has a key header and `size` plain bytes.
   AppendEncrypter(const StreamCipher& cipher, uint64_t size) : cipher_(cipher), size_(size) {}

@@ -27,10 +27,10 @@ struct LogPart {
 // is too short to hold the whole part.
 std::optional<LogPart> nextLogPart(std::string_view log, size_t pos);
 
-// Returns the offset at which to cut `log`: the start of the first logical record that the zeros at
-// the log's end have damaged. Returns nullopt if there is nothing to cut. Also returns nullopt if
-// the first bad record ends before the zeros begin. The zeros cannot explain such a record, so it
-// is real damage, which LevelDB must report.
+// The zeros at the end of `log` may have damaged some logical records. Returns the offset of the
+// first of these records; the log must be cut at this offset. Returns nullopt if there is nothing
+// to cut. Also returns nullopt if the first bad record ends before the zeros begin. The zeros
+// cannot explain such a record, so it is real damage, which LevelDB must report.
 std::optional<size_t> tornLogTail(std::string_view log);
 // The same for a decrypted log. `zeros` is the number of zero bytes at the log's end before
 // decryption.

@@ -16,10 +16,12 @@ class Log;
 // file is unreadable, because the code that later reads the file reports a better error.
 Result<void> checkFileKey(leveldb::Env& stored, const std::string& path, const DiskKeys* keys);
 
-// Lists the paths in `directory`, after removing the copies that interrupted rewrites left there.
+// Lists the paths in `directory`. If a rewrite was interrupted, its unfinished copy may still be in
+// the directory. The call removes these copies and does not list them.
 Result<std::vector<std::string>> listForRekey(leveldb::Env& files, const std::string& directory);
 
-// True if the file is plain or has an older key. False if its key header is damaged.
+// True if the file is unencrypted, or is encrypted with an older disk key. False if the file is
+// empty, or if its key header (encrypted_env.h) is damaged.
 Result<bool> needsRekey(EncryptedEnv& files, const std::string& path);
 // Calls EncryptedEnv::rewrite() if needsRekey().
 Result<void> rekeyFile(EncryptedEnv& files, const std::string& path, leveldb::Env& reader);

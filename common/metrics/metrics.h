@@ -64,9 +64,9 @@ class MetricsRegistry {
              std::string labels = {});
   // Removes the gauge `cairn_<name>` with all its labels, for example to forget a removed pool.
   void removeGauge(const std::string& name) { gauges_.erase(name); }
-  // Makes render() call `update` first, replacing any earlier one. `update` may set and remove
-  // gauges, so that several gauges share one computation. `update` must stay callable like the
-  // `sample` of a gauge.
+  // Sets the callback that runs at the start of each render(). Replaces any earlier callback.
+  // `update` may set and remove gauges, so that several gauges share one computation. `update` must
+  // stay callable until it is replaced or the registry is destroyed.
   void beforeRender(std::function<void()> update) { update_ = std::move(update); }
   // Registers these metrics with the label op="<name>": cairn_op_total, cairn_op_errors_total,
   // cairn_op_in_flight, cairn_op_seconds{quantile=…} and cairn_op_latency_seconds. The quantiles

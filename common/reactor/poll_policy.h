@@ -27,8 +27,8 @@ class PollPolicy {
   }
   // Records that a poll with the deadline `until` ended at `now`. A poll that ends more than
   // kOverrun late is an *overrun*: the reactor yielded the CPU during the poll, and another thread
-  // kept the CPU. Had the reactor slept instead of polling, it would have got the CPU back sooner,
-  // because the scheduler prefers a thread that wakes up.
+  // kept the CPU. A sleeping reactor gets the CPU back sooner than a polling reactor, because the
+  // scheduler prefers a thread that wakes up.
   void polled(TimePoint until, TimePoint now) {
     if (now - until > kOverrun)
       paidAt_ = std::max(paidAt_, now) + std::min((now - until) * kPauseFactor, kMaxPause);

@@ -4,10 +4,10 @@
 // to the host (SimMachine).
 //
 // A killed node cannot affect anything outside itself. Its operations in flight end with kCanceled,
-// and so do the operations that it starts later. Even such a later operation does not return at
-// once: the caller suspends, and the reactor resumes the caller with kCanceled. Because its code
-// still runs, a killed daemon can end through its normal shutdown path. The test harness calls the
-// daemon's stop(), and then waits for the node's tasks to end (SimWorld::drain).
+// and so do the operations that it starts later. An operation that starts after the kill still
+// suspends its caller; the reactor then resumes the caller with kCanceled. The code of a killed
+// daemon keeps running, so the daemon can end through its normal shutdown path. The test harness
+// calls the daemon's stop(), and then waits for the node's tasks to end (SimWorld::drain).
 #pragma once
 
 #include <functional>

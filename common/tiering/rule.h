@@ -88,7 +88,7 @@ struct Policy {
   //   - A rule in `own` replaces the inherited rule, and removes the inherited pin.
   //   - A pin in `own` that has not expired replaces the inherited pin. The rule stays.
   //   - A heat pin (Pin::byHeat) in `own` is weaker. It is ignored if an inherited pin is in force.
-  //     It is also ignored unless it names the pool of the effective rule's first stage.
+  //     Otherwise it applies only if it names the pool of the first stage of the effective rule.
   [[nodiscard]] Policy refinedBy(const Policy& own, WallNs now) const;
 
   static Policy read(schema::TierPolicy::Reader in);

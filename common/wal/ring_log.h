@@ -40,7 +40,7 @@ class RingLog {
   using Replay = std::function<Result<void>(Lsn, Bytes)>;
 
   // Writes an empty log; durable when it completes. Each batch carries the log's `identity`, so
-  // records that another log has left in the region are never read.
+  // this log never reads old records from another log in the same region.
   static Task<Result<void>> format(Env& env, File& file, Region region, Uuid identity);
   // Calls `replay` for each record, and makes the log ready for append(). An error from `replay`
   // aborts the open. Errors: kCorrupt if the log is damaged; the message gives the offset and tells

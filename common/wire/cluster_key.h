@@ -1,6 +1,7 @@
-// The secret key of a cluster, and how both ends of a connection prove that they have the key. The
-// messages are in PROTOCOL.md. Each process has one ClusterKeys object, used on the reactor's
-// thread. The object must outlive every RpcClient and RpcServer that uses it (through Env::keys).
+// The secret key of a cluster, and how both ends of a connection prove that they have the key (in
+// short: they *prove the key*). The messages are in PROTOCOL.md. Each process has one ClusterKeys
+// object, used on the reactor's thread. The object must outlive every RpcClient and RpcServer that
+// uses it (through Env::keys).
 //
 // A key file is text and holds one or two keys. Each key is one line: "cairn1:" followed by 64
 // hexadecimal digits. Lines that begin with "#" are comments. A UTF-8 byte order mark, and blanks
@@ -75,7 +76,7 @@ class ClusterKeys {
   // session belongs to the key that opened it.
   [[nodiscard]] const Credential& own() const { return own_; }
   [[nodiscard]] bool known() const { return !keys_.empty(); }
-  // True if this process refuses peers that do not prove they have the key.
+  // True if this process accepts only peers that prove the key.
   [[nodiscard]] bool required();
   // Records that a server has proved the key. `required` is true if that server refuses peers
   // without a key. In that case this process refuses such peers too, from then on.
@@ -91,8 +92,8 @@ class ClusterKeys {
 
   [[nodiscard]] Secret random() const;
   // Returns the proofs that `side` sends: one for each loaded key, concatenated.
-  // If `handshake.client.key` is a client key, the server first derives that client key from each
-  // loaded key, and computes its proofs with the derived keys.
+  // If the client uses a client key (`handshake.client.key`), the server first derives one secret
+  // for that client from each loaded key. The server then computes its proofs with these secrets.
   [[nodiscard]] std::vector<uint8_t> prove(Side side, const Handshake& handshake);
   // Checks the `proofs` that `side` has sent. If a proof was made with one of the loaded keys,
   // returns that key's TLS secret.

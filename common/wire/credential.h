@@ -19,8 +19,8 @@ using KeyId = Id<struct KeyIdTag, uint64_t>;
 using KeyRole = schema::KeyRole;
 
 // The secret of a client key is derived from `id` and `role`. So a peer that has the secret cannot
-// claim another id or role. A default-constructed Credential stands for the cluster's key. A server
-// that requires no key also gives this default to its peers.
+// claim another id or role. A default-constructed Credential stands for the cluster's key. If a
+// server requires no key, it also uses the default Credential for peers without a key.
 struct Credential {
   KeyId id = {};
   KeyRole role = KeyRole::CLUSTER;

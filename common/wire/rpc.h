@@ -28,8 +28,8 @@ struct Identity {
   schema::Hello::Role role = schema::Hello::Role::ADMIN;
   Uuid cluster;       // zero: not known yet
   uint64_t peer = 0;  // session id or daemon id
-  // The key that the peer has proved; the RPC layer sets it. The RpcHandler must check that a
-  // client key is still valid, and that the key's role allows each request.
+  // The peer has proved that it has this key. The RPC layer sets this field. The RpcHandler must
+  // check that a client key is still valid, and that the key's role allows each request.
   Credential key = {};
   bool operator==(const Identity&) const = default;
 };
