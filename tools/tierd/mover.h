@@ -66,8 +66,8 @@ class Mover {
   // For each OSD, the bytes reserved for this mover's copies. The cluster map may not show these
   // bytes as used yet.
   std::map<OsdId, uint64_t> reserved_;
-  // The reservations of finished batches, each with the time by which the cluster map will show its
-  // bytes as used. After that time, the bytes are subtracted from `reserved_`.
+  // The reservations of finished batches. Each entry has a time: by then, the cluster map will show
+  // the reserved bytes as used. After that time, the bytes are subtracted from `reserved_`.
   std::deque<std::pair<TimePoint, std::map<OsdId, uint64_t>>> showing_;
 };
 

@@ -25,8 +25,8 @@ class Pacer {
   // How many files may be moved at once now.
   [[nodiscard]] size_t files() const;
   // Sleeps after a step of a move. `worked` is the time that the step took, and `moving` is the
-  // number of files being moved. An `urgent` move may work for at least half of the time, because
-  // clients need the space that it frees. Errors: kCanceled if `stop` is set.
+  // number of files being moved. For an `urgent` move, `sharePercent` counts as at least 50,
+  // because clients need the space that the move frees. Errors: kCanceled if `stop` is set.
   Task<Result<void>> rest(Duration worked, size_t moving, bool urgent);
 
  private:

@@ -13,7 +13,8 @@ class Room {
 
   [[nodiscard]] const ClusterMap& map() const { return map_; }
   [[nodiscard]] double percent(PoolId pool) const;
-  // True if the pool of any stage of the rule, except the last, is fuller than Rule::highPercent.
+  // True if one of the rule's pools is fuller than Rule::highPercent. The pool of the last stage is
+  // not checked.
   [[nodiscard]] bool crowded(const Rule& rule) const;
   // True if the target pool is at most `mark` per cent full after the move. Assumes that the chunks
   // spread evenly over the pool's OSDs.
