@@ -44,8 +44,9 @@ class AuditArchive {
 
   // Opens the archive. `archived` is the number of the last archived record. `last` is the number
   // of the newest record. Requires: the database holds the records from `archived` + 1 to `last`.
-  // If the database holds all records of the final block, open() discards that block: it may be
-  // unsynced even if it looks intact. Returns the summary of the newest block that remains.
+  // The final block may be unsynced even if it looks intact. So open() discards that block if the
+  // database holds all of the block's records. Returns the summary of the newest block that
+  // remains.
   Result<audit::Summary> open(uint64_t archived, uint64_t last);
   // Appends `run` as one block; durable when it returns. The trail's records form a hash chain, and
   // `before` is the chain's hash just before the run's first record. After an error the same run
@@ -66,8 +67,9 @@ class AuditArchive {
   // Finds the files that have expired. Returns the number of the first record to keep, or 0 if no
   // file has expired. Files expire oldest first, until the remaining files total at most `bytes`. A
   // file also expires if its newest record is older than the time `oldestUs`. A wrong clock can
-  // give a file a future date (after `nowUs`). Such a file expires if it is followed by files that
-  // are dated before `oldestUs` and together span at least a day. The newest file never expires.
+  // give a file a future date (after `nowUs`). Such a file expires if the files after it are dated
+  // before `oldestUs`. Their dates could be wrong too, so they count only if they span at least a
+  // day. The newest file never expires.
   uint64_t firstToKeep(uint64_t bytes, int64_t oldestUs, int64_t nowUs);
   // Normally returns `nowUs`. If the times in the files show that the clock jumped ahead within the
   // last day, returns a time from before the jump. A long period without records also counts as a

@@ -19,9 +19,9 @@ struct AuditOptions {
   Duration clockTrustedAfter = 24h;
   std::string forward = {};  // where records are forwarded (audit::Destination); empty: nowhere
   // A *seal* is a signature over the trail's records so far. This function supplies the random
-  // numbers for a new signing key. Such a key is needed for the first seal, and if the key file is
-  // missing or does not match the last seal. If the function is empty, the predictable Env::random
-  // is used.
+  // numbers for a new signing key. A random key is needed for the first seal. It is also needed if
+  // the key file is missing or does not match the last seal. If the function is empty, the
+  // predictable Env::random is used.
   std::function<uint64_t()> secretRandom = {};
 };
 

@@ -25,8 +25,8 @@ Task<Result<void>> enroll(Env& env, const MemberOptions& options, Arbiter& arbit
 Task<Result<bool>> checkGroupStopped(Env& env, std::string directory, Arbiter* arbiter);
 
 // Dumps the metadata of a stopped member, including the effects of all commands in its log. Returns
-// the dump's path. Without `loseData`, fails unless the arbiter lists the member as in sync.
-// `arbiter` may be null.
+// the dump's path. If `loseData` is false, the call succeeds only if the arbiter lists the member
+// as in sync. `arbiter` may be null.
 Task<Result<std::string>> dumpMember(Env& env, const MemberOptions& options, Arbiter* arbiter,
                                      bool loseData);
 

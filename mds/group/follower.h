@@ -6,7 +6,7 @@
 //   - The *promise*: after the member has started, and after each order that it confirms, it waits
 //     for GroupTiming::promise() before it tries to lead. Only the leader's handOver order ends the
 //     promise early.
-//   - The member confirms no order whose epoch is older than the member's stored epoch.
+//   - The member refuses an order if the order's epoch is older than the member's stored epoch.
 //   - The member leads only after the arbiter has acknowledged the swap that makes it the leader.
 //     The member confirms no order during that swap.
 #pragma once
@@ -35,8 +35,8 @@ class Follower {
 
   // True if this member's promise has ended, and no order has renewed it.
   [[nodiscard]] bool leaderIsSilent() const { return env_.reactor.now() >= promiseEnd(); }
-  // Explains why this member could not take over or join, or describes a problem with its dumps.
-  // May be empty.
+  // Describes this member's problem with taking over, with joining, or with its dumps. May be
+  // empty.
   [[nodiscard]] std::string problem() const;
 
  private:

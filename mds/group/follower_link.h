@@ -47,7 +47,7 @@ class FollowerLink {
 
   [[nodiscard]] const MemberStatus& reported() const { return reported_; }
   [[nodiscard]] uint64_t freeBytes() const { return freeBytes_; }
-  // A problem that does not keep the follower from being in sync.
+  // Describes a minor problem: the follower can still be in sync.
   [[nodiscard]] std::string problem() const;
 
  private:

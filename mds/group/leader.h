@@ -18,8 +18,9 @@ class Leader final : public CommandLog {
          std::function<void()> onConfirmed);
 
   // Commits and applies the log entries of earlier leaders. If those leaders granted longer leases
-  // than this leader does, inherit() first waits out the difference. Waiting for the normal lease
-  // time is left to the Server. Returns false if the term ends first.
+  // than this leader does, inherit() first waits for the difference between the two lease times,
+  // plus a margin. Waiting for this leader's own lease time is left to the Server. Returns false if
+  // the term ends first.
   Task<bool> inherit();
   // Call after inherit() and before append().
   void attach(OnCommitted onCommitted) { onCommitted_ = std::move(onCommitted); }

@@ -2,8 +2,10 @@
 // writes outside its database. One Mirror handles one FileArea on one member: the audit trail, or
 // the journal of moves. Any thread; the calls block.
 //
-// The follower reports the size of each file, and a checksum of its last bytes. That tells the
-// leader which bytes to send, because each file is either small or only appended to.
+// The follower reports the size of each file, and a checksum of its last bytes. If the checksum
+// matches the leader's file, the leader sends only the bytes past that size. Otherwise it sends the
+// whole file. This test is sufficient, because each file is either small or changed only by
+// appends.
 //
 // If the two members' files differ, the cause may be that the leader's file is damaged or missing.
 // So when a follower replaces or removes a file of audit or journal records, it keeps the old file

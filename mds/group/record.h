@@ -51,8 +51,9 @@ struct GroupRecord {
   [[nodiscard]] const GroupMember* withId(uint32_t id) const;
   [[nodiscard]] bool isInSync(uint64_t token) const;
   [[nodiscard]] size_t inSyncCount() const;
-  // Marks the member as not in sync, unless it is the leader or too few members would stay in sync.
-  // A group of three or more keeps two members in sync, and a smaller group keeps one.
+  // Marks the member as not in sync. Does nothing if the member is the leader, or if too few
+  // members would stay in sync. A group of three or more keeps two members in sync, and a smaller
+  // group keeps one.
   void takeOut(uint32_t id);
 
   [[nodiscard]] std::string encode() const;

@@ -39,7 +39,8 @@ class Roster {
   Task<Result<void>> remove(uint32_t id);
 
   FileVersions filesShared = {1, 1};  // the versions that all in-sync members must have
-  // True once Leader::inherit() has waited for any longer leases of earlier leaders.
+  // Earlier leaders may have granted longer leases than this leader does. True once
+  // Leader::inherit() has waited for the difference.
   bool oldLeasesOver = false;
 
  private:

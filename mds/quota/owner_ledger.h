@@ -14,8 +14,9 @@ class OpContext;
 
 // The amount that an inode adds to the usage of its owners.
 struct OwnerCharge {
-  // The amount is zero if only the trash keeps the inode. Such an inode has no name, but is not an
-  // orphan.
+  // The amount is zero if only the trash keeps the inode. Such an inode has no name. An *orphan*
+  // has no name either, but is still charged. An unlinked inode is an orphan until its last holder
+  // closes it.
   OwnerCharge(const InodeOwners& to, const Charge& charge, bool orphan)
       : owners(to), amount(charge.inodes != 0 || orphan ? charge : Charge()) {}
 
@@ -39,8 +40,8 @@ class OwnerLedger {
   void enforce() { enforced_ = true; }
   // Marks `owner` as having its own limits. Returns the accounts whose limits the caller must set.
   // If `owner` stands for the default limits of users or of groups, the result includes all
-  // accounts that use those defaults. Setting the first quota starts counting the usage of all
-  // owners.
+  // accounts that use those defaults. When the first quota is set, the MDS starts to count the
+  // usage of all owners.
   Result<std::vector<QuotaAccount*>> ensure(QuotaOwner owner);
   // Removes the limits of `owner`, so that the default limits apply again. Removing the last quota
   // ends all counting. Errors: kNotFound.

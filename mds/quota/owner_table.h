@@ -46,7 +46,7 @@ class OwnerTable {
   // Each user and group that owns an inode or has limits of its own.
   [[nodiscard]] const std::map<QuotaOwner, OwnerQuota>& all() const { return all_; }
   [[nodiscard]] const UncountedInodes& uncounted() const { return uncounted_; }
-  // An owner that all() does not list has no usage and the default limits.
+  // If `owner` is missing from all(), the result has the default limits and zero usage.
   [[nodiscard]] OwnerQuota of(QuotaOwner owner) const;
   [[nodiscard]] bool limitsBytes(QuotaOwner owner) const;
 

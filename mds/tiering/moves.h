@@ -23,16 +23,16 @@ namespace cairn::mds {
 
 class Moves {
  public:
-  // The references must outlive this object. A move is refused if a session with a lease on the
-  // file has not been heard for longer than `silence`.
+  // The references must outlive this object. A move is refused if a session holds a lease on the
+  // file and has been silent for longer than `silence`.
   Moves(Env& env, StateMachine& state, Proposer& proposer, Leases& leases, const Sessions& sessions,
         RemovalGate& opens, MoveJournal& journal, Duration silence);
 
-  // Call before the first request. First calls redoJournal() if the metadata is an old copy. That
-  // is the case after a restore from a dump, or if a chunk is switched according to the MoveJournal
-  // but still lent according to the metadata. Then releases all chunks that are still lent (the
-  // targets of unfinished moves). Normally these chunks become garbage. After a restore they are
-  // not deleted, because such a chunk may be the only copy of its data.
+  // Call before the first request. First calls redoJournal() if the metadata is an old copy. The
+  // metadata is old after a restore from a dump. It is also old if it lists a chunk as lent,
+  // although the MoveJournal records that chunk's switch. recover() then releases all chunks that
+  // are still lent (the targets of unfinished moves). Normally these chunks become garbage. After a
+  // restore they are not deleted, because such a chunk may be the only copy of its data.
   Task<Result<void>> recover();
   // Redoes the switches that the MoveJournal has and this metadata lacks. Recalls no leases. Once a
   // call has succeeded, later calls do nothing.

@@ -55,11 +55,11 @@ class TierRecords {
   // restored, the journal tells which chunks have moved since the dump was taken. The database
   // keeps each Switched record until the record has been written to the journal.
   Result<std::vector<Switched>> unjournaled();
-  // Returns an id limit for the search for *leaked* chunks: chunks that OSDs store but no record
-  // references. The limit is the lowest id of a lent chunk. If no chunk is lent, the limit is the
-  // next id to be allocated. If a chunk below the limit is in no chunk map, it will never enter a
-  // chunk map. The search must ignore ids at or above the limit, because a lent chunk may enter a
-  // chunk map that the search has already scanned.
+  // Returns an id limit for the search for *leaked* chunks. A chunk is leaked if OSDs store it, but
+  // no record refers to it. The limit is the lowest id of a lent chunk. If no chunk is lent, the
+  // limit is the next id to be allocated. If a chunk below the limit is in no chunk map, it will
+  // never enter a chunk map. The search must ignore ids at or above the limit, because a lent chunk
+  // may enter a chunk map that the search has already scanned.
   Result<ChunkId> settledBelow();
 
  private:

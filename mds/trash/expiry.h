@@ -17,10 +17,10 @@ class TrashExpiry {
 
   // Works until `stopped` is set.
   Task<void> run(Event& stopped);
-  // True if a write into a full pool should wait, because the trash may hold space to free.
+  // True if a write into a full pool should wait, because purging the trash may free space.
   [[nodiscard]] bool mayFree() const;
-  // See StatfsReply.roomIfPurged in mds.capnp. `pools` lists the pools that can get new chunks of
-  // the file that the statfs request names.
+  // See StatfsReply.roomIfPurged in mds.capnp. If the statfs request names a regular file, `pools`
+  // lists the pools that can get the file's new chunks. Otherwise it lists all pools.
   [[nodiscard]] uint64_t roomIfPurged(const ClusterMap& map, std::span<const PoolId> pools) const;
   // The sum of one field over all bins.
   [[nodiscard]] uint64_t total(uint64_t TrashBin::* field) const;

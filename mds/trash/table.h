@@ -1,6 +1,7 @@
 // The database records of the trash (README.md, mds/FORMAT.md). An *entry* records one removed
-// name. A *bin* belongs to a directory with a trash setting, and queues the entries of the names
-// that were removed below that directory. Bins are also kept in memory. Owned by State. One thread.
+// name. A *bin* belongs to a directory with a trash setting. When a name is removed below that
+// directory, its entry joins the bin's queue. Bins are also kept in memory. Owned by State. One
+// thread.
 #pragma once
 
 #include <map>
