@@ -1,6 +1,7 @@
 // Applications on all mounts concurrently write, zero, copy and read the same few blocks. An
 // operation covers one block, part of a block, or several blocks. Each block's history
-// (block_history.h) must be linearizable, and writes acknowledged as durable must survive a crash.
+// (block_history.h) must be linearizable, and a write must survive a crash if it was acknowledged
+// as durable.
 //
 // Applications write to two files. They also copy ranges from the first file to the second, and
 // truncate the second.

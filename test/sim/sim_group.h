@@ -1,7 +1,7 @@
 // A group of metadata servers in a simulated world, each on its own host. The *arbiter* stores the
 // record that says which members are in sync. The simulated arbiter is a string on host "etcd".
-// Network cuts affect the requests to the arbiter, and an unanswered compare-and-swap may still
-// take effect later.
+// A cut in the network also affects requests to the arbiter. An unanswered compare-and-swap may
+// still take effect later.
 //
 // Call these functions from the body of the test, never from a coroutine (see SimCluster).
 #pragma once

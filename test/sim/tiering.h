@@ -1,4 +1,4 @@
-// Tiering in a simulated cluster. TierAdmin acts as an administrator, and SimTierd as cairn-tierd.
+// Tiering in a simulated cluster. TierAdmin acts as an administrator. SimTierd acts as cairn-tierd.
 // Use both from the test's body, not from a coroutine. Destroy each TierAdmin and SimTierd before
 // destroying the cluster.
 #pragma once
@@ -28,8 +28,9 @@ class TierAdmin {
   // OSDs of the device class `on`, or all OSDs if `on` is empty.
   PoolId makePool(const char* name, bool striped, std::optional<schema::DeviceClass> on = {});
   void setRule(InodeId dir, const tiering::Rule& rule);
-  // Pins the inode to `pool` for an hour. May fail while the MDS is down. Unlike a permanent pin,
-  // this pin does not set the inode's layout to `pool`, so it does not send new data there.
+  // Pins the inode to `pool` for an hour. May fail while the MDS is down. The inode's layout, which
+  // chooses the pool for new data, stays unchanged. Only a permanent pin would set the layout to
+  // `pool`.
   Result<void> pin(InodeId ino, PoolId pool);
   // copy() begins a move of the file's first chunk, copies the data, and returns the move's id.
   // finish() completes that move.
