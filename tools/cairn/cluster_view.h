@@ -65,8 +65,9 @@ struct ClusterView {
   Recovery recovery;
   struct Scrub {
     uint64_t groupsLeft = 0, errorsFound = 0, errorsRepaired = 0, unrepairable = 0;
-    // The oldest of the groups' last scrub times, as Unix time; 0 if no OSD reports one. For a
-    // group that its primary has never scrubbed, the start of the first scrub interval is used.
+    // Each placement group has the time of its last scrub. This is the oldest of these times, as
+    // Unix time; 0 if no OSD reports a time. If the primary has never scrubbed a group, the group's
+    // time is the start of the first scrub interval.
     int64_t oldestNs = 0;
   };
   Scrub scrub;
@@ -106,8 +107,8 @@ int withClusterView(const Target& target,
                     const std::function<Result<void>(const ClusterView&)>& use);
 
 // Fetches the view after a successful change, for use in the command's message. If the MDS does not
-// answer, returns an empty view. It reports no error, because a script would then repeat the
-// change.
+// answer, returns an empty view. The function never reports an error, because an error would make a
+// script repeat the successful change.
 ClusterView viewAfterChange(const Target& target);
 
 // For a command that has changed the placement of data: prints the message `done`, and then the

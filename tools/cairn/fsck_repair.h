@@ -31,8 +31,9 @@ struct Repair {
 // Waits for the repairs and returns one outcome per finding. If an OSD cannot be asked to scrub,
 // the repairs that need this scrub are not `done`. Fails if an MDS request or a query of the
 // current state fails.
-// Set `all` if `findings` is complete. If `all` is false, no scrub starts. An omitted finding could
-// be about a chunk that the primary lacks, and a scrub would remove that chunk's other copies.
+// Set `all` if `findings` is complete. If `all` is false, no scrub starts. The reason is that an
+// omitted finding could be about a chunk that the primary lacks. A scrub would remove that chunk's
+// other copies.
 Task<Result<std::vector<Repair>>> repairAll(Env& env, MdsConnection& connection, OsdCalls& calls,
                                             const std::vector<Finding>& findings, bool all);
 

@@ -11,8 +11,8 @@ namespace cairn::tools {
 
 // True if `cairn status --check` fails.
 bool needsAttention(const ClusterView& v);
-// The lines of `cairn status` that warn if the cluster does not require a key, or runs a mix of
-// releases.
+// Returns up to two warnings for `cairn status`: that the cluster does not require a key, and that
+// the cluster runs a mix of releases.
 std::vector<std::string> adviceLines(const ClusterView& v);
 // For example "up, in" or "down, lost".
 std::string osdStateText(const OsdEntry& o);

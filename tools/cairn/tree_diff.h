@@ -41,7 +41,7 @@ struct DiffEntry {
   bool hasXattrs, isView, isRealmTop, belowView = false;
 };
 
-// A name of one inode in both states. An added name has no `before`, a removed one no `after`.
+// A name of one inode in both states. An added name has no `before`. A removed name has no `after`.
 struct EntryPair {
   std::optional<DiffEntry> before, after;
   bool differs = true;  // in its place, its data, or an attribute other than atime, ctime and nlink
@@ -53,9 +53,9 @@ struct EntryPair {
 };
 
 // Like compareTrees(), but for copying: it compares the files in which a view is stored, and treats
-// an unset `before` as an empty tree. The result has each name for which touched() is true, the
-// directories above that name, and the other names of each added file. The result may have further
-// names, and is not sorted.
+// an unset `before` as an empty tree. The result has each name for which touched() is true, and the
+// directories above that name. It also has all names (hard links) of each added file. The result
+// may have further names, and is not sorted.
 Task<Result<std::vector<EntryPair>>> pairEntries(MdsConnection& mds, InodeId before, InodeId after);
 
 }  // namespace cairn::tools

@@ -14,7 +14,7 @@ inline constexpr const char* kKeptPrefix = "before-rollback-";
 // Returns the path of one entry that has changed since `snapshot`, or "" if none has.
 Task<Result<std::string>> findChange(Ledger& ledger, Snapshot snapshot);
 
-// Rolls the directory back to `base` if a stream based on that snapshot was only partly received.
+// Undoes a partly received stream whose base is `base`: rolls the directory back to that snapshot.
 // Errors: kBusy if the directory differs from `base` for another reason.
 Task<Result<void>> undoUnfinished(Ledger& ledger, Snapshot base);
 

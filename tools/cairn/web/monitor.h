@@ -55,8 +55,8 @@ class Monitor {
   std::string answerTime_;  // empty before the first answer
   AllLooks looks_;
   std::deque<Sample> history_;
-  // The peak sizes of the recovery backlog and the scrub backlog, since each was last empty.
-  // Progress is shown relative to these peaks.
+  // The peak sizes of the recovery backlog and the scrub backlog. A peak is reset when its backlog
+  // is empty. Progress is shown relative to these peaks.
   uint64_t mostChunks_ = 0, mostScrubGroups_ = 0;
   Event warm_, closed_;
   TaskScope tasks_;
