@@ -3,6 +3,7 @@
 #include <openssl/evp.h>
 
 #include <algorithm>
+#include <charconv>
 #include <cstdint>
 #include <cstdio>
 
@@ -112,6 +113,46 @@ std::string closestUtf8(std::string_view bytes) {
     const size_t n = decodeUtf8(bytes, point);
     out += n == 0 ? "\xef\xbf\xbd" : bytes.substr(0, n);
     bytes.remove_prefix(std::max<size_t>(n, 1));
+  }
+  return out;
+}
+
+std::string percentEncoded(std::string_view bytes, std::string_view kept) {
+  std::string out;
+  for (const char c : bytes) {
+    const auto byte = static_cast<unsigned char>(c);
+    if ((c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
+        std::string_view("-_.~").contains(c) || kept.contains(c))
+      out += c;
+    else
+      out += {'%', "0123456789ABCDEF"[byte >> 4], "0123456789ABCDEF"[byte & 15]};
+  }
+  return out;
+}
+
+std::optional<std::string> percentDecoded(std::string_view text) {
+  std::string out;
+  for (size_t at; (at = text.find('%')) != text.npos; text.remove_prefix(at + 3)) {
+    const auto byte = fromHex(text.substr(at + 1, 2));
+    if (!byte || byte->empty()) return std::nullopt;
+    out.append(text.substr(0, at)).append(*byte);
+  }
+  return out.append(text);
+}
+
+std::string toHex(std::string_view bytes) {
+  std::string out;
+  for (const unsigned char byte : bytes)
+    out += {"0123456789abcdef"[byte >> 4], "0123456789abcdef"[byte & 15]};
+  return out;
+}
+
+std::optional<std::string> fromHex(std::string_view text) {
+  std::string out;
+  for (; !text.empty(); text.remove_prefix(2)) {
+    uint8_t byte = 0;
+    if (text.size() < 2 || std::from_chars(text.data(), text.data() + 2, byte, 16).ptr != text.data() + 2) return std::nullopt;
+    out += static_cast<char>(byte);
   }
   return out;
 }

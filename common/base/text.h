@@ -24,6 +24,12 @@ std::string quotedName(std::string_view name);
 // Converts `bytes` to valid UTF-8. U+FFFD replaces each byte that is not part of a valid character.
 std::string closestUtf8(std::string_view bytes);
 
+// Encodes every byte except letters, digits, "-_.~" and the characters in `kept`.
+std::string percentEncoded(std::string_view bytes, std::string_view kept = "");
+// Fails if a '%' is not followed by two hexadecimal digits.
+std::optional<std::string> percentDecoded(std::string_view text);
+std::string toHex(std::string_view bytes);
+std::optional<std::string> fromHex(std::string_view text);
 std::string toBase64(std::string_view bytes);
 std::optional<std::string> fromBase64(std::string_view text);
 

@@ -16,6 +16,7 @@
 #include "tools/cairn/mds_group.h"
 #include "tools/cairn/output.h"
 #include "tools/cairn/spawn.h"
+#include "tools/cairn/whole_file.h"
 
 namespace cairn::tools {
 
@@ -24,54 +25,9 @@ namespace {
 constexpr Duration kMakeTimeout = 6h;  // enough to dump a very large namespace
 constexpr Duration kReadTimeout = 1min;
 
-// Writes a file atomically: it gets its name only after all its data is durable.
-class WholeFile {
- public:
-  explicit WholeFile(std::string path) : path_(std::move(path)), fresh_(path_ + ".new") {}
-  ~WholeFile() {
-    if (fd_ < 0) return;
-    ::close(fd_);
-    ::unlink(fresh_.c_str());
-  }
-  Result<void> open() {
-    // The rename would replace a device node, a FIFO or a link such as /dev/stdout.
-    for (const std::string& name : {path_, fresh_})
-      if (struct stat st{}; ::lstat(name.c_str(), &st) == 0 && !S_ISREG(st.st_mode))
-        return fail(Errc::kInvalid, quotedName(name) +
-                                        ": not a regular file; write the dump to a new file, "
-                                        "then copy or send that file");
-    fd_ = ::open(fresh_.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    if (fd_ < 0) return fail(errnoError(errno, fresh_));
-    return {};
-  }
-  Result<void> append(const uint8_t* data, size_t bytes) {
-    while (bytes != 0) {
-      const ssize_t n = ::write(fd_, data, bytes);
-      if (n < 0 && errno == EINTR) continue;
-      if (n < 0) return fail(errnoError(errno, fresh_));
-      data += n;
-      bytes -= static_cast<size_t>(n);
-    }
-    return {};
-  }
-  Result<void> finish() {
-    if (::fsync(fd_) != 0) return fail(errnoError(errno, fresh_));
-    if (::rename(fresh_.c_str(), path_.c_str()) != 0)
-      return fail(errnoError(errno, quotedName(path_)));
-    // Makes the new name durable, also in a directory that this user may not read.
-    if (::syncfs(fd_) != 0) return fail(errnoError(errno, quotedName(path_)));
-    ::close(std::exchange(fd_, -1));
-    return {};
-  }
-
- private:
-  const std::string path_, fresh_;
-  int fd_ = -1;
-};
-
 Task<Result<void>> fetchDump(MdsConnection& connection, const std::string& path) {
   WholeFile file(path);
-  CO_TRY(file.open());  // fail early, before the MDS makes a dump
+  CO_TRY(file.open(0600));  // fail early, before the MDS makes a dump
   auto made = co_await connection.ask([](auto b) { b.initDump(); }, kMakeTimeout);
   CO_TRY(made);
   const auto dump = made->body<schema::MdsReply>().getDump();
@@ -90,7 +46,7 @@ Task<Result<void>> fetchDump(MdsConnection& connection, const std::string& path)
     if (data.size() == 0)
       co_return fail(Errc::kIo, "the dump ended after " + std::to_string(offset) + " of " +
                                     std::to_string(bytes) + " bytes; run this again");
-    CO_TRY(file.append(data.begin(), data.size()));
+    CO_TRY(file.append({data.asChars().begin(), data.size()}));
     offset += data.size();
   }
   CO_TRY(file.finish());
@@ -127,8 +83,8 @@ Result<void> gatherJournals(const Embedded& e, const std::string& kept) try {
       if (!std::ifstream(file.path()).read(bytes.data(), std::ssize(bytes)))
         return fail(errnoError(errno, quotedName(file.path().string())));
       WholeFile copy(to);
-      TRY(copy.open());
-      TRY(copy.append(reinterpret_cast<const uint8_t*>(bytes.data()), bytes.size()));
+      TRY(copy.open(0600));
+      TRY(copy.append({bytes.data(), bytes.size()}));
       TRY(copy.finish());
     }
   }

@@ -230,32 +230,19 @@ Result<void> startExport(const Exported& e, bool takeOver) {
   return e.process().start(command, kAttachSec);
 }
 
-// Percent-encodes `text` for the path of a URI.
-std::string encoded(const std::string& text) {
-  std::string out;
-  for (const char c : text) {
-    const bool plain =
-        std::isalnum(static_cast<unsigned char>(c)) != 0 || std::string_view("-._~/").contains(c);
-    char hex[4];
-    std::snprintf(hex, sizeof hex, "%%%02X", static_cast<unsigned char>(c));
-    out += plain ? std::string(1, c) : hex;
-  }
-  return out;
-}
-
 // Prints how clients attach the volume and survive a restart of the server.
 void printUse(const Exported& e, const Config& config) {
   const std::string &socket = config.text("nbd.socket"), &listen = config.text("nbd.listen");
   std::string uri, qemu, libvirt, kernel;
   if (listen.empty()) {
-    uri = "nbd+unix:///" + encoded(e.name) + "?socket=" + encoded(socket);
+    uri = "nbd+unix:///" + percentEncoded(e.name) + "?socket=" + percentEncoded(socket, "/");
     qemu = "server.type=unix,server.path=" + socket;
     libvirt = "<host transport='unix' socket='" + socket + "'/>";
     kernel = "-unix " + socket;
   } else {
     const Endpoint at = *parseEndpoint(listen);
     const std::string port = std::to_string(at.port);
-    uri = "nbd://" + at.text() + "/" + encoded(e.name);
+    uri = "nbd://" + at.text() + "/" + percentEncoded(e.name);
     qemu = "server.type=inet,server.host=" + at.host + ",server.port=" + port;
     libvirt = "<host name='" + at.host + "' port='" + port + "'/>";
     kernel = at.host + " " + port;

@@ -7,21 +7,10 @@
 #include <cerrno>
 #include <cstdio>
 
+#include "common/base/owned_fd.h"
 #include "common/reactor/clock.h"
 
 namespace cairn::gateway {
-
-namespace {
-struct Descriptor {
-  explicit Descriptor(int f) : fd(f) {}
-  ~Descriptor() {
-    if (fd >= 0) ::close(fd);
-  }
-  Descriptor(const Descriptor&) = delete;
-  Descriptor& operator=(const Descriptor&) = delete;
-  const int fd;
-};
-}  // namespace
 
 // Writes the file atomically: a partial secret would be refused at the next start.
 Result<void> ensureSecretFile(const std::string& path, std::string_view setting,
@@ -29,7 +18,7 @@ Result<void> ensureSecretFile(const std::string& path, std::string_view setting,
   if (::access(path.c_str(), F_OK) == 0 || errno != ENOENT) return {};
   const std::string fresh = path + ".new";
   ::unlink(fresh.c_str());
-  const Descriptor file(::open(fresh.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  const OwnedFd file(::open(fresh.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
   if (file.fd < 0 && errno == ENOENT)
     return fail(Errc::kInvalid, path + ": its directory does not exist; make it, or change " +
                                     std::string(setting));
@@ -41,7 +30,7 @@ Result<void> ensureSecretFile(const std::string& path, std::string_view setting,
 }
 
 Result<std::string> readSecretFile(const std::string& path) {
-  const Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  const OwnedFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
   struct stat st{};
   if (file.fd < 0 || ::fstat(file.fd, &st) != 0) return fail(errnoError(errno, path));
   if ((st.st_mode & 077) != 0)

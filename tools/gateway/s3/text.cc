@@ -3,7 +3,6 @@
 #include <ctime>
 
 #include "common/base/text.h"
-#include "tools/gateway/http_input.h"
 
 namespace cairn::s3 {
 
@@ -34,46 +33,6 @@ std::vector<std::string> split(std::string_view text, char at) {
     pieces.emplace_back(text.substr(0, end));
   pieces.emplace_back(text);
   return pieces;
-}
-
-std::string percentEncoded(std::string_view bytes, std::string_view kept) {
-  std::string out;
-  for (const char c : bytes) {
-    const auto byte = static_cast<unsigned char>(c);
-    if ((c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-        std::string_view("-_.~").contains(c) || kept.contains(c))
-      out += c;
-    else
-      out += {'%', "0123456789ABCDEF"[byte >> 4], "0123456789ABCDEF"[byte & 15]};
-  }
-  return out;
-}
-
-std::optional<std::string> percentDecoded(std::string_view text) {
-  std::string out;
-  for (size_t at; (at = text.find('%')) != text.npos; text.remove_prefix(at + 3)) {
-    const auto byte = fromHex(text.substr(at + 1, 2));
-    if (!byte || byte->empty()) return std::nullopt;
-    out.append(text.substr(0, at)).append(*byte);
-  }
-  return out.append(text);
-}
-
-std::string toHex(std::string_view bytes) {
-  std::string out;
-  for (const unsigned char byte : bytes)
-    out += {"0123456789abcdef"[byte >> 4], "0123456789abcdef"[byte & 15]};
-  return out;
-}
-
-std::optional<std::string> fromHex(std::string_view text) {
-  std::string out;
-  for (; !text.empty(); text.remove_prefix(2)) {
-    const auto byte = gateway::wholeNumber(text.substr(0, 2), 16);
-    if (text.size() < 2 || !byte) return std::nullopt;
-    out += static_cast<char>(*byte);
-  }
-  return out;
 }
 
 std::string httpDate(WallNs time) {

@@ -1,4 +1,4 @@
-// The forms of text in the S3 protocol: percent-encoding, dates and XML. Pure; any thread.
+// The forms of text in the S3 protocol: lists, dates and XML. Pure; any thread.
 #pragma once
 
 #include <optional>
@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "common/base/text.h"
 #include "common/base/units.h"
 
 namespace cairn::s3 {
@@ -15,13 +16,6 @@ inline constexpr int64_t kDayMs = 86'400'000;
 
 // Splitting "a//b" at '/' gives "a", "" and "b". Splitting "" gives one empty piece.
 std::vector<std::string> split(std::string_view text, char at);
-
-// Encodes every byte except letters, digits, "-_.~" and the characters in `kept`.
-std::string percentEncoded(std::string_view bytes, std::string_view kept = "");
-// Fails if a '%' is not followed by two hexadecimal digits.
-std::optional<std::string> percentDecoded(std::string_view text);
-std::string toHex(std::string_view bytes);
-std::optional<std::string> fromHex(std::string_view text);
 
 std::string httpDate(WallNs time);  // Mon, 02 Jan 2006 15:04:05 GMT
 std::string xmlDate(WallNs time);   // 2006-01-02T15:04:05.000Z

@@ -19,7 +19,7 @@ TEST_CASE("s3: each CRC has its published check value, however the bytes are cut
     for (size_t cut = 0; cut <= bytes.size(); ++cut) {
       digest.add(bytes.first(cut));
       digest.add(bytes.subspan(cut));
-      CHECK(s3::toHex(digest.finish()) == value);
+      CHECK(toHex(digest.finish()) == value);
     }
   }
 }

@@ -1,0 +1,52 @@
+#include "tools/cairn/whole_file.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdio>
+
+#include "common/base/text.h"
+
+namespace cairn::tools {
+
+WholeFile::~WholeFile() {
+  if (fd_ < 0) return;
+  ::close(fd_);
+  ::unlink(fresh_.c_str());
+}
+
+Result<void> WholeFile::open(mode_t mode) {
+  // The rename would replace a device node, a FIFO or a link such as /dev/stdout.
+  for (const std::string& name : {path_, fresh_})
+    if (struct stat st{}; ::lstat(name.c_str(), &st) == 0 && !S_ISREG(st.st_mode))
+      return fail(Errc::kInvalid, quotedName(name) +
+                                      ": not a regular file; write to a new file, "
+                                      "then copy or send that file");
+  fd_ = ::open(fresh_.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode);
+  if (fd_ < 0) return fail(errnoError(errno, fresh_));
+  return {};
+}
+
+Result<void> WholeFile::append(std::string_view bytes) {
+  while (!bytes.empty()) {
+    const ssize_t n = ::write(fd_, bytes.data(), bytes.size());
+    if (n < 0 && errno == EINTR) continue;
+    if (n < 0) return fail(errnoError(errno, fresh_));
+    bytes.remove_prefix(static_cast<size_t>(n));
+  }
+  return {};
+}
+
+Result<void> WholeFile::finish() {
+  if (::fsync(fd_) != 0) return fail(errnoError(errno, fresh_));
+  if (::rename(fresh_.c_str(), path_.c_str()) != 0)
+    return fail(errnoError(errno, quotedName(path_)));
+  // Makes the new name durable, also in a directory that this user may not read.
+  if (::syncfs(fd_) != 0) return fail(errnoError(errno, quotedName(path_)));
+  ::close(std::exchange(fd_, -1));
+  return {};
+}
+
+}  // namespace cairn::tools

@@ -1,0 +1,27 @@
+// Writes a local file atomically. The data goes to PATH.new, which finish() makes durable and
+// renames to PATH. Without a successful finish(), the destructor removes PATH.new. All calls block.
+#pragma once
+
+#include <sys/types.h>
+
+#include "common/base/result.h"
+
+namespace cairn::tools {
+
+class WholeFile {
+ public:
+  explicit WholeFile(std::string path) : path_(std::move(path)), fresh_(path_ + ".new") {}
+  ~WholeFile();
+  WholeFile(const WholeFile&) = delete;
+  WholeFile& operator=(const WholeFile&) = delete;
+
+  Result<void> open(mode_t mode);
+  Result<void> append(std::string_view bytes);
+  Result<void> finish();
+
+ private:
+  const std::string path_, fresh_;
+  int fd_ = -1;
+};
+
+}  // namespace cairn::tools
