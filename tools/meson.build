@@ -30,6 +30,12 @@ mirror_lib = static_library('cairn_mirror',
   include_directories: root_inc, link_with: transfer_lib, dependencies: [dep_client_views, dep_json],
   override_options: edge_options)
 
+cairn_sources += files('cairn/proof.cc', 'cairn/proof_verify.cc', 'cairn/proof/snapshot_plan.cc')
+proof_lib = static_library('cairn_proof',
+  files('cairn/proof/formats.cc', 'cairn/proof/merkle.cc', 'cairn/proof/scan.cc'),
+  include_directories: root_inc, dependencies: [dep_audit, dep_openssl], override_options: edge_options)
+dep_proof = declare_dependency(link_with: proof_lib, dependencies: dep_audit)
+
 cairn_sources += files('cairn/audit.cc', 'cairn/audit_query.cc', 'cairn/audit_search.cc', 'cairn/audit_verify.cc')
 
 cairn_sources += files('cairn/web.cc', 'cairn/web/monitor.cc', 'cairn/web/routes.cc')
@@ -44,5 +50,5 @@ web_page_lib = static_library('cairn_web_page', web_page, include_directories: r
 # One translation unit: nearly all of each file's compilation is CLI11 and JSON.
 cairn_sources += files('cairn/cache.cc', 'cairn/daemon_starts.cc', 'cairn/mds_group.cc', 'cairn/sync.cc')
 cairn = executable('cairn', cairn_sources, include_directories: root_inc, link_with: [web_page_lib, transfer_lib, mirror_lib],
-  dependencies: [dep_audit, dep_client_fuse, dep_client_views, dep_http, dep_nbd, dep_tierd, dep_cli11, dep_json, dep_xxhash], install: true,
+  dependencies: [dep_audit, dep_client_fuse, dep_client_views, dep_http, dep_nbd, dep_proof, dep_tierd, dep_cli11, dep_json, dep_xxhash], install: true,
   override_options: edge_options + ['unity_size=100'])

@@ -151,7 +151,9 @@ std::optional<std::string> fromHex(std::string_view text) {
   std::string out;
   for (; !text.empty(); text.remove_prefix(2)) {
     uint8_t byte = 0;
-    if (text.size() < 2 || std::from_chars(text.data(), text.data() + 2, byte, 16).ptr != text.data() + 2) return std::nullopt;
+    if (text.size() < 2 ||
+        std::from_chars(text.data(), text.data() + 2, byte, 16).ptr != text.data() + 2)
+      return std::nullopt;
     out += static_cast<char>(byte);
   }
   return out;

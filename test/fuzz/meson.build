@@ -17,3 +17,5 @@ executable('stream_fuzz', 'stream_fuzz.cc', meson.project_source_root() / 'tools
 executable('disk_cache_fuzz', 'disk_cache_fuzz.cc', meson.project_source_root() / 'client/disk_cache/summary.cc',
   include_directories: root_inc, dependencies: [dep_common, dep_xxhash],
   cpp_args: '-fsanitize=fuzzer', link_args: '-fsanitize=fuzzer', build_by_default: false)
+executable('proof_fuzz', 'proof_fuzz.cc', include_directories: root_inc, dependencies: dep_proof,
+  cpp_args: '-fsanitize=fuzzer', link_args: '-fsanitize=fuzzer', build_by_default: false)

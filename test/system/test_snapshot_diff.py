@@ -5,12 +5,12 @@ import itertools
 import json
 import os
 import random
-import shutil
 import stat
 import subprocess
 from pathlib import Path
 
 from harness import CAIRN, Cluster, check, say, sh, write
+from random_tree import change_something
 
 SEED = int(os.environ.get("CAIRN_SEED", str(random.randrange(1 << 32))))
 ROUNDS = int(os.environ.get("CAIRN_ROUNDS", "6"))
@@ -93,23 +93,6 @@ def walk(top: str) -> dict[str, tuple[int, int, bytes]]:
         data = path.read_bytes() if stat.S_ISREG(st.st_mode) else b""
         found[str(path.relative_to(top))] = (st.st_ino % (1 << 48), st.st_mode, data)
     return found
-
-
-def change_something(dice: random.Random) -> None:
-    listing = sorted(os.walk("."))
-    dirs = [top for top, _, _ in listing[1:]]
-    files = sorted(f"{top}/{name}" for top, _, names in listing for name in names)
-    inner = [d for d in dirs if d.count("/") > 1]
-    target = f"{dice.choice(dirs)}/{dice.randrange(4)}"
-    steps = {lambda: os.mkdir(target): 8,
-             lambda: write(target, dice.randbytes(8)): 6,
-             lambda: write(dice.choice(files), dice.randbytes(8)): 3,
-             lambda: os.rename(dice.choice(files + inner), target): 8,
-             lambda: os.link(dice.choice(files), target): 1,
-             lambda: os.unlink(dice.choice(files)): 1,
-             lambda: shutil.rmtree(dice.choice(inner)): 1}
-    with contextlib.suppress(OSError, IndexError):  # many random steps are impossible
-        dice.choices(list(steps), steps.values())[0]()
 
 
 def check_explains(changes: list[dict], before: dict, after: dict) -> None:

@@ -112,9 +112,12 @@ int runInWorld(const std::function<Task<Result<void>>(Env&, UringReactor&)>& bod
     result = (*reactor)->run(body(env, **reactor));
   } catch (const kj::Exception&) {  // `result` already holds the error
   }
-  if (result) return 0;
-  printError(result.error());
-  return 1;
+  return exitCodeOf(result);
+}
+
+int exitCodeOf(const Result<void>& result) {
+  if (!result) printError(result.error());
+  return result ? 0 : 1;
 }
 
 void nameThisProcess(schema::Caller::Builder caller) {

@@ -54,6 +54,8 @@ std::string timeText(int64_t ns);
 
 // Prints one line, in the same format for all commands.
 void printError(const Error& error);
+// Returns 0 for success. Otherwise prints the error, and returns 1.
+int exitCodeOf(const Result<void>& result);
 // The error for a reply that cannot be decoded.
 Error unreadableAnswer();
 

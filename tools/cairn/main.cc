@@ -11,6 +11,7 @@
 #include "tools/cairn/audit.h"
 #include "tools/cairn/command.h"
 #include "tools/cairn/mirror.h"
+#include "tools/cairn/proof.h"
 #include "tools/cairn/tier.h"
 
 namespace {
@@ -75,6 +76,8 @@ int main(int argc, char** argv) {
   addTrashCommand(app, exitCode);
   tier::addCommand(app, exitCode);
   addAuditCommand(app, exitCode);
+  proof::addProofCommand(app, exitCode);
+  proof::addVerifyCommand(app, exitCode);
   addKeyCommand(app, exitCode);
   addViewCommand(app, exitCode);
   // A closed pipe or terminal is no failure: its reader wants no more output.

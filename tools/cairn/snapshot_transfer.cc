@@ -9,14 +9,13 @@
 
 #include "common/base/snapshot_inodes.h"
 #include "common/base/text.h"
-#include "tools/cairn/transfer/commands.h"
 
 namespace cairn::tools::transfer {
 
 namespace {
 
 struct Invocation {
-  Task<Result<void>> (*action)(Site&, const Request&);
+  Task<Result<void>> (*action)(Site&, const Request&) = nullptr;
   Target target;
   Request request;
   std::vector<Endpoint> servers;
@@ -88,7 +87,7 @@ Result<void> checkTarget(const Invocation& call) {
                                   "); leave it out, or use a mount of that cluster");
 }
 
-Task<Result<void>> runOnSite(Env& env, Invocation& call) {
+Task<Result<void>> runOnSite(Env& env, Invocation& call, Work work) {
   Request& request = call.request;
   if (call.action != receiveSnapshot)
     CO_TRY(locateDirectory(call, request.dir.path, request.dir.ino));
@@ -96,7 +95,7 @@ Task<Result<void>> runOnSite(Env& env, Invocation& call) {
     CO_TRY(locateDestination(call));
   CO_TRY(checkTarget(call));
   co_return co_await withSite(env, call.servers, "cairn snapshot",
-                              [&](Site& site) { return call.action(site, request); });
+                              [&](Site& site) { return work(site, request); });
 }
 
 int runTransfer(Invocation& call) {
@@ -105,11 +104,20 @@ int runTransfer(Invocation& call) {
     return 2;
   }
   std::signal(SIGPIPE, SIG_IGN);  // the session must end in order, or its leases delay mounts
-  return runInWorld([&](Env& env, UringReactor&) { return runOnSite(env, call); },
+  return runInWorld([&](Env& env, UringReactor&) { return runOnSite(env, call, call.action); },
                     call.target.keyFile());
 }
 
 }  // namespace
+
+int runOnSnapshot(const Target& target, const std::string& source, const Work& work) {
+  Invocation call;
+  call.target = target;
+  call.request.dir.path = source;
+  if (exitCodeOf(splitSource(call.request)) != 0) return 2;
+  return runInWorld([&](Env& env, UringReactor&) { return runOnSite(env, call, work); },
+                    target.keyFile());
+}
 
 void addCommands(CLI::App& snapshot, int& exitCode) {
   auto add = [&](const char* name, const char* help, decltype(Invocation::action) action) {

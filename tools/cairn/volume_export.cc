@@ -326,11 +326,6 @@ Result<void> unexportIt(const ExportCommand& o) {
   return {};
 }
 
-int told(const Result<void>& result) {
-  if (!result) printError(result.error());
-  return result ? 0 : 1;
-}
-
 }  // namespace
 
 std::vector<std::string> startExports(const Embedded& cluster) {
@@ -367,12 +362,12 @@ void addExportCommands(CLI::App& volume, int& exitCode) {
   c->add_flag("--read-only", e->readOnly, "Clients cannot change the volume");
   c->add_flag("--shared", e->shared,
               "Other machines may attach the volume too, for a live migration");
-  c->callback([e, &exitCode] { exitCode = told(exportIt(*e)); });
+  c->callback([e, &exitCode] { exitCode = exitCodeOf(exportIt(*e)); });
   auto u = std::make_shared<ExportCommand>();
   auto* d = volume.add_subcommand("unexport", "Stop serving a volume that was exported");
   addTargetOptions(*d, u->target);
   d->add_option("NAME", u->what, "The volume, or the path of any other file")->required();
-  d->callback([u, &exitCode] { exitCode = told(unexportIt(*u)); });
+  d->callback([u, &exitCode] { exitCode = exitCodeOf(unexportIt(*u)); });
 }
 
 }  // namespace cairn::tools::volume

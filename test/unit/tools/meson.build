@@ -1,8 +1,8 @@
-test('tools', executable('test_tools', 'chunk_findings_test.cc', 'erasure_code_test.cc', 'looks_test.cc',
+test('tools', executable('test_tools', 'chunk_findings_test.cc', 'erasure_code_test.cc', 'looks_test.cc', 'proof_test.cc',
   'second_look_test.cc', 'nbd/handshake_test.cc', meson.project_source_root() / 'tools/cairn/second_look.cc',
   meson.project_source_root() / 'tools/cairn/chunk_findings.cc',
   meson.project_source_root() / 'tools/cairn/erasure_code.cc',
-  'stream_test.cc', meson.project_source_root() / 'tools/cairn/transfer/stream.cc', dependencies: [dep_nbd, dep_xxhash],
+  'stream_test.cc', meson.project_source_root() / 'tools/cairn/transfer/stream.cc', dependencies: [dep_nbd, dep_proof, dep_xxhash],
   kwargs: test_program))
 subdir('gateway')
 subdir('tierd')

@@ -1,0 +1,33 @@
+// Reads and hashes the files of a directory tree. This code uses ordinary system calls, so it works
+// on any filesystem, and needs neither a cluster nor io_uring. All calls block.
+#pragma once
+
+#include <set>
+
+#include "tools/cairn/proof/merkle.h"
+
+namespace cairn::tools::proof {
+
+// A set of relative paths. Each path stands for an entry and for everything below that entry.
+struct Subtrees {
+  std::set<std::string> tops;
+
+  [[nodiscard]] bool contains(std::string path) const;
+  // True if one of `tops` lies below the directory `path`.
+  [[nodiscard]] bool beginBelow(const std::string& path) const;
+};
+
+struct Scanned {
+  Listing listing;
+  uint64_t files = 0, bytes = 0;  // regular files that were read, and their total size
+};
+
+// Returns the entries of `directory` that are in `wanted`, and the directories above those entries.
+// Follows no symbolic link inside `directory`. Shows its progress if standard error is a terminal.
+// Errors: kBusy if a file changes while it is read.
+Result<Scanned> scan(const std::string& directory, const Subtrees& wanted = {{kTop}});
+
+// Returns the SHA-256 of a file or a pipe. The path "-" stands for standard input.
+Result<Digest> digestOfFile(const std::string& path);
+
+}  // namespace cairn::tools::proof
