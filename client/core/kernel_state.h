@@ -37,6 +37,7 @@ class KernelState {
   // which gives the process time to run. This delay begins when the mount first sends attributes to
   // the kernel under the lease. Another client can change the size only after this lease has ended,
   // and the next lease has the same delay.
+  // keepsAttrs() also returns false while a write waits for its lease.
   bool keepsAttrs();
   void attrsKept() { attrsKept_ = true; }
   // Call when the kernel's cached attributes have become stale.

@@ -27,8 +27,8 @@ Result<bool> needsRekey(EncryptedEnv& files, const std::string& path);
 Result<void> rekeyFile(EncryptedEnv& files, const std::string& path, leveldb::Env& reader);
 
 // Rekeys all files of a closed database. After a crash, each file has its old or its new form.
-// A table with an unreadable sector keeps its old form, so that the rest of the database stays
-// usable. Such a table is reported to `log`, which may be null.
+// If the copying of a table fails with kIo, the table keeps its old form, so that the rest of the
+// database stays usable. Such a table is reported to `log`, which may be null.
 Result<void> rekeyDatabase(EncryptedEnv& files, const std::string& path, Log* log);
 
 }  // namespace cairn

@@ -199,6 +199,8 @@ class Leases {
     //   - If the session already holds a stronger lease, that mode is granted again.
     //   - If `wanted` conflicts with another session's lease or with a Freeze, a weaker mode is
     //     granted.
+    //   - No lease is granted on a `.snap` directory, or before all sessions have reclaimed.
+    //   - During a Freeze, a write lease is granted again only with a `claim`.
     // `claim` is this session's own claim on the inode, if it has one. If another session has a
     // claim on the inode, a lease is granted only if `claim` is ahead in the queue
     // (Claim::acquired).

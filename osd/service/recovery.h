@@ -16,6 +16,7 @@
 // chunk that was removed some time ago. It keeps all other entries. The joiner may have missed a
 // removal whose entry is already trimmed. If that is possible, the primary checks every chunk of
 // the joiner. A chunk that does not exist in the group is removed from the joiner.
+// In an erasure-coded pool, step 2 also reads the histories of the other in-sync members.
 //
 // The groups closest to losing data have priority. But two other kinds of work still get a small
 // share of the time:
