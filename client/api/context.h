@@ -33,7 +33,7 @@ struct Descriptor {
 };
 
 struct Context {
-  // Linux keeps set-id bits if the writer has CAP_FSETID.
+  // A write clears a file's set-id bits, unless the writer is root. (Linux tests CAP_FSETID.)
   [[nodiscard]] bool clearsSuid() const { return maker.uid != 0; }
 
   Env& env;

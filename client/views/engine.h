@@ -67,8 +67,7 @@ class Engine {
   virtual Task<Result<std::vector<Listed>>> list(std::string path) = 0;
   // Requires: find() has found a file at `path`, and the path is not managed.
   virtual Task<Result<std::shared_ptr<OpenItem>>> open(std::string path) = 0;
-  // Serves unlink(2) and rmdir(2) for a derived file or directory. A file with a real inode
-  // (Item::file) is called a *stored file*, and is removed by removeStored() instead.
+  // Serves unlink(2) and rmdir(2) for a derived file or directory.
   virtual Task<Result<void>> remove(std::string path, bool directory) = 0;
 
   // True if the view's hidden directory `.cairn` holds data that removing the view would delete.
@@ -84,12 +83,15 @@ class Engine {
 
   // ---- Managed paths: only the engine creates, opens, renames and removes their files ----
 
+  // A managed file that has a real inode (Item::file) is called a *stored file*.
+
   [[nodiscard]] virtual bool manages(std::string_view path) const { return false; }
   // Errors: kStale if `request.item` is a stored file whose inode is gone.
   virtual Task<Result<OpenedItem>> openManaged(OpenRequest request) {
     co_return fail(Errc::kPermission);
   }
   virtual Task<Result<void>> rename(RenameRequest request) { co_return fail(Errc::kCrossDevice); }
+  // Serves unlink(2) for a stored file.
   virtual Task<Result<void>> removeStored(std::string path, Caller caller) {
     co_return fail(Errc::kPermission);
   }

@@ -45,8 +45,9 @@ class QuotaTable {
   // For each file with several names, the *link index* lists the names that lie under a quota
   // (README.md). These changes are rolled back if the command fails.
   void putLink(InodeId file, InodeId dir, std::string_view name);
-  // Erases the index entry for `name`. If there is none, erases the entry with the empty name,
-  // which stands for the file's first name.
+  // When a file gets a second name, the MDS knows only the directory of the older name. The index
+  // lists that older name as "". eraseLink() erases the entry for `name`. If there is no such
+  // entry, it erases the entry "".
   Result<void> eraseLink(InodeId file, InodeId dir, std::string_view name);
   // The lowest-numbered directory that the index lists for the file; 0: none.
   Result<InodeId> firstLink(InodeId file);

@@ -21,10 +21,11 @@
 //
 // A new primary resolves the slots and fills that it finds by these rules:
 //  1. A change is ignored if its number is at or below the committed number of some in-sync member.
-//  2. A change B depends on an older change A if B reads or writes rows that A writes. If A is a
-//     clone (StagedOp::source), B also depends on A if B writes A's source rows. B begins only
-//     after A is applied everywhere. So if any member has the slot or fill of B, the new primary
-//     does not apply A again.
+//  2. A change B that depends on an older change A begins only after A is applied everywhere. So if
+//     any member has the slot or fill of B, the new primary does not apply A again. B depends on A
+//     in two cases:
+//      - B reads or writes rows that A writes.
+//      - A is a clone (StagedOp::source), and B writes A's source rows.
 //  3. The remaining changes do not overlap. Such a change counts as decided if every affected
 //     in-sync member has the change's slot or fill. If the change is decided, the new primary
 //     applies the slot (perhaps for the second time) or keeps the fill. Otherwise the primary
@@ -75,10 +76,10 @@ Result<StagedOp> decodeStaged(Bytes block, ChunkId chunk, uint32_t slot);
 // True if the kBlockSize bytes at `block` are all zero. Such a row becomes a hole.
 bool isZeroBlock(const uint8_t* block);
 
-// Stores a slot. The argument `slot` is a write to a staged chunk; its ids must include the shard
-// number (inStore() in shard_ids.h). If the staged change will make the shard take more space, the
-// write must leave the store's reserve (StoreOptions::reserveBytes) free. Otherwise the write may
-// use the reserve. Durable when it completes.
+// Stores a slot in a staged chunk. The slot is durable when the call completes. If the staged
+// change will make the shard take more space, the write must leave the store's reserve
+// (StoreOptions::reserveBytes) free. Otherwise the write may use the reserve.
+// Requires: the ids in the Mutation include the shard number (inStore() in shard_ids.h).
 // Errors: as Store::write().
 Task<Result<void>> writeSlot(Store& store, Mutation slot, Stamp stamp, Compression method);
 
