@@ -27,7 +27,7 @@ constexpr Duration kReadTimeout = 1min;
 
 Task<Result<void>> fetchDump(MdsConnection& connection, const std::string& path) {
   WholeFile file(path);
-  CO_TRY(file.open(0600));  // fail early, before the MDS makes a dump
+  CO_TRY(file.open(WholeFile::IfExists::kReplace));  // fail early, before the MDS makes a dump
   auto made = co_await connection.ask([](auto b) { b.initDump(); }, kMakeTimeout);
   CO_TRY(made);
   const auto dump = made->body<schema::MdsReply>().getDump();
@@ -83,7 +83,7 @@ Result<void> gatherJournals(const Embedded& e, const std::string& kept) try {
       if (!std::ifstream(file.path()).read(bytes.data(), std::ssize(bytes)))
         return fail(errnoError(errno, quotedName(file.path().string())));
       WholeFile copy(to);
-      TRY(copy.open(0600));
+      TRY(copy.open(WholeFile::IfExists::kReplace));
       TRY(copy.append({bytes.data(), bytes.size()}));
       TRY(copy.finish());
     }

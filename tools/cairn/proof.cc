@@ -57,31 +57,27 @@ Result<Manifest> loadBase(const CreateOptions& o) {
 
 Result<void> checkNewManifest(const std::string& path, const std::string& directory) {
   std::error_code ignored;
-  if (std::filesystem::exists(path, ignored))
-    return fail(Errc::kExists, quotedName(path) + " exists already; name a new file");
   const std::string parent = resolved(std::filesystem::absolute(path, ignored).parent_path());
   if ((parent + '/').starts_with((std::filesystem::path(resolved(directory)) / "").string()))
     return fail(Errc::kInvalid,
                 quotedName(path) + " would change the directory that it describes; put it outside");
-  return {};
+  return WholeFile(path).open(WholeFile::IfExists::kFail);
 }
 
 // Replaces the `changed` parts of `manifest` with those of `directory`, and stores the result.
 Result<void> update(const CreateOptions& o, Manifest& manifest, const std::string& directory,
                     const Subtrees& changed) {
-  std::optional<WholeFile> file;
-  if (o.manifest) {  // fail before hours of reading
-    TRY(checkNewManifest(*o.manifest, directory));
-    TRY(file.emplace(*o.manifest).open(0600));
-  }
+  if (o.manifest) TRY(checkNewManifest(*o.manifest, directory));  // before hours of reading
   auto read = scan(directory, changed);
   TRY(read);
   std::erase_if(manifest.listing, [&](const auto& entry) { return changed.contains(entry.first); });
   manifest.listing.merge(read->listing);
   manifest.root = rootOf(manifest.listing);
-  if (file) {
-    TRY(file->append(textOf(manifest)));
-    TRY(file->finish());
+  if (o.manifest) {
+    WholeFile file(*o.manifest);
+    TRY(file.open(WholeFile::IfExists::kFail));
+    TRY(file.append(textOf(manifest)));
+    TRY(file.finish());
   }
   if (o.json)
     printJson({{"root", audit::hexOf(manifest.root)},
@@ -117,6 +113,10 @@ Result<void> extract(const ExtractOptions& o) {
   const auto entry = manifest->listing.find(o.path);
   const bool exists = entry != manifest->listing.end();
   const std::string path = quotedName(o.path);
+  for (size_t end = o.path.find('/'); end != o.path.npos; end = o.path.find('/', end + 1))
+    if (const auto above = manifest->listing.find(o.path.substr(0, end));
+        above != manifest->listing.end() && above->second.kind == Kind::kSymlink)
+      return fail(Errc::kInvalid, path + " leads through a symbolic link; give the real path");
   if (exists && o.absent)
     return fail(Errc::kExists, path + " is in the manifest, so it cannot be proved absent");
   if (!exists && !o.absent)

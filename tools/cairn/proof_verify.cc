@@ -126,7 +126,8 @@ void addVerifyCommand(CLI::App& app, int& exitCode) {
       ->type_name("FILE")
       ->excludes(file);
   c->add_flag("--json", o->json, "Print JSON");
-  c->callback([o, &exitCode] {
+  c->callback([o, file, &exitCode] {
+    if (*file && o->proof.empty()) throw CLI::ValidationError("--proof", "the name is empty");
     if (o->path.empty() && o->absent.empty()) throw CLI::RequiredError("PATH");
     exitCode = exitCodeOf(verify(*o));
   });

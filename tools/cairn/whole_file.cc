@@ -17,14 +17,20 @@ WholeFile::~WholeFile() {
   ::unlink(fresh_.c_str());
 }
 
-Result<void> WholeFile::open(mode_t mode) {
-  // The rename would replace a device node, a FIFO or a link such as /dev/stdout.
-  for (const std::string& name : {path_, fresh_})
-    if (struct stat st{}; ::lstat(name.c_str(), &st) == 0 && !S_ISREG(st.st_mode))
-      return fail(Errc::kInvalid, quotedName(name) +
-                                      ": not a regular file; write to a new file, "
-                                      "then copy or send that file");
-  fd_ = ::open(fresh_.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode);
+Result<void> WholeFile::open(IfExists ifExists) {
+  const bool replace = ifExists == IfExists::kReplace;
+  for (const std::string& name : {fresh_, path_}) {
+    struct stat st{};
+    if (::lstat(name.c_str(), &st) != 0) continue;
+    if (!replace)
+      return fail(Errc::kExists, quotedName(name) + " exists already; choose another name");
+    // The rename would replace a device node, a FIFO or a link such as /dev/stdout.
+    if (!S_ISREG(st.st_mode))
+      return fail(Errc::kInvalid,
+                  quotedName(name) +
+                      ": not a regular file; write to a new file, then copy or send that file");
+  }
+  fd_ = ::open(fresh_.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC | (replace ? O_TRUNC : O_EXCL), 0600);
   if (fd_ < 0) return fail(errnoError(errno, fresh_));
   return {};
 }

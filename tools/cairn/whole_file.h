@@ -2,8 +2,6 @@
 // renames to PATH. Without a successful finish(), the destructor removes PATH.new. All calls block.
 #pragma once
 
-#include <sys/types.h>
-
 #include "common/base/result.h"
 
 namespace cairn::tools {
@@ -15,7 +13,9 @@ class WholeFile {
   WholeFile(const WholeFile&) = delete;
   WholeFile& operator=(const WholeFile&) = delete;
 
-  Result<void> open(mode_t mode);
+  // Says what open() does if PATH or PATH.new exists.
+  enum class IfExists { kReplace, kFail };
+  Result<void> open(IfExists ifExists);
   Result<void> append(std::string_view bytes);
   Result<void> finish();
 

@@ -5,6 +5,7 @@
 #include <openssl/evp.h>
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <atomic>
 #include <climits>
 #include <condition_variable>
@@ -26,8 +27,12 @@ namespace {
 // On a network filesystem, a reader of small files waits most of the time.
 constexpr int kReaders = 16;
 
-// Adds the number of bytes read to `count`.
-Result<Digest> hashToEnd(int fd, const std::string& shown, std::atomic<uint64_t>& count) {
+struct Progress {
+  std::atomic<uint64_t> files = 0, bytes = 0;
+  std::atomic<bool> failed = false;  // tells all readers to give up
+};
+
+Result<Digest> hashToEnd(int fd, const std::string& shown, Progress& progress) {
   thread_local std::vector<char> buffer(256 * kKiB);
   const std::unique_ptr<EVP_MD_CTX, void (*)(EVP_MD_CTX*)> hash(EVP_MD_CTX_new(), EVP_MD_CTX_free);
   bool ok = hash && EVP_DigestInit(hash.get(), EVP_sha256()) == 1;
@@ -35,7 +40,8 @@ Result<Digest> hashToEnd(int fd, const std::string& shown, std::atomic<uint64_t>
     if (n < 0 && errno == EINTR) continue;
     if (n < 0) return fail(errnoError(errno, shown));
     ok = ok && EVP_DigestUpdate(hash.get(), buffer.data(), static_cast<size_t>(n)) == 1;
-    count += static_cast<uint64_t>(n);
+    progress.bytes += static_cast<uint64_t>(n);
+    if (progress.failed) return fail(Errc::kCanceled);
   }
   Digest digest;
   ok = ok && EVP_DigestFinal(hash.get(), digest.data(), nullptr) == 1;
@@ -57,7 +63,7 @@ class Scanner {
       if (::isatty(STDERR_FILENO) == 1) showProgress();
     }
     if (error_) return fail(*error_);
-    return Scanned{std::move(listing_), files_, bytes_};
+    return Scanned{std::move(listing_), progress_.files, progress_.bytes};
   }
 
  private:
@@ -82,7 +88,8 @@ class Scanner {
   void showProgress() {
     std::unique_lock lock(mutex_);
     while (!changed_.wait_for(lock, 250ms, [this] { return over(); }))
-      std::cerr << "\rread " << files_ << " files, " << formatBytes(bytes_) << "\x1b[K";
+      std::cerr << "\rread " << progress_.files << " files, " << formatBytes(progress_.bytes)
+                << "\x1b[K";
     std::cerr << "\r\x1b[K";
   }
 
@@ -101,7 +108,7 @@ class Scanner {
       --busy_;
       if (entry)
         listing_.emplace(std::move(job.path), *entry);
-      else if (!error_)
+      else if (!progress_.failed.exchange(true))
         error_ = entry.error();
       if (over()) changed_.notify_all();
     }
@@ -134,13 +141,13 @@ class Scanner {
     struct stat before{}, after{};
     if (file.fd < 0 || ::fstat(file.fd, &before) != 0) return fail(errnoError(errno, shown));
     if (!S_ISREG(before.st_mode)) return changed();
-    auto digest = hashToEnd(file.fd, shown, bytes_);
+    auto digest = hashToEnd(file.fd, shown, progress_);
     TRY(digest);
     if (::fstat(file.fd, &after) != 0) return fail(errnoError(errno, shown));
     if (before.st_mtim.tv_sec != after.st_mtim.tv_sec ||
         before.st_mtim.tv_nsec != after.st_mtim.tv_nsec)
       return changed();
-    ++files_;
+    ++progress_.files;
     return Entry{Kind::kFile, *digest};
   }
 
@@ -156,26 +163,29 @@ class Scanner {
     if (directory->fd < 0) return fail(errnoError(errno, shown));
     const std::string prefix = job.path == kTop ? "" : job.path + '/';
     const bool all = wanted_.contains(job.path);
+    std::vector<Job> found;
     alignas(dirent64) char buffer[32 * kKiB];
     while (const ssize_t n = ::getdents64(directory->fd, buffer, sizeof buffer)) {
       if (n < 0) return fail(errnoError(errno, shown));
-      const std::lock_guard lock(mutex_);
       for (ssize_t at = 0; at < n;) {
         const auto* entry = reinterpret_cast<const dirent64*>(buffer + at);
         at += entry->d_reclen;
         const std::string name = entry->d_name, path = prefix + name;
         if (name == "." || name == "..") continue;
         if (all || wanted_.tops.contains(path) || wanted_.beginBelow(path))
-          stack_.push_back({directory, path, entry->d_type});
+          found.push_back({directory, path, entry->d_type});
       }
-      changed_.notify_all();
     }
+    // All at once: a later part would cover the jobs of subdirectories, which would then stay open.
+    const std::lock_guard lock(mutex_);
+    std::ranges::move(found, std::back_inserter(stack_));
+    changed_.notify_all();
     return Entry{Kind::kDirectory};
   }
 
   const std::string& top_;
   const Subtrees& wanted_;
-  std::atomic<uint64_t> files_ = 0, bytes_ = 0;
+  Progress progress_;
 
   std::mutex mutex_;  // guards the members below
   std::condition_variable changed_;
@@ -208,8 +218,8 @@ Result<Digest> digestOfFile(const std::string& path) {
   const OwnedFd file(path == "-" ? ::dup(STDIN_FILENO)
                                  : ::open(path.c_str(), O_RDONLY | O_CLOEXEC));
   if (file.fd < 0) return fail(errnoError(errno, shown));
-  std::atomic<uint64_t> bytes;
-  return hashToEnd(file.fd, shown, bytes);
+  Progress progress;
+  return hashToEnd(file.fd, shown, progress);
 }
 
 }  // namespace cairn::tools::proof
