@@ -42,7 +42,7 @@ Task<void> RemovedSnapshots::journal(const std::vector<Snapshot>& removed) {
   if (removed.empty() && !unwritten_) co_return;
   for (const Snapshot& s : removed) {
     journaled_.insert(s.number);
-    if (!before.contains(s.number)) journal_.add(MoveJournal::Removal{s.number, s.timeNs});
+    if (!before.contains(s.number)) journal_.add(RestoreJournal::Removal{s.number, s.timeNs});
   }
   auto done = co_await journal_.flush();
   if (done) done = co_await proposer_.shareFiles(FileArea::kMoves);

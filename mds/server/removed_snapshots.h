@@ -4,8 +4,8 @@
 // Once a snapshot is removed, its chunks may stop being frozen, and clients can then overwrite
 // them. But an older *dump* (a backup of the metadata) still contains the snapshot. After a restore
 // of that dump, the snapshot would show the new data. So the MDS records each removal in a journal
-// (MoveJournal), which is stored beside the dumps. If a restored snapshot is listed in the journal,
-// the MDS renames it to `removed.NUMBER.NAME`.
+// (RestoreJournal), which is stored beside the dumps. If a restored snapshot is listed in the
+// journal, the MDS renames it to `removed.NUMBER.NAME`.
 //
 // One reactor thread. The constructor's arguments must outlive the object.
 #pragma once
@@ -21,7 +21,7 @@ namespace cairn::mds {
 class RemovedSnapshots {
  public:
   RemovedSnapshots(Env& env, StateMachine& state, Proposer& proposer, Leases& leases,
-                   MoveJournal& journal)
+                   RestoreJournal& journal)
       : env_(env), state_(state), proposer_(proposer), leases_(leases), journal_(journal) {}
 
   Task<void> run(const Event& stopped);
@@ -38,7 +38,7 @@ class RemovedSnapshots {
   StateMachine& state_;
   Proposer& proposer_;
   Leases& leases_;
-  MoveJournal& journal_;
+  RestoreJournal& journal_;
   std::set<uint64_t> journaled_;  // the numbers of snapshots that are not completely purged yet
   bool unwritten_ = false;        // the last write of the journal has failed
   bool renamed_ = false;

@@ -271,7 +271,7 @@ class Server final : public RpcHandler {
   MapSearch search_;
   QuotaService quotas_{env_, state_, proposer_, leases_};
   TrashExpiry trash_{env_, state_, proposer_, osds_};
-  MoveJournal journal_{env_, state_, options_.backup.directory};
+  RestoreJournal journal_{env_, state_, options_.backup.directory};
   RemovedSnapshots removedSnapshots_{env_, state_, proposer_, leases_, journal_};
   std::unique_ptr<Auditor> auditor_;
   // The map epoch that the metadata had when this server started. If an OSD's first heartbeat

@@ -32,9 +32,9 @@ uint64_t entrySum(std::string_view entry, Uuid cluster) {
   return cluster.lo ^ crc32c({reinterpret_cast<const uint8_t*>(entry.data()), kSummedBytes});
 }
 
-std::optional<MoveJournal::Entry> decodeJournalEntry(std::string_view bytes, Uuid cluster) {
+std::optional<RestoreJournal::Entry> decodeJournalEntry(std::string_view bytes, Uuid cluster) {
   Decoder in(bytes);
-  MoveJournal::Entry entry;
+  RestoreJournal::Entry entry;
   const uint8_t kind = in.u8();
   entry.to.written = in.u8() != 0;
   entry.ino = InodeId(in.fixed64());
@@ -48,12 +48,12 @@ std::optional<MoveJournal::Entry> decodeJournalEntry(std::string_view bytes, Uui
   return entry;
 }
 
-std::optional<MoveJournal::Removal> decodeRemoval(std::string_view bytes, Uuid cluster) {
+std::optional<RestoreJournal::Removal> decodeRemoval(std::string_view bytes, Uuid cluster) {
   if (bytes.size() != kEntryBytes || bytes.front() != kRemovalEntry ||
       Decoder(bytes.substr(kSummedBytes)).fixed64() != entrySum(bytes, cluster))
     return std::nullopt;
   Decoder in(bytes.substr(2));
-  return MoveJournal::Removal{in.fixed64(), static_cast<int64_t>(in.fixed64())};
+  return RestoreJournal::Removal{in.fixed64(), static_cast<int64_t>(in.fixed64())};
 }
 
 Result<void> journalOutcome(const leveldb::Status& status) {
@@ -110,25 +110,25 @@ Result<void> adoptJournal(Env& env, const std::string& dump, const std::string& 
   return {};
 }
 
-void MoveJournal::add(const Entry& entry) {
+void RestoreJournal::add(const Entry& entry) {
   Encoder out;
   out.u8(kSwitchEntry).u8(entry.to.written ? 1 : 0).fixed64(entry.ino.value);
   out.fixed64(entry.from.value).fixed64(entry.to.id.value);
   addWithSum(out.fixed64(uint64_t{entry.to.pool.value} << 32 | entry.to.index).take());
 }
 
-void MoveJournal::add(const Removal& removal) {
+void RestoreJournal::add(const Removal& removal) {
   Encoder out;
   out.u8(kRemovalEntry).u8(0).fixed64(removal.number);
   addWithSum(out.fixed64(static_cast<uint64_t>(removal.takenNs)).fixed64(0).fixed64(0).take());
 }
 
-void MoveJournal::addWithSum(const std::string& bytes) {
+void RestoreJournal::addWithSum(const std::string& bytes) {
   if (directory_.empty()) return;
   pending_ += bytes + Encoder().fixed64(entrySum(bytes, state_.map().cluster)).take();
 }
 
-Task<Result<void>> MoveJournal::flush() {
+Task<Result<void>> RestoreJournal::flush() {
   auto guard = co_await turn_.lock();
   Result<void> done;
   if (pending_.empty()) co_return done;
@@ -139,7 +139,7 @@ Task<Result<void>> MoveJournal::flush() {
   co_return done;
 }
 
-Result<void> MoveJournal::append(const std::string& name, std::string bytes) {
+Result<void> RestoreJournal::append(const std::string& name, std::string bytes) {
   leveldb::Env& files = env_.kv.files();
   const std::string path = directory_ + "/" + name;
   uint64_t size = 0;
@@ -154,7 +154,7 @@ Result<void> MoveJournal::append(const std::string& name, std::string bytes) {
 
 // Removes the days before that of the oldest dump. Both kinds of names begin with the date. A dump
 // that was named by hand may be of any age, so it keeps all days.
-void MoveJournal::prune() {
+void RestoreJournal::prune() {
   const auto dumps = namesEndingIn(env_, directory_, ".dump");
   constexpr size_t kDayEnd = std::string_view("2026-01-31").size();
   const auto dated = [](const std::string& name) {
@@ -166,7 +166,7 @@ void MoveJournal::prune() {
       static_cast<void>(env_.kv.files().RemoveFile(directory_ + "/" + name));
 }
 
-Task<std::vector<std::string>> MoveJournal::days() {
+Task<std::vector<std::string>> RestoreJournal::days() {
   std::vector<std::string> names;
   if (!directory_.empty())
     co_await offloaded(env_.reactor,
@@ -174,7 +174,7 @@ Task<std::vector<std::string>> MoveJournal::days() {
   co_return names;
 }
 
-Task<Result<std::string>> MoveJournal::read(std::string day) {
+Task<Result<std::string>> RestoreJournal::read(std::string day) {
   std::string bytes;
   leveldb::Status status;
   co_await offloaded(env_.reactor, [&] {
@@ -184,7 +184,7 @@ Task<Result<std::string>> MoveJournal::read(std::string day) {
   co_return bytes;
 }
 
-Task<Result<std::set<MoveJournal::Removal>>> MoveJournal::removals() {
+Task<Result<std::set<RestoreJournal::Removal>>> RestoreJournal::removals() {
   std::set<Removal> all;
   for (const std::string& name : co_await days()) {
     const auto bytes = co_await read(name);
@@ -197,7 +197,7 @@ Task<Result<std::set<MoveJournal::Removal>>> MoveJournal::removals() {
   co_return all;
 }
 
-Task<Result<void>> MoveJournal::replay(Redo redo) {
+Task<Result<void>> RestoreJournal::replay(Redo redo) {
   const std::vector<std::string> names = co_await days();
   if (names.empty() && state_.mapLost())
     env_.log.warning(

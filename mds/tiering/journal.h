@@ -19,7 +19,7 @@ namespace cairn::mds {
 
 inline constexpr std::string_view kJournalSuffix = ".moves";
 
-class MoveJournal {
+class RestoreJournal {
  public:
   using Entry = Switched;
   // A removed snapshot. Its number alone would not identify it: numbers repeat after a restore.
@@ -31,7 +31,7 @@ class MoveJournal {
 
   // `directory` holds the dumps. If it is the empty string, no journal is kept. `env` and `state`
   // must outlive the journal.
-  MoveJournal(Env& env, const StateMachine& state, std::string directory)
+  RestoreJournal(Env& env, const StateMachine& state, std::string directory)
       : env_(env), state_(state), directory_(std::move(directory)), turn_(env.reactor) {}
 
   void add(const Entry& entry);

@@ -24,7 +24,7 @@ Error moveEnded() {
 
 // Sets `found` if an entry switches to one of `chunks`, which are ascending. The references must
 // outlive the task.
-Task<Result<void>> findTarget(std::vector<MoveJournal::Entry> entries,
+Task<Result<void>> findTarget(std::vector<RestoreJournal::Entry> entries,
                               const std::vector<ChunkId>& chunks, bool& found) {
   for (const auto& entry : entries) found |= std::ranges::binary_search(chunks, entry.to.id);
   co_return Result<void>{};
@@ -33,7 +33,8 @@ Task<Result<void>> findTarget(std::vector<MoveJournal::Entry> entries,
 }  // namespace
 
 Moves::Moves(Env& env, StateMachine& state, Proposer& proposer, Leases& leases,
-             const Sessions& sessions, RemovalGate& opens, MoveJournal& journal, Duration silence)
+             const Sessions& sessions, RemovalGate& opens, RestoreJournal& journal,
+             Duration silence)
     : env_(env),
       state_(state),
       proposer_(proposer),
@@ -105,7 +106,7 @@ Task<Result<void>> Moves::flushJournal() {
   co_return done;
 }
 
-Task<Result<void>> Moves::redo(std::vector<MoveJournal::Entry> entries) {
+Task<Result<void>> Moves::redo(std::vector<RestoreJournal::Entry> entries) {
   Draft draft((entries.size() + 1) * kWordsPerCopy);
   auto list = tierCommandOf(draft).initRedo(static_cast<uint32_t>(entries.size()));
   for (uint32_t i = 0; i < list.size(); ++i) {

@@ -26,16 +26,16 @@ class Moves {
   // The references must outlive this object. A move is refused if a session holds a lease on the
   // file and has been silent for longer than `silence`.
   Moves(Env& env, StateMachine& state, Proposer& proposer, Leases& leases, const Sessions& sessions,
-        RemovalGate& opens, MoveJournal& journal, Duration silence);
+        RemovalGate& opens, RestoreJournal& journal, Duration silence);
 
   // Call before the first request. First calls redoJournal() if the metadata is an old copy. The
   // metadata is old after a restore from a dump. It is also old if it lists a chunk as lent,
-  // although the MoveJournal records that chunk's switch. recover() then releases all chunks that
-  // are still lent (the targets of unfinished moves). Normally these chunks become garbage. After a
-  // restore they are not deleted, because such a chunk may be the only copy of its data.
+  // although the RestoreJournal records that chunk's switch. recover() then releases all chunks
+  // that are still lent (the targets of unfinished moves). Normally these chunks become garbage.
+  // After a restore they are not deleted, because such a chunk may be the only copy of its data.
   Task<Result<void>> recover();
-  // Redoes the switches that the MoveJournal has and this metadata lacks. Recalls no leases. Once a
-  // call has succeeded, later calls do nothing.
+  // Redoes the switches that the RestoreJournal has and this metadata lacks. Recalls no leases.
+  // Once a call has succeeded, later calls do nothing.
   Task<Result<void>> redoJournal();
 
   // Errors: kStale, kInvalid, kBusy (the message says what is in the way), kWouldBlock (another
@@ -79,7 +79,7 @@ class Moves {
                           schema::TierReply::Move::Builder reply);
   Task<Result<void>> switchChunks(Move& move, Caller& caller);
   Task<Result<bool>> journalHasLentChunk();
-  Task<Result<void>> redo(std::vector<MoveJournal::Entry> entries);
+  Task<Result<void>> redo(std::vector<RestoreJournal::Entry> entries);
   Task<Result<void>> release();
   void noteSwitched(const Switched& switched);
   Task<Result<void>> flushJournal();
@@ -90,7 +90,7 @@ class Moves {
   Leases& leases_;
   const Sessions& sessions_;
   RemovalGate& opens_;
-  MoveJournal& journal_;
+  RestoreJournal& journal_;
   const Duration silence_;
   Caller holder_;  // shared by all holds (Move::hold), which outlive the requests that took them
   std::map<InodeId, Move> moves_;

@@ -34,7 +34,7 @@ Result<void> checkTierRequest(TierRequest::Reader request) {
 
 TierService::TierService(Env& env, StateMachine& state, Proposer& proposer, Leases& leases,
                          const Sessions& sessions, RemovalGate& opens, const OsdMonitor& osds,
-                         MoveJournal& journal, Options options)
+                         RestoreJournal& journal, Options options)
     : env_(env),
       state_(state),
       proposer_(proposer),

@@ -18,7 +18,7 @@ class TierService {
   // The references must outlive this object.
   TierService(Env& env, StateMachine& state, Proposer& proposer, Leases& leases,
               const Sessions& sessions, RemovalGate& opens, const OsdMonitor& osds,
-              MoveJournal& journal, Options options);
+              RestoreJournal& journal, Options options);
 
   // Call before the first request.
   Task<Result<void>> start();
