@@ -7,6 +7,7 @@ import shutil
 import signal
 import subprocess
 import time
+from pathlib import Path
 
 from harness import CAIRN, Cluster, check, eventually, need, say, sh, write
 from view_tools import bash, equal, read, redis_gateway
@@ -20,6 +21,16 @@ def content(word, number):
 
 def now():
     return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
+
+
+def remove_while_the_journal_fails(cluster: Cluster, snapshot: str) -> None:
+    backup = Path(cluster.data, "backup")
+    aside = backup.rename(f"{cluster.root}/aside")
+    backup.touch()
+    os.rmdir(snapshot)
+    eventually(lambda: b"not in the journal yet" in read(f"{cluster.data}/log/mds.log"), "the MDS warns")
+    backup.unlink()
+    aside.rename(backup)
 
 
 def clients_outlive_a_restore(cluster: Cluster, dump_file: str) -> None:
@@ -37,7 +48,7 @@ def clients_outlive_a_restore(cluster: Cluster, dump_file: str) -> None:
 
     def verify() -> None:
         equal(read(f"{top}/plain"), b"new")
-        equal(sorted(os.listdir(f"{top}/shots/.snap")), ["kept", "removed.2.dropped"])
+        equal(sorted(os.listdir(f"{top}/shots/.snap")), ["kept", "removed.2.dropped", "removed.3.late"])
         equal(bash(top, "echo keys/* redis/* docs/c/*.json"), "keys/new keys/old redis/new redis/old docs/c/new.json docs/c/old.json\n")
         equal(bash(top, "cat metrics/late/*/????-??-??").split()[1::2], ["3"])
 
@@ -50,6 +61,7 @@ def clients_outlive_a_restore(cluster: Cluster, dump_file: str) -> None:
         os.makedirs(f"{top}/shots/.snap/kept")
         write(f"{top}/shots/file", b"old")
         os.mkdir(f"{top}/shots/.snap/dropped")
+        os.mkdir(f"{top}/shots/.snap/late")
         cluster.admin("mds", "dump", dump_file)
         os.rmdir(f"{top}/shots/.snap/dropped")
         bash(top, "echo -n new | dd of=shots/file conv=notrunc,fsync status=none")
@@ -58,6 +70,8 @@ def clients_outlive_a_restore(cluster: Cluster, dump_file: str) -> None:
         for n in range(10):
             store(f"lost{n}", "late 2")
             equal(redis_set(f"lost{n}"), "OK")
+        check(any(Path(cluster.data, "backup").glob("*.moves")), "the first removal is in the journal")
+        remove_while_the_journal_fails(cluster, f"{top}/shots/.snap/late")
         cluster.kill("mds", signal.SIGTERM)
         cluster.admin("mds", "restore", dump_file)
         cluster.up()

@@ -499,3 +499,20 @@ TEST_CASE("times go back with a clock that was far ahead, but not with a small s
   CHECK(log.contains(warning));
   CHECK(log.find(warning) == log.rfind(warning));
 }
+
+TEST_CASE("repeated reclaims cannot list open files without limit") {
+  Rig rig;
+  Client greedy(rig.world, "greedy"), other(rig.world, "other");
+  REQUIRE(greedy.openSession().code() == Errc::kOk);
+  REQUIRE(other.openSession().code() == Errc::kOk);
+  std::vector<InodeId> files(Sessions::kMaxOpensPerSession / 4);
+  uint64_t listed = 0;
+  Errc code = Errc::kOk;
+  while (code == Errc::kOk && listed < 3 * Sessions::kMaxOpensPerSession) {
+    for (InodeId& ino : files) ino = InodeId(++listed);
+    code = greedy.reclaim(files).code();
+  }
+  CHECK(code == Errc::kTooManyFiles);
+  CHECK(listed > Sessions::kMaxOpensPerSession);
+  CHECK(other.reclaim({kRootInode}).code() == Errc::kOk);
+}
