@@ -1,7 +1,7 @@
 // An inode as the MDS stores it.
 //
 // A new field must also go into:
-//   - encodeInode() and decodeInode() in records.cc. Records of earlier releases must still decode.
+//   - encodeInode() and decodeInode() in file_records.cc. Older records must still decode.
 //   - mds/FORMAT.md, which describes the record.
 //   - Attr in common/schema/types.capnp and Inode::write() in machine.cc, if clients need it.
 //     client/core/mds_codec.cc then decodes it into ServerAttr (client/core/server_attr.h).
