@@ -12,6 +12,7 @@ from urllib.parse import unquote_to_bytes
 
 from harness import CAIRN, Cluster, check, say, sh, write
 from random_tree import change_something
+from view_tools import another_mount
 
 SEED = int(os.environ.get("CAIRN_SEED", str(random.randrange(1 << 32))))
 ROUNDS = int(os.environ.get("CAIRN_ROUNDS", "6"))
@@ -144,6 +145,11 @@ def only_changes_are_read() -> None:
         sh(change)
         made = seal(str(number + 1), since=str(number))
         check(files in (None, made["files_read"]), f"{change}: {made}")
+    with another_mount(cluster, "raw", "-o", "noviews") as raw:
+        top = f"{raw}/{os.path.relpath('in', cluster.mount)}"
+        for since in ("", "--since 3"):
+            refused(f"proof create {top}@4 {since}", "noviews")
+        check(cairn(f"proof create {top}/.snap/4").strip() == root_of_tree(f"{top}/.snap/4"), "the stored files")
     seal("a", top="in/kv")
     write("in/kv/color", b"green")
     root = seal("b", since="a", top="in/kv")["root"]

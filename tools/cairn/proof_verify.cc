@@ -73,7 +73,7 @@ Result<std::string> verifyTree(const VerifyOptions& o, nlohmann::json& report) {
     read.error().message += "; a single file needs --proof";
   TRY(read);
   if (!o.manifest.empty()) reportChanges(o, manifest->listing, read->listing, report);
-  if (rootOf(read->listing) != o.root)
+  if (o.manifest.empty() ? rootOf(read->listing) != o.root : read->listing != manifest->listing)
     return fail(Errc::kCorrupt,
                 quotedName(o.path) + " does not match the root" +
                     (o.manifest.empty() ? "; --manifest lists the differences" : ""));

@@ -1,4 +1,6 @@
 // `cairn view`: directories that show data as files.
+#include "tools/cairn/view.h"
+
 #include <linux/limits.h>
 #include <sys/stat.h>
 #include <sys/xattr.h>
@@ -31,12 +33,6 @@ struct ViewOptions {
 
 bool isView(const std::string& directory) {
   return ::getxattr(directory.c_str(), kMark, nullptr, 0) > 0;
-}
-
-// A mount with views hides the mark from listxattr. Other mounts list it like any attribute.
-bool listsMark(const std::string& directory) {
-  std::string names(XATTR_LIST_MAX, '\0');
-  return ::listxattr(directory.c_str(), names.data(), names.size()) > 0 && names.contains(kMark);
 }
 
 // Each collection is a view of its own, so the kernel checks the right to delete each.
@@ -80,7 +76,7 @@ Result<void> create(const ViewOptions& o) {
                         "; the current release has timeseries, documents and kv");
       return fail(errnoError(err, quotedName(dir)));
     }
-    if (!listsMark(dir)) return {};
+    if (!isRawView(dir)) return {};
     ::removexattr(dir.c_str(), kMark);
     return fail(Errc::kNotSupported, dir +
                                          ": the mount or the metadata server is of a release "
@@ -98,7 +94,7 @@ Result<void> remove(const ViewOptions& o) {
   if (!isView(dir))
     return fail(Errc::kInvalid, dir + ": not a view; `cairn view ls` lists the views");
   // Such a mount would store kDeleteView as the view's kind.
-  if (listsMark(dir))
+  if (isRawView(dir))
     return fail(Errc::kNotSupported, dir +
                                          ": this mount does not show views; remove the view on a "
                                          "mount of the current release without -o noviews");
@@ -193,6 +189,13 @@ int list(const ViewOptions& o) {
 }
 
 }  // namespace
+
+// A mount with views hides the mark from listxattr. Other mounts list it like any attribute.
+bool isRawView(const std::string& directory) {
+  if (!isView(directory)) return false;
+  std::string names(XATTR_LIST_MAX, '\0');
+  return ::listxattr(directory.c_str(), names.data(), names.size()) > 0 && names.contains(kMark);
+}
 
 void addViewCommand(CLI::App& app, int& exitCode) {
   auto o = std::make_shared<ViewOptions>();
