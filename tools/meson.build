@@ -3,6 +3,10 @@ subdir('nbd')
 subdir('gateway')
 subdir('tierd')
 
+# The commands wait for servers most of the time, and -O3 would almost double their compilation.
+# The code of a mount is in libraries, which keep -O3.
+command_options = get_option('optimization') == '3' ? ['optimization=s'] : edge_options
+
 cairn_sources = files(
   'cairn/main.cc', 'cairn/command.cc', 'cairn/output.cc', 'cairn/embedded.cc', 'cairn/find_cluster.cc', 'cairn/daemon_process.cc', 'cairn/spawn.cc',
   'cairn/up.cc', 'cairn/down.cc', 'cairn/mount.cc', 'cairn/cluster_view.cc', 'cairn/status.cc', 'cairn/top.cc', 'cairn/pool.cc',
@@ -21,14 +25,14 @@ transfer_lib = static_library('cairn_transfer',
   files('cairn/transfer/applier.cc', 'cairn/transfer/commands.cc', 'cairn/transfer/file_changes.cc',
     'cairn/transfer/ledger.cc', 'cairn/transfer/new_tree.cc', 'cairn/transfer/site.cc', 'cairn/transfer/stream.cc',
     'cairn/transfer/stream_io.cc', 'cairn/transfer/tree_changes.cc', 'cairn/transfer/tree_update.cc'),
-  include_directories: root_inc, dependencies: [dep_client_views, dep_json, dep_xxhash], override_options: edge_options)
+  include_directories: root_inc, dependencies: [dep_client_views, dep_json, dep_xxhash], override_options: command_options)
 cairn_sources += files('cairn/mirror.cc')
 mirror_lib = static_library('cairn_mirror',
   files('cairn/mirror/link.cc', 'cairn/mirror/records.cc', 'cairn/mirror/remote.cc', 'cairn/mirror/report.cc',
     'cairn/mirror/roles.cc', 'cairn/mirror/round.cc', 'cairn/mirror/runner.cc', 'cairn/mirror/serve.cc',
     'cairn/mirror/side.cc'),
   include_directories: root_inc, link_with: transfer_lib, dependencies: [dep_client_views, dep_json],
-  override_options: edge_options)
+  override_options: command_options)
 
 cairn_sources += files('cairn/proof.cc', 'cairn/proof_verify.cc', 'cairn/proof/snapshot_plan.cc')
 proof_lib = static_library('cairn_proof',
@@ -51,4 +55,4 @@ web_page_lib = static_library('cairn_web_page', web_page, include_directories: r
 cairn_sources += files('cairn/cache.cc', 'cairn/daemon_starts.cc', 'cairn/mds_group.cc', 'cairn/sync.cc')
 cairn = executable('cairn', cairn_sources, include_directories: root_inc, link_with: [web_page_lib, transfer_lib, mirror_lib],
   dependencies: [dep_audit, dep_client_fuse, dep_client_views, dep_http, dep_nbd, dep_proof, dep_tierd, dep_cli11, dep_json, dep_xxhash], install: true,
-  override_options: edge_options + ['unity_size=100'])
+  override_options: command_options + ['unity_size=100'])
