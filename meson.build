@@ -55,6 +55,8 @@ dep_lz4 = dependency('liblz4', include_type: 'system')
 dep_zstd = dependency('libzstd', include_type: 'system')
 dep_re2 = dependency('re2', include_type: 'system')
 dep_pugixml = dependency('pugixml', include_type: 'system')
+dep_curl = dependency('libcurl', version: '>=7.85', include_type: 'system')
+dep_jose = dependency('jose', include_type: 'system')
 dep_leveldb = compiler.find_library('leveldb')
 dep_threads = dependency('threads')
 dep_doctest = declare_dependency()  # header only: doctest/doctest.h

@@ -48,8 +48,9 @@ struct Attr {
   PoolId pool;
   InodeId parent;  // set only for directories
   uint64_t dataVersion = 0;
-  bool view = false;     // the directory is a view (client/views)
-  bool watched = false;  // if true, the audit trail records even opens for reading
+  uint64_t changeVersion = 0;  // grows with every change of the inode at the MDS
+  bool view = false;           // the directory is a view (client/views)
+  bool watched = false;        // if true, the audit trail records even opens for reading
 };
 
 struct DirEntry {

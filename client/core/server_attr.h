@@ -12,7 +12,6 @@ namespace cairn::client {
 struct ServerAttr : Attr {
   uint32_t chunkCount = 0;
   bool tailUnclean = false;            // the bytes past the end of the file may hold old data
-  uint64_t changeVersion = 0;          // grows with every change of the inode
   LeaseMode lease = LeaseMode::kNone;  // the lease that the session holds from this reply on
   uint64_t leaseSerial = 0;
   bool bare = false;         // no extended attributes, no access control list

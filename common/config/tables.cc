@@ -357,8 +357,13 @@ constexpr Setting kGateway[] = {
      "Address and port for S3 clients. An address that other machines can reach needs "
      "gateway.s3_certificate.",
      Unit::kEndpoint, "127.0.0.1:7712"},
+    {"gateway.s3_domain",
+     "The gateway's host name, such as s3.example.org. Clients may then also name a bucket as "
+     "BUCKET.s3.example.org. Unset: the bucket is always in the path.",
+     Unit::kText, ""},
     {"gateway.s3_keys",
-     "File with the access keys of S3 clients, as cairn-s3(7) describes. The gateway creates it "
+     "File with the access keys and roles of S3 clients: see cairn-s3-access(7). The gateway "
+     "creates it "
      "with one key at its first start, readable only by the gateway's user.",
      Unit::kPath, ""},
     {"gateway.s3_certificate",

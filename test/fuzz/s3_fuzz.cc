@@ -25,11 +25,12 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   }
   const auto head = gateway::parseHttpHead(text);
   if (!head) return 0;
-  auto request = s3::Request::parse(*head);
+  auto request = s3::Request::parse(*head, "d");
   if (!request) return 0;
-  const s3::Accounts accounts{{"K", {.name = "k", .secret = "secret", .buckets = {}}}};
-  CAIRN_ASSERT(!s3::authenticate(*request, accounts, 0), "a signature cannot be guessed");
-  (void)s3::routeOf(*request);
+  const s3::Accounts accounts{{{"K", {.name = "k", .secret = "secret"}}}, {}};
+  const auto sender = s3::authenticate(*request, accounts, 0);
+  CAIRN_ASSERT(!sender || sender->account.anonymous(), "a signature cannot be guessed");
+  (void)s3::routeOf(*request, sender.has_value());
   if (const auto range = s3::parseRange(request->header("range"), 100); range && *range)
     CAIRN_ASSERT((*range)->length <= 100 - (*range)->offset, "a range lies inside its object");
   if (const auto record = s3::Record::ofRequest(*request))

@@ -11,7 +11,7 @@ import boto3
 import botocore.config
 import botocore.exceptions
 
-from harness import BUILD, Cluster, check
+from harness import BUILD, Cluster, check, sh
 
 
 def command(cluster: Cluster, **more: str) -> list[str]:
@@ -20,11 +20,18 @@ def command(cluster: Cluster, **more: str) -> list[str]:
     return [f"{BUILD}/tools/gateway/cairn-gateway"] + [f"--set=gateway.{k}={v}" for k, v in settings.items()]
 
 
-def connect(url: str, key: str, secret: str, certificate: str | None = None):
+def connect(url: str, key: str, secret: str, certificate: str | None = None, session_token: str | None = None):
     """Returns a client of boto3 that does not hide errors by repeating requests."""
     config = botocore.config.Config(signature_version="s3v4", retries={"max_attempts": 0}, proxies={})
     return boto3.session.Session().client("s3", "us-east-1", endpoint_url=url, aws_access_key_id=key,
-                                          aws_secret_access_key=secret, config=config, verify=certificate)
+                                          aws_secret_access_key=secret, aws_session_token=session_token, config=config, verify=certificate)
+
+
+def make_certificate(directory: str) -> tuple[str, str]:
+    """Returns the paths of a new certificate for 127.0.0.1, and of its private key."""
+    sh("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout private.pem -out certificate.pem "
+       "-subj /CN=gateway -addext subjectAltName=IP:127.0.0.1", cwd=directory)
+    return f"{directory}/certificate.pem", f"{directory}/private.pem"
 
 
 class Gateway:

@@ -13,7 +13,7 @@ import subprocess
 import zlib
 
 from harness import CAIRN, Cluster, check, eventually, need, say, sh, write
-from s3_tools import Gateway, command, gateway, refused, sha256
+from s3_tools import Gateway, command, gateway, make_certificate, refused, sha256
 
 MIB = 1 << 20
 need("rclone", "openssl")
@@ -313,12 +313,10 @@ def wrong_settings() -> None:
 
 with Cluster("s3", replicas=2) as c:
     os.mkdir(f"{c.mount}/s3")
-    certificate = f"{c.root}/certificate.pem"
-    sh("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout private.pem -out certificate.pem "
-       "-subj /CN=gateway -addext subjectAltName=IP:127.0.0.1", cwd=c.root)
+    certificate, private_key = make_certificate(c.root)
     wrong_settings()
     sh("cp -p keys keys2", cwd=c.root)
-    with gateway(c) as one, gateway(c, s3_certificate=certificate, s3_private_key=f"{c.root}/private.pem") as two:
+    with gateway(c) as one, gateway(c, s3_certificate=certificate, s3_private_key=private_key) as two:
         s3 = one.s3
         for test in (objects_are_files, keys_stay_in_their_bucket, listings_agree_with_a_model, uploads_in_parts,
                      damaged_bodies_are_not_stored, a_stop_ends_the_wait_for_a_lock, quotas_apply, access_keys,

@@ -14,8 +14,10 @@ constexpr Duration kIdleTime = 5min, kProgressTime = 60s, kTimeAfterStop = 2s;
 const char* phraseOf(int status) {
   static constexpr std::pair<int, const char*> kPhrases[] = {
       {200, "OK"},
+      {201, "Created"},
       {204, "No Content"},
       {206, "Partial Content"},
+      {303, "See Other"},
       {304, "Not Modified"},
       {400, "Bad Request"},
       {401, "Unauthorized"},
@@ -47,6 +49,7 @@ HttpConnection::HttpConnection(Reactor& reactor, Stream& stream)
     : Timer(reactor),
       reactor_(reactor),
       stream_(stream),
+      peerHost_(parseEndpoint(stream.peer()).value_or(Endpoint{}).host),
       in_([this](MutBytes into) { return receive(into); }) {}
 
 void HttpConnection::stop() {
@@ -172,6 +175,8 @@ std::string HttpConnection::replyHead(int status, const HttpFields& fields,
   reusable_ = reusable_ && bodyEnded_ && expectationMet && head_.keepAlive && !stopped_;
   std::string out = "HTTP/1.1 " + std::to_string(status) + " " + phraseOf(status) + "\r\n";
   for (const HttpField& f : fields) out += f.name + ": " + f.value + "\r\n";
+  for (const HttpField& f : std::exchange(addedFields_, {}))
+    out += f.name + ": " + f.value + "\r\n";
   if (!length)
     out += "Transfer-Encoding: chunked\r\n";
   else if (status != 204 && status != 304)  // RFC 9110, section 8.6

@@ -29,16 +29,20 @@ class HttpConnection final : Timer {
   // and the peer would lose the last reply.
   Task<void> discardInput();
 
+  [[nodiscard]] const std::string& peerHost() const { return peerHost_; }  // a numeric address
   [[nodiscard]] const HttpHead& head() const { return head_; }
   [[nodiscard]] std::optional<uint64_t> contentLength() const;
   [[nodiscard]] bool chunked() const { return !head_.field("transfer-encoding").empty(); }
   // Makes read() fail with kTooBig as soon as the request announces more than `bytes`. Also ends
   // the connection if the body takes longer than `time`.
   void limitBody(uint64_t bytes, Duration time);
+  void liftTimeLimit() { readDeadline_.reset(); }
   // Reads at least one byte of the request's body, or returns 0 at its end. Requires: `into` is not
   // empty. Errors: kInvalid for bad syntax, kUnavailable if the peer is gone.
   Task<Result<size_t>> read(MutBytes into);
 
+  // Sets further headers for the reply to the current request.
+  void addToReply(HttpFields fields) { addedFields_ = std::move(fields); }
   // Sends a whole reply. A reply to a HEAD request states the length of `body`, but omits `body`
   // itself.
   Task<void> reply(int status, HttpFields fields, std::string body = {});
@@ -61,6 +65,7 @@ class HttpConnection final : Timer {
 
   Reactor& reactor_;
   Stream& stream_;
+  const std::string peerHost_;
   HttpInput in_;
   bool stopped_ = false, receiving_ = false;
   std::optional<TimePoint> readDeadline_;  // if set, replaces the 1-minute timeout of each read
@@ -71,6 +76,7 @@ class HttpConnection final : Timer {
   uint64_t unread_ = 0;   // bytes left in the request's body, or in its current chunk
   bool bodyBegun_ = false, bodyEnded_ = true;
   bool replying_ = false, replied_ = true;
+  HttpFields addedFields_;
   std::string unsentHead_;
   std::optional<uint64_t> unsent_;  // bytes left in the reply's body; nullopt if it is chunked
 };

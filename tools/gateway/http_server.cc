@@ -73,7 +73,7 @@ HttpServer::Handler wholeBodies(Reactor& reactor, WholeBodyHooks hooks) {
              HttpConnection& http) { return serveWhole(http, hooks, *memory); };
 }
 
-HttpServer::HttpServer(const Env& env, Endpoint at, Handler handler, const Https* https)
+HttpServer::HttpServer(const Env& env, Endpoint at, Handler handler, Https* https)
     : env_(env),
       at_(std::move(at)),
       handler_(std::move(handler)),
@@ -106,6 +106,9 @@ Task<void> HttpServer::acceptLoop() {
     auto stream = co_await listener_->accept();
     if (stream) {
       co_await slots_.acquire();
+      if (auto fresh = https_ ? https_->refresh() : Result<void>{}; !fresh)
+        env_.log.error("the previous certificate stays in use",
+                       {{"reason", fresh.error().message}});
       tasks_.spawn(serve(https_ ? https_->accept(std::move(*stream)) : std::move(*stream)));
       continue;
     }

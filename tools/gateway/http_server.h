@@ -26,7 +26,7 @@ class HttpServer {
   using Handler = std::function<Task<void>(HttpConnection&)>;
   // If `https` is given, all connections use TLS. `https` and the objects that `env` refers to must
   // outlive the server.
-  HttpServer(const Env& env, Endpoint at, Handler handler, const Https* https = nullptr);
+  HttpServer(const Env& env, Endpoint at, Handler handler, Https* https = nullptr);
   ~HttpServer();
   HttpServer(const HttpServer&) = delete;
   HttpServer& operator=(const HttpServer&) = delete;
@@ -44,7 +44,7 @@ class HttpServer {
   Env env_;
   const Endpoint at_;
   const Handler handler_;
-  const Https* const https_;
+  Https* const https_;
   std::unique_ptr<Listener> listener_;
   std::list<HttpConnection> connections_;
   Semaphore slots_;  // limits the number of connections

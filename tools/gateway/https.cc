@@ -2,6 +2,7 @@
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>
+#include <sys/stat.h>
 
 #include <algorithm>
 #include <cstring>
@@ -18,6 +19,13 @@ std::string opensslReason() {
   if (ERR_SYSTEM_ERROR(error)) return std::strerror(ERR_GET_REASON(error));
   const char* reason = ERR_reason_error_string(error);
   return reason ? reason : "unknown error";
+}
+
+std::string fileStamp(const std::string& path) {
+  struct stat st{};
+  if (::stat(path.c_str(), &st) != 0) return "absent";
+  return std::to_string(st.st_ino) + ' ' + std::to_string(st.st_size) + ' ' +
+         std::to_string(st.st_ctim.tv_sec) + ' ' + std::to_string(st.st_ctim.tv_nsec);
 }
 
 // OpenSSL reads from and writes to memory. This class moves those bytes to and from the peer.
@@ -86,22 +94,33 @@ class HttpsStream final : public Stream {
 
 Result<Https> Https::load(const std::string& certificates, const std::string& privateKey) {
   Https https;
-  https.context_ = {SSL_CTX_new(TLS_server_method()), SSL_CTX_free};
-  SSL_CTX* context = https.context_.get();
+  https.certificates_ = certificates;
+  https.privateKey_ = privateKey;
+  TRY(https.refresh());
+  return https;
+}
+
+Result<void> Https::refresh() {
+  const std::string stamps = fileStamp(certificates_) + '\n' + fileStamp(privateKey_);
+  if (std::exchange(stamps_, stamps) == stamps) return {};
+  ERR_clear_error();
+  std::shared_ptr<SSL_CTX> fresh(SSL_CTX_new(TLS_server_method()), SSL_CTX_free);
+  SSL_CTX* context = fresh.get();
   CAIRN_ASSERT(context != nullptr, "memory for a TLS context");
   SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
   SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION);
   // Without this callback, OpenSSL would ask the terminal for the passphrase of a key.
   SSL_CTX_set_default_passwd_cb(context, [](char*, int, int, void*) { return 0; });
-  if (SSL_CTX_use_certificate_chain_file(context, certificates.c_str()) != 1)
-    return fail(Errc::kInvalid, certificates + ": " + opensslReason() +
+  if (SSL_CTX_use_certificate_chain_file(context, certificates_.c_str()) != 1)
+    return fail(Errc::kInvalid, certificates_ + ": " + opensslReason() +
                                     "; give a PEM file with the certificate and its issuers");
-  if (SSL_CTX_use_PrivateKey_file(context, privateKey.c_str(), SSL_FILETYPE_PEM) != 1 ||
+  if (SSL_CTX_use_PrivateKey_file(context, privateKey_.c_str(), SSL_FILETYPE_PEM) != 1 ||
       SSL_CTX_check_private_key(context) != 1)
     return fail(Errc::kInvalid,
-                privateKey + ": " + opensslReason() +
+                privateKey_ + ": " + opensslReason() +
                     "; give a PEM file with the certificate's private key, without a passphrase");
-  return https;
+  context_ = std::move(fresh);  // OpenSSL keeps the old context for the open connections
+  return {};
 }
 
 std::unique_ptr<Stream> Https::accept(std::unique_ptr<Stream> below) const {

@@ -15,11 +15,16 @@ class Https {
  public:
   // Both arguments are paths of PEM files. Errors: kInvalid; the message names the file.
   static Result<Https> load(const std::string& certificates, const std::string& privateKey);
+  // Reads the files again if one has changed, so that a renewed certificate needs no restart. If
+  // they are invalid, the previous certificate stays in use. Each change gives at most one error.
+  Result<void> refresh();
   // Returns the server's end of a TLS connection over `below`. The first read does the handshake.
   // Unlike other streams, the result must not be read and written at the same time.
   [[nodiscard]] std::unique_ptr<Stream> accept(std::unique_ptr<Stream> below) const;
 
  private:
+  std::string certificates_, privateKey_;
+  std::string stamps_;  // of both files, from before they were last read
   std::shared_ptr<ssl_ctx_st> context_;
 };
 

@@ -16,7 +16,7 @@ struct Plan {
   Endpoint httpAt, redisAt, s3At;
   std::map<std::string, std::string> httpViews;
   std::string redisViews, token;
-  std::string s3Root;
+  s3::Service::Options s3;
   Duration s3SweepPause{};
   std::optional<s3::Credentials> s3Keys;
   std::optional<Https> s3Tls;
@@ -50,7 +50,10 @@ Result<void> planViews(const Config& config, Plan& plan) {
 }
 
 Result<void> planS3(Env& env, const Config& config, Plan& plan) {
-  plan.s3Root = config.text("gateway.s3_root");
+  plan.s3.root = config.text("gateway.s3_root");
+  const std::string& domain = plan.s3.domain = lowerCase(config.text("gateway.s3_domain"));
+  if (domain != percentEncoded(domain) || domain.starts_with('.') || domain.ends_with('.'))
+    return fail(Errc::kInvalid, "gateway.s3_domain: give only a host name, such as s3.example.org");
   plan.s3SweepPause = config.duration("gateway.s3_lifecycle_interval");
   TRY(config.require("gateway.s3_listen"));
   const std::string& address = config.text("gateway.s3_listen");
@@ -63,6 +66,7 @@ Result<void> planS3(Env& env, const Config& config, Plan& plan) {
     auto tls =
         Https::load(config.text("gateway.s3_certificate"), config.text("gateway.s3_private_key"));
     TRY(tls);
+    plan.s3.tls = true;
     plan.s3Tls = std::move(*tls);
   } else if (!parseLoopback(address)) {
     return fail(Errc::kInvalid,
@@ -93,7 +97,7 @@ Result<Plan> readPlan(Env& env, const Config& config) {
 // The servers of all three protocols. `plan` must outlive them.
 class Servers {
  public:
-  Servers(Env& env, client::Filesystem& fs, const Plan& plan)
+  Servers(Env& env, client::Filesystem& fs, Plan& plan)
       : plan_(plan),
         fs_(fs),
         views_(env, fs, plan.httpViews, plan.token),
@@ -104,7 +108,7 @@ class Servers {
         s3Http_(
             env, plan.s3At, [this](HttpConnection& http) { return s3_->serve(http); },
             plan.s3Tls ? &*plan.s3Tls : nullptr) {
-    if (plan.s3Keys) s3_.emplace(env, fs, plan.s3Root, *plan.s3Keys);
+    if (plan.s3Keys) s3_.emplace(env, fs, plan.s3, *plan.s3Keys);
   }
 
   // Returns the addresses that are served, in the order HTTP, Redis, S3.
@@ -153,7 +157,7 @@ class Servers {
   HttpServer s3Http_;
 };
 
-Task<Result<int>> serve(Daemon& daemon, client::Filesystem& fs, const Plan& plan) {
+Task<Result<int>> serve(Daemon& daemon, client::Filesystem& fs, Plan& plan) {
   Servers servers(daemon.env(), fs, plan);
   auto addresses = co_await servers.start();
   if (addresses) {
@@ -174,7 +178,7 @@ Task<Result<int>> run(Daemon& daemon) {
   CO_TRY(servers);
   client::Options options;
   options.mds = *servers;
-  if (plan->s3Root.empty()) {
+  if (plan->s3.root.empty()) {
     // The engines of views have caches of their own.
     options.cacheBytes = options.writeBufferBytes = 32 * kMiB;
     options.readaheadBytes = 2 * kMiB;

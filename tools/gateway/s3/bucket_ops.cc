@@ -54,11 +54,12 @@ Task<Outcome<void>> listBuckets(Call& call) {
   CO_TRY(entries);
   std::map<std::string, WallNs> created;
   for (const Store::Entry& entry : *entries) {
-    if (entry.type != DT_DIR || !call.account.mayUse(entry.name)) continue;
-    auto bucket = co_await Bucket::find(call.store, call.root.ino, entry.name);
-    if (!bucket && bucket.error().code == kNoSuchBucket) continue;
-    CO_TRY(bucket);
-    created[entry.name] = bucket->attr().btimeNs;
+    if (entry.type != DT_DIR) continue;
+    auto found = co_await call.ruleCache.find(call.store, call.root.ino, entry.name);
+    CO_TRY(found);
+    if (found->bucket &&
+        (call.rights.account.mayUse(entry.name) || call.rights.check(*found, "ListBucket")))
+      created[entry.name] = found->bucket->attr().btimeNs;
   }
   Xml xml("ListAllMyBucketsResult");
   addOwner(xml);
@@ -71,8 +72,7 @@ Task<Outcome<void>> listBuckets(Call& call) {
 Task<Outcome<void>> createBucket(Call& call) {
   const std::string& name = call.request.bucket;
   // Some clients create their bucket before each upload, and accept only this error.
-  if (co_await Bucket::find(call.store, call.root.ino, name))
-    co_return refuse(kBucketExists, "the bucket exists");
+  if (call.named.bucket) co_return refuse(kBucketExists, "the bucket exists");
   if (!validBucketName(name))
     co_return refuse(kInvalidBucketName,
                      "the name of a new bucket has 3 to 63 lower-case letters, digits, dots and "
@@ -108,14 +108,10 @@ Task<Outcome<void>> deleteBucket(Call& call) {
 // Clients ask for these settings in the course of other work. None of them can be changed, so the
 // reply is that of a bucket or an object on which they were never set.
 Task<Outcome<void>> getSetting(Call& call) {
-  static constexpr std::pair<const char*, Code> kUnset[] = {
-      {"cors", {"NoSuchCORSConfiguration", 404}},
-      {"encryption", {"ServerSideEncryptionConfigurationNotFoundError", 404}},
-      {"policy", {"NoSuchBucketPolicy", 404}}};
   const Request& request = call.request;
   if (!request.key.empty()) CO_TRY(co_await call.object());
-  for (const auto& [name, code] : kUnset)
-    if (request.has(name)) co_return refuse(code, "Cairn's buckets do not have this setting");
+  if (request.has("encryption"))
+    co_return refuse(kNoEncryption, "Cairn's buckets do not have this setting");
   if (request.has("acl")) co_return co_await call.replyXml(ownerHasFullControl());
   co_return co_await call.replyXml(Xml("LocationConstraint").finish());
 }

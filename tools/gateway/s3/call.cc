@@ -48,12 +48,19 @@ HttpFields replyFields(Env& env, HttpFields more) {
 Task<void> replyFault(Env& env, gateway::HttpConnection& http, Fault fault) {
   // A fault in the middle of an object's data ends the connection, so the client sees a short body.
   if (http.replying() && http.head().method == "GET") co_return;
-  Xml xml("Error");
+  Xml xml("Error", "");
   xml.add("Code", fault.code.name).add("Message", printable(fault.message));
   xml.add("Resource", http.head().path);
   if (fault.objectSize) xml.add("ActualObjectSize", *fault.objectSize);
   co_await sendDocument(env, http, fault.code.status, versionFields(fault.marker, true),
                         xml.finish());
+}
+
+Task<void> replyPreflight(Env& env, gateway::HttpConnection& http, const Cors& cors,
+                          const Request& request) {
+  auto fields = cors.preflight(request);
+  return fields ? http.reply(200, replyFields(env, *fields))
+                : replyFault(env, http, fields.error());
 }
 
 HttpFields versionFields(const std::string& id, bool marker) {
@@ -90,8 +97,8 @@ Task<Outcome<void>> Call::reply(int status, HttpFields fields) {
   co_return Outcome<void>{};
 }
 
-Task<Outcome<void>> Call::replyXml(std::string document) {
-  co_await sendDocument(store.env, http, 200, xmlFields, std::move(document));
+Task<Outcome<void>> Call::replyXml(std::string document, int status) {
+  co_await sendDocument(store.env, http, status, xmlFields, std::move(document));
   co_return Outcome<void>{};
 }
 
@@ -111,7 +118,7 @@ Conditions Call::conditions() const {
 }
 
 bool Call::bypassesGovernance() const {
-  return account.bypassGovernance &&
+  return rights.account.bypassGovernance &&
          gateway::lowerCase(request.header("x-amz-bypass-governance-retention")) == "true";
 }
 
@@ -190,9 +197,11 @@ Task<Outcome<Object>> Call::copySource() {
       (mark != header.size() && (source->query.size() != 1 || !checkVersionId(id))))
     co_return refuse(kInvalidArgument,
                      "x-amz-copy-source must be BUCKET/KEY or BUCKET/KEY?versionId=ID");
-  if (!account.mayUse(source->bucket))
-    co_return refuse(kAccessDenied, "this access key may not use the bucket of the source");
-  auto from = co_await Bucket::find(store, root.ino, source->bucket);
+  auto found = co_await ruleCache.find(store, root.ino, source->bucket);
+  CO_TRY(found);
+  if (auto may = rights.check(*found, "GetObject", source->key, !id.empty()); !may)
+    co_return refuse(kAccessDenied, "the source: " + may.error().message);
+  Outcome<Bucket>& from = found->bucket;
   CO_TRY(from);
   auto versioning = co_await from->versioning();
   CO_TRY(versioning);
@@ -200,6 +209,9 @@ Task<Outcome<Object>> Call::copySource() {
   if (!object && object.error().code == kMethodNotAllowed)
     co_return refuse(kInvalidRequest, "the source is a delete marker; name another version");
   CO_TRY(object);
+  if (!rights.check(*found, "GetObjectTagging", source->key, !id.empty()) ||
+      !rights.check(named, "PutObjectTagging", request.key))
+    object->record.tags.clear();
   if (!versioning->off())
     xmlFields.push_back({"x-amz-copy-source-version-id", object->record.version});
   auto modified = wanted(request, "x-amz-copy-source-", *object);

@@ -1,10 +1,11 @@
-// One authenticated S3 request, and the operations that serve it. One reactor thread.
+// One admitted S3 request, and the operations that serve it. One reactor thread.
 #pragma once
 
 #include <optional>
 #include <string>
 
 #include "tools/gateway/http_connection.h"
+#include "tools/gateway/s3/access/rights.h"
 #include "tools/gateway/s3/listing.h"
 #include "tools/gateway/s3/objects.h"
 #include "tools/gateway/s3/payload.h"
@@ -15,17 +16,19 @@ namespace cairn::s3 {
 struct Call {
   gateway::HttpConnection& http;
   const Request& request;
-  const Account& account;
+  const Rights& rights;
+  const NamedBucket& named;  // the request's bucket, with its rules
   Payload& payload;
   Store& store;
   PausedListings& listings;
+  RuleCache& ruleCache;
   Attr root;                          // the directory of the buckets
   std::optional<Bucket> bucket = {};  // set unless the operation lists or creates buckets
   std::string body = {};              // the verified body, unless the operation reads `payload`
   HttpFields xmlFields = {};          // further headers of an XML reply
 
   Task<Outcome<void>> reply(int status, HttpFields fields = {});
-  Task<Outcome<void>> replyXml(std::string document);
+  Task<Outcome<void>> replyXml(std::string document, int status = 200);
   // Runs `work`, and replies with the XML document that it returns. If the work takes long, the
   // reply begins early with status 200. The gateway then keeps sending whitespace, so that the
   // client does not time out. An early reply does not include later changes of `xmlFields`.
@@ -56,7 +59,7 @@ struct Call {
   // The headers that acknowledge a stored payload.
   [[nodiscard]] HttpFields receipt(const Record& record) const;
   // Opens the object given in the header x-amz-copy-source. Checks that this object meets the
-  // request's conditions for the source.
+  // request's conditions for the source. Leaves out the tags unless the sender may copy them.
   Task<Outcome<Object>> copySource();
   // Writes all of `source` to `draft` at `offset`. Shares blocks where possible.
   Task<Outcome<void>> copy(const Object& source, File draft, uint64_t offset);
@@ -70,6 +73,9 @@ HttpFields replyFields(Env& env, HttpFields more);
 // Sends `fault` as an XML error document. If the reply to a GET has already begun, sends nothing:
 // the connection then closes, and the client sees a short body.
 Task<void> replyFault(Env& env, gateway::HttpConnection& http, Fault fault);
+// Replies to an OPTIONS request.
+Task<void> replyPreflight(Env& env, gateway::HttpConnection& http, const Cors& cors,
+                          const Request& request);
 
 // The headers that name a version. There are none if `id` is empty.
 HttpFields versionFields(const std::string& id, bool marker = false);
@@ -86,11 +92,13 @@ Outcome<bool> wanted(const Request& request, const std::string& prefix, const Ob
 using Operation = Task<Outcome<void>>(Call&);
 Operation listBuckets, createBucket, headBucket, deleteBucket, getSetting;  // bucket_ops.cc
 Operation listObjects;                                                      // list_ops.cc
-Operation getObject, putObject, copyObject, deleteObject, deleteObjects;    // object_ops.cc
+Operation getObject, putObject, postObject, copyObject, deleteObject,
+    deleteObjects;  // object_ops.cc
 Operation createUpload, putPart, copyPart, completeUpload, abortUpload, listParts,
     listUploads;  // upload_ops.cc
 Operation getVersioning, putVersioning, getLockConfiguration, putLockConfiguration, getBucketTags,
-    putBucketTags, deleteBucketTags, getLifecycle, putLifecycle, deleteLifecycle;  // setting_ops.cc
+    putBucketTags, deleteBucketTags, getLifecycle, putLifecycle, deleteLifecycle, getPolicy,
+    putPolicy, deletePolicy, getCors, putCors, deleteCors;  // setting_ops.cc
 Operation getObjectTags, putObjectTags, deleteObjectTags, getRetention, putRetention, getLegalHold,
     putLegalHold;  // version_ops.cc
 

@@ -13,15 +13,43 @@
 
 namespace cairn::s3 {
 
+// A sender of requests, with its rights. A bucket's policy can add or remove rights.
 struct Account {
-  std::string name;  // the name of the account's section in the file
-  std::string secret;
-  std::vector<std::string> buckets;  // empty: all
-  bool readOnly = false;
-  bool bypassGovernance = false;
+  std::string name = {};  // of the account's section in the file; empty for an unsigned request
+  std::string user = {};  // set only for a temporary key
+  std::string secret = {};
+  std::vector<std::string> buckets = {};  // empty: all, unless `policyOnly` is true
+  bool policyOnly = false, readOnly = false, bypassGovernance = false, managePolicies = false;
+
+  [[nodiscard]] bool anonymous() const { return name.empty(); }
+  // True if the account needs no policy to use the bucket.
   [[nodiscard]] bool mayUse(std::string_view bucket) const;
+  // The name of the process in the audit trail.
+  [[nodiscard]] std::string auditName() const;
 };
-using Accounts = std::map<std::string, Account, std::less<>>;  // by the id of the access key
+
+// An OpenID Connect provider.
+struct Provider {
+  std::string issuer;
+  std::string keysAt;  // a URL or a path; if empty, the gateway asks the issuer for the URL
+  std::string caFile;
+  auto operator<=>(const Provider&) const = default;
+};
+
+// A *role* gives temporary keys to those users of a provider whose tokens have certain claims.
+struct Role {
+  Account account;  // the rights of those keys; their secrets are derived from `account.secret`
+  Provider provider;
+  std::string audience, userClaim = "sub";
+  // Each of these claims must match one of its patterns.
+  std::map<std::string, std::vector<std::string>> claims;
+  uint64_t sessionSeconds = 3600;
+};
+
+struct Accounts {
+  std::map<std::string, Account> keys;  // by the id of the access key
+  std::map<std::string, Role> roles;    // by name
+};
 
 // Errors: kInvalid. The message names the line, and never quotes a value.
 Result<Accounts> parseAccounts(std::string_view text);

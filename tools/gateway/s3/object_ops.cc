@@ -75,6 +75,38 @@ Task<Outcome<std::string>> copyWhole(Call& call) {
       .finish();
 }
 
+Task<Outcome<Record>> storePayload(Call& call) {
+  const std::string& key = call.request.key;
+  auto record = Record::ofRequest(call.request);
+  CO_TRY(record);
+  auto protection = co_await call.protection();
+  CO_TRY(protection);
+  if (key.ends_with('/')) {
+    auto piece = co_await call.payload.next();
+    CO_TRY(piece);
+    if (!piece->empty())
+      co_return refuse(kInvalidArgument, "a key that ends in a slash is a directory: PUT it empty");
+    record->etag = toHex(call.payload.md5());
+    CO_TRY(co_await call.bucket->markDirectory(key, *record, call.conditions()));
+    co_return record;
+  }
+  auto draft = co_await call.bucket->draft(key);
+  CO_TRY(draft);
+  record = co_await call.receive(*draft, std::move(*record));
+  CO_TRY(record);
+  auto id =
+      co_await storeObject(*call.bucket, key, *draft, *record, *protection, call.conditions());
+  CO_TRY(id);
+  record->version = std::move(*id);
+  co_return record;
+}
+
+Task<Outcome<Version>> removeListed(Call& call, const Deletions::Entry& entry) {
+  CO_TRY(call.rights.check(call.named, "DeleteObject", entry.key, !entry.version.empty()));
+  co_return co_await removeObject(*call.bucket, entry.key, entry.version, {.ifMatch = entry.etag},
+                                  call.bypassesGovernance());
+}
+
 }  // namespace
 
 Task<Outcome<void>> getObject(Call& call) {
@@ -124,29 +156,35 @@ Task<Outcome<void>> getObject(Call& call) {
 }
 
 Task<Outcome<void>> putObject(Call& call) {
-  const std::string& key = call.request.key;
-  auto record = Record::ofRequest(call.request);
+  auto record = co_await storePayload(call);
   CO_TRY(record);
-  auto protection = co_await call.protection();
-  CO_TRY(protection);
-  if (key.ends_with('/')) {
-    auto piece = co_await call.payload.next();
-    CO_TRY(piece);
-    if (!piece->empty())
-      co_return refuse(kInvalidArgument, "a key that ends in a slash is a directory: PUT it empty");
-    record->etag = toHex(call.payload.md5());
-    CO_TRY(co_await call.bucket->markDirectory(key, *record, call.conditions()));
-    co_return co_await call.reply(200, call.receipt(*record));
-  }
-  auto draft = co_await call.bucket->draft(key);
-  CO_TRY(draft);
-  record = co_await call.receive(*draft, std::move(*record));
-  CO_TRY(record);
-  auto id =
-      co_await storeObject(*call.bucket, key, *draft, *record, *protection, call.conditions());
-  CO_TRY(id);
-  record->version = std::move(*id);
   co_return co_await call.reply(200, call.receipt(*record));
+}
+
+Task<Outcome<void>> postObject(Call& call) {
+  auto record = co_await storePayload(call);
+  CO_TRY(record);
+  const Request& request = call.request;
+  const std::string etag = inQuotes(record->etag);
+  HttpFields fields = call.receipt(*record);
+  if (std::string next(request.header("success_action_redirect")); !next.empty()) {
+    const size_t end = std::min(next.find('#'), next.size());
+    next.insert(end, (next.find('?') < end ? "&bucket=" : "?bucket=") +
+                         percentEncoded(request.bucket) + "&key=" + percentEncoded(request.key) +
+                         "&etag=" + percentEncoded(etag));
+    fields.push_back({"Location", next});
+    co_return co_await call.reply(303, fields);
+  }
+  const std::string path = request.path + (request.path.ends_with('/') ? "" : "/") + request.key;
+  const std::string url = (call.rights.tls ? "https://" : "http://") +
+                          std::string(call.http.head().field("host")) + percentEncoded(path, "/");
+  fields.push_back({"Location", url});
+  const std::string_view status = request.header("success_action_status");
+  if (status != "201") co_return co_await call.reply(status == "200" ? 200 : 204, fields);
+  call.xmlFields = std::move(fields);
+  Xml xml("PostResponse", "");
+  xml.add("Location", url).add("Bucket", request.bucket).add("Key", request.key).add("ETag", etag);
+  co_return co_await call.replyXml(xml.finish(), 201);
 }
 
 Task<Outcome<void>> copyObject(Call& call) {
@@ -169,9 +207,7 @@ Task<Outcome<void>> deleteObjects(Call& call) {
     const auto batch = rest.first(std::min(rest.size(), kAtOnce));
     rest = rest.subspan(batch.size());
     std::vector<Task<Outcome<Version>>> running;
-    for (const Deletions::Entry& entry : batch)
-      running.push_back(removeObject(*call.bucket, entry.key, entry.version,
-                                     {.ifMatch = entry.etag}, call.bypassesGovernance()));
+    for (const Deletions::Entry& entry : batch) running.push_back(removeListed(call, entry));
     const auto results = co_await whenAll(call.store.env.reactor, std::move(running));
     for (size_t i = 0; i < batch.size(); ++i) {
       if (results[i] && asked->quiet) continue;

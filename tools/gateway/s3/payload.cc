@@ -44,11 +44,13 @@ Payload::Payload(Env& env, const Request& request, Sender& sender,
     : env_(env), request_(request), sender_(sender), source_(std::move(source)) {}
 
 Outcome<void> Payload::begin(uint64_t mostBytes) {
-  most_ = mostBytes;
+  most_ = std::min(mostBytes, sender_.sizes.most);
   const std::string& hash = sender_.payloadHash;
   if (hash == "STREAMING-AWS4-HMAC-SHA256-PAYLOAD" ||
       hash == "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER")
     chunkHash_.emplace(Digest::Kind::kSha256);
+  if (chunkHash_ && !sender_.signatures)
+    return refuse(kInvalidRequest, "signed chunks need a signed request");
   if (chunkHash_ || hash == "STREAMING-UNSIGNED-PAYLOAD-TRAILER")
     chunks_.emplace(source_);
   else if (hash.size() == 64 && fromHex(hash))
@@ -87,7 +89,7 @@ Outcome<void> Payload::verifyChunk() {
   constexpr std::string_view kPrefix = "chunk-signature=";
   if (!chunkHash_) return {};
   if (chunk_.extension.starts_with(kPrefix) &&
-      sender_.signatures.ofChunk(chunkHash_->finish(), chunk_.extension.substr(kPrefix.size())))
+      sender_.signatures->ofChunk(chunkHash_->finish(), chunk_.extension.substr(kPrefix.size())))
     return {};
   return refuse(kBadSignature, "the signature of a chunk is wrong");
 }
@@ -113,7 +115,7 @@ Task<Outcome<void>> Payload::readTrailers() {
     if (field->name == gateway::lowerCase(request_.header("x-amz-trailer")))
       checksumField_ = *field;
   }
-  if (chunkHash_ && !covered.empty() && !sender_.signatures.ofTrailers(covered, signature))
+  if (chunkHash_ && !covered.empty() && !sender_.signatures->ofTrailers(covered, signature))
     co_return refuse(kBadSignature, "the signature of the trailers is wrong");
   co_return Outcome<void>{};
 }
@@ -150,6 +152,9 @@ Task<Outcome<size_t>> Payload::some(MutBytes into) {
 Outcome<void> Payload::verify() {
   if (length_ && received_ != *length_)
     return refuse(kIncompleteBody, "the body is shorter than announced");
+  if (received_ < sender_.sizes.least)
+    return refuse(kEntityTooSmall,
+                  "the body has fewer than " + std::to_string(sender_.sizes.least) + " bytes");
   md5Value_ = md5_.finish();
   if (sha256_ && fromHex(sender_.payloadHash) != sha256_->finish())
     return refuse(kBadSha256, "the body does not match x-amz-content-sha256");

@@ -30,9 +30,14 @@ Outcome<Target> parseTarget(std::string_view path, std::string_view query) {
   return target;
 }
 
-Outcome<Request> Request::parse(const gateway::HttpHead& head) {
+Outcome<Request> Request::parse(const gateway::HttpHead& head, const std::string& domain) {
   auto target = parseTarget(head.path, head.query);
   TRY(target);
+  const std::string host = gateway::lowerCase(split(head.field("host"), ':')[0]);
+  if (!domain.empty() && host.ends_with('.' + domain)) {
+    target->bucket = host.substr(0, host.size() - domain.size() - 1);
+    target->key = target->path.substr(1);
+  }
   return Request{std::move(*target), head.method, head.fields};
 }
 

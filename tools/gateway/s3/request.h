@@ -21,9 +21,12 @@ Outcome<Target> parseTarget(std::string_view path, std::string_view query);
 
 struct Request : Target {
   std::string method;
-  HttpFields headers;  // the names are in lower case
+  HttpFields headers;     // the names are in lower case
+  bool fromForm = false;  // the key and the headers come from an HTML form (access/form.h)
 
-  static Outcome<Request> parse(const gateway::HttpHead& head);
+  // If the request's host is BUCKET.`domain`, its path holds only the key. `domain` is in lower
+  // case, and may be empty.
+  static Outcome<Request> parse(const gateway::HttpHead& head, const std::string& domain);
   // These two return an empty text for an absent name.
   [[nodiscard]] std::string_view header(std::string_view name) const;
   [[nodiscard]] std::string_view parameter(std::string_view name) const;

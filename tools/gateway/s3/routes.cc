@@ -8,52 +8,61 @@ namespace cairn::s3 {
 namespace {
 
 using enum Route::Level;
+using enum Route::Variant;
 
 constexpr Route kRoutes[] = {
-    {"GET", kService, "", listBuckets, "list_buckets"},
-    {"PUT", kBucket, "", createBucket, "create_bucket"},
-    {"HEAD", kBucket, "", headBucket, "head_bucket"},
-    {"DELETE", kBucket, "", deleteBucket, "delete_bucket"},
-    {"GET", kBucket, "", listObjects, "list"},
-    {"GET", kBucket, "versions", listObjects, "list"},
-    {"GET", kBucket, "uploads", listUploads, "list_uploads"},
-    {"POST", kBucket, "delete", deleteObjects, "delete_many"},
-    {"GET", kObject, "", getObject, "get"},
-    {"GET", kObject, "partNumber", getObject, "get"},
-    {"HEAD", kObject, "", getObject, "head"},
-    {"HEAD", kObject, "partNumber", getObject, "head"},
-    {"PUT", kObject, "", putObject, "put"},
-    {"PUT", kObject, "", copyObject, "copy", true},
-    {"DELETE", kObject, "", deleteObject, "delete"},
-    {"POST", kObject, "uploads", createUpload, "create_upload"},
-    {"PUT", kObject, "partNumber&uploadId", putPart, "put_part"},
-    {"PUT", kObject, "partNumber&uploadId", copyPart, "copy_part", true},
-    {"POST", kObject, "uploadId", completeUpload, "complete_upload"},
-    {"DELETE", kObject, "uploadId", abortUpload, "abort_upload"},
-    {"GET", kObject, "uploadId", listParts, "list_parts"},
-    {"GET", kBucket, "versioning", getVersioning, "setting"},
-    {"PUT", kBucket, "versioning", putVersioning, "change_setting"},
-    {"GET", kBucket, "object-lock", getLockConfiguration, "setting"},
-    {"PUT", kBucket, "object-lock", putLockConfiguration, "change_setting"},
-    {"GET", kBucket, "lifecycle", getLifecycle, "setting"},
-    {"PUT", kBucket, "lifecycle", putLifecycle, "change_setting"},
-    {"DELETE", kBucket, "lifecycle", deleteLifecycle, "change_setting"},
-    {"GET", kBucket, "tagging", getBucketTags, "setting"},
-    {"PUT", kBucket, "tagging", putBucketTags, "change_setting"},
-    {"DELETE", kBucket, "tagging", deleteBucketTags, "change_setting"},
-    {"GET", kObject, "tagging", getObjectTags, "setting"},
-    {"PUT", kObject, "tagging", putObjectTags, "change_setting"},
-    {"DELETE", kObject, "tagging", deleteObjectTags, "change_setting"},
-    {"GET", kObject, "retention", getRetention, "setting"},
-    {"PUT", kObject, "retention", putRetention, "change_setting"},
-    {"GET", kObject, "legal-hold", getLegalHold, "setting"},
-    {"PUT", kObject, "legal-hold", putLegalHold, "change_setting"},
-    {"GET", kBucket, "acl", getSetting, "setting"},
-    {"GET", kBucket, "cors", getSetting, "setting"},
-    {"GET", kBucket, "encryption", getSetting, "setting"},
-    {"GET", kBucket, "location", getSetting, "setting"},
-    {"GET", kBucket, "policy", getSetting, "setting"},
-    {"GET", kObject, "acl", getSetting, "setting"},
+    {"GET", kService, "", listBuckets, "ListAllMyBuckets", "list_buckets"},
+    {"PUT", kBucket, "", createBucket, "CreateBucket", "create_bucket"},
+    {"HEAD", kBucket, "", headBucket, "ListBucket", "head_bucket"},
+    {"DELETE", kBucket, "", deleteBucket, "DeleteBucket", "delete_bucket"},
+    {"GET", kBucket, "", listObjects, "ListBucket", "list"},
+    {"GET", kBucket, "versions", listObjects, "ListBucket", "list"},
+    {"GET", kBucket, "uploads", listUploads, "ListBucketMultipartUploads", "list_uploads"},
+    {"POST", kBucket, "delete", deleteObjects, "DeleteObject", "delete_many"},
+    {"GET", kObject, "", getObject, "GetObject", "get"},
+    {"GET", kObject, "partNumber", getObject, "GetObject", "get"},
+    {"HEAD", kObject, "", getObject, "GetObject", "head"},
+    {"HEAD", kObject, "partNumber", getObject, "GetObject", "head"},
+    {"PUT", kObject, "", putObject, "PutObject", "put"},
+    {"PUT", kObject, "", copyObject, "PutObject", "copy", kCopy},
+    {"POST", kObject, "", postObject, "PutObject", "post", kForm},
+    {"DELETE", kObject, "", deleteObject, "DeleteObject", "delete"},
+    {"POST", kObject, "uploads", createUpload, "PutObject", "create_upload"},
+    {"PUT", kObject, "partNumber&uploadId", putPart, "PutObject", "put_part"},
+    {"PUT", kObject, "partNumber&uploadId", copyPart, "PutObject", "copy_part", kCopy},
+    {"POST", kObject, "uploadId", completeUpload, "PutObject", "complete_upload"},
+    {"DELETE", kObject, "uploadId", abortUpload, "AbortMultipartUpload", "abort_upload"},
+    {"GET", kObject, "uploadId", listParts, "ListMultipartUploadParts", "list_parts"},
+    {"GET", kBucket, "versioning", getVersioning, "GetBucketVersioning", "setting"},
+    {"PUT", kBucket, "versioning", putVersioning, "PutBucketVersioning", "change_setting"},
+    {"GET", kBucket, "object-lock", getLockConfiguration, "GetBucketObjectLockConfiguration",
+     "setting"},
+    {"PUT", kBucket, "object-lock", putLockConfiguration, "PutBucketObjectLockConfiguration",
+     "change_setting"},
+    {"GET", kBucket, "lifecycle", getLifecycle, "GetLifecycleConfiguration", "setting"},
+    {"PUT", kBucket, "lifecycle", putLifecycle, "PutLifecycleConfiguration", "change_setting"},
+    {"DELETE", kBucket, "lifecycle", deleteLifecycle, "PutLifecycleConfiguration",
+     "change_setting"},
+    {"GET", kBucket, "tagging", getBucketTags, "GetBucketTagging", "setting"},
+    {"PUT", kBucket, "tagging", putBucketTags, "PutBucketTagging", "change_setting"},
+    {"DELETE", kBucket, "tagging", deleteBucketTags, "PutBucketTagging", "change_setting"},
+    {"GET", kBucket, "policy", getPolicy, "GetBucketPolicy", "setting"},
+    {"PUT", kBucket, "policy", putPolicy, "PutBucketPolicy", "change_setting"},
+    {"DELETE", kBucket, "policy", deletePolicy, "DeleteBucketPolicy", "change_setting"},
+    {"GET", kBucket, "cors", getCors, "GetBucketCORS", "setting"},
+    {"PUT", kBucket, "cors", putCors, "PutBucketCORS", "change_setting"},
+    {"DELETE", kBucket, "cors", deleteCors, "PutBucketCORS", "change_setting"},
+    {"GET", kObject, "tagging", getObjectTags, "GetObjectTagging", "setting"},
+    {"PUT", kObject, "tagging", putObjectTags, "PutObjectTagging", "change_setting"},
+    {"DELETE", kObject, "tagging", deleteObjectTags, "DeleteObjectTagging", "change_setting"},
+    {"GET", kObject, "retention", getRetention, "GetObjectRetention", "setting"},
+    {"PUT", kObject, "retention", putRetention, "PutObjectRetention", "change_setting"},
+    {"GET", kObject, "legal-hold", getLegalHold, "GetObjectLegalHold", "setting"},
+    {"PUT", kObject, "legal-hold", putLegalHold, "PutObjectLegalHold", "change_setting"},
+    {"GET", kBucket, "acl", getSetting, "GetBucketAcl", "setting"},
+    {"GET", kBucket, "encryption", getSetting, "GetEncryptionConfiguration", "setting"},
+    {"GET", kBucket, "location", getSetting, "GetBucketLocation", "setting"},
+    {"GET", kObject, "acl", getSetting, "GetObjectAcl", "setting"},
 };
 
 // These parameters do not select an operation.
@@ -82,7 +91,7 @@ bool supported(const HttpField& header) {
 
 }  // namespace
 
-Outcome<const Route*> routeOf(const Request& request) {
+Outcome<const Route*> routeOf(const Request& request, bool anonymous) {
   for (const HttpField& header : request.headers)
     if (!supported(header))
       return refuse(kNotImplemented, "the header " + header.name +
@@ -92,16 +101,22 @@ Outcome<const Route*> routeOf(const Request& request) {
   for (const auto& [name, value] : request.query)
     if (std::ranges::count(kArguments, name) == 0 && !name.starts_with("response-"))
       names.insert(name);
+  // Links to public objects often get parameters such as ?v=3, which mean nothing to the gateway.
+  if (anonymous && !request.key.empty() && (request.method == "GET" || request.method == "HEAD"))
+    std::erase_if(names, [](const std::string& name) {
+      return name != "attributes" && std::ranges::count(kRoutes, name, &Route::selectors) == 0;
+    });
   std::string selectors;
   for (const std::string& name : names) selectors += (selectors.empty() ? "" : "&") + name;
   const auto level = !request.key.empty() ? kObject : request.bucket.empty() ? kService : kBucket;
   const bool copies = request.method == "PUT" && !request.header("x-amz-copy-source").empty();
+  const auto variant = request.fromForm ? kForm : copies ? kCopy : kPlain;
   if (request.method == "PUT" && selectors.empty() && request.has("versionId") &&
       request.parameter("versionId") != kNullVersion)
     return refuse(kInvalidArgument, "a version cannot be overwritten; leave versionId out");
   for (const Route& route : kRoutes)
     if (route.method == request.method && route.level == level && route.selectors == selectors &&
-        route.copies == copies)
+        route.variant == variant)
       return &route;
   return refuse(kNotImplemented, request.method + " " + request.path +
                                      (selectors.empty() ? "" : "?" + selectors) +

@@ -3,6 +3,7 @@
 #include "common/base/text.h"
 #include "common/logging/log.h"
 #include "common/metrics/metrics.h"
+#include "tools/gateway/s3/access/form.h"
 
 namespace cairn::s3 {
 
@@ -10,14 +11,7 @@ namespace {
 
 // Enough for 10,000 parts with checksums, and for 1,000 long keys.
 constexpr uint64_t kMaxDocumentBytes = 4 * kMiB;
-
-Outcome<void> authorize(const Account& account, const Request& request, const Route& route) {
-  if (route.level != Route::kService && !account.mayUse(request.bucket))
-    return refuse(kAccessDenied, "this access key may not use this bucket");
-  if (account.readOnly && request.method != "GET" && request.method != "HEAD")
-    return refuse(kAccessDenied, "this access key may only read");
-  return {};
-}
+constexpr uint64_t kMaxUnsignedDocumentBytes = 256 * kKiB;
 
 Task<Outcome<std::string>> wholePayload(Payload& payload) {
   for (std::string body;;) {
@@ -30,16 +24,17 @@ Task<Outcome<std::string>> wholePayload(Payload& payload) {
 
 }  // namespace
 
-Service::Service(Env& env, client::Filesystem& fs, std::string root, Credentials credentials)
+Service::Service(Env& env, client::Filesystem& fs, Options options, Credentials credentials)
     : env_(env),
       fs_(fs),
-      root_(std::move(root)),
+      options_(std::move(options)),
       credentials_(std::move(credentials)),
+      signIn_(env, credentials_),
       pending_(env.reactor),
       stopped_(env.reactor),
       sweeper_(env.reactor),
-      refused_(env.metrics.counter("s3_unauthenticated", "S3 requests without a valid signature")) {
-}
+      refused_(env.metrics.counter("s3_unauthenticated",
+                                   "Refused S3 requests without a valid signature")) {}
 
 void Service::stop() {
   pending_.stopping = true;
@@ -76,13 +71,13 @@ Task<Outcome<Attr>> Service::findRoot(Store& store) {
   auto top = co_await fs_.getattr(fs_.root());
   CO_TRY(top);
   Attr at = *top;
-  for (const std::string& name : split(root_, '/')) {
+  for (const std::string& name : split(options_.root, '/')) {
     if (name.empty()) continue;
     auto next = co_await store.findDirectory(at.ino, name);
     CO_TRY(next);
     if (!*next)
       co_return refuse(kInternalError,
-                       "gateway.s3_root: " + quotedName(root_) +
+                       "gateway.s3_root: " + quotedName(options_.root) +
                            " is not a directory of the filesystem; make it on a mount, and give "
                            "its path without the mount point");
     at = **next;
@@ -98,54 +93,95 @@ Task<Result<void>> Service::open() {
                  root.error().message);
 }
 
-Task<Outcome<void>> Service::perform(const Route& route, gateway::HttpConnection& http,
-                                     const Request& request, Sender& sender) {
-  CO_TRY(authorize(sender.account, request, route));
-  const bool streams = route.operation == putObject || route.operation == putPart;
+Task<Outcome<NamedBucket>> Service::findBucket(Exchange& exchange) {
+  auto root = co_await findRoot(exchange.store);
+  CO_TRY(root);
+  exchange.root = *root;
+  co_return co_await ruleCache_.find(exchange.store, root->ino, exchange.request.bucket);
+}
+
+Task<Outcome<Sender>> Service::identify(Exchange& exchange) {
+  auto& [http, request, store, root, form] = exchange;
+  if (!isForm(request))
+    co_return authenticate(request, credentials_.accounts(), env_.reactor.wallNow());
+  // The signature is in the fields, so they must arrive as quickly as the head of a request.
+  http.limitBody(UINT64_MAX, 60s);
+  form.emplace(std::bind_front(&gateway::HttpConnection::read, &http));
+  auto head = co_await form->begin(std::string(request.header("content-type")));
+  if (!head) co_return refuse(http.stopped() ? kUnavailable : kMalformedForm, head.error().message);
+  http.liftTimeLimit();
+  co_return acceptForm(request, std::move(*head), credentials_.accounts(), env_.reactor.wallNow());
+}
+
+Task<Outcome<void>> Service::perform(Exchange& exchange, const Route& route,
+                                     const NamedBucket& named, Sender& sender) {
+  auto& [http, request, store, root, form] = exchange;
+  const bool anonymous = sender.account.anonymous();
+  const Rights rights{sender.account, request, http.peerHost(), options_.tls};
+  auto allowed = rights.checkRequest(named, route.action);
+  if (!allowed && anonymous) ++refused_;
+  CO_TRY(allowed);
+  const bool streams = form || route.operation == putObject || route.operation == putPart;
   if (streams && !http.contentLength() && !http.chunked())
     co_return refuse(kMissingLength, "the header Content-Length is missing");
-  Payload payload(env_, request, sender, [&http](MutBytes into) { return http.read(into); });
-  CO_TRY(payload.begin(streams ? kMaxFileSize : kMaxDocumentBytes));
-  Store store(env_, fs_, pending_);
+  Payload payload(env_, request, sender, [&exchange](MutBytes into) {
+    return exchange.form ? exchange.form->read(into) : exchange.http.read(into);
+  });
+  const uint64_t documentBytes = anonymous ? kMaxUnsignedDocumentBytes : kMaxDocumentBytes;
+  CO_TRY(payload.begin(streams ? kMaxFileSize : documentBytes));
   store.caller = client::ownCaller();
-  store.caller.process = "s3:" + sender.account.name;
-  auto root = co_await findRoot(store);
-  CO_TRY(root);
-  Call call{http, request, sender.account, payload, store, listings_, *root};
+  store.caller.process = sender.account.auditName();
+  Call call{http, request, rights, named, payload, store, listings_, ruleCache_, root};
   if (!streams) {
+    http.limitBody(UINT64_MAX, 5min);  // a slow body must not keep withdrawn rights alive
     auto body = co_await wholePayload(payload);
     CO_TRY(body);
     call.body = std::move(*body);
   }
   if (route.operation != listBuckets && route.operation != createBucket) {
-    auto bucket = co_await Bucket::find(store, root->ino, request.bucket);
-    CO_TRY(bucket);
-    call.bucket.emplace(*bucket);
+    if (!named.bucket) co_return fail(named.bucket.error());
+    call.bucket.emplace(*named.bucket);
   }
   co_return co_await route.operation(call);
 }
 
-Task<Outcome<void>> Service::answer(gateway::HttpConnection& http) {
-  auto request = Request::parse(http.head());
-  CO_TRY(request);
-  auto sender = authenticate(*request, credentials_.accounts(), env_.reactor.wallNow());
+Task<Outcome<void>> Service::answer(gateway::HttpConnection& http, Request parsed) {
+  Exchange exchange{http, std::move(parsed), Store(env_, fs_, pending_)};
+  const Request& request = exchange.request;
+  // The bucket comes before the signature: a script can read a refusal only with CORS headers.
+  auto named = co_await findBucket(exchange);
+  if (request.method == "OPTIONS") {
+    CO_TRY(named);
+    co_await replyPreflight(env_, http, named->rules->cors, request);
+    co_return Outcome<void>{};
+  }
+  if (named) http.addToReply(named->rules->cors.fieldsFor(request));
+  auto sender = co_await identify(exchange);
   if (!sender) ++refused_;
   CO_TRY(sender);
-  auto route = routeOf(*request);
+  auto route = routeOf(request, sender->account.anonymous());
   CO_TRY(route);
   OpTimer timer(env_.metrics.op("s3_" + std::string((*route)->name)), env_.reactor.clock());
-  auto done = co_await perform(**route, http, *request, *sender);
+  Outcome<void> done;
+  if (named)
+    done = co_await perform(exchange, **route, *named, *sender);
+  else
+    done = fail(named.error());
   if (done || done.error().code.status < 500)
     timer.ok();
   else
     env_.log.warning(
         "an S3 request failed",
-        {{"operation", (*route)->name}, {"path", request->path}, {"reason", done.error().message}});
+        {{"operation", (*route)->name}, {"path", request.path}, {"reason", done.error().message}});
   co_return done;
 }
 
 Task<void> Service::serve(gateway::HttpConnection& http) {
-  if (auto done = co_await answer(http); !done) co_await replyFault(env_, http, done.error());
+  auto request = Request::parse(http.head(), options_.domain);
+  if (!request) co_return co_await replyFault(env_, http, request.error());
+  if (SignIn::handles(*request)) co_return co_await signIn_.serve(http, std::move(*request));
+  if (auto done = co_await answer(http, std::move(*request)); !done)
+    co_await replyFault(env_, http, done.error());
 }
 
 }  // namespace cairn::s3

@@ -4,6 +4,8 @@
 
 #include <string>
 
+#include "tools/gateway/form_input.h"
+#include "tools/gateway/s3/access/sign_in.h"
 #include "tools/gateway/s3/routes.h"
 #include "tools/gateway/s3/sweep.h"
 
@@ -11,8 +13,13 @@ namespace cairn::s3 {
 
 class Service {
  public:
-  // `root` is the directory's path in the filesystem. `env` and `fs` must outlive the service.
-  Service(Env& env, client::Filesystem& fs, std::string root, Credentials credentials);
+  struct Options {
+    std::string root;    // the directory's path in the filesystem
+    std::string domain;  // see Request::parse()
+    bool tls = false;    // true if the connections are encrypted
+  };
+  // `env` and `fs` must outlive the service.
+  Service(Env& env, client::Filesystem& fs, Options options, Credentials credentials);
 
   // Looks the directory up, so that a wrong path is reported at startup.
   Task<Result<void>> open();
@@ -28,17 +35,30 @@ class Service {
   Task<void> close();
 
  private:
+  // The state of one request.
+  struct Exchange {
+    gateway::HttpConnection& http;
+    Request request;
+    Store store;
+    Attr root = {};
+    std::optional<gateway::FormInput> form = {};
+  };
+
   Task<Outcome<Attr>> findRoot(Store& store);
   Task<void> keepSweeping(Duration pause);
   Task<Outcome<void>> sweep(SweepProbe& probe);
-  Task<Outcome<void>> answer(gateway::HttpConnection& http);
-  Task<Outcome<void>> perform(const Route& route, gateway::HttpConnection& http,
-                              const Request& request, Sender& sender);
+  Task<Outcome<void>> answer(gateway::HttpConnection& http, Request parsed);
+  Task<Outcome<NamedBucket>> findBucket(Exchange& exchange);
+  Task<Outcome<Sender>> identify(Exchange& exchange);
+  Task<Outcome<void>> perform(Exchange& exchange, const Route& route, const NamedBucket& named,
+                              Sender& sender);
 
   Env& env_;
   client::Filesystem& fs_;
-  const std::string root_;
+  const Options options_;
   Credentials credentials_;
+  SignIn signIn_;
+  RuleCache ruleCache_;
   PausedListings listings_;
   Pending pending_;
   Event stopped_;

@@ -1,4 +1,4 @@
-// The settings of a bucket: versioning, object lock, tags and lifecycle rules.
+// The settings of a bucket: versioning, object lock, tags, lifecycle rules, policy and CORS rules.
 #include "tools/gateway/s3/call.h"
 #include "tools/gateway/s3/lifecycle.h"
 
@@ -105,6 +105,39 @@ Task<Outcome<void>> putLifecycle(Call& call) {
 
 Task<Outcome<void>> deleteLifecycle(Call& call) {
   return storeSetting(call, kLifecycleXattr, "", 204);
+}
+
+Task<Outcome<void>> getPolicy(Call& call) {
+  const std::string& text = call.named.rules->policyText;
+  if (text.empty()) co_return refuse(kNoPolicy, "the bucket has no policy");
+  co_await call.http.reply(200, replyFields(call.store.env, {{"Content-Type", "application/json"}}),
+                           text);
+  co_return Outcome<void>{};
+}
+
+Task<Outcome<void>> putPolicy(Call& call) {
+  CO_TRY(Policy::parse(call.body, call.request.bucket));
+  co_return co_await storeSetting(call, kPolicyXattr, call.body, 204);
+}
+
+Task<Outcome<void>> deletePolicy(Call& call) {
+  return storeSetting(call, kPolicyXattr, "", 204);
+}
+
+Task<Outcome<void>> getCors(Call& call) {
+  const std::string& document = call.named.rules->corsText;
+  if (document.empty()) co_return refuse(kNoCors, "the bucket has no CORS rules");
+  co_return co_await call.replyXml(document);
+}
+
+Task<Outcome<void>> putCors(Call& call) {
+  auto cors = Cors::parse(call.body);
+  CO_TRY(cors);
+  co_return co_await storeSetting(call, kCorsXattr, cors->document(), 200);
+}
+
+Task<Outcome<void>> deleteCors(Call& call) {
+  return storeSetting(call, kCorsXattr, "", 204);
 }
 
 }  // namespace cairn::s3

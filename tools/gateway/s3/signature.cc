@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "common/base/text.h"
+#include "tools/gateway/s3/access/temporary_key.h"
 #include "tools/gateway/s3/digest.h"
 #include "tools/gateway/s3/text.h"
 
@@ -23,6 +24,7 @@ std::string sha256Hex(std::string_view bytes) {
 struct Claim {
   std::string credential, signedHeaders, signature, time, payloadHash;
   std::optional<uint64_t> lifeSeconds;  // only of a presigned URL
+  std::string sessionToken;
 };
 
 Outcome<Claim> claimOfHeader(const Request& request) {
@@ -34,6 +36,7 @@ Outcome<Claim> claimOfHeader(const Request& request) {
     if (pair[0] == "SignedHeaders") claim.signedHeaders = pair.back();
     if (pair[0] == "Signature") claim.signature = pair.back();
   }
+  claim.sessionToken = request.header("x-amz-security-token");
   claim.time = request.header("x-amz-date");
   claim.payloadHash = request.header("x-amz-content-sha256");
   if (claim.payloadHash.empty())
@@ -47,7 +50,8 @@ Outcome<Claim> claimOfUrl(const Request& request) {
   const auto get = [&request](const char* name) { return std::string(request.parameter(name)); };
   Claim claim{get("X-Amz-Credential"),     get("X-Amz-SignedHeaders"),
               get("X-Amz-Signature"),      get("X-Amz-Date"),
-              get("X-Amz-Content-Sha256"), gateway::wholeNumber(get("X-Amz-Expires"))};
+              get("X-Amz-Content-Sha256"), gateway::wholeNumber(get("X-Amz-Expires")),
+              get("X-Amz-Security-Token")};
   if (claim.payloadHash.empty()) claim.payloadHash = request.header("x-amz-content-sha256");
   if (claim.payloadHash.empty()) claim.payloadHash = "UNSIGNED-PAYLOAD";
   if (!claim.lifeSeconds || *claim.lifeSeconds > kMaxLifeSeconds)
@@ -55,13 +59,33 @@ Outcome<Claim> claimOfUrl(const Request& request) {
   return claim;
 }
 
+std::unexpected<Fault> otherAlgorithm() {
+  return refuse(kInvalidRequest,
+                "only AWS4-HMAC-SHA256 is supported; set the client's signature version to s3v4");
+}
+
+bool isUnsigned(const Request& request) {
+  return request.header("authorization").empty() && !request.has("Signature") &&
+         !request.has("X-Amz-Algorithm");
+}
+
 Outcome<Claim> claimOf(const Request& request) {
   if (request.parameter("X-Amz-Algorithm") == kAlgorithm) return claimOfUrl(request);
   if (request.header("authorization").starts_with(kAlgorithm)) return claimOfHeader(request);
-  if (request.header("authorization").empty() && !request.has("Signature"))
-    return refuse(kAccessDenied, "the request is not signed; use a key of gateway.s3_keys");
-  return refuse(kInvalidRequest,
-                "only AWS4-HMAC-SHA256 is supported; set the client's signature version to s3v4");
+  return otherAlgorithm();
+}
+
+// The caller must still verify the signature.
+Outcome<Sender> claimedSender(const Claim& claim, const Accounts& accounts, WallNs now) {
+  const auto parts = split(claim.credential, '/');
+  if (parts.size() != 5 || parts[1] != claim.time.substr(0, 8) || parts[3] != "s3" ||
+      parts[4] != "aws4_request")
+    return refuse(kBadAuthorization, "the credential must be ID/DATE/REGION/s3/aws4_request");
+  auto account = findAccount(accounts, parts[0], claim.sessionToken, now);
+  TRY(account);
+  return Sender{
+      *account, claim.payloadHash,
+      Signatures(account->secret, claim.time, claim.credential.substr(parts[0].size() + 1))};
 }
 
 Outcome<void> checkTime(const Claim& claim, WallNs now) {
@@ -135,8 +159,12 @@ Signatures::Signatures(std::string_view secret, std::string time, std::string sc
 }
 
 bool Signatures::next(std::string_view kind, const std::string& subject, std::string_view given) {
-  previous_ = toHex(hmacSha256(
-      key_, std::string(kAlgorithm).append(kind) + "\n" + time_ + "\n" + scope_ + "\n" + subject));
+  return ofText(
+      std::string(kAlgorithm).append(kind) + "\n" + time_ + "\n" + scope_ + "\n" + subject, given);
+}
+
+bool Signatures::ofText(std::string_view text, std::string_view given) {
+  previous_ = toHex(hmacSha256(key_, text));
   return given.size() == previous_.size() &&
          CRYPTO_memcmp(given.data(), previous_.data(), given.size()) == 0;
 }
@@ -154,16 +182,19 @@ bool Signatures::ofTrailers(std::string_view lines, std::string_view given) {
 }
 
 Outcome<Sender> authenticate(Request& request, const Accounts& accounts, WallNs now) {
+  if (isUnsigned(request)) {
+    // A link could otherwise make a browser run any public object as a web page.
+    for (const auto& [name, value] : request.query)
+      if (name.starts_with("response-"))
+        return refuse(kAccessDenied, "the parameter " + name + " needs a signed request");
+    const std::string hash(request.header("x-amz-content-sha256"));
+    return hash.empty() ? Sender{} : Sender{.payloadHash = hash};
+  }
   auto claim = claimOf(request);
   TRY(claim);
   TRY(checkTime(*claim, now));
-  const auto parts = split(claim->credential, '/');
-  if (parts.size() != 5 || parts[1] != claim->time.substr(0, 8) || parts[3] != "s3" ||
-      parts[4] != "aws4_request")
-    return refuse(kBadAuthorization, "the credential must be ID/DATE/REGION/s3/aws4_request");
-  const auto account = accounts.find(parts[0]);
-  if (account == accounts.end())
-    return refuse(kInvalidAccessKey, "the access key is not in the file gateway.s3_keys");
+  auto sender = claimedSender(*claim, accounts, now);
+  TRY(sender);
   const auto covered = split(claim->signedHeaders, ';');
   // A header that is named many times would make the canonical request huge.
   if (std::ranges::adjacent_find(covered, std::greater_equal()) != covered.end())
@@ -175,14 +206,28 @@ Outcome<Sender> authenticate(Request& request, const Accounts& accounts, WallNs 
   for (const std::string& name : covered)
     canonical += name + ":" + canonicalValue(request, name) + "\n";
   canonical += "\n" + claim->signedHeaders + "\n" + claim->payloadHash;
-  Signatures signatures(account->second.secret, claim->time,
-                        claim->credential.substr(parts[0].size() + 1));
-  if (!signatures.ofHead(canonical, claim->signature))
+  if (!sender->signatures->ofHead(canonical, claim->signature))
     return refuse(kBadSignature,
                   "the signature is wrong; check the secret key, and that no proxy changes the "
                   "Host header");
   TRY(moveParametersToHeaders(request));
-  return Sender{account->second, claim->payloadHash, std::move(signatures)};
+  return sender;
+}
+
+Outcome<Sender> authenticateForm(const HttpFields& fields, const Accounts& accounts, WallNs now) {
+  const auto get = [&fields](const char* name) { return gateway::valueOf(fields, name); };
+  if (get("policy").empty() && get("x-amz-signature").empty()) return Sender{};
+  if (get("x-amz-algorithm") != kAlgorithm) return otherAlgorithm();
+  Claim claim;
+  claim.credential = get("x-amz-credential");
+  claim.time = get("x-amz-date");
+  claim.payloadHash = "UNSIGNED-PAYLOAD";
+  claim.sessionToken = get("x-amz-security-token");
+  auto sender = claimedSender(claim, accounts, now);
+  if (sender && !sender->signatures->ofText(get("policy"), get("x-amz-signature")))
+    return refuse(kBadSignature,
+                  "the signature of the form's policy is wrong; check the secret key");
+  return sender;
 }
 
 }  // namespace cairn::s3

@@ -1,5 +1,5 @@
-// Verifies AWS Signature Version 4, in the Authorization header or in a presigned URL. Pure; any
-// thread.
+// Verifies AWS Signature Version 4, in the Authorization header, in a presigned URL or in an HTML
+// form. Pure; any thread.
 #pragma once
 
 #include <string>
@@ -20,6 +20,7 @@ class Signatures {
   bool ofHead(std::string_view canonicalRequest, std::string_view given);
   bool ofChunk(std::string_view sha256, std::string_view given);
   bool ofTrailers(std::string_view lines, std::string_view given);
+  bool ofText(std::string_view text, std::string_view given);
 
  private:
   bool next(std::string_view kind, const std::string& subject, std::string_view given);
@@ -27,16 +28,25 @@ class Signatures {
   std::string key_, time_, scope_, previous_;
 };
 
+struct SizeRange {
+  uint64_t least = 0, most = UINT64_MAX;
+};
+
+// The default values describe an unsigned request.
 struct Sender {
-  Account account;
+  Account account = {};
   // The signed SHA-256 of the body in hexadecimal, or a word such as UNSIGNED-PAYLOAD.
-  std::string payloadHash;
-  Signatures signatures;
+  std::string payloadHash = "UNSIGNED-PAYLOAD";
+  std::optional<Signatures> signatures = {};
+  SizeRange sizes = {};  // the sizes of the body that the signature allows
 };
 
 // Finds the account that signed the head of the request. The body is not verified here: see
 // payload.h. A presigned URL may carry x-amz-* headers as parameters; this function moves them to
-// `request.headers`.
+// `request.headers`. A request without a signature succeeds, with an anonymous account.
 Outcome<Sender> authenticate(Request& request, const Accounts& accounts, WallNs now);
+// Finds the account that signed the field "policy" of a form. The other fields are not verified
+// here: see access/form.h.
+Outcome<Sender> authenticateForm(const HttpFields& fields, const Accounts& accounts, WallNs now);
 
 }  // namespace cairn::s3

@@ -38,7 +38,7 @@ Task<Outcome<void>> Store::lock(File file, uint64_t byte, uint64_t count) {
 
 Task<Outcome<std::optional<Attr>>> Store::find(InodeId parent, std::string name) {
   if (!parent || name.empty() || name == "." || name == ".." || name.size() > kMaxNameBytes ||
-      name.contains('\0'))
+      name.contains('\0') || name.contains('/'))
     co_return std::nullopt;
   auto attr = co_await fs.lookup(parent, std::move(name));
   if (!attr && vanished(attr.error())) co_return std::nullopt;

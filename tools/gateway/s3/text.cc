@@ -35,6 +35,49 @@ std::vector<std::string> split(std::string_view text, char at) {
   return pieces;
 }
 
+std::string replaced(std::string_view text, std::string_view old, std::string_view by) {
+  std::string out;
+  for (size_t at; (at = text.find(old)) != text.npos; text.remove_prefix(at + old.size()))
+    out.append(text.substr(0, at)).append(by);
+  return out.append(text);
+}
+
+// After a mismatch, only the last '*' takes more text. So the time is at most quadratic.
+bool matchesPattern(std::string_view pattern, std::string_view text) {
+  const auto skipCharacter = [](std::string_view& rest) {
+    rest.remove_prefix(std::max<size_t>(printableUtf8(rest), 1));
+  };
+  std::optional<std::string_view> afterStar;
+  std::string_view notTaken;  // the text that the last '*' leaves
+  while (!text.empty()) {
+    if (pattern.starts_with('*')) {
+      afterStar = pattern = pattern.substr(1);
+      notTaken = text;
+    } else if (pattern.starts_with('?')) {
+      pattern.remove_prefix(1);
+      skipCharacter(text);
+    } else if (pattern.starts_with(text.front())) {
+      pattern.remove_prefix(1);
+      text.remove_prefix(1);
+    } else if (afterStar) {
+      skipCharacter(notTaken);
+      pattern = *afterStar;
+      text = notTaken;
+    } else {
+      return false;
+    }
+  }
+  return pattern.find_first_not_of('*') == pattern.npos;
+}
+
+std::optional<std::string> accountOfArn(std::string_view text) {
+  if (matchesPattern("arn:aws:iam::*:user/*", text) ||
+      matchesPattern("arn:aws:iam::*:role/*", text))
+    text.remove_prefix(text.find('/') + 1);
+  if (text.empty() || text.starts_with("arn:")) return std::nullopt;
+  return std::string(text);
+}
+
 std::string httpDate(WallNs time) {
   return formatTime(time / kSecondNs, kHttpDate);
 }
@@ -82,7 +125,7 @@ std::optional<int64_t> parseIsoDate(std::string_view text) {
 }
 
 Xml::Xml(std::string_view root) {
-  open(root, root == "Error" ? "" : R"(xmlns="http://s3.amazonaws.com/doc/2006-03-01/")");
+  open(root, R"(xmlns="http://s3.amazonaws.com/doc/2006-03-01/")");
 }
 
 Xml& Xml::open(std::string_view name, std::string_view attributes) {

@@ -1,4 +1,4 @@
-// The forms of text in the S3 protocol: lists, dates and XML. Pure; any thread.
+// The forms of text in the S3 protocol: lists, patterns, dates and XML. Pure; any thread.
 #pragma once
 
 #include <optional>
@@ -16,6 +16,12 @@ inline constexpr int64_t kDayMs = 86'400'000;
 
 // Splitting "a//b" at '/' gives "a", "" and "b". Splitting "" gives one empty piece.
 std::vector<std::string> split(std::string_view text, char at);
+// Replaces each occurrence of `old`. Requires: `old` is not empty.
+std::string replaced(std::string_view text, std::string_view old, std::string_view by);
+// In `pattern`, '*' stands for any text, and '?' for one UTF-8 character.
+bool matchesPattern(std::string_view pattern, std::string_view text);
+// Returns NAME for "arn:aws:iam::ANY:user/NAME", for "arn:aws:iam::ANY:role/NAME" and for "NAME".
+std::optional<std::string> accountOfArn(std::string_view text);
 
 std::string httpDate(WallNs time);  // Mon, 02 Jan 2006 15:04:05 GMT
 std::string xmlDate(WallNs time);   // 2006-01-02T15:04:05.000Z
@@ -32,7 +38,8 @@ inline constexpr std::string_view kXmlDeclaration = "<?xml version=\"1.0\" encod
 // Writes an XML document, without the declaration. The names of elements must be string literals.
 class Xml {
  public:
-  explicit Xml(std::string_view root);
+  explicit Xml(std::string_view root);  // in the namespace of S3
+  Xml(std::string_view root, std::string_view attributes) { open(root, attributes); }
   Xml& open(std::string_view name, std::string_view attributes = "");
   Xml& close();
   Xml& text(std::string_view value);

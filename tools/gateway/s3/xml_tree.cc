@@ -46,10 +46,14 @@ Outcome<pugi::xml_node> rootElement(pugi::xml_document& document, std::string_vi
 }
 
 // Comments and CDATA sections cut a text into several nodes.
-std::string textOf(pugi::xml_node parent, const char* name) {
+std::string textOf(pugi::xml_node element) {
   std::string text;
-  for (const pugi::xml_node piece : parent.child(name).children()) text += piece.value();
+  for (const pugi::xml_node piece : element.children()) text += piece.value();
   return text;
+}
+
+std::string textOf(pugi::xml_node parent, const char* name) {
+  return textOf(parent.child(name));
 }
 
 Outcome<pugi::xml_node> rootElement(pugi::xml_document& document, std::string_view body,

@@ -23,6 +23,7 @@ using XmlGrammar = std::map<std::string_view, std::vector<std::string_view>>;
 Outcome<pugi::xml_node> rootElement(pugi::xml_document& document, std::string_view body,
                                     const XmlGrammar& grammar);
 
+std::string textOf(pugi::xml_node element);
 // The text of the child `name`. Empty if there is no such child.
 std::string textOf(pugi::xml_node parent, const char* name);
 

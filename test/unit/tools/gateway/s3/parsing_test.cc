@@ -46,7 +46,7 @@ TEST_CASE("s3: the file of keys may have any line ending, and no unknown setting
         s3::parseAccounts("\xef\xbb\xbf# keys" + end + "[backup]" + end + "AWS_ACCESS_KEY_ID=K" +
                           end + secret + end + "buckets = a, b" + end + "read_only = True");
     REQUIRE(accounts);
-    const s3::Account& account = accounts->at("K");
+    const s3::Account& account = accounts->keys.at("K");
     CHECK((account.readOnly && account.mayUse("b") && !account.mayUse("c")));
     CHECK(account.secret == "0123456789abcdef");
   }

@@ -1,0 +1,103 @@
+#include "tools/gateway/s3/access/rights.h"
+
+#include "tools/gateway/s3/protection.h"
+
+namespace cairn::s3 {
+
+namespace {
+
+Action variantForVersions(Action action) {
+  static constexpr Action kPairs[][2] = {{"GetObject", "GetObjectVersion"},
+                                         {"GetObjectAcl", "GetObjectVersionAcl"},
+                                         {"GetObjectTagging", "GetObjectVersionTagging"},
+                                         {"PutObjectTagging", "PutObjectVersionTagging"},
+                                         {"DeleteObject", "DeleteObjectVersion"},
+                                         {"DeleteObjectTagging", "DeleteObjectVersionTagging"},
+                                         {"ListBucket", "ListBucketVersions"}};
+  for (const auto& [plain, variant] : kPairs)
+    if (plain == action) return variant;
+  return action;
+}
+
+Question questionOf(const Rights& rights, Action action, const std::string& bucket,
+                    const std::string& key) {
+  const auto& [account, request, address, tls] = rights;
+  Question question{account.name, action, key.empty() ? bucket : bucket + '/' + key};
+  auto& facts = question.facts;
+  facts[Fact::kSourceIp] = address;
+  facts[Fact::kSecureTransport] = tls ? "true" : "false";
+  // With '/' or '*' in the name, a user could reach the directories of other users.
+  if (!account.anonymous())
+    facts[Fact::kUser] =
+        percentEncoded(account.user.empty() ? account.name : account.user, "@:+=,|");
+  if (!request.header("referer").empty()) facts[Fact::kReferer] = request.header("referer");
+  std::string path = key;
+  if (action == "ListBucket" || action == "ListBucketMultipartUploads") {
+    path = facts[Fact::kPrefix] = request.parameter("prefix");
+    facts[Fact::kDelimiter] = request.parameter("delimiter");
+  }
+  // A snapshot holds deleted objects, under paths that the policy's author did not think of.
+  question.anyPath = ('/' + path).contains("/.snap/");
+  return question;
+}
+
+std::unexpected<Fault> notGranted(const Account& account, Action action) {
+  const std::string lacking = "no bucket policy allows s3:" + std::string(action.name) + " here";
+  if (account.anonymous())
+    return refuse(kAccessDenied,
+                  "the request is not signed, and " + lacking + "; use an access key");
+  return refuse(kAccessDenied, "this access key may not use this bucket, and " + lacking);
+}
+
+}  // namespace
+
+Outcome<void> Rights::check(const NamedBucket& bucket, Action action, const std::string& key,
+                            bool byVersion) const {
+  const bool own = account.mayUse(bucket.name);
+  const Action needed = byVersion ? variantForVersions(action) : action;
+  const Outcome<Policy>& policy = bucket.rules->policy;
+  if (!policy && own)
+    return refuse(kAccessDenied, "replace or delete the bucket's policy, which is invalid: " +
+                                     policy.error().message);
+  if (policy && !policy->statements.empty()) {
+    Question question = questionOf(*this, action, bucket.name, key);
+    Policy::Verdict verdict = policy->judge(question);
+    // A denial of the plain action stands, or "?versionId=null" would get around it.
+    if (verdict != Policy::kDeny && needed != action) {
+      question.action = needed;
+      verdict = policy->judge(question);
+    }
+    if (verdict == Policy::kDeny)
+      return refuse(kAccessDenied,
+                    "the bucket's policy denies s3:" + std::string(question.action.name) + " here");
+    if (verdict == Policy::kAllow && !question.anyPath) return {};
+  }
+  if (!own) return notGranted(account, needed);
+  return {};
+}
+
+Outcome<void> Rights::checkRequest(const NamedBucket& bucket, Action action) const {
+  const bool reads = request.method == "GET" || request.method == "HEAD";
+  if (account.readOnly && !reads) return refuse(kAccessDenied, "this access key may only read");
+  if (action == "ListAllMyBuckets" && !account.anonymous()) return {};
+  if (action.name.ends_with("BucketPolicy")) {
+    // The policy is not asked, so a wrong one can always be replaced.
+    if (account.managePolicies && account.mayUse(bucket.name)) return {};
+    if (!reads)
+      return refuse(kAccessDenied,
+                    "changing a policy needs an access key for this bucket with manage_policies = "
+                    "true in the file gateway.s3_keys");
+  }
+  // DeleteObjects asks the policy about each of its keys.
+  if (action == "DeleteObject" && request.key.empty() && !bucket.rules->policyText.empty())
+    return {};
+  TRY(check(bucket, action, request.key,
+            request.has(request.key.empty() ? "versions" : "versionId")));
+  if (action != "PutObject") return {};
+  if (!request.header(kModeHeader).empty()) TRY(check(bucket, "PutObjectRetention", request.key));
+  if (!request.header(kHoldHeader).empty()) TRY(check(bucket, "PutObjectLegalHold", request.key));
+  if (!request.header("x-amz-tagging").empty()) TRY(check(bucket, "PutObjectTagging", request.key));
+  return {};
+}
+
+}  // namespace cairn::s3

@@ -1,0 +1,47 @@
+#include "tools/gateway/s3/access/rule_cache.h"
+
+namespace cairn::s3 {
+
+namespace {
+
+constexpr size_t kMostCachedBuckets = 4096;
+
+// The version alone is not enough: a restore of the MDS sets it back.
+bool sameState(const Attr& a, const Attr& b) {
+  return a.ino == b.ino && a.changeVersion == b.changeVersion && a.ctimeNs == b.ctimeNs;
+}
+
+BucketRules parseBucketRules(const std::string& bucket, const std::string& policy,
+                             const std::string& cors) {
+  BucketRules rules{policy, cors};
+  if (!policy.empty()) rules.policy = Policy::parse(policy, bucket);
+  if (!cors.empty()) rules.cors = Cors::parse(cors).value_or(Cors{});
+  return rules;
+}
+
+}  // namespace
+
+Task<Outcome<NamedBucket>> RuleCache::find(Store& store, InodeId root, std::string name) {
+  auto bucket = co_await Bucket::find(store, root, name);
+  if (!bucket && bucket.error().code == kNoSuchBucket)
+    co_return NamedBucket{name, bucket, std::make_shared<BucketRules>()};
+  CO_TRY(bucket);
+  const Attr& directory = bucket->attr();
+  if (const Entry& known = entries_[name]; sameState(known.directory, directory))
+    co_return NamedBucket{name, bucket, known.rules};
+
+  std::vector<Task<Outcome<std::string>>> reads;
+  for (const char* attribute : {kPolicyXattr, kCorsXattr})
+    reads.push_back(store.attribute(directory.ino, attribute));
+  auto texts = co_await whenAll(store.env.reactor, std::move(reads));
+  for (auto& text : texts) CO_TRY(text);
+  if (entries_.size() > kMostCachedBuckets) entries_.clear();
+  Entry& entry = entries_[name];
+  entry.directory = directory;
+  // Usually the inode has changed only because an object was added or removed.
+  if (!entry.rules || entry.rules->policyText != *texts[0] || entry.rules->corsText != *texts[1])
+    entry.rules = std::make_shared<BucketRules>(parseBucketRules(name, *texts[0], *texts[1]));
+  co_return NamedBucket{name, bucket, entry.rules};
+}
+
+}  // namespace cairn::s3

@@ -1,0 +1,41 @@
+// Finds a bucket together with its policy and its CORS rules. Every request needs both, so they are
+// cached until the bucket's inode changes. A change through any gateway therefore applies to the
+// next request. One reactor thread.
+#pragma once
+
+#include "tools/gateway/s3/access/cors.h"
+#include "tools/gateway/s3/access/policy.h"
+#include "tools/gateway/s3/bucket.h"
+
+namespace cairn::s3 {
+
+inline constexpr const char* kPolicyXattr = "trusted.cairn.s3.policy";
+inline constexpr const char* kCorsXattr = "trusted.cairn.s3.cors";
+
+struct BucketRules {
+  std::string policyText, corsText;  // as stored; empty if the bucket has no such setting
+  Outcome<Policy> policy = {};       // an error if the stored policy is invalid
+  Cors cors = {};
+};
+
+// The result of looking up a bucket's name.
+struct NamedBucket {
+  std::string name;
+  Outcome<Bucket> bucket;                    // kNoSuchBucket is the only possible error
+  std::shared_ptr<const BucketRules> rules;  // never null
+};
+
+class RuleCache {
+ public:
+  // `root` is the directory of the buckets. `store` must outlive the result.
+  Task<Outcome<NamedBucket>> find(Store& store, InodeId root, std::string name);
+
+ private:
+  struct Entry {
+    Attr directory;  // from before the rules were read
+    std::shared_ptr<const BucketRules> rules;
+  };
+  std::map<std::string, Entry> entries_;
+};
+
+}  // namespace cairn::s3

@@ -1,0 +1,116 @@
+#include "tools/gateway/s3/access/sign_in.h"
+
+#include "common/logging/log.h"
+#include "common/metrics/metrics.h"
+#include "tools/gateway/s3/access/provider_keys.h"
+#include "tools/gateway/s3/access/temporary_key.h"
+#include "tools/gateway/s3/call.h"
+
+namespace cairn::s3 {
+
+namespace {
+
+constexpr std::string_view kStsNamespace = R"(xmlns="https://sts.amazonaws.com/doc/2011-06-15/")";
+
+// Adds the parameters in the body to those of the URL.
+Task<Outcome<void>> readParameters(gateway::HttpConnection& http, Request& request) {
+  http.limitBody(64 * kKiB, 60s);
+  std::string body;
+  for (std::array<uint8_t, 4096> piece;;) {
+    auto got = co_await http.read(piece);
+    if (!got) co_return refuse(kValidationError, got.error().message);
+    if (*got == 0) break;
+    body.append(piece.begin(), piece.begin() + *got);
+  }
+  auto parsed = parseTarget("", body);
+  CO_TRY(parsed);
+  std::ranges::move(parsed->query, std::back_inserter(request.query));
+  co_return Outcome<void>{};
+}
+
+Outcome<Role> requestedRole(const Request& request, const Accounts& accounts) {
+  if (request.parameter("Action") != "AssumeRoleWithWebIdentity")
+    return refuse(kInvalidAction, "of STS, only AssumeRoleWithWebIdentity is supported");
+  // Ignoring such a policy would give the key more rights than the client asks for.
+  for (const auto& [name, value] : request.query)
+    if (name.starts_with("Policy") && !value.empty())
+      return refuse(kValidationError, "session policies are not supported; use a bucket policy");
+  const auto role = accounts.roles.find(accountOfArn(request.parameter("RoleArn")).value_or(""));
+  if (role == accounts.roles.end())
+    return refuse(
+        kAccessDenied,
+        "RoleArn must be arn:aws:iam::cairn:role/NAME, with a role of the file gateway.s3_keys");
+  return role->second;
+}
+
+std::string grantDocument(const Role& role, const std::string& user, int64_t expires) {
+  const TemporaryKey key = issueKey(role, user, expires);
+  const std::string& name = role.account.name;
+  Xml xml("AssumeRoleWithWebIdentityResponse", kStsNamespace);
+  xml.open("AssumeRoleWithWebIdentityResult").open("Credentials");
+  xml.add("AccessKeyId", key.id).add("SecretAccessKey", key.secret);
+  xml.add("SessionToken", key.sessionToken).add("Expiration", isoDate(expires * 1000)).close();
+  xml.open("AssumedRoleUser").add("AssumedRoleId", name + ':' + user);
+  xml.add("Arn", "arn:aws:sts::cairn:assumed-role/" + name + '/' + user).close();
+  xml.add("SubjectFromWebIdentityToken", user).add("Audience", role.audience);
+  return xml.add("Provider", role.provider.issuer).finish();
+}
+
+std::string refusalDocument(const Fault& fault) {
+  Xml xml("ErrorResponse", kStsNamespace);
+  xml.open("Error").add("Type", "Sender").add("Code", fault.code.name);
+  return xml.add("Message", printable(fault.message)).finish();
+}
+
+}  // namespace
+
+SignIn::SignIn(Env& env, Credentials& credentials)
+    : env_(env),
+      credentials_(credentials),
+      providerKeys_(std::make_unique<ProviderKeys>(env)),
+      refused_(env.metrics.counter("s3_sign_ins_refused", "Sign-ins that got no temporary key")) {}
+
+SignIn::~SignIn() = default;
+
+bool SignIn::handles(const Request& request) {
+  return request.bucket.empty() && request.key.empty() &&
+         (request.method == "POST" || request.method == "OPTIONS" || request.has("Action"));
+}
+
+Task<Outcome<std::string>> SignIn::exchange(gateway::HttpConnection& http, Request& request) {
+  CO_TRY(co_await readParameters(http, request));
+  auto role = requestedRole(request, credentials_.accounts());
+  CO_TRY(role);
+  auto seconds = request.limit("DurationSeconds", role->sessionSeconds);
+  CO_TRY(seconds);
+  auto token = IdentityToken::parse(request.parameter("WebIdentityToken"));
+  CO_TRY(token);
+  CO_TRY(co_await providerKeys_->verify(role->provider, *token));
+  const WallNs now = env_.reactor.wallNow();
+  auto user = token->userFor(*role, now);
+  CO_TRY(user);
+  role->account.user = *user;
+  env_.log.info("a user signed in", {{"role", role->account.name},
+                                     {"user", printable(*user)},
+                                     {"process", role->account.auditName()},
+                                     {"from", http.peerHost()}});
+  co_return grantDocument(*role, *user, now / kSecondNs + static_cast<int64_t>(*seconds));
+}
+
+Task<void> SignIn::serve(gateway::HttpConnection& http, Request request) {
+  // Any web site may send this request: it needs a token, which no browser adds by itself.
+  const Cors everySite{{{.origins = {"*"}, .methods = {"POST"}, .headers = {"*"}}}};
+  if (request.method == "OPTIONS")
+    co_return co_await replyPreflight(env_, http, everySite, request);
+  http.addToReply(everySite.fieldsFor(request));
+  OpTimer timer(env_.metrics.op("s3_sign_in"), env_.reactor.clock());
+  const auto granted = co_await exchange(http, request);
+  if (!granted) ++refused_;
+  if (granted || granted.error().code != kProviderUnreachable) timer.ok();
+  co_await http.reply(
+      granted ? 200 : granted.error().code.status,
+      replyFields(env_, {{"Content-Type", "text/xml"}, {"Cache-Control", "no-store"}}),
+      granted ? *granted : refusalDocument(granted.error()));
+}
+
+}  // namespace cairn::s3
