@@ -60,14 +60,20 @@ def a_policy_publishes_objects() -> None:
         check(unsigned("GET", target).status == 403, f"{target} is not public")
     check(unsigned("GET", "/site/public/../private").status == 404, "a key has one spelling")
     check(unsigned("PUT", "/site/public/a").status == unsigned("PUT", "/new").status == 403, "reading is not writing")
-    for header in ({"x_amz_copy_source": "site/private"}, {"x_amz_tagging": "a=b"}, {"x_amz_object_lock_legal_hold": "ON"}):
+    for header in ({"x_amz_copy_source": "site/private"}, {"x_amz_tagging": "a=b"}, {"if_match": "0"},
+                   {"x_amz_object_lock_legal_hold": "ON"}):
         check(unsigned("PUT", "/site/in/k", **header).status == 403, f"{header} needs a further right")
+    check(unsigned("POST", "/site?delete").status == 403, "no statement allows a deletion")
     check(unsigned("PUT", "/site/in/k", b"x").status == 200, "an unsigned upload")
     check("s3-anonymous" in c.admin("audit", "search", "--path", "/s3/site/in/k"), "the audit trail")
 
     check(unsigned("GET", "/public/a", host="site.S3.example.org:80").body == b"public/a", "the host names the bucket")
     check(one.signed("GET", "/private", host="site.s3.example.org")[1] == b"private", "also in a signed request")
     check(one.signed("GET", "/site/private", host="s3.example.org")[1] == b"private", "the path still names it")
+
+    set_policy("site", statement("Allow", "*", "ListBucketVersions", "site", Null={"s3:prefix": True}))
+    for query, status in (("", 200), ("&prefix=p", 403), ("&key-marker=.snap/old/private", 403)):
+        check(unsigned("GET", f"/site?versions{query}").status == status, f"a listing with {query}")
 
 
 def a_denial_has_no_way_around() -> None:
@@ -118,6 +124,8 @@ def users_have_their_own_directories() -> None:
     for name in ("u1", "*", "u?", "u2/d"):
         refused("AccessDenied", sign_in(provider.token(sub=name)).put_object, Bucket="home", Key="u2/d/k")
     sign_in(provider.token(sub="u" * 200)).put_object(Bucket="home", Key="u" * 200 + "/k")
+    deleted = user.delete_objects(Bucket="home", Delete={"Objects": [{"Key": "u1/f"}, {"Key": "u2/k"}]})["Deleted"]
+    check(deleted == [{"Key": "u1/f"}], "a deletion of several keys")
     check(os.listdir(top / "u2") == ["k"], "the other user's directory is unchanged")
 
 

@@ -175,7 +175,7 @@ std::string HttpConnection::replyHead(int status, const HttpFields& fields,
   reusable_ = reusable_ && bodyEnded_ && expectationMet && head_.keepAlive && !stopped_;
   std::string out = "HTTP/1.1 " + std::to_string(status) + " " + phraseOf(status) + "\r\n";
   for (const HttpField& f : fields) out += f.name + ": " + f.value + "\r\n";
-  for (const HttpField& f : std::exchange(addedFields_, {}))
+  for (const HttpField& f : std::exchange(extraFields_, {}))
     out += f.name + ": " + f.value + "\r\n";
   if (!length)
     out += "Transfer-Encoding: chunked\r\n";

@@ -42,7 +42,7 @@ class HttpConnection final : Timer {
   Task<Result<size_t>> read(MutBytes into);
 
   // Sets further headers for the reply to the current request.
-  void addToReply(HttpFields fields) { addedFields_ = std::move(fields); }
+  void setExtraFields(HttpFields fields) { extraFields_ = std::move(fields); }
   // Sends a whole reply. A reply to a HEAD request states the length of `body`, but omits `body`
   // itself.
   Task<void> reply(int status, HttpFields fields, std::string body = {});
@@ -76,7 +76,7 @@ class HttpConnection final : Timer {
   uint64_t unread_ = 0;   // bytes left in the request's body, or in its current chunk
   bool bodyBegun_ = false, bodyEnded_ = true;
   bool replying_ = false, replied_ = true;
-  HttpFields addedFields_;
+  HttpFields extraFields_;
   std::string unsentHead_;
   std::optional<uint64_t> unsent_;  // bytes left in the reply's body; nullopt if it is chunked
 };

@@ -35,6 +35,10 @@ Outcome<void> checkNotReserved(std::string_view key) {
 
 }  // namespace
 
+std::unexpected<Fault> noSuchBucket(std::string_view name) {
+  return refuse(kNoSuchBucket, "there is no bucket " + quotedName(name));
+}
+
 std::unexpected<Fault> noSuchKey() {
   return refuse(kNoSuchKey, "there is no object with this key");
 }
@@ -72,7 +76,7 @@ Outcome<void> Conditions::test(const std::optional<Object>& old) const {
   const std::string& etag = old->record.etag;
   if (listsEtag(ifNoneMatch, etag) || (!ifMatch.empty() && !listsEtag(ifMatch, etag)) ||
       (only && !only(*old)))
-    return refuse(kPreconditionFailed, "the key has an object with the ETag " + etag);
+    return refuse(kPreconditionFailed, "the key has an object that does not meet the condition");
   return {};
 }
 
@@ -82,7 +86,7 @@ Task<Outcome<Bucket>> Bucket::find(Store& store, InodeId root, std::string name)
     CO_TRY(found);
     if (*found) co_return Bucket(store, **found);
   }
-  co_return refuse(kNoSuchBucket, "there is no bucket " + quotedName(name));
+  co_return noSuchBucket(name);
 }
 
 // For the key "a/b/c", looks up the directories a and a/b.

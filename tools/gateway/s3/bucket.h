@@ -33,6 +33,7 @@ Outcome<void> checkKey(std::string_view key);
 // have a longer path.
 Outcome<void> checkPath(std::string_view key);
 
+std::unexpected<Fault> noSuchBucket(std::string_view name);
 std::unexpected<Fault> noSuchKey();
 std::unexpected<Fault> noSuchVersion();
 std::unexpected<Fault> takenByOther(std::string_view name, const char* wanted);

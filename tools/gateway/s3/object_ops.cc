@@ -103,6 +103,8 @@ Task<Outcome<Record>> storePayload(Call& call) {
 
 Task<Outcome<Version>> removeListed(Call& call, const Deletions::Entry& entry) {
   CO_TRY(call.rights.check(call.named, "DeleteObject", entry.key, !entry.version.empty()));
+  if (!entry.etag.empty() && entry.etag != "*")
+    CO_TRY(call.rights.check(call.named, "GetObject", entry.key));
   co_return co_await removeObject(*call.bucket, entry.key, entry.version, {.ifMatch = entry.etag},
                                   call.bypassesGovernance());
 }
@@ -119,9 +121,15 @@ Task<Outcome<void>> getObject(Call& call) {
   HttpFields version = versionFields(object->record.version);
   version.push_back({"ETag", inQuotes(object->record.etag)});
   version.push_back({"Last-Modified", httpDate(object->attr.mtimeNs)});
+  const auto may = [&call](Action action) {
+    return call.rights.check(call.named, action, call.request.key, call.request.has("versionId"));
+  };
+  if (!object->record.tags.empty() && !may("GetObjectTagging")) object->record.tags.clear();
   if (versioning->locked()) {
     auto protection = co_await protectionOf(call.store, object->attr.ino);
     CO_TRY(protection);
+    if (!may("GetObjectRetention")) protection->retention = {};
+    if (!may("GetObjectLegalHold")) protection->legalHold = false;
     protection->addTo(version);
   }
   auto modified = wanted(call.request, "", *object);

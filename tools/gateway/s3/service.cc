@@ -155,7 +155,7 @@ Task<Outcome<void>> Service::answer(gateway::HttpConnection& http, Request parse
     co_await replyPreflight(env_, http, named->rules->cors, request);
     co_return Outcome<void>{};
   }
-  if (named) http.addToReply(named->rules->cors.fieldsFor(request));
+  if (named) http.setExtraFields(named->rules->cors.fieldsFor(request));
   auto sender = co_await identify(exchange);
   if (!sender) ++refused_;
   CO_TRY(sender);

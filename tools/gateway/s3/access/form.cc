@@ -3,7 +3,7 @@
 #include <set>
 
 #include "tools/gateway/s3/access/json_input.h"
-#include "tools/gateway/s3/record.h"
+#include "tools/gateway/s3/bucket.h"
 
 namespace cairn::s3 {
 
@@ -127,12 +127,15 @@ Outcome<Sender> acceptForm(Request& request, gateway::FormHead form, const Accou
   auto sender = authenticateForm(fields, accounts, now);
   TRY(sender);
   const auto key = std::ranges::find(fields, "key", &HttpField::name);
-  if (form.fileName.size() > kKiB) return refuse(kKeyTooLong, "the file's name is too long");
-  if (key != fields.end())
+  if (key != fields.end()) {
+    if (std::max(key->value.size(), form.fileName.size()) > kKiB)
+      return refuse(kKeyTooLong, "a key has at most 1024 bytes");
     request.key = key->value = replaced(key->value, kFileNameVariable, form.fileName);
+  }
   if (request.key.empty() || request.key.ends_with('/'))
     return refuse(kInvalidArgument,
                   "the form names no object; choose a file, and put the field key before it");
+  TRY(checkKey(request.key));
   // The policy must be tested against the bucket that gets the file.
   std::erase_if(fields, [](const HttpField& field) { return field.name == "bucket"; });
   fields.push_back({"bucket", request.bucket});

@@ -33,7 +33,8 @@ bool holds(const Policy::Condition& condition, const Question& question) {
   const auto fact = question.facts.find(condition.fact);
   const bool absent = fact == question.facts.end();
   if (condition.test == kIsAbsent)
-    return passes(kEquals, condition.values, absent ? "true" : "false", question);
+    return passes(kEquals, condition.values, absent || fact->second.empty() ? "true" : "false",
+                  question);
   if (absent) return condition.passesIfAbsent;
   if (question.anyPath && condition.fact == Fact::kPrefix) return true;
   return passes(condition.test, condition.values, fact->second, question);
@@ -75,6 +76,12 @@ Policy::Verdict Policy::judge(const Question& question) const {
     verdict = kAllow;
   }
   return verdict;
+}
+
+bool Policy::allowsSomewhere(Question question) const {
+  question.anyPath = true;
+  return std::ranges::any_of(statements,
+                             [&](auto& one) { return one.allows && applies(one, question); });
 }
 
 }  // namespace cairn::s3

@@ -85,6 +85,8 @@ struct Policy {
   static Outcome<Policy> parse(std::string_view json, const std::string& bucket);
   // If both kinds of statement match, the verdict is kDeny.
   [[nodiscard]] Verdict judge(const Question& question) const;
+  // True if an Allow statement would match the question for some resource.
+  [[nodiscard]] bool allowsSomewhere(Question question) const;
 
   std::vector<Statement> statements;
 };

@@ -34,11 +34,21 @@ Question questionOf(const Rights& rights, Action action, const std::string& buck
   std::string path = key;
   if (action == "ListBucket" || action == "ListBucketMultipartUploads") {
     path = facts[Fact::kPrefix] = request.parameter("prefix");
+    path.append("/").append(request.parameter("key-marker"));  // it is looked up like a key
     facts[Fact::kDelimiter] = request.parameter("delimiter");
   }
   // A snapshot holds deleted objects, under paths that the policy's author did not think of.
   question.anyPath = ('/' + path).contains("/.snap/");
   return question;
+}
+
+bool mayDeleteSome(const Rights& rights, const NamedBucket& bucket) {
+  const Outcome<Policy>& policy = bucket.rules->policy;
+  const auto allows = [&](Action action) {
+    return policy->allowsSomewhere(questionOf(rights, action, bucket.name, ""));
+  };
+  return policy && (rights.account.mayUse(bucket.name) || allows("DeleteObject") ||
+                    allows("DeleteObjectVersion"));
 }
 
 std::unexpected<Fault> notGranted(const Account& account, Action action) {
@@ -88,11 +98,15 @@ Outcome<void> Rights::checkRequest(const NamedBucket& bucket, Action action) con
                     "changing a policy needs an access key for this bucket with manage_policies = "
                     "true in the file gateway.s3_keys");
   }
-  // DeleteObjects asks the policy about each of its keys.
-  if (action == "DeleteObject" && request.key.empty() && !bucket.rules->policyText.empty())
-    return {};
+  // DeleteObjects checks each of its keys itself.
+  if (action == "DeleteObject" && request.key.empty() && mayDeleteSome(*this, bucket)) return {};
   TRY(check(bucket, action, request.key,
             request.has(request.key.empty() ? "versions" : "versionId")));
+  // A condition with an ETag would let the sender test guesses of the object's content.
+  for (const char* condition : {"if-match", "if-none-match"})
+    if (const auto etag = request.header(condition);
+        !reads && !request.key.empty() && !etag.empty() && etag != "*")
+      TRY(check(bucket, "GetObject", request.key));
   if (action != "PutObject") return {};
   if (!request.header(kModeHeader).empty()) TRY(check(bucket, "PutObjectRetention", request.key));
   if (!request.header(kHoldHeader).empty()) TRY(check(bucket, "PutObjectLegalHold", request.key));

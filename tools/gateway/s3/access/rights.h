@@ -18,7 +18,8 @@ struct Rights {
   // Errors of both functions: kAccessDenied.
   [[nodiscard]] Outcome<void> checkRequest(const NamedBucket& bucket, Action action) const;
   // `key` is empty for an action on the bucket. If `byVersion` is true, the sender needs the
-  // action's variant for versions, such as GetObjectVersion for GetObject.
+  // action's variant for versions, such as GetObjectVersion for GetObject. A denial of either
+  // action then applies. Only checkRequest() enforces `account.readOnly`.
   [[nodiscard]] Outcome<void> check(const NamedBucket& bucket, Action action,
                                     const std::string& key = "", bool byVersion = false) const;
 };

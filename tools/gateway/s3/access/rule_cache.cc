@@ -19,22 +19,29 @@ BucketRules parseBucketRules(const std::string& bucket, const std::string& polic
   return rules;
 }
 
+NamedBucket absentBucket(const std::string& name) {
+  return {name, noSuchBucket(name), std::make_shared<BucketRules>()};
+}
+
 }  // namespace
 
 Task<Outcome<NamedBucket>> RuleCache::find(Store& store, InodeId root, std::string name) {
   auto bucket = co_await Bucket::find(store, root, name);
-  if (!bucket && bucket.error().code == kNoSuchBucket)
-    co_return NamedBucket{name, bucket, std::make_shared<BucketRules>()};
+  if (!bucket && bucket.error().code == kNoSuchBucket) co_return absentBucket(name);
   CO_TRY(bucket);
   const Attr& directory = bucket->attr();
   if (const Entry& known = entries_[name]; sameState(known.directory, directory))
     co_return NamedBucket{name, bucket, known.rules};
 
-  std::vector<Task<Outcome<std::string>>> reads;
+  std::vector<Task<Result<std::string>>> reads;
   for (const char* attribute : {kPolicyXattr, kCorsXattr})
-    reads.push_back(store.attribute(directory.ino, attribute));
+    reads.push_back(store.fs.getxattr(directory.ino, attribute));
   auto texts = co_await whenAll(store.env.reactor, std::move(reads));
-  for (auto& text : texts) CO_TRY(text);
+  for (auto& text : texts) {
+    if (!text && vanished(text.error())) co_return absentBucket(name);
+    if (!text && text.error().code == Errc::kNoAttribute) text = "";
+    CO_TRY(text);
+  }
   if (entries_.size() > kMostCachedBuckets) entries_.clear();
   Entry& entry = entries_[name];
   entry.directory = directory;

@@ -102,7 +102,7 @@ Task<void> SignIn::serve(gateway::HttpConnection& http, Request request) {
   const Cors everySite{{{.origins = {"*"}, .methods = {"POST"}, .headers = {"*"}}}};
   if (request.method == "OPTIONS")
     co_return co_await replyPreflight(env_, http, everySite, request);
-  http.addToReply(everySite.fieldsFor(request));
+  http.setExtraFields(everySite.fieldsFor(request));
   OpTimer timer(env_.metrics.op("s3_sign_in"), env_.reactor.clock());
   const auto granted = co_await exchange(http, request);
   if (!granted) ++refused_;
