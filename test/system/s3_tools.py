@@ -20,10 +20,10 @@ def command(cluster: Cluster, **more: str) -> list[str]:
     return [f"{BUILD}/tools/gateway/cairn-gateway"] + [f"--set=gateway.{k}={v}" for k, v in settings.items()]
 
 
-def connect(url: str, key: str, secret: str, certificate: str | None = None, session_token: str | None = None):
+def connect(url: str, key: str, secret: str, certificate: str | None = None, session_token: str | None = None, service: str = "s3"):
     """Returns a client of boto3 that does not hide errors by repeating requests."""
-    config = botocore.config.Config(signature_version="s3v4", retries={"max_attempts": 0}, proxies={})
-    return boto3.session.Session().client("s3", "us-east-1", endpoint_url=url, aws_access_key_id=key,
+    config = botocore.config.Config(signature_version="s3v4" if service == "s3" else "v4", retries={"max_attempts": 0}, proxies={})
+    return boto3.session.Session().client(service, "us-east-1", endpoint_url=url, aws_access_key_id=key,
                                           aws_secret_access_key=secret, aws_session_token=session_token, config=config, verify=certificate)
 
 

@@ -58,6 +58,10 @@ def a_policy_publishes_objects() -> None:
     for target in ("/", "/absent/k", "/site", "/site?policy", "/site/private", "/site/.snap/old/public/a", "/site/public/a?tagging",
                    "/site/public/a?versionId=null", "/site/public/a?response-content-type=text/html"):
         check(unsigned("GET", target).status == 403, f"{target} is not public")
+    write(top / "public/mounted.SVG", b"")
+    one.signed("PUT", "/site/public/uploaded.svg")
+    types = [unsigned("GET", f"/site/public/{name}").getheader("Content-Type") for name in ("mounted.SVG", "uploaded.svg")]
+    check(types == ["image/svg+xml", "application/octet-stream"], f"only a file from a mount gets its type by name: {types}")
     check(unsigned("GET", "/site/public/../private").status == 404, "a key has one spelling")
     check(unsigned("PUT", "/site/public/a").status == unsigned("PUT", "/new").status == 403, "reading is not writing")
     for header in ({"x_amz_copy_source": "site/private"}, {"x_amz_tagging": "a=b"}, {"if_match": "0"},
@@ -99,12 +103,12 @@ def a_denial_has_no_way_around() -> None:
     one.s3.list_objects_v2(Bucket="moved")
 
 
-def sign_in(token: str, role: str = "staff", **more: object):
+def sign_in(token: str, role: str = "staff", service: str = "s3", **more: object):
     """Returns a client of the other gateway."""
     key = sts.assume_role_with_web_identity(RoleArn=f"arn:aws:iam::cairn:role/{role}", RoleSessionName="test",
                                             WebIdentityToken=token, **more)["Credentials"]
     check(3500 < key["Expiration"].timestamp() - time.time() <= 3600, "the role limits the time")
-    return connect(one.url, key["AccessKeyId"], key["SecretAccessKey"], session_token=key["SessionToken"])
+    return connect(one.url, key["AccessKeyId"], key["SecretAccessKey"], session_token=key["SessionToken"], service=service)
 
 
 def users_have_their_own_directories() -> None:
@@ -123,6 +127,9 @@ def users_have_their_own_directories() -> None:
     check([post(user.generate_presigned_post("home", key), b"").status for key in ("u1/f", "u2/f")] == [204, 403], "and signs forms")
     for name in ("u1", "*", "u?", "u2/d"):
         refused("AccessDenied", sign_in(provider.token(sub=name)).put_object, Bucket="home", Key="u2/d/k")
+    caller = sign_in(provider.token(sub="u2/d"), service="sts").get_caller_identity()
+    check(caller["Arn"].endswith(":assumed-role/staff/u2%2Fd"), f"a user learns the name of the directory: {caller}")
+    refused("SignatureDoesNotMatch", connect(one.url, "admin", "wrong", service="sts").get_caller_identity)
     sign_in(provider.token(sub="u" * 200)).put_object(Bucket="home", Key="u" * 200 + "/k")
     deleted = user.delete_objects(Bucket="home", Delete={"Objects": [{"Key": "u1/f"}, {"Key": "u2/k"}]})["Deleted"]
     check(deleted == [{"Key": "u1/f"}], "a deletion of several keys")

@@ -15,6 +15,11 @@ bool Account::mayUse(std::string_view bucket) const {
          (buckets.empty() || std::ranges::count(buckets, bucket) != 0);
 }
 
+// With '/' or '*' in this name, a user could reach the directories of other users.
+std::string Account::policyUser() const {
+  return percentEncoded(user.empty() ? name : user, "@:+=,|");
+}
+
 std::string Account::auditName() const {
   constexpr size_t kLongest = 64, kHashDigits = 16;  // the MDS refuses a longer name
   if (anonymous()) return "s3-anonymous";

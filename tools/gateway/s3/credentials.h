@@ -24,6 +24,8 @@ struct Account {
   [[nodiscard]] bool anonymous() const { return name.empty(); }
   // True if the account needs no policy to use the bucket.
   [[nodiscard]] bool mayUse(std::string_view bucket) const;
+  // The value of aws:username in policies.
+  [[nodiscard]] std::string policyUser() const;
   // The name of the process in the audit trail.
   [[nodiscard]] std::string auditName() const;
 };

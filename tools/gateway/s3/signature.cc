@@ -76,11 +76,13 @@ Outcome<Claim> claimOf(const Request& request) {
 }
 
 // The caller must still verify the signature.
-Outcome<Sender> claimedSender(const Claim& claim, const Accounts& accounts, WallNs now) {
+Outcome<Sender> claimedSender(const Claim& claim, const Accounts& accounts, WallNs now,
+                              const std::string& service) {
   const auto parts = split(claim.credential, '/');
-  if (parts.size() != 5 || parts[1] != claim.time.substr(0, 8) || parts[3] != "s3" ||
+  if (parts.size() != 5 || parts[1] != claim.time.substr(0, 8) || parts[3] != service ||
       parts[4] != "aws4_request")
-    return refuse(kBadAuthorization, "the credential must be ID/DATE/REGION/s3/aws4_request");
+    return refuse(kBadAuthorization,
+                  "the credential must be ID/DATE/REGION/" + service + "/aws4_request");
   auto account = findAccount(accounts, parts[0], claim.sessionToken, now);
   TRY(account);
   return Sender{
@@ -181,7 +183,8 @@ bool Signatures::ofTrailers(std::string_view lines, std::string_view given) {
   return next("-TRAILER", previous_ + "\n" + sha256Hex(lines), given);
 }
 
-Outcome<Sender> authenticate(Request& request, const Accounts& accounts, WallNs now) {
+Outcome<Sender> authenticate(Request& request, const Accounts& accounts, WallNs now,
+                             const std::string& service) {
   if (isUnsigned(request)) {
     // A link could otherwise make a browser run any public object as a web page.
     for (const auto& [name, value] : request.query)
@@ -193,7 +196,7 @@ Outcome<Sender> authenticate(Request& request, const Accounts& accounts, WallNs 
   auto claim = claimOf(request);
   TRY(claim);
   TRY(checkTime(*claim, now));
-  auto sender = claimedSender(*claim, accounts, now);
+  auto sender = claimedSender(*claim, accounts, now, service);
   TRY(sender);
   const auto covered = split(claim->signedHeaders, ';');
   // A header that is named many times would make the canonical request huge.
@@ -223,7 +226,7 @@ Outcome<Sender> authenticateForm(const HttpFields& fields, const Accounts& accou
   claim.time = get("x-amz-date");
   claim.payloadHash = "UNSIGNED-PAYLOAD";
   claim.sessionToken = get("x-amz-security-token");
-  auto sender = claimedSender(claim, accounts, now);
+  auto sender = claimedSender(claim, accounts, now, "s3");
   if (sender && !sender->signatures->ofText(get("policy"), get("x-amz-signature")))
     return refuse(kBadSignature,
                   "the signature of the form's policy is wrong; check the secret key");

@@ -14,7 +14,7 @@ namespace cairn::s3 {
 // these later signatures also covers the previous signature.
 class Signatures {
  public:
-  // `scope` is DATE/REGION/s3/aws4_request.
+  // `scope` is DATE/REGION/SERVICE/aws4_request.
   Signatures(std::string_view secret, std::string time, std::string scope);
   // Each returns true if `given` is the right signature.
   bool ofHead(std::string_view canonicalRequest, std::string_view given);
@@ -44,7 +44,8 @@ struct Sender {
 // Finds the account that signed the head of the request. The body is not verified here: see
 // payload.h. A presigned URL may carry x-amz-* headers as parameters; this function moves them to
 // `request.headers`. A request without a signature succeeds, with an anonymous account.
-Outcome<Sender> authenticate(Request& request, const Accounts& accounts, WallNs now);
+Outcome<Sender> authenticate(Request& request, const Accounts& accounts, WallNs now,
+                             const std::string& service = "s3");
 // Finds the account that signed the field "policy" of a form. The other fields are not verified
 // here: see access/form.h.
 Outcome<Sender> authenticateForm(const HttpFields& fields, const Accounts& accounts, WallNs now);

@@ -26,10 +26,7 @@ Question questionOf(const Rights& rights, Action action, const std::string& buck
   auto& facts = question.facts;
   facts[Fact::kSourceIp] = address;
   facts[Fact::kSecureTransport] = tls ? "true" : "false";
-  // With '/' or '*' in the name, a user could reach the directories of other users.
-  if (!account.anonymous())
-    facts[Fact::kUser] =
-        percentEncoded(account.user.empty() ? account.name : account.user, "@:+=,|");
+  if (!account.anonymous()) facts[Fact::kUser] = account.policyUser();
   if (!request.header("referer").empty()) facts[Fact::kReferer] = request.header("referer");
   std::string path = key;
   if (action == "ListBucket" || action == "ListBucketMultipartUploads") {

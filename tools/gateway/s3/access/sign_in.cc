@@ -12,25 +12,18 @@ namespace {
 
 constexpr std::string_view kStsNamespace = R"(xmlns="https://sts.amazonaws.com/doc/2011-06-15/")";
 
-// Adds the parameters in the body to those of the URL.
-Task<Outcome<void>> readParameters(gateway::HttpConnection& http, Request& request) {
+Task<Outcome<std::string>> readStsBody(gateway::HttpConnection& http) {
   http.limitBody(64 * kKiB, 60s);
   std::string body;
   for (std::array<uint8_t, 4096> piece;;) {
     auto got = co_await http.read(piece);
     if (!got) co_return refuse(kValidationError, got.error().message);
-    if (*got == 0) break;
+    if (*got == 0) co_return body;
     body.append(piece.begin(), piece.begin() + *got);
   }
-  auto parsed = parseTarget("", body);
-  CO_TRY(parsed);
-  std::ranges::move(parsed->query, std::back_inserter(request.query));
-  co_return Outcome<void>{};
 }
 
 Outcome<Role> requestedRole(const Request& request, const Accounts& accounts) {
-  if (request.parameter("Action") != "AssumeRoleWithWebIdentity")
-    return refuse(kInvalidAction, "of STS, only AssumeRoleWithWebIdentity is supported");
   // Ignoring such a policy would give the key more rights than the client asks for.
   for (const auto& [name, value] : request.query)
     if (name.starts_with("Policy") && !value.empty())
@@ -43,15 +36,34 @@ Outcome<Role> requestedRole(const Request& request, const Accounts& accounts) {
   return role->second;
 }
 
-std::string grantDocument(const Role& role, const std::string& user, int64_t expires) {
+std::string arnOf(const Account& account) {
+  if (account.user.empty()) return "arn:aws:iam::cairn:user/" + account.name;
+  return "arn:aws:sts::cairn:assumed-role/" + account.name + '/' + account.policyUser();
+}
+
+Outcome<std::string> callerDocument(Request request, const std::string& body,
+                                    const Accounts& accounts, WallNs now) {
+  // Unlike for S3, clients sign this hash without sending it.
+  if (request.header("x-amz-content-sha256").empty())
+    request.headers.push_back(
+        {"x-amz-content-sha256", toHex(Digest::of(Digest::Kind::kSha256, body))});
+  auto sender = authenticate(request, accounts, now, "sts");
+  TRY(sender);
+  if (sender->account.anonymous()) return refuse(kAccessDenied, "the request is not signed");
+  Xml xml("GetCallerIdentityResponse", kStsNamespace);
+  xml.open("GetCallerIdentityResult").add("Arn", arnOf(sender->account));
+  return xml.add("UserId", sender->account.policyUser()).add("Account", "cairn").finish();
+}
+
+std::string grantDocument(const Role& role, int64_t expires) {
+  const std::string& user = role.account.user;
   const TemporaryKey key = issueKey(role, user, expires);
-  const std::string& name = role.account.name;
   Xml xml("AssumeRoleWithWebIdentityResponse", kStsNamespace);
   xml.open("AssumeRoleWithWebIdentityResult").open("Credentials");
   xml.add("AccessKeyId", key.id).add("SecretAccessKey", key.secret);
   xml.add("SessionToken", key.sessionToken).add("Expiration", isoDate(expires * 1000)).close();
-  xml.open("AssumedRoleUser").add("AssumedRoleId", name + ':' + user);
-  xml.add("Arn", "arn:aws:sts::cairn:assumed-role/" + name + '/' + user).close();
+  xml.open("AssumedRoleUser").add("AssumedRoleId", role.account.name + ':' + user);
+  xml.add("Arn", arnOf(role.account)).close();
   xml.add("SubjectFromWebIdentityToken", user).add("Audience", role.audience);
   return xml.add("Provider", role.provider.issuer).finish();
 }
@@ -77,8 +89,7 @@ bool SignIn::handles(const Request& request) {
          (request.method == "POST" || request.method == "OPTIONS" || request.has("Action"));
 }
 
-Task<Outcome<std::string>> SignIn::exchange(gateway::HttpConnection& http, Request& request) {
-  CO_TRY(co_await readParameters(http, request));
+Task<Outcome<std::string>> SignIn::exchange(const Request& request, const std::string& from) {
   auto role = requestedRole(request, credentials_.accounts());
   CO_TRY(role);
   auto seconds = request.limit("DurationSeconds", role->sessionSeconds);
@@ -88,13 +99,35 @@ Task<Outcome<std::string>> SignIn::exchange(gateway::HttpConnection& http, Reque
   CO_TRY(co_await providerKeys_->verify(role->provider, *token));
   const WallNs now = env_.reactor.wallNow();
   auto user = token->userFor(*role, now);
+  if (!user)
+    env_.log.info("a role refused a token of its provider",
+                  {{"role", role->account.name}, {"reason", user.error().message}, {"from", from}});
   CO_TRY(user);
   role->account.user = *user;
   env_.log.info("a user signed in", {{"role", role->account.name},
                                      {"user", printable(*user)},
                                      {"process", role->account.auditName()},
-                                     {"from", http.peerHost()}});
-  co_return grantDocument(*role, *user, now / kSecondNs + static_cast<int64_t>(*seconds));
+                                     {"from", from}});
+  co_return grantDocument(*role, now / kSecondNs + static_cast<int64_t>(*seconds));
+}
+
+Task<Outcome<std::string>> SignIn::answer(gateway::HttpConnection& http, Request request) {
+  auto body = co_await readStsBody(http);
+  CO_TRY(body);
+  auto posted = parseTarget("", *body);
+  CO_TRY(posted);
+  Request merged = request;
+  std::ranges::move(posted->query, std::back_inserter(merged.query));
+  if (merged.parameter("Action") == "GetCallerIdentity")
+    co_return callerDocument(request, *body, credentials_.accounts(), env_.reactor.wallNow());
+  if (merged.parameter("Action") != "AssumeRoleWithWebIdentity")
+    co_return refuse(kInvalidAction,
+                     "of STS, only AssumeRoleWithWebIdentity and GetCallerIdentity are supported");
+  OpTimer timer(env_.metrics.op("s3_sign_in"), env_.reactor.clock());
+  auto granted = co_await exchange(merged, http.peerHost());
+  if (!granted) ++refused_;
+  if (granted || granted.error().code != kProviderUnreachable) timer.ok();
+  co_return granted;
 }
 
 Task<void> SignIn::serve(gateway::HttpConnection& http, Request request) {
@@ -103,14 +136,11 @@ Task<void> SignIn::serve(gateway::HttpConnection& http, Request request) {
   if (request.method == "OPTIONS")
     co_return co_await replyPreflight(env_, http, everySite, request);
   http.setExtraFields(everySite.fieldsFor(request));
-  OpTimer timer(env_.metrics.op("s3_sign_in"), env_.reactor.clock());
-  const auto granted = co_await exchange(http, request);
-  if (!granted) ++refused_;
-  if (granted || granted.error().code != kProviderUnreachable) timer.ok();
+  const auto document = co_await answer(http, std::move(request));
   co_await http.reply(
-      granted ? 200 : granted.error().code.status,
+      document ? 200 : document.error().code.status,
       replyFields(env_, {{"Content-Type", "text/xml"}, {"Cache-Control", "no-store"}}),
-      granted ? *granted : refusalDocument(granted.error()));
+      document ? *document : refusalDocument(document.error()));
 }
 
 }  // namespace cairn::s3

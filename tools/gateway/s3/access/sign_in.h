@@ -1,5 +1,6 @@
-// Exchanges an identity token for a temporary key. The request is AssumeRoleWithWebIdentity of
-// Amazon's Security Token Service (STS), which S3 clients send by themselves. One reactor thread.
+// Serves two requests of Amazon's Security Token Service (STS). AssumeRoleWithWebIdentity exchanges
+// an identity token for a temporary key. GetCallerIdentity tells the owner of a key. One reactor
+// thread.
 #pragma once
 
 #include "tools/gateway/http_connection.h"
@@ -22,7 +23,8 @@ class SignIn {
   Task<void> serve(gateway::HttpConnection& http, Request request);
 
  private:
-  Task<Outcome<std::string>> exchange(gateway::HttpConnection& http, Request& request);
+  Task<Outcome<std::string>> answer(gateway::HttpConnection& http, Request request);
+  Task<Outcome<std::string>> exchange(const Request& request, const std::string& from);
 
   Env& env_;
   Credentials& credentials_;
