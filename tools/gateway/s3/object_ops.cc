@@ -129,7 +129,7 @@ Task<Outcome<Version>> removeListed(Call& call, const Deletions::Entry& entry) {
 
 Task<Outcome<void>> getObject(Call& call) {
   const bool withData = call.request.method == "GET";
-  auto versioning = co_await call.bucket->versioning();
+  auto versioning = Versioning::decode(call.named.versioning);
   CO_TRY(versioning);
   auto object =
       co_await findObject(*call.bucket, *versioning, call.request.key, call.versionId(), withData);

@@ -31,10 +31,10 @@ Task<Outcome<NamedBucket>> RuleCache::find(Store& store, InodeId root, std::stri
   CO_TRY(bucket);
   const Attr& directory = bucket->attr();
   if (const Entry& known = entries_[name]; sameState(known.directory, directory))
-    co_return NamedBucket{name, bucket, known.rules};
+    co_return NamedBucket{name, bucket, known.rules, known.versioning};
 
   std::vector<Task<Result<std::string>>> reads;
-  for (const char* attribute : {kPolicyXattr, kCorsXattr})
+  for (const char* attribute : {kPolicyXattr, kCorsXattr, kVersioningXattr})
     reads.push_back(store.fs.getxattr(directory.ino, attribute));
   auto texts = co_await whenAll(store.env.reactor, std::move(reads));
   for (auto& text : texts) {
@@ -45,10 +45,11 @@ Task<Outcome<NamedBucket>> RuleCache::find(Store& store, InodeId root, std::stri
   if (entries_.size() > kMostCachedBuckets) entries_.clear();
   Entry& entry = entries_[name];
   entry.directory = directory;
+  entry.versioning = *texts[2];
   // Usually the inode has changed only because an object was added or removed.
   if (!entry.rules || entry.rules->policyText != *texts[0] || entry.rules->corsText != *texts[1])
     entry.rules = std::make_shared<BucketRules>(parseBucketRules(name, *texts[0], *texts[1]));
-  co_return NamedBucket{name, bucket, entry.rules};
+  co_return NamedBucket{name, bucket, entry.rules, entry.versioning};
 }
 
 }  // namespace cairn::s3

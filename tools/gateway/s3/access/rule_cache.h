@@ -23,6 +23,8 @@ struct NamedBucket {
   std::string name;
   Outcome<Bucket> bucket;                    // kNoSuchBucket is the only possible error
   std::shared_ptr<const BucketRules> rules;  // never null
+  // The stored setting at the time of the lookup. A change must use Bucket::versioning() instead.
+  std::string versioning = {};
 };
 
 class RuleCache {
@@ -34,6 +36,7 @@ class RuleCache {
   struct Entry {
     Attr directory;  // from before the rules were read
     std::shared_ptr<const BucketRules> rules;
+    std::string versioning;
   };
   std::map<std::string, Entry> entries_;
 };
