@@ -25,7 +25,8 @@ void fuzzTokens(const std::string& text) {
   s3::Role role;
   role.audience = "a";
   role.claims["k.io.n"] = {"*x?"};
-  CAIRN_ASSERT(!s3::findAccount({{}, {{"r", role}}}, "ASIA", text, 0), "a key cannot be guessed");
+  CAIRN_ASSERT(!s3::findAccount({{}, {{"r", role}}}, s3::issueKey(role, "u", 1).id, text, 0),
+               "a key cannot be guessed");
   (void)s3::IdentityToken::parse(text);
   const std::string part = s3::replaced(toBase64(text), "=", "");
   if (const auto token = s3::IdentityToken::parse(part + '.' + part + ".AAAA")) {

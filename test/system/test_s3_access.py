@@ -62,6 +62,9 @@ def a_policy_publishes_objects() -> None:
     one.signed("PUT", "/site/public/uploaded.svg")
     types = [unsigned("GET", f"/site/public/{name}").getheader("Content-Type") for name in ("mounted.SVG", "uploaded.svg")]
     check(types == ["image/svg+xml", "application/octet-stream"], f"only a file from a mount gets its type by name: {types}")
+    admin.copy_object(Bucket="site", Key="public/copy", CopySource="site/public/mounted.SVG")
+    copy = unsigned("GET", "/site/public/copy")
+    check(copy.getheader("Content-Type") == types[0] and "sandbox" in copy.getheader("Content-Security-Policy"), "so does its copy")
     check(unsigned("GET", "/site/public/../private").status == 404, "a key has one spelling")
     check(unsigned("PUT", "/site/public/a").status == unsigned("PUT", "/new").status == 403, "reading is not writing")
     for header in ({"x_amz_copy_source": "site/private"}, {"x_amz_tagging": "a=b"}, {"if_match": "0"},
@@ -103,6 +106,19 @@ def a_denial_has_no_way_around() -> None:
     one.s3.list_objects_v2(Bucket="moved")
 
 
+def reading_an_object_does_not_show_its_settings() -> None:
+    admin.create_bucket(Bucket="held", ObjectLockEnabledForBucket=True)
+    admin.put_object(Bucket="held", Key="k", Tagging="a=b", ObjectLockLegalHoldStatus="ON", ObjectLockMode="GOVERNANCE",
+                     ObjectLockRetainUntilDate=int(time.time()) + 600)
+    for action, expected in (("GetObject", 0), ("GetObject*", 4)):
+        set_policy("held", statement("Allow", "*", action, "held/*"))
+        shown = [name for name in unsigned("GET", "/held/k").headers if name.startswith(("x-amz-tagging", "x-amz-object-lock"))]
+        check(len(shown) == expected, f"{action}: {shown}")
+    set_policy("held", statement("Allow", "*", "DeleteObject", "held/*"))
+    reply = unsigned("POST", "/held?delete", b"<Delete><Object><Key>k</Key><ETag>0</ETag></Object></Delete>")
+    check(b"s3:GetObject" in reply.body, "a deletion cannot test an ETag")
+
+
 def sign_in(token: str, role: str = "staff", service: str = "s3", **more: object):
     """Returns a client of the other gateway."""
     key = sts.assume_role_with_web_identity(RoleArn=f"arn:aws:iam::cairn:role/{role}", RoleSessionName="test",
@@ -136,9 +152,15 @@ def users_have_their_own_directories() -> None:
     check(os.listdir(top / "u2") == ["k"], "the other user's directory is unchanged")
 
 
+def reply_to(token: str) -> bytes:
+    return unsigned("POST", f"/?Action=AssumeRoleWithWebIdentity&RoleArn=staff&WebIdentityToken={token}").body
+
+
 def wrong_tokens_get_no_key() -> None:
+    for algorithm in ("none", "HS256"):
+        check(b"algorithm is not supported" in reply_to(provider.token(algorithm)), algorithm)
     good, other = provider.token().split("."), provider.token(sub="u2").split(".")
-    for token in (provider.token("none"), provider.token("HS256"), provider.token(aud="other"), provider.token(iss=provider.url + "/x"),
+    for token in (provider.token(aud="other"), provider.token(iss=provider.url + "/x"),
                   provider.token(exp=None), provider.token(nbf=int(time.time()) + 600), ".".join(other[:2] + good[2:]), "opaque",
                   *(provider.token(name).rpartition(".")[0] + end for name in provider.keys for end in (".", ".AAAA", "." + "A" * 86))):
         refused("InvalidIdentityToken", sign_in, token=token)
@@ -154,9 +176,6 @@ def wrong_tokens_get_no_key() -> None:
 
 
 def the_provider_fails_and_changes_its_keys() -> None:
-    def reply_to(token: str) -> bytes:
-        return unsigned("POST", f"/?Action=AssumeRoleWithWebIdentity&RoleArn=staff&WebIdentityToken={token}").body
-
     old = provider.token()
     check(b"<SessionToken>" in reply_to(old), "the parameters may be in the URL")
     provider.down = True
@@ -175,7 +194,8 @@ def browsers_get_cors_headers() -> None:
     bucket("cors")
     rules = [{"AllowedOrigins": ["https://*.example.org"], "AllowedMethods": ["GET", "PUT"], "MaxAgeSeconds": 60,
               "AllowedHeaders": ["content-type", "x-amz-*"], "ExposeHeaders": ["ETag"]}]
-    refused("InvalidRequest", admin.put_bucket_cors, Bucket="cors", CORSConfiguration={"CORSRules": [{**rules[0], "AllowedOrigins": [APP + "/"]}]})
+    refused("InvalidRequest", admin.put_bucket_cors, Bucket="cors",
+            CORSConfiguration={"CORSRules": [{**rules[0], "AllowedOrigins": [APP + "/"]}]})
     admin.put_bucket_cors(Bucket="cors", CORSConfiguration={"CORSRules": rules})
     check(one.s3.get_bucket_cors(Bucket="cors")["CORSRules"] == rules, "the rules are stored")
     check(preflight().getheader("Access-Control-Allow-Headers") == "Content-Type, x-amz-meta-a", "a preflight")
@@ -212,7 +232,8 @@ def forms_upload_within_their_policy() -> None:
     reply = post(form, data, success_action_redirect=f"{APP}/?a=1", **{"x-amz-meta-a": "1"})
     check(reply.status == 303 and reply.getheader("Location").startswith(f"{APP}/?a=1&bucket=forms&key=up"), "a redirection")
     stored = admin.head_object(Bucket="forms", Key="up/é 1.png")
-    check((top / "up/é 1.png").read_bytes() == data and (stored["ContentType"], stored["Metadata"]) == ("image/png", {"a": "1"}), "the file")
+    check((top / "up/é 1.png").read_bytes() == data, "the file")
+    check((stored["ContentType"], stored["Metadata"]) == ("image/png", {"a": "1"}), "its metadata")
 
 
 def a_renewed_certificate_needs_no_restart() -> None:
@@ -220,11 +241,14 @@ def a_renewed_certificate_needs_no_restart() -> None:
         return ssl.get_server_certificate(tuple(two.address.split(":")))
 
     old = served()
+    kept = http.client.HTTPSConnection(two.address, context=ssl.create_default_context(cafile=certificate))
+    kept.connect()
     write(private_key, b"half written")
     check(served() == old, "the old certificate stays while the files are invalid")
     make_certificate(c.root)
     check(old != served() == Path(certificate).read_text("ascii"), "the new one is served")
-    admin.list_buckets()  # over its open connection
+    kept.request("GET", "/")
+    check(kept.getresponse().status == 403, "an open connection goes on")
 
 
 def write_accounts() -> None:
@@ -247,7 +271,8 @@ with Cluster("s3-access", osds=1, replicas=1) as c:
         admin = two.client("admin", "admin" * 4)
         sts = boto3.client("sts", "us-east-1", endpoint_url=two.url, verify=certificate,
                            config=botocore.config.Config(signature_version=botocore.UNSIGNED, retries={"max_attempts": 0}, proxies={}))
-        for test in (a_policy_publishes_objects, a_denial_has_no_way_around, users_have_their_own_directories, wrong_tokens_get_no_key,
+        for test in (a_policy_publishes_objects, a_denial_has_no_way_around, reading_an_object_does_not_show_its_settings,
+                     users_have_their_own_directories, wrong_tokens_get_no_key,
                      the_provider_fails_and_changes_its_keys, browsers_get_cors_headers, forms_upload_within_their_policy,
                      a_renewed_certificate_needs_no_restart):
             say(test.__name__)

@@ -19,7 +19,9 @@ std::string headerParameter(std::string_view header, std::string_view name) {
   std::vector<std::string> pieces(1);
   bool quoted = false;
   for (const char c : header) {
-    if (c == '"')
+    if (c == '"' && quoted && pieces.back().ends_with('\\'))
+      pieces.back().back() = c;
+    else if (c == '"')
       quoted = !quoted;
     else if (c == ';' && !quoted)
       pieces.emplace_back();

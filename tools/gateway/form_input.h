@@ -19,8 +19,8 @@ class FormInput {
   // Reads up to the start of the file, at most 64 KiB. Call this first. `contentType` is the
   // request's header.
   Task<Result<FormHead>> begin(std::string contentType);
-  // Reads at least one byte of the file, or returns 0 once at its end. Before it returns 0, it
-  // reads the rest of the body, and ignores the fields there. Requires: `into` is not empty.
+  // Reads at least one byte of the file. At the file's end, skips the remaining fields and returns
+  // 0; do not call it again. A second file is an error. Requires: `into` is not empty.
   Task<Result<size_t>> read(MutBytes into);
 
  private:

@@ -101,14 +101,19 @@ Task<void> HttpServer::close() {
   co_await tasks_.join();
 }
 
+void HttpServer::refreshCertificate() {
+  const auto fresh = https_->refresh();
+  const std::string problem = fresh ? "" : fresh.error().message;
+  if (std::exchange(certificateProblem_, problem) != problem && !fresh)
+    env_.log.error("the previous certificate stays in use", {{"reason", problem}});
+}
+
 Task<void> HttpServer::acceptLoop() {
   while (!stopped_.isSet()) {
     auto stream = co_await listener_->accept();
     if (stream) {
       co_await slots_.acquire();
-      if (auto fresh = https_ ? https_->refresh() : Result<void>{}; !fresh)
-        env_.log.error("the previous certificate stays in use",
-                       {{"reason", fresh.error().message}});
+      if (https_) refreshCertificate();
       tasks_.spawn(serve(https_ ? https_->accept(std::move(*stream)) : std::move(*stream)));
       continue;
     }

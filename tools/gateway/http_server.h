@@ -38,6 +38,7 @@ class HttpServer {
   [[nodiscard]] uint16_t port() const { return listener_ ? listener_->port() : 0; }
 
  private:
+  void refreshCertificate();
   Task<void> acceptLoop();
   Task<void> serve(std::unique_ptr<Stream> stream);
 
@@ -45,6 +46,7 @@ class HttpServer {
   const Endpoint at_;
   const Handler handler_;
   Https* const https_;
+  std::string certificateProblem_;  // already logged
   std::unique_ptr<Listener> listener_;
   std::list<HttpConnection> connections_;
   Semaphore slots_;  // limits the number of connections

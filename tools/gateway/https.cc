@@ -102,7 +102,7 @@ Result<Https> Https::load(const std::string& certificates, const std::string& pr
 
 Result<void> Https::refresh() {
   const std::string stamps = fileStamp(certificates_) + '\n' + fileStamp(privateKey_);
-  if (std::exchange(stamps_, stamps) == stamps) return {};
+  if (stamps_ == stamps) return {};
   ERR_clear_error();
   std::shared_ptr<SSL_CTX> fresh(SSL_CTX_new(TLS_server_method()), SSL_CTX_free);
   SSL_CTX* context = fresh.get();
@@ -119,6 +119,7 @@ Result<void> Https::refresh() {
     return fail(Errc::kInvalid,
                 privateKey_ + ": " + opensslReason() +
                     "; give a PEM file with the certificate's private key, without a passphrase");
+  stamps_ = stamps;
   context_ = std::move(fresh);  // OpenSSL keeps the old context for the open connections
   return {};
 }

@@ -52,13 +52,15 @@ Task<Outcome<void>> listBuckets(Call& call) {
   auto entries =
       co_await call.store.entries(call.root.ino, std::string(call.request.parameter("prefix")));
   CO_TRY(entries);
+  Request plain = call.request;
+  plain.query.clear();  // this prefix selects buckets, not keys
+  const Rights rights{call.rights.account, plain, call.rights.address, call.rights.tls};
   std::map<std::string, WallNs> created;
   for (const Store::Entry& entry : *entries) {
     if (entry.type != DT_DIR) continue;
     auto found = co_await call.ruleCache.find(call.store, call.root.ino, entry.name);
     CO_TRY(found);
-    if (found->bucket &&
-        (call.rights.account.mayUse(entry.name) || call.rights.check(*found, "ListBucket")))
+    if (found->bucket && (rights.account.mayUse(entry.name) || rights.check(*found, "ListBucket")))
       created[entry.name] = found->bucket->attr().btimeNs;
   }
   Xml xml("ListAllMyBucketsResult");

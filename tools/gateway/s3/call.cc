@@ -209,6 +209,7 @@ Task<Outcome<Object>> Call::copySource() {
   if (!object && object.error().code == kMethodNotAllowed)
     co_return refuse(kInvalidRequest, "the source is a delete marker; name another version");
   CO_TRY(object);
+  guessType(object->record, source->key, object->attr);
   if (!rights.check(*found, "GetObjectTagging", source->key, !id.empty()) ||
       !rights.check(named, "PutObjectTagging", request.key))
     object->record.tags.clear();

@@ -8,22 +8,6 @@ namespace cairn::s3 {
 
 namespace {
 
-// A file from a mount has no stored type, and browsers refuse a style sheet or an SVG without one.
-// The name of an upload is not used: it could get around a form's limit on the type.
-const char* defaultType(const std::string& key, const Object& object) {
-  static constexpr const char* kTypes[][2] = {
-      {".css", "text/css"},          {".csv", "text/csv"},          {".gif", "image/gif"},
-      {".html", "text/html"},        {".jpeg", "image/jpeg"},       {".jpg", "image/jpeg"},
-      {".js", "text/javascript"},    {".json", "application/json"}, {".mjs", "text/javascript"},
-      {".mp3", "audio/mpeg"},        {".mp4", "video/mp4"},         {".pdf", "application/pdf"},
-      {".png", "image/png"},         {".svg", "image/svg+xml"},     {".txt", "text/plain"},
-      {".wasm", "application/wasm"}, {".webm", "video/webm"},       {".webp", "image/webp"}};
-  const std::string name = gateway::lowerCase(key);
-  for (const auto& [ending, type] : kTypes)
-    if (name.ends_with(ending) && object.record.etag == etagWithoutMd5(object.attr)) return type;
-  return "application/octet-stream";
-}
-
 // The stored headers, with the changes that response-* parameters ask for.
 Outcome<HttpFields> headersOf(const Request& request, const Object& object, bool whole) {
   HttpFields fields = object.record.headers;
@@ -40,7 +24,7 @@ Outcome<HttpFields> headersOf(const Request& request, const Object& object, bool
     fields.push_back({std::string(name), std::string(value)});
   }
   if (gateway::valueOf(fields, "content-type").empty())
-    fields.push_back({"content-type", defaultType(request.key, object)});
+    fields.push_back({"content-type", "application/octet-stream"});
   if (!object.record.tags.empty())
     fields.push_back({"x-amz-tagging-count", std::to_string(object.record.tags.size())});
   fields.push_back({"Accept-Ranges", "bytes"});
@@ -120,7 +104,7 @@ Task<Outcome<Record>> storePayload(Call& call) {
 Task<Outcome<Version>> removeListed(Call& call, const Deletions::Entry& entry) {
   CO_TRY(call.rights.check(call.named, "DeleteObject", entry.key, !entry.version.empty()));
   if (!entry.etag.empty() && entry.etag != "*")
-    CO_TRY(call.rights.check(call.named, "GetObject", entry.key));
+    CO_TRY(call.rights.check(call.named, "GetObject", entry.key, !entry.version.empty()));
   co_return co_await removeObject(*call.bucket, entry.key, entry.version, {.ifMatch = entry.etag},
                                   call.bypassesGovernance());
 }
@@ -137,6 +121,8 @@ Task<Outcome<void>> getObject(Call& call) {
   HttpFields version = versionFields(object->record.version);
   version.push_back({"ETag", inQuotes(object->record.etag)});
   version.push_back({"Last-Modified", httpDate(object->attr.mtimeNs)});
+  if (!call.request.has("response-content-type"))
+    guessType(object->record, call.request.key, object->attr);
   const auto may = [&call](Action action) {
     return call.rights.check(call.named, action, call.request.key, call.request.has("versionId"));
   };

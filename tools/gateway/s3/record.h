@@ -37,6 +37,10 @@ std::string stampOf(const client::Attr& attr);
 // do not compare it with an MD5.
 std::string etagWithoutMd5(const client::Attr& attr);
 
+// If the file was written on a mount, adds the content type that its key's extension suggests.
+// Browsers refuse a style sheet or an SVG image that has no type.
+void guessType(Record& record, std::string_view key, const client::Attr& attr);
+
 // The names of the standard HTTP headers that are stored with an object, in lower case.
 inline constexpr std::string_view kStoredHeaders[] = {"cache-control",    "content-disposition",
                                                       "content-encoding", "content-language",

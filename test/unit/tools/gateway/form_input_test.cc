@@ -7,7 +7,7 @@ using namespace cairn;
 namespace {
 
 std::string formPart(const std::string& name, const std::string& value) {
-  return "--B\r\nContent-Disposition: form-data; filename=\"C:\\d\\a;b\"; name=\"" + name +
+  return "--B\r\nContent-Disposition: form-data; filename=\"C:\\d\\a\\\";b\"; name=\"" + name +
          "\"\r\nContent-Type: text/plain\r\n\r\n" + value + "\r\n";
 }
 
@@ -21,7 +21,7 @@ TEST_CASE("forms: the file arrives whole however the body is cut, or not at all"
       const auto form = test::readForm(body, bytes);
       REQUIRE(form);
       CHECK(form->file == file);
-      CHECK(form->head.fileName == "a;b");
+      CHECK(form->head.fileName == "a\";b");
       CHECK(gateway::valueOf(form->head.fields, "key") == "k\r\n");
       CHECK_FALSE(test::readForm(body.substr(0, bytes - 1), 64));
     }

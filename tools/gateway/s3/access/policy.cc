@@ -32,11 +32,11 @@ bool passes(Policy::Condition::Test test, const Policy::Patterns& patterns,
 bool holds(const Policy::Condition& condition, const Question& question) {
   const auto fact = question.facts.find(condition.fact);
   const bool absent = fact == question.facts.end();
+  if (!absent && question.anyPath && condition.fact == Fact::kPrefix) return true;
   if (condition.test == kIsAbsent)
     return passes(kEquals, condition.values, absent || fact->second.empty() ? "true" : "false",
                   question);
   if (absent) return condition.passesIfAbsent;
-  if (question.anyPath && condition.fact == Fact::kPrefix) return true;
   return passes(condition.test, condition.values, fact->second, question);
 }
 

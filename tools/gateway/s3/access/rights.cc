@@ -103,7 +103,8 @@ Outcome<void> Rights::checkRequest(const NamedBucket& bucket, Action action) con
   for (const char* condition : {"if-match", "if-none-match"})
     if (const auto etag = request.header(condition);
         !reads && !request.key.empty() && !etag.empty() && etag != "*")
-      TRY(check(bucket, "GetObject", request.key));
+      TRY(check(bucket, "GetObject", request.key,
+                request.method == "DELETE" && request.has("versionId")));
   if (action != "PutObject") return {};
   if (!request.header(kModeHeader).empty()) TRY(check(bucket, "PutObjectRetention", request.key));
   if (!request.header(kHoldHeader).empty()) TRY(check(bucket, "PutObjectLegalHold", request.key));

@@ -23,7 +23,7 @@ struct NamedBucket {
   std::string name;
   Outcome<Bucket> bucket;                    // kNoSuchBucket is the only possible error
   std::shared_ptr<const BucketRules> rules;  // never null
-  // The stored setting at the time of the lookup. A change must use Bucket::versioning() instead.
+  // The versioning setting at the time of the lookup. Writes must call Bucket::versioning().
   std::string versioning = {};
 };
 

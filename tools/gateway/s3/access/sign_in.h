@@ -1,5 +1,5 @@
 // Serves two requests of Amazon's Security Token Service (STS). AssumeRoleWithWebIdentity exchanges
-// an identity token for a temporary key. GetCallerIdentity tells the owner of a key. One reactor
+// an identity token for a temporary key. GetCallerIdentity returns a key's owner. One reactor
 // thread.
 #pragma once
 
