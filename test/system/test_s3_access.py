@@ -114,6 +114,11 @@ def reading_an_object_does_not_show_its_settings() -> None:
         set_policy("held", statement("Allow", "*", action, "held/*"))
         shown = [name for name in unsigned("GET", "/held/k").headers if name.startswith(("x-amz-tagging", "x-amz-object-lock"))]
         check(len(shown) == expected, f"{action}: {shown}")
+    for actions, directive, status in (("GetObject PutObject*", "COPY", 403), ("GetObject* PutObject", "COPY", 403),
+                                       ("GetObject* PutObject*", "COPY", 200), ("GetObject PutObject", "REPLACE", 200)):
+        set_policy("held", statement("Allow", "*", actions, "held/*"))
+        reply = unsigned("PUT", "/held/copy", x_amz_copy_source="held/k", x_amz_tagging_directive=directive)
+        check(reply.status == status, f"a copy drops tags only on request: {actions} {directive} {reply.status}")
     set_policy("held", statement("Allow", "*", "DeleteObject", "held/*"))
     reply = unsigned("POST", "/held?delete", b"<Delete><Object><Key>k</Key><ETag>0</ETag></Object></Delete>")
     check(b"s3:GetObject" in reply.body, "a deletion cannot test an ETag")

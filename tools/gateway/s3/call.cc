@@ -186,7 +186,7 @@ HttpFields Call::receipt(const Record& record) const {
   return fields;
 }
 
-Task<Outcome<Object>> Call::copySource() {
+Task<Outcome<Object>> Call::copySource(bool withTags) {
   const std::string_view header = request.header("x-amz-copy-source");
   const size_t mark = std::min(header.find('?'), header.size());
   auto source =
@@ -210,9 +210,14 @@ Task<Outcome<Object>> Call::copySource() {
     co_return refuse(kInvalidRequest, "the source is a delete marker; name another version");
   CO_TRY(object);
   guessType(object->record, source->key, object->attr);
-  if (!rights.check(*found, "GetObjectTagging", source->key, !id.empty()) ||
-      !rights.check(named, "PutObjectTagging", request.key))
-    object->record.tags.clear();
+  if (withTags && !object->record.tags.empty()) {
+    auto may = rights.check(*found, "GetObjectTagging", source->key, !id.empty());
+    if (may) may = rights.check(named, "PutObjectTagging", request.key);
+    if (!may)
+      co_return refuse(kAccessDenied,
+                       may.error().message +
+                           "; to copy without the tags, send x-amz-tagging-directive: REPLACE");
+  }
   if (!versioning->off())
     xmlFields.push_back({"x-amz-copy-source-version-id", object->record.version});
   auto modified = wanted(request, "x-amz-copy-source-", *object);

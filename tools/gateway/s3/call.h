@@ -59,8 +59,9 @@ struct Call {
   // The headers that acknowledge a stored payload.
   [[nodiscard]] HttpFields receipt(const Record& record) const;
   // Opens the object given in the header x-amz-copy-source. Checks that this object meets the
-  // request's conditions for the source. Leaves out the tags unless the sender may copy them.
-  Task<Outcome<Object>> copySource();
+  // request's conditions for the source. If `withTags` is true, also checks that the sender may
+  // copy the tags.
+  Task<Outcome<Object>> copySource(bool withTags = false);
   // Writes all of `source` to `draft` at `offset`. Shares blocks where possible.
   Task<Outcome<void>> copy(const Object& source, File draft, uint64_t offset);
   // Writes a range of `source` to `draft` at `offset`, and adds the bytes to `digest`.

@@ -53,12 +53,13 @@ Task<Outcome<std::string>> copyWhole(Call& call) {
   }
   auto protection = co_await call.protection();
   CO_TRY(protection);
-  auto source = co_await call.copySource();
+  const bool withTags = call.request.header(kTagging) != "REPLACE";
+  auto source = co_await call.copySource(withTags);
   CO_TRY(source);
   auto record = Record::ofRequest(call.request);
   CO_TRY(record);
   if (call.request.header(kMetadata) != "REPLACE") record->headers = source->record.headers;
-  if (call.request.header(kTagging) != "REPLACE") record->tags = source->record.tags;
+  if (withTags) record->tags = source->record.tags;
   record->etag = source->record.etag;
   if (key.ends_with('/') && source->attr.size == 0) {
     CO_TRY(co_await call.bucket->markDirectory(key, *record, call.conditions()));

@@ -42,6 +42,7 @@ std::string replaced(std::string_view text, std::string_view old, std::string_vi
   return out.append(text);
 }
 
+// fnmatch(3) would treat '[' as special, and would stop at a zero byte.
 // After a mismatch, only the last '*' takes more text. So the time is at most quadratic.
 bool matchesPattern(std::string_view pattern, std::string_view text) {
   const auto skipCharacter = [](std::string_view& rest) {

@@ -15,7 +15,7 @@ inline constexpr const char* kCorsXattr = "trusted.cairn.s3.cors";
 struct BucketRules {
   std::string policyText, corsText;  // as stored; empty if the bucket has no such setting
   Outcome<Policy> policy = {};       // an error if the stored policy is invalid
-  Cors cors = {};
+  Cors cors = {};                    // allows nothing if the stored rules are invalid
 };
 
 // The result of looking up a bucket's name.
