@@ -1,5 +1,6 @@
 #include "common/daemon/daemon.h"
 
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -227,6 +228,11 @@ int runDaemon(int argc, char** argv, const DaemonSpec& spec,
   auto parsed = parseCommandLine(argc, argv, spec);
   if (const int* code = std::get_if<int>(&parsed)) return *code;
   UringReactor::adoptSignals();
+  // With the usual soft limit of 1024, strangers' connections could leave no descriptor for files.
+  if (rlimit files{}; ::getrlimit(RLIMIT_NOFILE, &files) == 0) {
+    files.rlim_cur = std::max(files.rlim_cur, std::min<rlim_t>(files.rlim_max, 1 << 20));
+    ::setrlimit(RLIMIT_NOFILE, &files);
+  }
   try {
     auto result = runIn(spec, std::get<CommandLine>(parsed), main);
     return result ? *result : explain(spec, result.error());

@@ -13,6 +13,7 @@
 #include "common/base/env.h"
 #include "common/base/result.h"
 #include "common/base/uuid.h"
+#include "common/net/lobby.h"
 #include "common/net/network.h"
 #include "common/reactor/sync.h"
 #include "common/wire/credential.h"
@@ -41,6 +42,7 @@ struct RpcLimits {
   size_t maxInFlight = 4096;            // requests of one connection that are being handled
   size_t maxInFlightBytes = 64u << 20;  // payloads of these requests, plus queued outgoing bytes
   size_t maxConnections = 4096;
+  size_t maxHandshakes = 1024;  // connections whose key is not checked yet; see Lobby
   Duration helloTimeout = 10s;  // a connection that does not say hello in time is closed
 
   [[nodiscard]] FrameLimits frame() const { return {maxHeaderBytes, maxPayloadBytes}; }
@@ -212,6 +214,7 @@ class RpcServer {
   RpcHandler& handler_;
   RpcLimits limits_;
   std::unique_ptr<Listener> listener_;
+  Lobby lobby_;
   std::list<std::shared_ptr<Conn>> conns_;
   bool closed_ = false;
   bool holding_ = false;  // true if messages wait for resume()

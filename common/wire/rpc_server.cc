@@ -10,11 +10,17 @@
 namespace cairn {
 
 struct RpcServer::Conn final : RpcPeer {
-  Conn(Reactor& r, std::unique_ptr<Stream> s)
-      : stream(std::move(s)), wake(r), room(r), idle(r), dead(r) {
+  Conn(Reactor& r, Lobby& lobby, std::unique_ptr<Stream> s)
+      : stream(std::move(s)),
+        guest(lobby, stream->peer(), [this] { disconnect(); }),
+        wake(r),
+        room(r),
+        idle(r),
+        dead(r) {
     idle.set();
   }
   std::unique_ptr<Stream> stream;
+  Lobby::Guest guest;
   Identity self;
   std::deque<OutMessage> out;
   size_t outBytes = 0;      // payload and push bytes in `out`
@@ -127,7 +133,7 @@ Task<void> RpcServer::acceptLoop() {
       co_await pause.waitFor(100ms);
       continue;
     }
-    if (conns_.size() >= limits_.maxConnections) {
+    if (conns_.size() >= limits_.maxConnections && !lobby_.evictOne(env_.reactor.now())) {
       env_.log.warning("connection refused: too many connections", {{"peer", (*stream)->peer()}});
       continue;
     }
@@ -234,6 +240,7 @@ Task<Result<bool>> RpcServer::welcome(std::shared_ptr<Conn> conn, const InMessag
     co_return fail(Errc::kPermission, "this is a client key; a server needs the cluster's key");
   conn->self = peer;
   conn->claimed = true;
+  conn->guest.leave();
   if (peer.peer != 0) {
     // A request of the older connection must not run after this one's: it would overwrite newer
     // data with older. A peer cannot close the connections of another key.
@@ -298,7 +305,9 @@ Task<void> RpcServer::openTls(Conn& conn, Bytes received) {
 }
 
 Task<void> RpcServer::serve(std::unique_ptr<Stream> stream) {
-  auto conn = std::make_shared<Conn>(env_.reactor, std::move(stream));
+  auto conn = std::make_shared<Conn>(env_.reactor, lobby_, std::move(stream));
+  conn->guest.enter(env_.reactor.now());
+  if (lobby_.size() > limits_.maxHandshakes) lobby_.evictOne(env_.reactor.now());
   conns_.push_back(conn);
   auto position = std::prev(conns_.end());
   if (closed_) conn->disconnect();

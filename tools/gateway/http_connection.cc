@@ -45,11 +45,12 @@ std::unexpected<Error> serverStops() {
 
 }  // namespace
 
-HttpConnection::HttpConnection(Reactor& reactor, Stream& stream)
+HttpConnection::HttpConnection(Reactor& reactor, Stream& stream, Lobby& lobby)
     : Timer(reactor),
       reactor_(reactor),
       stream_(stream),
       peerHost_(parseEndpoint(stream.peer()).value_or(Endpoint{}).host),
+      guest_(lobby, stream.peer(), [this] { stream_.shutdown(); }),
       in_([this](MutBytes into) { return receive(into); }) {}
 
 void HttpConnection::stop() {
@@ -97,6 +98,7 @@ Task<Result<HttpHead>> HttpConnection::readHead() {
 
 Task<bool> HttpConnection::nextRequest() {
   if (stopped_ || !reusable_ || !replied_) co_return false;
+  guest_.enter(reactor_.now());
   readDeadline_ = reactor_.now() + (head_.method.empty() ? kProgressTime : kIdleTime);
   auto head = co_await readHead();
   readDeadline_.reset();

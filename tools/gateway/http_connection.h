@@ -2,12 +2,13 @@
 // have any size. A call fails if it waits a minute for the peer.
 //
 // One reactor thread, and one call at a time; only stop() may be called during another call. The
-// stream must outlive the connection.
+// stream and the lobby must outlive the connection.
 #pragma once
 
 #include <optional>
 #include <span>
 
+#include "common/net/lobby.h"
 #include "common/net/network.h"
 #include "common/reactor/reactor.h"
 #include "tools/gateway/http_input.h"
@@ -16,11 +17,14 @@ namespace cairn::gateway {
 
 class HttpConnection final : Timer {
  public:
-  HttpConnection(Reactor& reactor, Stream& stream);
+  HttpConnection(Reactor& reactor, Stream& stream, Lobby& lobby);
 
   // Waits for the next request. Returns false if the connection must be closed instead, for
   // example because the previous reply is incomplete.
   Task<bool> nextRequest();
+  // Call when the sender of the current request is authenticated. Until that request has ended, the
+  // server does not close the connection to make room for another.
+  void authenticated() { guest_.leave(); }
   // Makes the connection end soon. Further reads fail, and each send waits only 2 s for the peer.
   // A handler that sends a long body must test stopped().
   void stop();
@@ -66,6 +70,7 @@ class HttpConnection final : Timer {
   Reactor& reactor_;
   Stream& stream_;
   const std::string peerHost_;
+  Lobby::Guest guest_;
   HttpInput in_;
   bool stopped_ = false, receiving_ = false;
   std::optional<TimePoint> readDeadline_;  // if set, replaces the 1-minute timeout of each read

@@ -39,6 +39,7 @@ Task<Result<std::string>> wholeBody(HttpConnection& http) {
 Task<HttpAnswer> answerWhole(HttpConnection& http, const WholeBodyHooks& hooks, Semaphore& memory) {
   const HttpHead& head = http.head();
   if (HttpAnswer no = hooks.admit(head); no.status != 0) co_return no;
+  http.authenticated();
   if (!http.contentLength() && !http.chunked() && (head.method == "POST" || head.method == "PUT"))
     co_return HttpAnswer{411, "the length of the body is not given\n"};
   const uint64_t reserved = std::min(http.contentLength().value_or(kMaxBodyBytes), kMaxBodyBytes);
@@ -78,7 +79,7 @@ HttpServer::HttpServer(const Env& env, Endpoint at, Handler handler, Https* http
       at_(std::move(at)),
       handler_(std::move(handler)),
       https_(https),
-      slots_(env.reactor, kMaxConnections),
+      ended_(env.reactor),
       stopped_(env.reactor),
       tasks_(env.reactor) {}
 
@@ -108,11 +109,22 @@ void HttpServer::refreshCertificate() {
     env_.log.error("the previous certificate stays in use", {{"reason", problem}});
 }
 
+// Connections that are idle or not authenticated give way. They have a second to send a request, so
+// that a crowd of busy clients waits instead of pushing each other out.
+Task<void> HttpServer::makeRoom() {
+  for (bool evicted = false; accepted_ >= kMaxConnections;) {
+    ended_.reset();
+    evicted = evicted || lobby_.evictOne(env_.reactor.now() - 1s);
+    co_await ended_.waitFor(100ms);
+  }
+}
+
 Task<void> HttpServer::acceptLoop() {
   while (!stopped_.isSet()) {
     auto stream = co_await listener_->accept();
     if (stream) {
-      co_await slots_.acquire();
+      co_await makeRoom();
+      ++accepted_;
       if (https_) refreshCertificate();
       tasks_.spawn(serve(https_ ? https_->accept(std::move(*stream)) : std::move(*stream)));
       continue;
@@ -125,14 +137,15 @@ Task<void> HttpServer::acceptLoop() {
 
 Task<void> HttpServer::serve(std::unique_ptr<Stream> stream) {
   if (!stopped_.isSet()) {
-    const auto connection = connections_.emplace(connections_.end(), env_.reactor, *stream);
+    const auto connection = connections_.emplace(connections_.end(), env_.reactor, *stream, lobby_);
     while (co_await connection->nextRequest()) co_await handler_(*connection);
     co_await connection->discardInput();
     connections_.erase(connection);
   }
   stream->shutdown();
   stream.reset();
-  slots_.release();
+  --accepted_;
+  ended_.set();
 }
 
 }  // namespace cairn::gateway

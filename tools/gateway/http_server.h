@@ -39,6 +39,7 @@ class HttpServer {
 
  private:
   void refreshCertificate();
+  Task<void> makeRoom();
   Task<void> acceptLoop();
   Task<void> serve(std::unique_ptr<Stream> stream);
 
@@ -48,9 +49,10 @@ class HttpServer {
   Https* const https_;
   std::string certificateProblem_;  // already logged
   std::unique_ptr<Listener> listener_;
+  Lobby lobby_;
   std::list<HttpConnection> connections_;
-  Semaphore slots_;  // limits the number of connections
-  Event stopped_;
+  size_t accepted_ = 0;  // connections that have not ended yet
+  Event ended_, stopped_;
   TaskScope tasks_;
 };
 

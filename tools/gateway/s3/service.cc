@@ -159,6 +159,7 @@ Task<Outcome<void>> Service::answer(gateway::HttpConnection& http, Request parse
   auto sender = co_await identify(exchange);
   if (!sender) ++refused_;
   CO_TRY(sender);
+  if (!sender->account.anonymous()) http.authenticated();
   auto route = routeOf(request, sender->account.anonymous());
   CO_TRY(route);
   OpTimer timer(env_.metrics.op("s3_" + std::string((*route)->name)), env_.reactor.clock());

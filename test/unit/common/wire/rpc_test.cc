@@ -53,6 +53,11 @@ Task<void> callInto(RpcClient& client, OutMessage message, std::optional<Errc>& 
   outcome = reply ? Errc::kOk : reply.error().code;
 }
 
+Task<Result<void>> countConnection(int& count, RpcClient&) {
+  ++count;
+  co_return Result<void>{};
+}
+
 // Sends pings forever and never reads the replies.
 Task<void> pingOnly(Env& env, size_t& sent) {
   auto stream = co_await env.network.connect({"there", 7000}, 1s);
@@ -167,6 +172,30 @@ TEST_CASE("a slow link is not silence, and hides neither a dead peer nor a stuck
     CHECK(outcome == Errc::kTimeout);
   }
   bulk.released.set();
+  world.await(here, client.close());
+  world.await(there, server.close());
+}
+
+TEST_CASE("silent connections make room for a client, and do not push it out") {
+  SimWorld world(1);
+  SimNode& here = world.addNode("here");
+  SimNode& there = world.addNode("there");
+  Env hereEnv = here.env(), thereEnv = there.env();
+  Doubler doubler;
+  RpcServer server(thereEnv, doubler, {.maxConnections = 8, .maxHandshakes = 4});
+  REQUIRE(server.start({"0.0.0.0", 7000}));
+  RpcClient::Options options;
+  options.to = {"there", 7000};
+  int connections = 0;
+  options.onConnect = std::bind_front(countConnection, std::ref(connections));
+  RpcClient client(hereEnv, options);
+  std::vector<std::unique_ptr<Stream>> silent;
+  for (int round = 0; round < 2; ++round) {
+    for (int n = 0; n < 20; ++n)
+      silent.push_back(world.await(here, hereEnv.network.connect(options.to, 1s)).value().value());
+    CHECK(*world.await(here, client.call(removal(1), 1s)));
+  }
+  CHECK(connections == 1);
   world.await(here, client.close());
   world.await(there, server.close());
 }

@@ -167,3 +167,29 @@ TEST_CASE("http: what is refused is told, and the connection ends") {
               "HTTP/1.1 413 "));
   CHECK(holds(s.send({"GET / HTTP/1.1\r\n" + std::string(20000, 'x')}), "HTTP/1.1 431 "));
 }
+
+TEST_CASE("http: silent connections make room, and a request in progress stays") {
+  Served s;
+  std::vector<std::unique_ptr<Stream>> streams;
+  const auto connect = [&] {
+    streams.push_back(s.world.await(s.client, s.client.env().network.connect({"server", kPort}, 5s))
+                          .value()
+                          .value());
+  };
+  const auto upload = [&](std::string text) {
+    const iovec out{text.data(), text.size()};
+    REQUIRE(*s.world.await(s.client, streams.front()->write({&out, 1})));
+  };
+  connect();
+  upload("POST /slow HTTP/1.1\r\nContent-Length: 2\r\n\r\na");
+  while (streams.size() < 530) connect();
+  const TimePoint start = s.client.env().reactor.now();
+  CHECK(holds(s.send({"GET /new HTTP/1.1\r\n\r\n"}), "/new  end"));
+  CHECK(s.client.env().reactor.now() - start < 2s);
+  upload("b");
+  std::string reply;
+  for (char byte; !holds(reply, "/slow ab end"); reply += byte) {
+    const iovec in{&byte, 1};
+    REQUIRE(s.world.await(s.client, streams.front()->read({&in, 1}))->value_or(0) == 1);
+  }
+}
