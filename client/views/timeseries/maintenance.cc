@@ -27,6 +27,7 @@ Task<Result<uint64_t>> freeBytesFor(storage::Files& files) {
     QuotaUsage usage{owner};
     auto found = co_await files.fs.ownerUsage(usage);
     if (failedWith(found, Errc::kNotFound) || failedWith(found, Errc::kNotSupported)) break;
+    if (failedWith(found, Errc::kPermission)) break;  // a confined key may not ask
     CO_TRY(found);
     if (const uint64_t limit = usage.bytes.soft != 0 ? usage.bytes.soft : usage.bytes.hard)
       room->bytesFree = std::min(room->bytesFree, limit - std::min(limit, usage.bytes.used));
