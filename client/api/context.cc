@@ -48,6 +48,7 @@ Call openSession(Context& c, const char* mds, const char* keyFile, uint32_t time
   if (timeoutMs != 0)
     options.connectTimeout = options.requestTimeout = std::chrono::milliseconds(timeoutMs);
   c.maker = processMaker();
+  options.localUser = {c.maker.uid, c.maker.gid};
   utsname machine{};
   ::uname(&machine);
   auto mounted = co_await client::Filesystem::mount(

@@ -16,6 +16,12 @@ struct Caller {
   bool operator==(const Caller&) const = default;
 };
 
+// The account on this machine that stands for the user of a user key (user_map.h). Root stands for
+// no user: the files then show the ids of the cluster.
+struct LocalUser {
+  uint32_t uid = 0, gid = 0;
+};
+
 // Returns the Caller of this process. For programs that change files without a kernel mount.
 const Caller& ownCaller();
 

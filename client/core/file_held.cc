@@ -2,10 +2,20 @@
 #include "client/core/file.h"
 
 namespace cairn::client {
+namespace {
+
+// The local kernel may allow more than the MDS allows a user key.
+bool mayBeRefused(const UserMap& users, const Attr& file, const AttrChange& change) {
+  return users.hasUser() && (!users.isUser(file.uid) || change.uid.value_or(file.uid) != file.uid ||
+                             change.gid.value_or(file.gid) != file.gid);
+}
+
+}  // namespace
 
 bool File::hold(const AttrChange& change, int64_t nowNs) {
   if (core_.options.closeWaits || nowNs == 0 || !pending() || state_.held().full()) return false;
   if (change.size || needsQuota(change)) return false;
+  if (mayBeRefused(core_.mds.users(), state_.server(), change)) return false;
   if (!change.mode && !change.uid && !change.gid && !change.atime && !change.mtime) return false;
   // make(1) compares these with times that the MDS has given to other files.
   if ((change.atime && change.atime->now) || (change.mtime && change.mtime->now)) return false;

@@ -179,6 +179,8 @@ struct Options {
   std::string diskCache = {};  // the directory of the disk cache; empty if there is none
   uint64_t diskCacheBytes = 0;
   bool makesSnapshots = true;  // if false, mkdir() in `.snap` fails with kPermission
+  // If this is empty, mount() refuses a user key: the program needs the rights of root.
+  std::optional<LocalUser> localUser = {};
 };
 
 // How bytes are read.

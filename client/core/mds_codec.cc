@@ -66,6 +66,7 @@ ServerAttr readAttr(schema::Attr::Reader a) {
   out.bare = a.getBare();
   out.underQuota = a.getUnderQuota();
   out.ownerQuotas = a.getOwnerQuotas();
+  out.pass = a.getPass();
   out.sparse = a.getSparse();
   if (a.getBlocks() != 0) out.blocks = a.getBlocks() - 1;
   if (a.getDataFence() != 0) out.dataFence = MapEpoch{a.getDataFence() - 1};

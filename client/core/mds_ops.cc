@@ -8,7 +8,16 @@
 
 namespace cairn::client {
 
-void MdsOps::enter(const ServerAttr& attr) {
+void MdsOps::adaptToUserKey(ServerAttr& attr) {
+  if (!users().hasUser()) return;
+  attr.uid = users().uid(attr.uid);
+  attr.gid = users().gid(attr.gid);
+  attr.view = false;  // the MDS would refuse to load it
+  if (attr.pass != 0) session_.passes().learn(attr.ino, attr.pass);
+}
+
+void MdsOps::enter(ServerAttr& attr) {
+  adaptToUserKey(attr);
   leases_.granted(attr.ino, attr.lease, attr.leaseSerial);
   leases_.learnBare(attr.ino, attr.bare);
   names_.learn(attr);
@@ -28,6 +37,7 @@ Result<void> MdsOps::enterChanged(const InMessage& reply) {
   return decode(reply, [this](const InMessage& m) -> Result<void> {
     for (auto changed : m.body<schema::MdsReply>().getChanged()) {
       ServerAttr attr = readAttr(changed);
+      adaptToUserKey(attr);
       attr.lease = leases_.held(attr.ino);
       names_.learn(attr);
     }
@@ -93,11 +103,11 @@ Task<Result<ServerAttr>> MdsOps::setattr(InodeId ino, AttrChange change, Session
         }
         if (change.uid) {
           s.setSetUid(true);
-          s.setUid(*change.uid);
+          s.setUid(users().uid(*change.uid));
         }
         if (change.gid) {
           s.setSetGid(true);
-          s.setGid(*change.gid);
+          s.setGid(users().gid(*change.gid));
         }
         if (change.size) {
           s.setSetSize(true);
@@ -123,6 +133,7 @@ Task<Result<ServerAttr>> MdsOps::setattr(InodeId ino, AttrChange change, Session
 }
 
 Task<Result<ServerEntry>> MdsOps::make(MakeRequest what) {
+  CO_TRY(users().checkActsAsUser(what.caller));
   NameCache::Change changing(names_, {}, {{what.parent, what.name}});
   auto reply = co_await session_.mutate(
       [&](Request r) {
@@ -132,7 +143,7 @@ Task<Result<ServerEntry>> MdsOps::make(MakeRequest what) {
         m.setName(bytes(what.name));
         m.setMode(what.mode);
         m.setUid(what.uid);
-        m.setGid(what.gid);
+        m.setGid(users().gid(what.gid));
         m.setRdev(what.rdev);
         m.setTarget(bytes(what.target));
         m.setOpen(what.open);
@@ -299,7 +310,9 @@ Task<Result<std::string>> MdsOps::getxattr(InodeId ino, std::string name) {
     q.setName(bytes(name));
   });
   CO_TRY(reply);
-  co_return decode(*reply, readDataReply);
+  auto value = decode(*reply, readDataReply);
+  CO_TRY(value);
+  co_return users().xattr(name, std::move(*value));
 }
 
 Task<Result<std::vector<std::string>>> MdsOps::listxattr(InodeId ino) {
@@ -320,6 +333,7 @@ Task<Result<std::vector<std::string>>> MdsOps::listxattr(InodeId ino) {
 
 Task<Result<void>> MdsOps::setxattr(InodeId ino, std::string name, std::string value,
                                     uint32_t flags, bool dropSgid, Caller caller) {
+  value = users().xattr(name, std::move(value));
   NameCache::Change changing(names_, ino);
   CO_TRY(co_await session_.mutate(
       [&](Request r) {

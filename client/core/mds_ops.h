@@ -87,6 +87,7 @@ class MdsOps {
   MdsOps(Session& session, LeaseTable& leases)
       : session_(session), leases_(leases), names_(leases) {}
   NameCache& names() { return names_; }
+  [[nodiscard]] const UserMap& users() const { return session_.users(); }
 
   // lookup() and getattr() answer from names() if they can.
   Task<Result<ServerAttr>> lookup(InodeId parent, std::string name);
@@ -176,7 +177,8 @@ class MdsOps {
  private:
   // Enters the reply's lease into `leases_` and its attributes into `names_`. Runs right after the
   // reply was read; see LeaseTable.
-  void enter(const ServerAttr& attr);
+  void enter(ServerAttr& attr);
+  void adaptToUserKey(ServerAttr& attr);
   Result<ServerAttr> enter(Result<ServerAttr> attr);
   Result<ServerEntry> enter(Result<ServerEntry> entry);
   std::optional<ServerPage> cachedPage(InodeId dir, uint64_t cookie, uint32_t limit, bool plus);

@@ -31,10 +31,12 @@ client_sources += files(
   'mount_names.cc',
   'name_cache.cc',
   'osd_links.cc', 'own_snapshots.cc',
+  'passes.cc',
   'quota_usage.cc',
   'read_pattern.cc',
   'retry.cc',
   'session.cc',
   'trash.cc',
+  'user_map.cc',
   'walk_pattern.cc',
 )

@@ -2,6 +2,7 @@
 
 #include "common/logging/log.h"
 #include "common/metrics/metrics.h"
+#include "common/wire/cluster_key.h"
 
 namespace cairn::client {
 
@@ -67,6 +68,11 @@ Mount::Mount(Env& env, Options options, MountInfo info)
                     if (io_.raiseBarrier(epoch)) files_.doubtData();
                     maps_.announced(epoch);
                   },
+              .inUse =
+                  [this](InodeId ino) {
+                    return leases_.held(ino) != LeaseMode::kNone || files_.find(ino) ||
+                           (kernel_.hasInode && kernel_.hasInode(ino));
+                  },
           }),
       maps_(env, session_, stop_, scope_, [this](const ClusterMap& map) { links_.follow(map); }),
       leases_(env_, stop_, scope_,
@@ -124,8 +130,15 @@ Mount::~Mount() {
 Task<Result<std::unique_ptr<Filesystem>>> Filesystem::mount(Env& env, Options options,
                                                             MountInfo info) {
   if (options.mds.empty()) co_return fail(Errc::kInvalid, "no address of an MDS was given");
+  const bool takesUserKey = options.localUser.has_value();
   auto mount = std::make_unique<Mount>(env, std::move(options), std::move(info));
   CO_TRY(co_await mount->start());
+  if (hasUserKey(env) && !takesUserKey) {  // the key may have been found only now
+    (void)co_await mount->unmount();
+    co_return fail(Errc::kPermission,
+                   "this key is limited to a user, so it works only for mounts and libcairn; use a "
+                   "key without a user");
+  }
   co_return std::unique_ptr<Filesystem>(std::move(mount));
 }
 

@@ -22,8 +22,11 @@ QuotaUsage QuotaUsage::read(schema::QuotaReport::Reader report,
 Task<Result<void>> Mount::ownerUsage(QuotaUsage& usage) {
   OpGate::Pass pass(gate_);
   CO_TRY(pass.admitted());
+  const QuotaOwner local = usage.owner;
+  const UserMap& users = session_.users();
+  const QuotaOwner owner{local.kind, local.isUser() ? users.uid(local.id) : users.gid(local.id)};
   auto reply = co_await session_.query(
-      [&](schema::MdsRequest::Builder r) { usage.owner.write(r.initOwnerQuotas().initOnly()); });
+      [&](schema::MdsRequest::Builder r) { owner.write(r.initOwnerQuotas().initOnly()); });
   CO_TRY(reply);
   co_return decode(*reply, [&](const InMessage& m) -> Result<void> {
     const auto body = m.body<schema::MdsReply>();
@@ -31,6 +34,7 @@ Task<Result<void>> Mount::ownerUsage(QuotaUsage& usage) {
     const auto report = body.getQuotas();
     if (report.getEntries().size() == 0) return fail(Errc::kNotFound);
     usage = QuotaUsage::read(report, report.getEntries()[0]);
+    usage.owner = local;
     return {};
   });
 }

@@ -25,6 +25,7 @@ struct ServerAttr : Attr {
   // A map epoch. It rises when a client's session expires, if that client may have written the
   // file. Empty if the MDS does not send this field.
   std::optional<MapEpoch> dataFence;
+  uint64_t pass = 0;  // see passes.h
 };
 
 }  // namespace cairn::client

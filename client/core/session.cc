@@ -126,6 +126,7 @@ Task<Result<InMessage>> Session::attempt(const Fill& fill, SessionId session, ui
   request.setOnlyIfDone(onlyIfDone);
   acknowledge(request);
   fill(request);
+  passes_.addTo(request);
   const TimePoint sentAt = env_.reactor.now();
   auto reply = co_await mds_.call(std::move(message), timeout);
   if (reply && session && session == id_) {
@@ -295,6 +296,8 @@ Task<Result<void>> Session::openNew(Duration patience) {
           return fail(Errc::kBadMessage, "the MDS replied without a session id");
         timeline_ = body.getTimeline();
         if (body.getRealm() != 0) root_ = InodeId{body.getRealm()};
+        if (const KeyUser user = KeyUser::read(body.getUser()); user.check())
+          users_ = UserMap(user, options_.localUser.value_or(LocalUser{}));
         return body.getId();
       });
       CO_TRY(id);

@@ -25,7 +25,9 @@
 
 #include "client/core/filesystem.h"
 #include "client/core/held_lock.h"
+#include "client/core/passes.h"
 #include "client/core/retry.h"
+#include "client/core/user_map.h"
 #include "common/cluster/mds_clients.h"
 #include "common/reactor/sync.h"
 #include "common/schema/mds.capnp.h"
@@ -75,6 +77,8 @@ class Session {
     // From this call on, requests to OSDs must demand a cluster map of at least this epoch. That
     // map has the fence against expired sessions (common/schema/LEASES.md).
     std::function<void(MapEpoch)> onBarrier;
+    // True if the mount may name the inode again without a lookup.
+    std::function<bool(InodeId)> inUse;
   };
   // Writes the operation and its arguments into the request. Called once for each attempt.
   using Fill = std::function<void(schema::MdsRequest::Builder)>;
@@ -111,6 +115,8 @@ class Session {
   [[nodiscard]] Uuid cluster() const { return cluster_; }
   [[nodiscard]] uint64_t timeline() const { return timeline_; }  // see Filesystem::timeline()
   [[nodiscard]] InodeId root() const { return root_; }
+  [[nodiscard]] const UserMap& users() const { return users_; }
+  Passes& passes() { return passes_; }
   // Counts the connections made to the MDS. If two calls return the same count, no reclaim began
   // between them.
   [[nodiscard]] uint64_t connections() const { return mds_.connections(); }
@@ -138,6 +144,8 @@ class Session {
   Uuid cluster_;
   uint64_t timeline_ = 0;
   InodeId root_ = kRootInode;
+  UserMap users_;
+  Passes passes_{hooks_.inUse};
   uint64_t nextSeq_ = 1;
   std::set<uint64_t> unanswered_;  // sequence numbers in session `id_` that await a reply
   AsyncMutex renewing_;

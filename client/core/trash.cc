@@ -13,7 +13,7 @@ capnp::Data::Reader trashNameData(const TrashName& name) {
   return kj::arrayPtr(name.data(), ::strnlen(name.data(), name.size())).asBytes();
 }
 
-TrashItem readTrashItem(schema::TrashPage::Entry::Reader e) {
+TrashItem readTrashItem(schema::TrashPage::Entry::Reader e, const UserMap& users) {
   const auto attr = e.getAttr();
   TrashItem item{.id = e.getId(),
                  .ino = attr.getIno(),
@@ -21,9 +21,9 @@ TrashItem readTrashItem(schema::TrashPage::Entry::Reader e) {
                  .timeNs = e.getTimeNs(),
                  .session = e.getSession(),
                  .pid = e.getPid(),
-                 .uid = e.getUid(),
+                 .uid = users.uid(e.getUid()),
                  .mode = attr.getMode(),
-                 .owner = attr.getUid(),
+                 .owner = users.uid(attr.getUid()),
                  .name = {}};
   text(e.getName()).copy(item.name.data(), item.name.size() - 1);
   return item;
@@ -34,6 +34,7 @@ TrashItem readTrashItem(schema::TrashPage::Entry::Reader e) {
 Task<Result<void>> Trash::list(InodeId via, TrashPage& page, Caller caller) {
   OpGate::Pass pass(gate_);
   CO_TRY(pass.admitted());
+  CO_TRY(session_.users().checkActsAsUser(caller));
   auto reply = co_await session_.query([&](schema::MdsRequest::Builder r) {
     writeCaller(caller, r.initCaller());
     auto q = r.initTrashList();
@@ -51,7 +52,8 @@ Task<Result<void>> Trash::list(InodeId via, TrashPage& page, Caller caller) {
     page.after = body.getTrashPage().getNext();
     page.hidden = body.getTrashPage().getHidden();
     page.count = 0;
-    for (auto e : body.getTrashPage().getEntries()) page.items[page.count++] = readTrashItem(e);
+    for (auto e : body.getTrashPage().getEntries())
+      page.items[page.count++] = readTrashItem(e, session_.users());
     return {};
   });
 }
@@ -61,6 +63,7 @@ Task<Result<void>> Trash::restore(InodeId via, TrashRestore what, Caller caller,
                                   std::vector<uint32_t> groups) {
   OpGate::Pass pass(gate_);
   CO_TRY(pass.admitted());
+  CO_TRY(session_.users().checkActsAsUser(caller));
   CO_TRY(co_await session_.mutate(
       [&](schema::MdsRequest::Builder r) {
         writeCaller(caller, r.initCaller());
@@ -77,6 +80,7 @@ Task<Result<void>> Trash::restore(InodeId via, TrashRestore what, Caller caller,
 Task<Result<void>> Trash::purge(InodeId via, TrashPurge what, Caller caller) {
   OpGate::Pass pass(gate_);
   CO_TRY(pass.admitted());
+  CO_TRY(session_.users().checkActsAsUser(caller));
   if (what.count > what.ids.size()) co_return fail(Errc::kInvalid);
   CO_TRY(co_await session_.mutate(
       [&](schema::MdsRequest::Builder r) {

@@ -191,6 +191,7 @@ Options filesystemOptions(const MountOptions& options) {
   if ((given.flags & MS_RDONLY) != 0) o.access.when = AccessPolicy::When::kNever;
   o.closeWaits = given.syncClose || (given.flags & MS_SYNCHRONOUS) != 0;
   o.makesSnapshots = given.makesSnapshots;
+  o.localUser = given.localUser.value_or(LocalUser{::geteuid(), ::getegid()});
   o.connectsLater = given.background;
   if (given.retry) o.connectTimeout = std::max(*given.retry, kFirstTry);
   if (given.background) o.connectTimeout = kFirstTry;
@@ -260,8 +261,8 @@ Task<Result<void>> runMount(Env& env, UringReactor& reactor, MountOptions option
   CO_TRY(checkMountPoint(options.directory));
   if (options.given.background && (!options.subdirectory.empty() || hasConfinedKey(env)))
     co_return fail(Errc::kInvalid,
-                   "the option bg needs a mount of the whole filesystem; use retry= or "
-                   "x-systemd.automount instead");
+                   "the option bg needs a mount of the whole filesystem, and a key without --dir "
+                   "or --user; use retry= or x-systemd.automount instead");
   char host[256] = "";
   ::gethostname(host, sizeof host - 1);
   Progress progress;
@@ -281,6 +282,10 @@ Task<Result<void>> runMount(Env& env, UringReactor& reactor, MountOptions option
   std::vector<std::shared_ptr<Handle>> closed;
   if (!top) {
     outcome = fail(top.error());
+  } else if (given.localUser && !hasUserKey(env)) {
+    outcome = fail(Errc::kInvalid,
+                   "the option local_user= needs a user key; name one with key=FILE, or see "
+                   "cairn-user-keys(7)");
   } else {
     // Tools rely on this suffix: see MountLine::subdirectory.
     if (*top != kRootInode && options.subdirectory.empty()) options.subdirectory = "/";

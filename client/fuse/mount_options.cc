@@ -1,6 +1,7 @@
 // Parses mount options. The options are declared in the table in option_table.h.
 #include "client/fuse/mount_options.h"
 
+#include <pwd.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -54,6 +55,22 @@ Result<Duration> retryTime(const std::string& text) {
   return std::chrono::minutes(minutes);
 }
 
+Result<LocalUser> localUserNamed(const std::string& text) {
+  if (const passwd* entry = ::getpwnam(text.c_str()))
+    return LocalUser{entry->pw_uid, entry->pw_gid};
+  const auto parse = [](std::string_view digits, uint32_t& id) {
+    const auto [end, error] = std::from_chars(digits.begin(), digits.end(), id);
+    return error == std::errc() && end == digits.end() && id != Caller::kUnknown;
+  };
+  const size_t colon = text.find(':');
+  if (LocalUser user; colon != text.npos && parse(text.substr(0, colon), user.uid) &&
+                      parse(text.substr(colon + 1), user.gid))
+    return user;
+  return fail(Errc::kInvalid,
+              "mount option local_user=" + text +
+                  ": this machine has no user of that name; give a name, or UID:GID");
+}
+
 Result<void> applyOption(const MountOption& row, const std::string& word, GivenOptions& given) {
   const std::string value = word.substr(word.find('=') + 1);
   switch (row.effect) {
@@ -81,6 +98,12 @@ Result<void> applyOption(const MountOption& row, const std::string& word, GivenO
       auto time = retryTime(value);
       TRY(time);
       given.retry = *time;
+      break;
+    }
+    case kLocalUser: {
+      auto user = localUserNamed(value);
+      TRY(user);
+      given.localUser = *user;
       break;
     }
     case kSyncClose:

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "client/core/caller.h"
 #include "common/base/result.h"
 #include "common/base/units.h"
 
@@ -16,6 +17,7 @@ struct GivenOptions {
   std::vector<std::string> settings;  // client.KEY=VALUE
   std::string configFile;
   std::optional<Duration> retry;
+  std::optional<LocalUser> localUser;
   bool background = false, syncClose = false, views = true, makesSnapshots = true;
 };
 

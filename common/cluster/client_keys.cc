@@ -5,13 +5,51 @@
 
 namespace cairn {
 
-uint64_t ClientKey::permitFor(PoolId pool, ChunkId chunk) const {
-  const uint64_t words[] = {pool.value, chunk.value};
-  const Secret mac =
-      hmac(permitSecret.value(), {reinterpret_cast<const char*>(words), sizeof words});
-  uint64_t permit = 0;
-  std::memcpy(&permit, mac.data(), sizeof permit);
-  return permit;
+bool KeyUser::inGroup(uint32_t gid) const {
+  return std::ranges::find(groups, gid) != groups.end();
+}
+
+Result<void> KeyUser::check() const {
+  if (uid == 0)
+    return fail(Errc::kInvalid, "a key cannot be limited to root; name another user, or none");
+  if (uid == UINT32_MAX || inGroup(UINT32_MAX))
+    return fail(Errc::kInvalid, "the ids of a user and its groups must be below 4294967295");
+  if (groups.empty() || groups.size() > kMaxGroups)
+    return fail(Errc::kInvalid, "a user key has 1 to " + std::to_string(kMaxGroups) +
+                                    " groups; choose them with --groups");
+  return {};
+}
+
+KeyUser KeyUser::read(schema::KeyUser::Reader in) {
+  KeyUser user{in.getUid(), {}};
+  for (uint32_t gid : in.getGroups()) user.groups.push_back(gid);
+  return user;
+}
+
+void KeyUser::write(schema::KeyUser::Builder out) const {
+  out.setUid(uid);
+  out.setGroups(kj::arrayPtr(groups.data(), groups.size()));
+}
+
+uint64_t ClientKey::sign(std::initializer_list<uint64_t> words) const {
+  const Secret mac = hmac(permitSecret.value(), {reinterpret_cast<const char*>(words.begin()),
+                                                 words.size() * sizeof(uint64_t)});
+  uint64_t signature = 0;
+  std::memcpy(&signature, mac.data(), sizeof signature);
+  return signature;
+}
+
+// The lowest bit of a user's permit tells its kind, so that an OSD computes only one hash.
+uint64_t ClientKey::permitFor(PoolId pool, ChunkId chunk, DataAccess access) const {
+  if (!isOfUser()) return sign({pool.value, chunk.value});
+  if (access == DataAccess::kNone) return 0;
+  const uint64_t writes = access == DataAccess::kWrite ? 1 : 0;
+  return sign({pool.value, chunk.value, writes}) << 1 | writes;
+}
+
+DataAccess ClientKey::accessBy(uint64_t permit, PoolId pool, ChunkId chunk) const {
+  const auto claimed = !isOfUser() || (permit & 1) != 0 ? DataAccess::kWrite : DataAccess::kRead;
+  return permit == permitFor(pool, chunk, claimed) ? claimed : DataAccess::kNone;
 }
 
 void ClientKey::takePermitSecret(std::string_view bytes) {
@@ -34,6 +72,7 @@ Result<void> ClientKeys::checkValid(KeyId id) const {
   const ClientKey* key = find(id);
   // An older OSD stores the map without these fields, and a restore may take the key from there.
   if (key != nullptr && key->confined() && !(key->realm && key->permitSecret)) key = nullptr;
+  if (key != nullptr && key->isOfUser() && key->user.groups.empty()) key = nullptr;
   if (!id || (key != nullptr && !key->revoked())) return {};
   const std::string why = key != nullptr ? "the key " + key->name + " was revoked"
                                          : "this cluster does not list the client key";
@@ -71,6 +110,7 @@ ClientKeys ClientKeys::read(schema::ClusterMap::Reader map) {
                     InodeId{k.getRealm()}};
     const auto secret = k.getPermitSecret().asChars();
     keys.all[id].takePermitSecret({secret.begin(), secret.size()});
+    keys.all[id].user = KeyUser::read(k.getUser());
   }
   return keys;
 }
@@ -87,6 +127,7 @@ void ClientKeys::write(schema::ClusterMap::Builder map) const {
     k.setRevokedNs(key.revokedNs);
     k.setRealm(key.realm.value);
     if (key.permitSecret) k.setPermitSecret({key.permitSecret->data(), kSecretBytes});
+    if (key.isOfUser()) key.user.write(k.initUser());
   }
 }
 

@@ -5,11 +5,30 @@
 
 #include <map>
 #include <string>
+#include <vector>
 
 #include "common/crypto/ciphers.h"
 #include "common/wire/credential.h"
 
 namespace cairn {
+
+// The holder of a *user key* has the permissions of this user (cairn-user-keys(7)).
+struct KeyUser {
+  static constexpr size_t kMaxGroups = 256;
+
+  uint32_t uid = 0;
+  std::vector<uint32_t> groups;  // the first is the primary group
+  bool operator==(const KeyUser&) const = default;
+
+  [[nodiscard]] bool inGroup(uint32_t gid) const;
+  // Errors: kInvalid for root, for the id -1, or for too few or too many groups.
+  [[nodiscard]] Result<void> check() const;
+  static KeyUser read(schema::KeyUser::Reader in);
+  void write(schema::KeyUser::Builder out) const;
+};
+
+// kWrite includes kRead.
+enum class DataAccess : uint8_t { kNone, kRead, kWrite };
 
 struct ClientKey {
   KeyId id;
@@ -22,13 +41,19 @@ struct ClientKey {
   // is replaced.
   InodeId realm = {};
   std::optional<Secret> permitSecret = {};
+  KeyUser user = {};  // only if isOfUser()
   bool operator==(const ClientKey&) const = default;
 
   [[nodiscard]] bool revoked() const { return revokedNs != 0; }
   [[nodiscard]] bool confined() const { return Credential{id, role}.confined(); }
+  [[nodiscard]] bool isOfUser() const { return Credential{id, role}.isOfUser(); }
+  // A keyed hash that only servers can compute. Each use must pass a different number of words.
+  // This function and the next two require `permitSecret`.
+  [[nodiscard]] uint64_t sign(std::initializer_list<uint64_t> words) const;
   // Returns the permit for the chunk. A client with this key must send the permit to the OSD in
-  // order to use the chunk. Requires: `permitSecret`.
-  [[nodiscard]] uint64_t permitFor(PoolId pool, ChunkId chunk) const;
+  // order to use the chunk. `access` matters only for a user key.
+  [[nodiscard]] uint64_t permitFor(PoolId pool, ChunkId chunk, DataAccess access) const;
+  [[nodiscard]] DataAccess accessBy(uint64_t permit, PoolId pool, ChunkId chunk) const;
   // Sets `permitSecret` if `bytes` has the right size.
   void takePermitSecret(std::string_view bytes);
 };
@@ -43,7 +68,7 @@ struct ClientKeys {
   // Null if no valid key has this name.
   [[nodiscard]] const ClientKey* validNamed(std::string_view name) const;
   // For servers. Id 0, the cluster's key, always passes. Errors: kAccess if the key is revoked or
-  // unknown. A confined key counts as unknown if it lacks `realm` or `permitSecret`.
+  // unknown. A confined key counts as unknown if it lacks one of its fields.
   [[nodiscard]] Result<void> checkValid(KeyId id) const;
   // Adds the keys and the revocations of `other`.
   void merge(const ClientKeys& other);

@@ -61,6 +61,7 @@ struct MdsRequest {
   caller @39 :Caller;       # of a change, for the audit trail
   snapshotsFrom @41 :UInt64;  # snapshots: asks for one page, starting at this snapshot number; 0: all in one reply
   statfsOf @45 :UInt64;     # statfs: the reply shows the quotas that apply to this inode; 0: the whole filesystem
+  pass @51 :UInt64;         # from a user key: Attr.pass of the file that the request names (mds/users/README.md)
 }
 
 struct Reach {
@@ -314,9 +315,10 @@ struct Mutation {
 struct KeyCreate {
   name @0 :Text;
   role @1 :Types.KeyRole;
-  id @2 :UInt64;            # these three as in ClientKey
+  id @2 :UInt64;            # these four as in ClientKey
   realm @3 :UInt64;
   permitSecret @4 :Data;
+  user @5 :Types.KeyUser;
 }
 
 struct Make {
@@ -633,6 +635,7 @@ struct MdsReply {
   nextSnapshots @30 :UInt64;  # snapshots: MdsRequest.snapshotsFrom for the next page; 0: this page is the last
   timeline @37 :UInt64;       # sessionOpen: changes whenever the metadata goes back to an earlier state
   realm @38 :UInt64;          # the directory to which the receiver's key is confined; 0: none
+  user @39 :Types.KeyUser;    # sessionOpen: the user of the receiver's key, if it has one
   union {
     none @0 :Void;            # lookup: there is no such name (sessions without leases are told kNotFound)
     entry @1 :Entry;          # lookup, make, link, open, resolve, lease

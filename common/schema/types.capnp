@@ -42,6 +42,7 @@ struct Attr {
   ownerQuotas @25 :Bool;      # users or groups have quotas, so the MDS may refuse a change of the owner or the group
   dataFence @26 :UInt64;      # a map epoch plus one; rises when a writer of the file expires (LEASES.md). 0: not sent
   realmTop @27 :Bool;         # the directory is the top of a realm
+  pass @28 :UInt64;           # for a user key, except for directories: see MdsRequest.pass
 }
 
 enum Lease {
@@ -143,6 +144,13 @@ enum KeyRole {
   readOnly @3;
   realmMount @4;              # like mount and readOnly, but confined to ClientKey.realm. These are roles of their own,
   realmReadOnly @5;           # so that a server that cannot confine a key refuses it.
+  userMount @6;               # like mount and readOnly, but with the permissions of ClientKey.user
+  userReadOnly @7;
+}
+
+struct KeyUser {
+  uid @0 :UInt32;
+  groups @1 :List(UInt32);    # the first is the primary group
 }
 
 struct ClientKey {
@@ -154,6 +162,7 @@ struct ClientKey {
   revokedNs @4 :Int64;        # 0: the key is valid
   realm @5 :UInt64;           # of a confined key: the inode of its directory
   permitSecret @6 :Data;      # of a confined key: 32 random bytes; sent only to OSDs
+  user @7 :KeyUser;           # of a user key
 }
 
 struct Fence {

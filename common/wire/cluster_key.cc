@@ -243,6 +243,10 @@ bool hasConfinedKey(const Env& env) {
   return env.keys != nullptr && env.keys->own().confined();
 }
 
+bool hasUserKey(const Env& env) {
+  return env.keys != nullptr && env.keys->own().isOfUser();
+}
+
 bool onOneMachine(const std::string& local, const std::string& peer) {
   const auto here = parseEndpoint(local), there = parseEndpoint(peer);
   if (!here || !there) return false;

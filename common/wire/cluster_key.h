@@ -133,6 +133,7 @@ class ClusterKeys {
 // True if the servers refuse all changes by this process.
 bool hasReadOnlyKey(const Env& env);
 bool hasConfinedKey(const Env& env);
+bool hasUserKey(const Env& env);
 
 // True if both ends of a connection have the same host address, or if the peer's address is
 // loopback.

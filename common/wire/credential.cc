@@ -3,7 +3,7 @@
 namespace cairn {
 
 bool Credential::isOfClient() const {
-  return id && role >= KeyRole::ADMIN && role <= KeyRole::REALM_READ_ONLY;
+  return id && role >= KeyRole::ADMIN && role <= KeyRole::USER_READ_ONLY;
 }
 
 Result<void> Credential::checkRole(KeyRole needed) const {
@@ -16,8 +16,9 @@ Result<void> Credential::checkRole(KeyRole needed) const {
 }
 
 KeyRole baseRole(KeyRole role) {
-  if (role == KeyRole::REALM_MOUNT) return KeyRole::MOUNT;
-  return role == KeyRole::REALM_READ_ONLY ? KeyRole::READ_ONLY : role;
+  if (role == KeyRole::REALM_MOUNT || role == KeyRole::USER_MOUNT) return KeyRole::MOUNT;
+  return role == KeyRole::REALM_READ_ONLY || role == KeyRole::USER_READ_ONLY ? KeyRole::READ_ONLY
+                                                                             : role;
 }
 
 std::string roleName(KeyRole role) {
@@ -34,13 +35,17 @@ std::string roleName(KeyRole role) {
       return "realm-mount";
     case KeyRole::REALM_READ_ONLY:
       return "realm-read-only";
+    case KeyRole::USER_MOUNT:
+      return "user-mount";
+    case KeyRole::USER_READ_ONLY:
+      return "user-read-only";
   }
   return "unknown";
 }
 
 std::optional<KeyRole> clientRoleNamed(std::string_view name) {
   for (KeyRole role : {KeyRole::ADMIN, KeyRole::MOUNT, KeyRole::READ_ONLY, KeyRole::REALM_MOUNT,
-                       KeyRole::REALM_READ_ONLY})
+                       KeyRole::REALM_READ_ONLY, KeyRole::USER_MOUNT, KeyRole::USER_READ_ONLY})
     if (name == roleName(role)) return role;
   return std::nullopt;
 }

@@ -1,8 +1,8 @@
 // POSIX access control lists, acl(5). They follow Linux's implementation of POSIX 1003.1e draft 17.
 // The lists are stored in the extended attributes system.posix_acl_access (the *access list*) and
 // system.posix_acl_default. The format is Linux's: u32 version 2, then for each entry u16 tag, u16
-// permissions, u32 id, all little-endian. Each mount's kernel enforces the lists; the MDS keeps
-// them consistent with the inode's mode.
+// permissions, u32 id, all little-endian. Each mount's kernel enforces the lists. The MDS keeps
+// them consistent with the inode's mode, and also enforces them for user keys.
 //
 // The entries USER_OBJ, GROUP_OBJ and OTHER of an access list equal the mode's owner, group and
 // other bits. If the list has a MASK entry, the mode's group bits equal MASK instead of GROUP_OBJ.

@@ -1,5 +1,6 @@
 #include "mds/ops/ops.h"
 #include "mds/tiering/ops.h"
+#include "mds/users/changes.h"
 
 namespace cairn::mds::ops {
 
@@ -9,7 +10,11 @@ Result<void> dispatch(OpContext& ctx) {
   if (!ctx.state().bootstrapped() && m.which() != Kind::BOOTSTRAP)
     return fail(Errc::kUnavailable, "the cluster is not set up yet");
   // The request may have waited for a lease or for the log while its key was revoked.
-  TRY(ctx.cluster().map.keys.checkValid(KeyId{ctx.command().getKey()}));
+  const ClientKeys& keys = ctx.cluster().map.keys;
+  const KeyId id{ctx.command().getKey()};
+  TRY(keys.checkValid(id));
+  if (const ClientKey* key = keys.find(id); key != nullptr && key->isOfUser())
+    TRY(checkChangeBy(key->user, ctx));
   switch (m.which()) {
     case Kind::MAKE:
       return make(ctx, m.getMake());

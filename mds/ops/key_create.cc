@@ -1,6 +1,7 @@
 // Adds a client key to the cluster map, in a new epoch. Repeating the command changes nothing. If
 // the list is full, the key that was revoked first leaves it; an unlisted key is refused too.
-// The first key that is confined to a directory makes that directory a realm.
+// The first key that is confined to a directory makes that directory a realm, unless it is a user
+// key.
 //
 // Errors: kInvalid, kExists (the name or the id), kNoSpace (too many valid keys), kNotEmpty,
 // and those of a directory (make.cc).
@@ -36,12 +37,24 @@ Result<void> makeRealm(OpContext& ctx, InodeId ino) {
                 "and move the files there afterwards");
   // A restore keeps later keys, and can give the number of their directory to another one.
   for (const auto& [id, key] : ctx.cluster().map.keys.all)
-    if (key.realm == ino && !key.revoked())
+    if (key.realm == ino && !key.revoked() && !key.isOfUser())
       return fail(Errc::kExists,
                   "the key " + key.name +
                       " lost its directory in a restore, and would get this one; revoke it first");
   ctx.touch(dir);
   dir.realm = ino;
+  return {};
+}
+
+Result<void> takeUser(OpContext& ctx, ClientKey& key, KeyUser user) {
+  TRY(user.check());
+  key.user = std::move(user);
+  if (inSnapshot(key.realm))
+    return fail(Errc::kInvalid, "a key cannot be confined to a snapshot; name another directory");
+  auto top = ctx.directory(key.realm);
+  TRY(top);
+  // UserGuard refuses a directory that is younger than the key, and the clock may have gone back.
+  key.createdNs = std::max(key.createdNs, (*top)->btimeNs);
   return {};
 }
 
@@ -71,7 +84,9 @@ Result<void> keyCreate(OpContext& ctx, schema::KeyCreate::Reader args) {
   if (full && !dropped)
     return fail(Errc::kNoSpace, "a cluster has at most " + std::to_string(ClientKeys::kMaxKeys) +
                                     " client keys; revoke one first");
-  if (key.confined()) TRY(makeRealm(ctx, key.realm));
+  if (key.confined())
+    TRY(key.isOfUser() ? takeUser(ctx, key, KeyUser::read(args.getUser()))
+                       : makeRealm(ctx, key.realm));
   ClusterMap& map = ctx.changeCluster().map;
   map.keys.all.erase(dropped);
   map.keys.all[key.id] = key;

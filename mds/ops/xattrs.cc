@@ -10,7 +10,14 @@ namespace {
 
 constexpr uint32_t kAccessBits = 0777;
 
-Result<std::optional<std::string>> find(OpContext& ctx, const Inode& inode, std::string_view name) {
+void setAccessBits(Inode& inode, uint32_t bits) {
+  inode.mode = (inode.mode & ~kAccessBits) | (bits & kAccessBits);
+}
+
+}  // namespace
+
+Result<std::optional<std::string>> xattrOf(OpContext& ctx, const Inode& inode,
+                                           std::string_view name) {
   std::optional<std::string> none;
   if (inode.xattrCount == 0) return none;
   auto record = ctx.state().xattr(inode.ino, name);
@@ -18,12 +25,6 @@ Result<std::optional<std::string>> find(OpContext& ctx, const Inode& inode, std:
   if (!*record) return none;
   return std::optional(std::move((*record)->value));
 }
-
-void setAccessBits(Inode& inode, uint32_t bits) {
-  inode.mode = (inode.mode & ~kAccessBits) | (bits & kAccessBits);
-}
-
-}  // namespace
 
 Result<void> preserveXattr(OpContext& ctx, const Inode& inode, std::string_view name) {
   const uint64_t newest = ctx.snapshotOf(inode.ino);
@@ -35,7 +36,7 @@ Result<void> preserveXattr(OpContext& ctx, const Inode& inode, std::string_view 
 }
 
 Result<bool> hasXattr(OpContext& ctx, const Inode& inode, std::string_view name) {
-  auto value = find(ctx, inode, name);
+  auto value = xattrOf(ctx, inode, name);
   TRY(value);
   return value->has_value();
 }
@@ -71,12 +72,12 @@ Result<bool> dropXattr(OpContext& ctx, Inode& inode, std::string_view name) {
 
 Result<void> dropCapability(OpContext& ctx, Inode& inode) {
   if (inode.isDirectory()) return {};
-  TRY(dropXattr(ctx, inode, "security.capability"));
+  TRY(dropXattr(ctx, inode, kCapability));
   return {};
 }
 
 Result<std::optional<Acl>> aclOf(OpContext& ctx, const Inode& inode, std::string_view name) {
-  auto value = find(ctx, inode, name);
+  auto value = xattrOf(ctx, inode, name);
   TRY(value);
   std::optional<Acl> none;
   if (!*value) return none;

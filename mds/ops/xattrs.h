@@ -14,7 +14,11 @@ namespace cairn::mds::ops {
 // The xattr that marks a directory as a view (time series, documents or keys shown as files).
 // Attr.view is true while the directory has this xattr.
 inline constexpr std::string_view kViewMark = "user.cairn.kind";
+inline constexpr std::string_view kCapability = "security.capability";
 
+// nullopt if the inode has no such xattr.
+Result<std::optional<std::string>> xattrOf(OpContext& ctx, const Inode& inode,
+                                           std::string_view name);
 Result<bool> hasXattr(OpContext& ctx, const Inode& inode, std::string_view name);
 // Errors: kNoSpace if the list of the inode's xattr names would become too long for listxattr(2).
 Result<void> putXattr(OpContext& ctx, Inode& inode, std::string_view name, std::string_view value);

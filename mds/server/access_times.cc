@@ -1,4 +1,6 @@
 // Turns reported reads into atime commands and notifies lease holders (common/schema/LEASES.md).
+#include <unistd.h>
+
 #include <algorithm>
 #include <map>
 
@@ -10,7 +12,7 @@ namespace cairn::mds {
 
 // An atime update conflicts with no lease and recalls none. If many clients read a file after a
 // change, that costs one command, and one message per lease holder.
-Task<Result<OutMessage>> Server::accessed(schema::MdsRequest::Reader request) {
+Task<Result<OutMessage>> Server::accessed(schema::MdsRequest::Reader request, Credential key) {
   const SessionId session{request.getSession()};
   auto asked = request.getMutate().getAccessed();
   const int64_t now = env_.reactor.wallNow();
@@ -20,6 +22,7 @@ Task<Result<OutMessage>> Server::accessed(schema::MdsRequest::Reader request) {
     auto inode = state_.inode(InodeId{access.getIno()});
     if (!inode && inode.error().code == Errc::kStale) continue;
     CO_TRY(inode);
+    if (!permits(key, *inode, R_OK)) continue;
     if (accessDue(inode->atimeNs, inode->mtimeNs, inode->ctimeNs, std::min(access.getTimeNs(), now),
                   asked.getAlways()))
       due.push_back(access);

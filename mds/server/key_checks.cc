@@ -1,7 +1,28 @@
-// Client keys at the leader: which are valid, which sessions they own, and their revocation.
+// Client keys at the leader: which are valid, which sessions and files they may use, and their
+// revocation.
+#include <unistd.h>
+
+#include "mds/server/realm_guard.h"
 #include "mds/server/server.h"
+#include "mds/users/guard.h"
 
 namespace cairn::mds {
+namespace {
+
+// `Holder` is an Entry or a ChunksReply.
+template <class Holder>
+void writePermits(const ClientKey& key, DataAccess access, Holder holder) {
+  const auto chunks = holder.asReader().getChunks();
+  auto permits = holder.initPermits(chunks.size());
+  for (uint32_t i = 0; i < chunks.size(); ++i) {
+    const PoolId pool{chunks[i].getPool()};
+    permits[i].setChunk(key.permitFor(pool, ChunkId{chunks[i].getChunk()}, access));
+    if (const ChunkId spare{chunks[i].getSpare()})
+      permits[i].setSpare(key.permitFor(pool, spare, access));
+  }
+}
+
+}  // namespace
 
 Result<void> Server::checkKey(KeyId key, SessionId session) const {
   if (!key) return {};
@@ -18,7 +39,66 @@ Result<void> Server::checkKey(KeyId key, SessionId session) const {
 }
 
 InodeId Server::realmOf(const Credential& key) const {
-  return key.confined() ? state_.map().keys.all.at(key.id).realm : InodeId{};
+  return key.confined() && !key.isOfUser() ? state_.map().keys.all.at(key.id).realm : InodeId{};
+}
+
+const ClientKey* Server::userKeyOf(const Credential& key) const {
+  return key.isOfUser() ? state_.map().keys.find(key.id) : nullptr;
+}
+
+Result<void> Server::checkConfined(const Credential& key, schema::MdsRequest::Reader request) {
+  const ClientKey& listed = state_.map().keys.all.at(key.id);
+  if (listed.role != key.role) return fail(Errc::kAccess, "the key is listed with another role");
+  if (key.isOfUser()) return UserGuard(state_, listed, request).admit();
+  return checkInRealm(state_, listed.realm, request);
+}
+
+Result<void> Server::recheckUser(schema::MdsRequest::Reader request, RpcPeer& peer) {
+  const Credential& key = peer.identity().key;
+  if (!key.isOfUser()) return {};
+  TRY(checkKey(key.id, SessionId{request.getSession()}));
+  return checkConfined(key, request);
+}
+
+bool Server::permits(const Credential& key, const Inode& inode, uint32_t rights) {
+  const ClientKey* listed = userKeyOf(key);
+  return listed == nullptr || UserGuard(state_, *listed, {}).permissions().check(inode, rights);
+}
+
+// A false claim would take the lease or the lock from its holder. Reach is not required, because an
+// open file may have been moved away.
+bool Server::mayReclaim(const Credential& key, InodeId ino, uint32_t rights) {
+  if (!key.isOfUser()) return true;
+  const auto inode = state_.inode(ino);
+  return !inode || permits(key, *inode, rights);
+}
+
+Queries::Shown Server::shownIn(InodeId dir, const Credential& key) {
+  if (!key.confined()) return nullptr;
+  if (const InodeId realm = realmOf(key))
+    return [realm](const Dentry&, const Inode& inode) { return inode.realm == realm; };
+  const auto listed = state_.inode(dir);
+  return [searches = listed && permits(key, *listed, X_OK)](const Dentry& entry, const Inode&) {
+    return searches && entry.name != "..";
+  };
+}
+
+// The key may have been revoked while the request waited.
+Result<void> Server::completeForConfined(const Credential& credential,
+                                         schema::MdsRequest::Reader request,
+                                         schema::MdsReply::Builder reply) {
+  TRY(checkKey(credential.id, SessionId{request.getSession()}));
+  const ClientKey& key = state_.map().keys.all.at(credential.id);
+  reply.setRealm(key.realm.value);
+  if (key.isOfUser()) UserGuard(state_, key, request).complete(reply);
+  if (!reply.isChunks() && !(reply.isEntry() && reply.getEntry().hasChunks())) return {};
+  const DataAccess access =
+      key.isOfUser() ? UserGuard(state_, key, request).accessTo(reply) : DataAccess::kWrite;
+  if (reply.isEntry())
+    writePermits(key, access, reply.getEntry());
+  else
+    writePermits(key, access, reply.getChunks());
+  return {};
 }
 
 std::vector<SessionId> Server::revokedSessions() const {

@@ -260,7 +260,8 @@ void Leases::giveBack(SessionId session, schema::LeaseReturn::Reader back, TimeP
   if (given.less) wake(ino);
 }
 
-uint64_t Leases::reclaim(SessionId session, schema::Reclaim::Reader reclaim, uint64_t serial) {
+uint64_t Leases::reclaim(SessionId session, schema::Reclaim::Reader reclaim, uint64_t serial,
+                         const std::function<bool(InodeId)>& mayWrite) {
   if (serial == 0) {
     // Without this limit, one client could push the serials of all others past kSerialsEnd. The
     // limit grows with the clock, so that the next run of the server still accepts those serials.
@@ -280,13 +281,18 @@ uint64_t Leases::reclaim(SessionId session, schema::Reclaim::Reader reclaim, uin
       if (table_.renew(session, ino, mode, serial, reactor_.now())) wake(ino);
       return;
     }
-    const bool free = !table_.othersHoldMore(ino, session, besides(mode)) &&
-                      (isNew || !claims_.foreign(ino, session)) &&
-                      (mode != LeaseMode::kWrite || !closedFor(ino));
-    if (free)
-      table_.grant(session, ino, mode, serial);
-    else
-      push_({session, ino, serial, LeaseMode::kNone});
+    const bool writes = mode == LeaseMode::kWrite;
+    const bool free =
+        !table_.othersHoldMore(ino, session, isNew ? LeaseMode::kRead : besides(mode)) &&
+        (isNew || !claims_.foreign(ino, session)) &&
+        (!writes || (!closedFor(ino) && mayWrite(ino)));
+    if (!free) return push_({session, ino, serial, LeaseMode::kNone});
+    // Any client can claim a read lease falsely. That must not cost the writer its buffered data.
+    for (SessionId reader : writes ? table_.holders(ino) : std::vector<SessionId>()) {
+      table_.giveBack(reader, ino, nextSerial_, LeaseMode::kNone, reactor_.now());
+      push_({reader, ino, nextSerial_++, LeaseMode::kNone});
+    }
+    table_.grant(session, ino, mode, serial);
   };
   for (uint64_t ino : reclaim.getWrite()) take(ino, LeaseMode::kWrite);
   for (uint64_t ino : reclaim.getRead()) take(ino, LeaseMode::kRead);

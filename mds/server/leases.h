@@ -228,8 +228,10 @@ class Leases {
   // A listed lease is recalled at once if it conflicts with a Freeze, or with another session's
   // lease or Claim. A correct client lists no such lease. In a session's first reclaim after a
   // restart of the MDS, a Claim does not count as a conflict. The reason is that other sessions'
-  // requests may have queued up before that reclaim.
-  uint64_t reclaim(SessionId session, schema::Reclaim::Reader reclaim, uint64_t serial);
+  // requests may have queued up before that reclaim. In that reclaim, a write lease also displaces
+  // read leases. A write lease is recalled too if `mayWrite` returns false.
+  uint64_t reclaim(SessionId session, schema::Reclaim::Reader reclaim, uint64_t serial,
+                   const std::function<bool(InodeId)>& mayWrite);
   // Completes a reclaim and drops the leases that the session did not list. Returns the session's
   // unanswered recalls, to be resent after the reply.
   std::vector<Recall> reclaimed(SessionId session, uint64_t serial);

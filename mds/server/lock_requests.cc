@@ -1,4 +1,6 @@
 // Requests for file locks: from the wire to Locks, and back.
+#include <unistd.h>
+
 #include "common/logging/log.h"
 #include "mds/server/server.h"
 
@@ -66,15 +68,20 @@ Task<Result<OutMessage>> Server::lockTest(schema::MdsRequest::Reader request, Rp
   co_return out;
 }
 
-Result<void> Server::reclaimLocks(Connection& connection, SessionId session,
+Result<void> Server::reclaimLocks(RpcPeer& peer, SessionId session,
                                   schema::Reclaim::Reader reclaim) {
+  Connection& connection = *peerAt_.at(&peer);
   // Grants to waiters can take a session above the limit.
   if (connection.locks.size() + reclaim.getLocks().size() > 2 * LockTable::kMaxPerSession)
     return fail(Errc::kInvalid, "the session reclaims more locks than a session can hold");
   for (auto lock : reclaim.getLocks()) connection.locks.push_back(read(lock, session));
   if (!reclaim.getLast()) return {};
-  if (!locks_.reclaimed(session, std::exchange(connection.locks, {}))) {
-    env_.log.error("session expired: it reclaims locks that other sessions hold",
+  auto locks = std::exchange(connection.locks, {});
+  const auto plausible = [&](const FileLock& lock) {
+    return !sessions_.awaitsOthers(session) || mayReclaim(peer.identity().key, lock.ino, R_OK);
+  };
+  if (!std::ranges::all_of(locks, plausible) || !locks_.reclaimed(session, std::move(locks))) {
+    env_.log.error("session expired: it reclaims locks that it cannot hold",
                    {{"session", session.value}});
     sessions_.refuse(session);
   }

@@ -12,6 +12,7 @@
 #include "mds/server/status.h"
 #include "mds/state/versions.h"
 #include "mds/tiering/service.h"
+#include "mds/users/changes.h"
 
 namespace cairn::mds {
 namespace {
@@ -143,7 +144,10 @@ bool isOutsideSessions(Mutation::Which which) {
 
 // Limit on the map's estimated message size. The whole map must fit in one message.
 constexpr size_t kMaxMapBytes = 768u << 10;
-constexpr size_t kClientKeyBytes = 96;  // without the name
+
+size_t clientKeyBytes(size_t nameBytes, size_t groups) {
+  return 128 + nameBytes + groups * sizeof(uint32_t);
+}
 
 size_t mapBytes(const ClusterMap& map) {
   constexpr size_t kOsdBytes = 136, kPoolBytes = 64;
@@ -152,7 +156,8 @@ size_t mapBytes(const ClusterMap& map) {
     bytes += kOsdBytes + osd.addr.size() + osd.host.size() + osd.rack.size();
   for (const auto& [id, pool] : map.pools)
     bytes += kPoolBytes + pool.name.size() + pool.pgs.size() * groupBytes(pool);
-  for (const auto& [id, key] : map.keys.all) bytes += kClientKeyBytes + key.name.size();
+  for (const auto& [id, key] : map.keys.all)
+    bytes += clientKeyBytes(key.name.size(), key.user.groups.size());
   return bytes;
 }
 
@@ -181,7 +186,8 @@ Result<void> checkMapFits(const ClusterMap& map, Mutation::Reader m) {
         map.osds, [&](const auto& osd) { return osd.second.uuid == Uuid{id.getHi(), id.getLo()}; });
     if (!known) more = 256;
   } else if (m.isKeyCreate()) {
-    more = kClientKeyBytes + m.getKeyCreate().getName().size();
+    const auto key = m.getKeyCreate();
+    more = clientKeyBytes(key.getName().size(), key.getUser().getGroups().size());
   }
   if (more == 0 || mapBytes(map) + more <= kMaxMapBytes) return {};
   return fail(Errc::kNoSpace,
@@ -332,7 +338,7 @@ Task<Result<OutMessage>> Server::searched(Mutation::Reader m, RpcPeer& peer) {
 
 Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcPeer& peer) {
   auto m = request.getMutate();
-  if (m.isAccessed()) co_return co_await accessed(request);
+  if (m.isAccessed()) co_return co_await accessed(request, peer.identity().key);
   if (m.isOsdRegister()) co_await osds_.recordProgress();  // the store is judged by the record
   if (search_.lasts() && isOfOsds(m)) co_return co_await searched(m, peer);
   if (m.isGroupReport()) co_return co_await groupReport(m, peer);
@@ -423,8 +429,10 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
   }
 
   constexpr size_t kAddressWords = 64;
-  Draft draft(m.totalSize().wordCount + openBy.size() + 2 * request.getAnswered().size() +
-              damaged.size() + kAddressWords + Origin::kWords);
+  const ClientKey* userKey = userKeyOf(peer.identity().key);
+  Draft draft(m.totalSize().wordCount + (userKey != nullptr ? kAttributionWords : 0) +
+              openBy.size() + 2 * request.getAnswered().size() + damaged.size() + kAddressWords +
+              Origin::kWords);
   auto command = draft.command();
   if (!isOutsideSessions(m.which())) {
     command.setSession(session.value);
@@ -436,6 +444,7 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
   command.setOnlyIfDone(request.getOnlyIfDone());
   command.setMutation(m);
   Origin{request.getCaller(), peer.address(), peer.identity().key.id}.write(command);
+  if (userKey != nullptr) attributeTo(userKey->user, command);
   if (m.isSessionOpen() && m.getSessionOpen().getAddr().size() == 0)
     command.getMutation().getSessionOpen().setAddr(peer.address().substr(0, 128));
   if (m.isOsdRemove()) {
@@ -473,7 +482,9 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
   const bool forWriting = m.isMake() && m.getMake().getOpen();
   auto answer = answerWithLeases(*reply, session, repeated,
                                  forWriting ? LeaseMode::kWrite : LeaseMode::kRead);
-  if (answer && changed.directory) addDirectories(*answer, changed, state_);
+  // UserGuard does not check the directories that a repeated request names.
+  if (answer && changed.directory && !(repeated && peer.identity().key.isOfUser()))
+    addDirectories(*answer, changed, state_);
   co_return answer;
 }
 

@@ -72,7 +72,7 @@ OutMessage Queries::attr(const Inode& inode, Grants& grants) {
 }
 
 Result<OutMessage> Queries::readdir(schema::Readdir::Reader args, SessionId session, bool leases,
-                                    InodeId realm, Grants& grants) {
+                                    const Shown& shown, Grants& grants) {
   const InodeId dir{args.getIno()};
   const size_t limit = std::clamp<size_t>(args.getLimit(), 1, kMaxReaddirEntries);
   auto entries = state_.readdir(dir, args.getCookie(), limit);
@@ -99,7 +99,7 @@ Result<OutMessage> Queries::readdir(schema::Readdir::Reader args, SessionId sess
     if (!args.getPlus()) continue;
     auto inode = state_.inode(entry.ino);
     TRY(inode);
-    if (realm && inode->realm != realm) continue;
+    if (shown && !shown(entry, *inode)) continue;
     if (leases && leases_.behind(session, *inode)) continue;
     grants.attr(*inode, list[i].initAttr());
   }

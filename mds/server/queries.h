@@ -23,9 +23,10 @@ class Queries {
   OutMessage attr(const Inode& inode, Grants& grants);
   // Returns a page of entries from StateMachine::readdir, within the limits of admission.h. If
   // `leases` is true (see lookup()), omits the attributes of files that another session may be
-  // writing. If `realm` is set, also omits the attributes of inodes outside that realm.
+  // writing. If `shown` is set, also omits the attributes for which it returns false.
+  using Shown = std::function<bool(const Dentry&, const Inode&)>;
   Result<OutMessage> readdir(schema::Readdir::Reader args, SessionId session, bool leases,
-                             InodeId realm, Grants& grants);
+                             const Shown& shown, Grants& grants);
   Result<OutMessage> readlink(const Inode& inode);
   Result<OutMessage> getxattr(schema::XattrName::Reader args);
   Result<OutMessage> listxattr(InodeId ino);

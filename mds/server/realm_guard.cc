@@ -160,28 +160,11 @@ class RealmGuard {
   const InodeId realm_;
 };
 
-// `Holder` is an Entry or a ChunksReply.
-template <class Holder>
-void writePermits(const ClientKey& key, Holder holder) {
-  const auto chunks = holder.asReader().getChunks();
-  auto permits = holder.initPermits(chunks.size());
-  for (uint32_t i = 0; i < chunks.size(); ++i) {
-    const PoolId pool{chunks[i].getPool()};
-    permits[i].setChunk(key.permitFor(pool, ChunkId{chunks[i].getChunk()}));
-    if (const ChunkId spare{chunks[i].getSpare()}) permits[i].setSpare(key.permitFor(pool, spare));
-  }
-}
-
 }  // namespace
 
 Result<void> checkInRealm(StateMachine& state, InodeId realm, schema::MdsRequest::Reader request) {
   if (!realm) return fail(Errc::kAccess, "this cluster lists the key without a directory");
   return RealmGuard(state, realm).request(request);
-}
-
-void addPermits(const ClientKey& key, schema::MdsReply::Builder reply) {
-  if (reply.isEntry()) writePermits(key, reply.getEntry());
-  if (reply.isChunks()) writePermits(key, reply.getChunks());
 }
 
 }  // namespace cairn::mds

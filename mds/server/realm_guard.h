@@ -5,7 +5,6 @@
 // waits, because inodes never leave their realm and inode numbers are never reused.
 #pragma once
 
-#include "common/cluster/client_keys.h"
 #include "mds/state/state_machine.h"
 
 namespace cairn::mds {
@@ -13,8 +12,5 @@ namespace cairn::mds {
 // Errors: kAccess if the request names an inode outside `realm`, kPermission if the request
 // concerns the whole cluster, kStale if the request asks about an inode that does not exist.
 Result<void> checkInRealm(StateMachine& state, InodeId realm, schema::MdsRequest::Reader request);
-
-// Adds a permit for each chunk in the reply. Requires: the request has passed checkInRealm().
-void addPermits(const ClientKey& key, schema::MdsReply::Builder reply);
 
 }  // namespace cairn::mds

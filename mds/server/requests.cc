@@ -1,4 +1,6 @@
 // Requests other than mutations: dispatch, sessions and their open files, map.
+#include <unistd.h>
+
 #include <algorithm>
 
 #include "common/cluster/capacity.h"
@@ -6,7 +8,6 @@
 #include "common/wire/cluster_key.h"
 #include "mds/audit/auditor.h"
 #include "mds/server/admission.h"
-#include "mds/server/realm_guard.h"
 #include "mds/server/rights.h"
 #include "mds/server/server.h"
 #include "mds/server/status.h"
@@ -39,8 +40,7 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
   CO_TRY(checkKey(key.id, session));
   CO_TRY(admit(request, peer.identity().role));
   CO_TRY(key.checkRole(roleNeeded(request)));
-  const InodeId realm = realmOf(key);
-  if (key.confined()) CO_TRY(checkInRealm(state_, realm, request));
+  if (key.confined()) CO_TRY(checkConfined(key, request));
   if (session) {
     CO_TRY(sessions_.touch(session, env_.reactor.now()));
     if (sessions_.heardAnswers(session, 0, request.getAckedBelow())) orphans_.kick();
@@ -53,7 +53,7 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
         CO_TRY(co_await redoJournal());
       co_return co_await mutate(request, peer);
     case MdsRequest::LOOKUP:
-      co_return co_await lookup(request, peer, realm);
+      co_return co_await lookup(request, peer, realmOf(key));
     case MdsRequest::GETATTR:
       co_return co_await queryInode(request, InodeId{request.getGetattr()}, peer);
     case MdsRequest::READLINK:
@@ -63,10 +63,11 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
     case MdsRequest::LISTXATTR:
       co_return co_await queryInode(request, InodeId{request.getListxattr()}, peer);
     case MdsRequest::READDIR: {
+      const InodeId dir{request.getReaddir().getIno()};
       Leases::Grants grants(leases_, session);
       auto out = queries_.readdir(request.getReaddir(), session, sessions_.takesLeases(session),
-                                  realm, grants);
-      addTimes(out, InodeId{request.getReaddir().getIno()});
+                                  shownIn(dir, key), grants);
+      addTimes(out, dir);
       co_return sealed(std::move(out), grants);
     }
     case MdsRequest::OPEN:
@@ -120,7 +121,8 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
     case MdsRequest::STATFS:
       co_return statfs(InodeId{request.getStatfsOf()});
     case MdsRequest::TRASH_LIST:
-      co_return listTrash(state_, request.getTrashList(), request.getCaller().getUid());
+      co_return listTrash(state_, request.getTrashList(),
+                          key.isOfUser() ? userKeyOf(key)->user.uid : request.getCaller().getUid());
     case MdsRequest::TRASH_BINS:
       co_return listTrashBins(state_, InodeId{request.getTrashBins()});
     case MdsRequest::QUOTAS:
@@ -195,6 +197,7 @@ Task<Result<OutMessage>> Server::lookup(MdsRequest::Reader request, RpcPeer& pee
   auto found = state_.lookup(parent, name);
   while (found && leases_.behind(session, *found)) {
     CO_TRY(co_await settle(session, found->ino, peer, claim));
+    CO_TRY(recheckUser(request, peer));
     found = state_.lookup(parent, name);  // may be a different inode
   }
   // This refuses ".." of the realm's top, and snapshots that are older than the realm.
@@ -211,6 +214,7 @@ Task<Result<OutMessage>> Server::queryInode(MdsRequest::Reader request, InodeId 
   auto inode = state_.inode(ino);
   if (inode && leases_.behind(session, *inode)) {
     CO_TRY(co_await settle(session, ino, peer, claim));
+    CO_TRY(recheckUser(request, peer));
     inode = state_.inode(ino);
   }
   CO_TRY(inode);
@@ -263,6 +267,7 @@ Task<Result<OutMessage>> Server::open(MdsRequest::Reader request, RpcPeer& peer)
   }
   if (!sessions_.alive(session)) co_return fail(Errc::kSessionExpired);
   CO_TRY(inode);
+  CO_TRY(recheckUser(request, peer));
   // Only sessions that already hold an unlinked inode may open it.
   if (inode->nlink == 0 && sessions_.surelyNotHolding(session, ino)) co_return fail(Errc::kStale);
   CO_TRY(sessions_.mayOpen(session, ino));
@@ -290,6 +295,7 @@ Task<Result<OutMessage>> Server::lease(MdsRequest::Reader request, RpcPeer& peer
       wanted == LeaseMode::kWrite ? ClaimKind::kAcquireWrite : ClaimKind::kAcquireRead, {ino});
   if (!claim.ready()) {
     CO_TRY(co_await claim.wait());
+    CO_TRY(recheckUser(request, peer));
     if (wanted == LeaseMode::kWrite) CO_TRY(checkMayWrite(session, ino));
     inode = state_.inode(ino);
     CO_TRY(inode);
@@ -330,13 +336,14 @@ Result<OutMessage> Server::reclaim(SessionId session, schema::Reclaim::Reader re
   std::vector<InodeId> open;
   open.reserve(reclaim.getOpen().size());
   for (uint64_t id : reclaim.getOpen()) open.emplace_back(id);
-  TRY(reclaimLocks(*peerAt_.at(&peer), session, reclaim));
+  TRY(reclaimLocks(peer, session, reclaim));
   const bool leases =
       reclaim.getLeases() || reclaim.getRead().size() != 0 || reclaim.getWrite().size() != 0;
   if (reclaim.getSnapshots()) sessions_.knowsSnapshots(session);
   uint64_t& serial = peerAt_.at(&peer)->reclaimSerial;
   sessions_.reclaim(session, open, leases, false);
-  serial = leases_.reclaim(session, reclaim, serial);
+  serial = leases_.reclaim(session, reclaim, serial,
+                           [&](InodeId ino) { return mayReclaim(peer.identity().key, ino, W_OK); });
   OutMessage out = none();
   out.body<schema::MdsReply>().setLeaseSerial(serial);
   if (reclaim.getLast()) {

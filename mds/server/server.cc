@@ -7,7 +7,6 @@
 #include "common/logging/log.h"
 #include "mds/audit/auditor.h"
 #include "mds/server/admission.h"
-#include "mds/server/realm_guard.h"
 #include "mds/server/status.h"
 #include "mds/tiering/service.h"
 
@@ -218,12 +217,8 @@ Task<Result<OutMessage>> Server::handle(const InMessage& request, RpcPeer& peer)
   OpTimer timer(metricsOf(body), env_.reactor.clock());
   auto answer = co_await dispatch(body, peer);
   timer.done(answer);
-  if (const ClientKey* key = state_.map().keys.find(peer.identity().key.id);
-      answer && key != nullptr && key->permitSecret) {
-    auto reply = answer->header().getBody().getAs<schema::MdsReply>();
-    reply.setRealm(key->realm.value);
-    addPermits(*key, reply);
-  }
+  if (const Credential& key = peer.identity().key; answer && key.confined())
+    CO_TRY(completeForConfined(key, body, answer->header().getBody().getAs<schema::MdsReply>()));
   // The receiver's next data requests must not see late writes of a fenced session.
   if (const MapEpoch fence = state_.fenceEpoch(); answer && fence != MapEpoch{})
     answer->header().getBody().getAs<schema::MdsReply>().setBarrier(fence.value);

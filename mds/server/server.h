@@ -155,7 +155,7 @@ class Server final : public RpcHandler {
   std::vector<InodeId> recallWatched();
   Task<Result<void>> announceWatch(Caller& caller);
   // access_times.cc
-  Task<Answer> accessed(schema::MdsRequest::Reader request);
+  Task<Answer> accessed(schema::MdsRequest::Reader request, Credential key);
   void pushAccessed(SessionId session, const std::vector<InodeId>& inodes);
   void addTimes(Answer& answer, InodeId ino);
   // requests.cc: queries. If another session may have pending writes to the inode, a query first
@@ -210,8 +210,20 @@ class Server final : public RpcHandler {
   Task<Answer> snapshotChanges(schema::SnapshotChanges::Reader args, RpcPeer& peer);
   Result<void> checkMayWrite(SessionId session, InodeId ino);
   Task<Answer> reach(schema::Reach::Reader sender);  // reach.cc
-  // 0 if the key is not confined. Requires: the key has just passed checkKey().
-  [[nodiscard]] InodeId realmOf(const Credential& key) const;
+  // key_checks.cc. These five functions require that the key has just passed checkKey().
+  [[nodiscard]] InodeId realmOf(const Credential& key) const;  // 0 if the key has no realm
+  Result<void> checkConfined(const Credential& key, schema::MdsRequest::Reader request);
+  // False if `key` is a user key, and the inode does not grant that user `rights`, such as R_OK.
+  bool permits(const Credential& key, const Inode& inode, uint32_t rights);
+  bool mayReclaim(const Credential& key, InodeId ino, uint32_t rights);
+  Queries::Shown shownIn(InodeId dir, const Credential& key);
+  // Call after a query has waited: a change that it waited for may have taken a user's right away.
+  Result<void> recheckUser(schema::MdsRequest::Reader request, RpcPeer& peer);
+  // Null unless the map lists `key` as a user key.
+  [[nodiscard]] const ClientKey* userKeyOf(const Credential& key) const;
+  // Adds the key's directory, permits and passes to the reply.
+  Result<void> completeForConfined(const Credential& key, schema::MdsRequest::Reader request,
+                                   schema::MdsReply::Builder reply);
   Answer statfs(InodeId of);
   void writeMap(MapEpoch known, Duration lease, schema::MapReply::Builder reply,
                 bool forOsd = false);
@@ -225,8 +237,7 @@ class Server final : public RpcHandler {
   // lock_requests.cc
   Task<Answer> lock(schema::MdsRequest::Reader request, RpcPeer& peer);
   Task<Answer> lockTest(schema::MdsRequest::Reader request, RpcPeer& peer);
-  Result<void> reclaimLocks(Connection& connection, SessionId session,
-                            schema::Reclaim::Reader reclaim);
+  Result<void> reclaimLocks(RpcPeer& peer, SessionId session, schema::Reclaim::Reader reclaim);
   void pushGrant(const LockGrant& grant);
   void pushProbe(const LockProbe& probe);
   // server.cc

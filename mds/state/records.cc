@@ -64,6 +64,10 @@ std::string encodeClientKey(const ClientKey& k) {
   if (k.confined())
     out.varint(k.realm.value)
         .bytes(k.permitSecret ? std::string(k.permitSecret->begin(), k.permitSecret->end()) : "");
+  if (k.isOfUser()) {
+    out.varint(k.user.uid).varint(k.user.groups.size());
+    for (uint32_t gid : k.user.groups) out.varint(gid);
+  }
   return out.take();
 }
 
@@ -79,6 +83,11 @@ Result<ClientKey> decodeClientKey(std::string_view key, std::string_view value) 
   if (k.confined()) {
     k.realm = InodeId(in.varint());
     k.takePermitSecret(in.bytes());
+  }
+  if (k.isOfUser()) {
+    k.user.uid = in.varint32();
+    k.user.groups.resize(std::min<uint64_t>(in.varint(), KeyUser::kMaxGroups));
+    for (uint32_t& gid : k.user.groups) gid = in.varint32();
   }
   if (!Credential{k.id, k.role}.isOfClient()) in.fail();
   if (version != kRecordVersion || !in.done()) return fail(damaged(key, version));

@@ -48,28 +48,29 @@ KeyRole roleNeeded(schema::OsdRequest::Reader request) {
   return KeyRole::CLUSTER;
 }
 
-// A request that is not listed here is refused.
+// A request that is not listed here is refused. Requires: the key is valid.
 bool hasPermits(const ClientKey& key, schema::OsdRequest::Reader r) {
-  const auto permits = [&](uint64_t permit, uint64_t chunk) {
-    return key.permitSecret && permit == key.permitFor(PoolId{r.getPool()}, ChunkId{chunk});
+  const auto access = [&](uint64_t permit, uint64_t chunk) {
+    return key.accessBy(permit, PoolId{r.getPool()}, ChunkId{chunk});
   };
+  using enum DataAccess;
   using Kind = schema::OsdRequest::Which;
   switch (r.which()) {
     case Kind::READ:
-      return permits(r.getPermit(), r.getRead().getChunk());
+      return access(r.getPermit(), r.getRead().getChunk()) >= kRead;
     case Kind::EXTENTS:
-      return permits(r.getPermit(), r.getExtents().getChunk());
+      return access(r.getPermit(), r.getExtents().getChunk()) >= kRead;
     case Kind::STAT:
-      return permits(r.getPermit(), r.getStat().getChunk());
+      return access(r.getPermit(), r.getStat().getChunk()) >= kRead;
     case Kind::WRITE:
-      return permits(r.getPermit(), r.getWrite().getChunk());
+      return access(r.getPermit(), r.getWrite().getChunk()) == kWrite;
     case Kind::ZERO:
-      return permits(r.getPermit(), r.getZero().getChunk());
+      return access(r.getPermit(), r.getZero().getChunk()) == kWrite;
     case Kind::ALLOCATE:
-      return permits(r.getPermit(), r.getAllocate().getChunk());
+      return access(r.getPermit(), r.getAllocate().getChunk()) == kWrite;
     case Kind::CLONE:
-      return permits(r.getPermit(), r.getClone().getTarget()) &&
-             permits(r.getClone().getSourcePermit(), r.getClone().getSource());
+      return access(r.getPermit(), r.getClone().getTarget()) == kWrite &&
+             access(r.getClone().getSourcePermit(), r.getClone().getSource()) >= kRead;
     default:
       return r.isPing();
   }
@@ -87,8 +88,9 @@ Task<Result<void>> RequestGate::admitKey(Credential key, schema::OsdRequest::Rea
   const ClientKeys& keys = map_.map()->keys;
   CO_TRY(keys.checkValid(key.id));
   if (key.confined() && !hasPermits(keys.all.at(key.id), request))
-    co_return fail(Errc::kAccess,
-                   "this key is confined to a directory, and the request has no valid permit");
+    co_return fail(
+        Errc::kAccess,
+        "this key is confined to a directory or a user, and the request has no valid permit");
   co_return {};
 }
 

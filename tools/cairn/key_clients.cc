@@ -1,6 +1,8 @@
 // The secret of a client key is derived in this process. It is never sent to a server.
 #include "tools/cairn/key_clients.h"
 
+#include <grp.h>
+#include <pwd.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -15,6 +17,7 @@
 #include "tools/cairn/command.h"
 #include "tools/cairn/output.h"
 #include "tools/cairn/path_walk.h"
+#include "tools/cairn/quota_owners.h"
 
 namespace cairn::tools {
 namespace {
@@ -22,7 +25,8 @@ namespace {
 struct ClientKeyArguments {
   Target target;
   std::string name, file, role = "mount";
-  std::optional<std::string> directory;
+  std::optional<std::string> directory, user;
+  std::vector<std::string> groups;
   bool json = false;
 };
 
@@ -47,13 +51,57 @@ Result<void> writeClientKey(const KeyCommand& c, const Credential& key) {
                                              c.secrets.linesOf(key));
 }
 
-// Finds the directory of --dir.
+// The primary group comes first.
+Result<std::vector<uint32_t>> groupsOfAccount(uint32_t uid) {
+  const passwd* account = ::getpwuid(uid);
+  if (account == nullptr)
+    return fail(Errc::kInvalid, "this machine does not know the groups of user " +
+                                    std::to_string(uid) + "; give them with --groups");
+  const std::string name = account->pw_name;
+  std::vector<uint32_t> groups(KeyUser::kMaxGroups + 1);  // KeyUser::check() refuses a full list
+  auto count = static_cast<int>(groups.size());
+  if (::getgrouplist(name.c_str(), account->pw_gid, groups.data(), &count) >= 0)
+    groups.resize(static_cast<size_t>(count));
+  return groups;
+}
+
+// Resolves --user and --groups.
+Result<KeyUser> findKeyUser(const ClientKeyArguments& a) {
+  auto account = quota::parseOwner(QuotaOwner::Kind::kUser, *a.user);
+  TRY(account);
+  KeyUser user{account->id, {}};
+  for (const std::string& name : a.groups) {
+    auto group = quota::parseOwner(QuotaOwner::Kind::kGroup, name);
+    TRY(group);
+    if (!user.inGroup(group->id)) user.groups.push_back(group->id);
+  }
+  if (a.groups.empty()) {
+    auto groups = groupsOfAccount(user.uid);
+    TRY(groups);
+    user.groups = std::move(*groups);
+  }
+  TRY(user.check());
+  return user;
+}
+
+// Like "alice:staff,1042".
+std::string keyUserText(const KeyUser& user) {
+  const auto name = [](QuotaOwner owner) {
+    return printable(quota::ownerName(owner).value_or(std::to_string(owner.id)));
+  };
+  std::string text = name(QuotaOwner::user(user.uid));
+  for (char separator = ':'; uint32_t gid : user.groups)
+    text += std::exchange(separator, ',') + name(QuotaOwner::group(gid));
+  return text;
+}
+
+// Finds the directory of a confined key.
 Task<Result<InodeId>> findRealm(const KeyCommand& c) {
-  const std::string& path = *c.arguments.directory;
+  const std::string path = c.arguments.directory.value_or("/");
   if (c.arguments.role == "admin")
-    co_return fail(
-        Errc::kInvalid,
-        "a key with the role admin cannot be confined to a directory; choose another role");
+    co_return fail(Errc::kInvalid,
+                   "a key with the role admin cannot be confined to a directory or a user; choose "
+                   "another role");
   auto reply = co_await c.mds.ask([&](schema::MdsRequest::Builder b) { b.setResolve(path); },
                                   kRecallPatience);
   if (!reply && reply.error().code == Errc::kNotFound)
@@ -72,10 +120,12 @@ Task<Result<void>> createClientKey(const KeyCommand& c) {
   CO_TRY(ClientKeys::checkName(a.name));
   Credential key{KeyId{systemRandom64() | 1}, clientRoleNamed(a.role).value()};
   Result<InodeId> realm;
-  if (a.directory) {
+  const auto user = a.user ? findKeyUser(a) : KeyUser{};
+  CO_TRY(user);
+  if (a.directory || a.user) {
     realm = co_await findRealm(c);
     CO_TRY(realm);
-    key.role = key.role == KeyRole::MOUNT ? KeyRole::REALM_MOUNT : KeyRole::REALM_READ_ONLY;
+    key.role = clientRoleNamed((a.user ? "user-" : "realm-") + a.role).value();
   }
   const Secret permits = c.secrets.random();
   CO_TRY(writeClientKey(c, key));
@@ -86,6 +136,7 @@ Task<Result<void>> createClientKey(const KeyCommand& c) {
     create.setId(key.id.value);
     create.setRealm(realm->value);
     if (key.confined()) create.setPermitSecret({permits.data(), permits.size()});
+    if (key.isOfUser()) user->write(create.initUser());
   });
   if (!made) {
     ::unlink(a.file.c_str());
@@ -96,7 +147,8 @@ Task<Result<void>> createClientKey(const KeyCommand& c) {
     co_return fail(std::move(why));
   }
   std::cout << "Created the key " << a.name << " with the role " << a.role
-            << (a.directory ? " for " + shownName(*a.directory) : "") << " in " << shownName(a.file)
+            << (a.directory ? " for " + shownName(*a.directory) : "")
+            << (a.user ? " as " + keyUserText(*user) : "") << " in " << shownName(a.file)
             << ".\nMove the file to its machine. Mounts and commands find it there as "
             << shownName(c.status.getConnections().getKeyFile().cStr())
             << ", or with -o key=FILE and --key FILE.\n";
@@ -150,6 +202,8 @@ void printKeysAsJson(const std::vector<ClientKey>& keys, const RealmPaths& paths
   for (const ClientKey& key : keys) {
     list.push_back({{"name", key.name},
                     {"role", roleName(baseRole(key.role))},
+                    {"uid", key.isOfUser() ? nlohmann::json(key.user.uid) : nlohmann::json()},
+                    {"groups", key.user.groups},
                     {"created", time(key.createdNs)},
                     {"revoked", time(key.revokedNs)},
                     {"clients", clientsWithKey(status, key.id)}});
@@ -162,10 +216,11 @@ void printKeysAsTable(const std::vector<ClientKey>& keys, const RealmPaths& path
                       schema::StatusReply::Reader status) {
   const auto time = [](int64_t ns) { return ns != 0 ? timeText(ns) : "-"; };
   std::vector<std::vector<std::string>> rows{
-      {"NAME", "ROLE", "DIR", "CREATED", "REVOKED", "CLIENTS"}};
+      {"NAME", "ROLE", "DIR", "USER", "CREATED", "REVOKED", "CLIENTS"}};
   for (const ClientKey& key : keys) {
     rows.push_back({key.name, roleName(baseRole(key.role)), shownName(paths.at(key.realm)),
-                    time(key.createdNs), time(key.revokedNs), "-"});
+                    key.isOfUser() ? keyUserText(key.user) : "-", time(key.createdNs),
+                    time(key.revokedNs), "-"});
     for (bool first = true; auto client : status.getClients()) {
       if (client.getKey() != key.id.value) continue;
       if (!std::exchange(first, false)) rows.emplace_back(rows.front().size());
@@ -183,7 +238,7 @@ Task<Result<void>> listClientKeys(const KeyCommand& c) {
   for (const auto& [id, key] : c.keys.all) keys.push_back(key);
   std::ranges::sort(keys, {},
                     [](const ClientKey& key) { return std::tie(key.name, key.createdNs); });
-  RealmPaths paths{{InodeId{}, "/"}};
+  RealmPaths paths{{InodeId{}, "/"}, {kRootInode, "/"}};
   for (const ClientKey& key : keys) {
     if (paths.contains(key.realm)) continue;
     auto path = co_await pathOfDirectory(c.mds, key.realm);
@@ -241,6 +296,18 @@ void addClientKeyCommands(CLI::App& key, int& exitCode) {
       ->add_option("--dir", a->directory,
                    "Confine the key to this directory: a path from the root of the filesystem")
       ->type_name("PATH");
+  auto* user =
+      create
+          ->add_option("--user", a->user,
+                       "Give the key only the permissions of this user; see cairn-user-keys(7)")
+          ->type_name("NAME|UID");
+  create
+      ->add_option("--groups", a->groups,
+                   "The user's groups, the primary one first (default: as on this machine)")
+      ->type_name("GROUP,...")
+      ->delimiter(',')
+      ->allow_extra_args(false)
+      ->needs(user);
   list->add_flag("--json", a->json, "Print JSON");
 }
 

@@ -74,7 +74,7 @@ Result<void> collect(const Path& path, dev_t device, std::vector<Removed>& found
     return {};
   Entry here;
   if (auto dir = Directory::open(path)) {
-    TRY(dir->list(here));
+    if (auto listed = dir->list(here); !listed) return skipOrFail(listed.error());
     for (Entry& entry : here.inside) TRY(loadTree(*dir, entry));
   } else {
     return skipOrFail(dir.error());

@@ -11,6 +11,7 @@ mds_tests = files()
 subdir('cluster')
 subdir('server')
 subdir('tiering')
+subdir('users')
 test('mds', executable('test_mds', mds_tests, dependencies: dep_mds, kwargs: test_program),
   timeout: 600)
 

@@ -357,11 +357,18 @@ class Applier {
     }
     if (node.original) CO_TRY(co_await checkSameAttributes(site_, node.original, ino));
     CO_TRY(checkSoleWriter(node));
-    const auto xattrs = std::exchange(node.xattrs, {});
+    auto xattrs = std::exchange(node.xattrs, {});
     auto present = co_await fs_.listxattr(ino);
     CO_TRY(present);
     for (const std::string& name : *present)
       if (!xattrs.contains(name)) CO_TRY(co_await fs_.removexattr(ino, name, caller_));
+    // This comes before the owner, because a user key must never get into a view.
+    if (const auto mark = xattrs.extract(std::string(client::kViewMark))) {
+      auto marked = co_await fs_.getattr(ino);
+      CO_TRY(marked);
+      if (S_ISDIR(node.type)) CO_TRY(co_await listView(*marked, mark.mapped()));
+      CO_TRY(co_await fs_.setxattr(ino, mark.key(), mark.mapped(), 0, false, caller_));
+    }
     if (!S_ISLNK(node.type)) change.mode = step.stat.mode & ALLPERMS;
     change.uid = step.stat.uid;
     change.gid = step.stat.gid;
@@ -370,10 +377,8 @@ class Applier {
     auto attr = co_await fs_.setattr(ino, change);
     CO_TRY(attr);
     // These come after the owner, because setting the owner removes capabilities.
-    for (const auto& [name, value] : xattrs) {
-      if (name == client::kViewMark && S_ISDIR(node.type)) CO_TRY(co_await listView(*attr, value));
+    for (const auto& [name, value] : xattrs)
       CO_TRY(co_await fs_.setxattr(ino, name, value, 0, false, caller_));
-    }
     if (before_) {
       attr = co_await fs_.getattr(ino);
       CO_TRY(attr);

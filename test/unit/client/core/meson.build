@@ -16,6 +16,7 @@ client_tests += files(
   'lease_test.cc',
   'name_cache_test.cc',
   'pages_test.cc',
+  'passes_test.cc',
   'random_file_test.cc',
   'read_pattern_test.cc',
   'read_test.cc',

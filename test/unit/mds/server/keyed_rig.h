@@ -12,21 +12,24 @@ struct KeyedRig {
     rig.env->keys = keys.ofCluster();
     rig.startOsds(3);
   }
-  Errc create(const std::string& name, Credential key, InodeId realm = {}) {
+  Errc create(const std::string& name, Credential key, InodeId realm = {},
+              const KeyUser& user = {}) {
     return root
         .call([&](auto r) {
           auto create = r.initMutate().initKeyCreate();
           create.setName(name);
           create.setId(key.id.value);
           create.setRole(key.role);
+          if (key.isOfUser()) user.write(create.initUser());
           create.setRealm(realm.value);
           create.initPermitSecret(kSecretBytes)[0] = static_cast<uint8_t>(key.id.value);
         })
         .code();
   }
-  ClusterKeys* keyFor(const std::string& name, KeyRole role, InodeId realm = {}) {
+  ClusterKeys* keyFor(const std::string& name, KeyRole role, InodeId realm = {},
+                      const KeyUser& user = {}) {
     const Credential key{KeyId{++lastId}, role};
-    REQUIRE(create(name, key, realm) == Errc::kOk);
+    REQUIRE(create(name, key, realm, user) == Errc::kOk);
     return keys.of(key);
   }
   Errc revoke(const std::string& name) {

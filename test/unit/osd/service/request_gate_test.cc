@@ -40,12 +40,19 @@ TEST_CASE("client keys: an OSD enforces the role and the revocation, without a s
   }
 }
 
-TEST_CASE("realms: an OSD serves a confined key only with the permit for that chunk") {
+TEST_CASE("keys: an OSD serves a confined key only with the permit for that chunk") {
+  using enum DataAccess;
+  KeyRole role = KeyRole::REALM_MOUNT;
+  SUBCASE("realm") {}
+  SUBCASE("user") {
+    role = KeyRole::USER_MOUNT;
+  }
   const ClientKey key{.id = KeyId{5},
                       .name = "tenant",
-                      .role = KeyRole::REALM_MOUNT,
+                      .role = role,
                       .realm = InodeId{2},
-                      .permitSecret = Secret{1}};
+                      .permitSecret = Secret{1},
+                      .user = {1000, {100}}};
   ClientKey other = key;
   other.permitSecret = Secret{2};
   TestKeys keys;
@@ -61,16 +68,21 @@ TEST_CASE("realms: an OSD serves a confined key only with the permit for that ch
     const auto reply = c.ask(1, std::move(request), schema::Hello::Role::ADMIN);
     return reply ? Errc::kOk : reply.error().code;
   };
-  const uint64_t right = key.permitFor(pool, ChunkId{42}), next = key.permitFor(pool, ChunkId{43});
-  for (uint64_t permit : {right, next, other.permitFor(pool, ChunkId{42}), uint64_t{0}}) {
-    const Errc expected = permit == right ? Errc::kOk : Errc::kAccess;
-    CHECK(ask(c.writeRequest(42, 0, bytesOf(kB, 1)), permit) == expected);
-    CHECK(ask(c.readRequest(42, 0, kB), permit) == expected);
+  const uint64_t right = key.permitFor(pool, ChunkId{42}, kWrite),
+                 toRead = key.permitFor(pool, ChunkId{42}, kRead),
+                 next = key.permitFor(pool, ChunkId{43}, kWrite);
+  CHECK((toRead != right) == key.isOfUser());
+  for (uint64_t permit :
+       {right, toRead, toRead ^ 1, next, other.permitFor(pool, ChunkId{42}, kWrite), uint64_t{0}}) {
+    const Errc writes = permit == right ? Errc::kOk : Errc::kAccess;
+    const Errc reads = permit == toRead ? Errc::kOk : writes;
+    CHECK(ask(c.writeRequest(42, 0, bytesOf(kB, 1)), permit) == writes);
+    CHECK(ask(c.readRequest(42, 0, kB), permit) == reads);
     OutMessage from = c.cloneRequest(42, 0, 43, 0, kB), to = c.cloneRequest(43, 0, 42, 0, kB);
     from.body<schema::OsdRequest>().getClone().setSourcePermit(permit);
-    CHECK(ask(std::move(from), next) == expected);
+    CHECK(ask(std::move(from), next) == reads);
     to.body<schema::OsdRequest>().getClone().setSourcePermit(next);
-    CHECK(ask(std::move(to), permit) == expected);
+    CHECK(ask(std::move(to), permit) == writes);
     std::array rest{c.request(), c.request(), c.request(), c.request()};
     rest[0].body<schema::OsdRequest>().initStat().setChunk(42);
     rest[1].body<schema::OsdRequest>().initExtents().setChunk(42);
@@ -79,6 +91,7 @@ TEST_CASE("realms: an OSD serves a confined key only with the permit for that ch
       range.setChunk(42);
       range.setLength(kB);
     }
-    for (OutMessage& request : rest) CHECK(ask(std::move(request), permit) == expected);
+    for (size_t i = 0; i < rest.size(); ++i)
+      CHECK(ask(std::move(rest[i]), permit) == (i < 2 ? reads : writes));
   }
 }

@@ -1,0 +1,37 @@
+// The *passes* that the MDS has given to a client with a user key. A pass proves that the client
+// has found a file by a permitted path (mds/users/README.md). One reactor thread.
+#pragma once
+
+#include <functional>
+#include <unordered_map>
+
+#include "common/base/ids.h"
+#include "common/schema/kj_fix.h"
+#include "common/schema/mds.capnp.h"
+
+namespace cairn::client {
+
+class Passes {
+ public:
+  // A pass stays at least until this many other files have got one.
+  static constexpr size_t kRecent = 65536;
+
+  // After that, the pass stays as long as `inUse` returns true for its file.
+  explicit Passes(std::function<bool(InodeId)> inUse) : inUse_(std::move(inUse)) {}
+
+  void learn(InodeId file, uint64_t pass);
+  // If the request names a file with a pass, adds that pass.
+  void addTo(schema::MdsRequest::Builder request) const;
+
+ private:
+  struct Entry {
+    uint64_t pass;
+    bool recent;  // true if learned since the last sweep
+  };
+
+  const std::function<bool(InodeId)> inUse_;
+  std::unordered_map<InodeId, Entry> entries_;
+  size_t sweepAt_ = kRecent;
+};
+
+}  // namespace cairn::client

@@ -1,0 +1,1 @@
+mds_sources += files('changes.cc', 'guard.cc', 'permissions.cc')

@@ -1,0 +1,1 @@
+mds_tests += files('guard_test.cc')
