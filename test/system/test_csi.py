@@ -205,6 +205,22 @@ def pods_survive_the_driver() -> None:
     unpublish(volume, pod)
 
 
+def a_driver_starts_while_the_mount_waits() -> None:
+    volume = d.create("a")
+    pod = publish(volume, "pod")
+    os.symlink(c.mount, c.root + "/link")
+    os.mkdir(c.mount + "/new")  # the kernel drops the cached attributes of the root
+    c.kill("mount", signal.SIGSTOP)
+    try:
+        late = Driver(c.root + "/link")
+        check(late.Probe(m.Empty()).ready.value, "the driver does not find the mount")
+        late.NodeUnpublishVolume(m.Published(volume, pod))
+    finally:
+        c.kill("mount", signal.SIGCONT)
+    late.kill()
+    check(not os.path.exists(pod), "the volume stays mounted")
+
+
 def a_lost_mount_is_reported() -> None:
     volume = d.create("a")
     leaving, staying = publish(volume, "leaving"), publish(volume, "staying")
@@ -242,7 +258,8 @@ with c:
     for case in (volumes_are_limited_and_grow, bad_requests_change_nothing, snapshots_outlive_their_volume,
                  static_volumes_are_only_mounted, deletion_stays_in_the_volume, interrupted_calls_can_be_repeated,
                  nomksnap_leaves_snapshots_to_the_driver, a_controller_without_its_lock_changes_no_record,
-                 pods_survive_the_driver, a_lost_mount_is_reported, options_are_documented):
+                 pods_survive_the_driver, a_driver_starts_while_the_mount_waits, a_lost_mount_is_reported,
+                 options_are_documented):
         say(case.__name__.replace("_", " "))
         case()
         delete_all()

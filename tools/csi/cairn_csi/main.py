@@ -8,7 +8,7 @@ import signal
 import subprocess
 import sys
 
-from . import server
+from . import mounts, server
 from .controller import Controller
 from .identity import Identity
 from .messages import PluginInfo
@@ -54,7 +54,7 @@ def main() -> None:
     arguments = _arguments()
     logging.basicConfig(level=logging.INFO, format="%(asctime)s %(levelname)s %(message)s")
     os.umask(0o077)  # only the socket's permissions keep other users out
-    site = Site(os.path.realpath(arguments.mount), arguments.directory, arguments.cairn, arguments.key)
+    site = Site(mounts.resolve(arguments.mount), arguments.directory, arguments.cairn, arguments.key)
     services: list[object] = [Identity(PluginInfo(arguments.name, _version(site.program)), site.mount)]
     if arguments.controller:
         services.append(Controller(site))

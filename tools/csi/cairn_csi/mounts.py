@@ -62,6 +62,15 @@ def closing(fd: int) -> Iterator[int]:
         os.close(fd)
 
 
+def resolve(path: str) -> str:
+    """Like os.path.realpath(), whose lstat(2) of a mount point would wait while the cluster is down."""
+    try:
+        with closing(os.open(path, os.O_PATH)) as fd:
+            return os.readlink(f"/proc/self/fd/{fd}")
+    except OSError:  # the mount point may be made later
+        return os.path.realpath(path)
+
+
 @contextlib.contextmanager
 def open_filesystem(path: str) -> Iterator[tuple[int, Mount]]:
     """Opens the root of a Cairn mount. The descriptor stays in Cairn, even if `path` is unmounted meanwhile."""
