@@ -81,7 +81,7 @@ def open_filesystem(path: str) -> Iterator[tuple[int, Mount]]:
             if mount_id(fd) == mount.id:
                 yield fd, mount
                 return
-    raise Failure(Code.UNAVAILABLE, f"Cairn is not mounted at {path}; on the node, run: mount -t cairn HOST:PORT {path}")
+    raise Failure(Code.UNAVAILABLE, f"Cairn is not mounted at {path}; check the node's fstab, or the pod of mount.yaml")
 
 
 @contextlib.contextmanager
