@@ -31,7 +31,7 @@ spec:
               root=/mnt/cairn-csi/root
               if LC_ALL=C stat -f $root 2>&1 | grep -q 'not connected'; then umount -c -l $root; fi
               mkdir -p $root
-              exec cairn mount --foreground -o bg,nomksnap,key=/etc/cairn/key "$SERVERS" $root
+              exec cairn mount --foreground -o bg,nomksnap,nosuid,nodev,key=/etc/cairn/key "$SERVERS" $root
           env:
             - name: SERVERS
               valueFrom:
