@@ -1,6 +1,8 @@
 // Requests that only a modified client would send, for tests of confined keys.
 #pragma once
 
+#include <sys/stat.h>
+
 #include "common/base/snapshot_inodes.h"
 #include "mds/server/admission.h"
 #include "test/unit/mds/server/fixture.h"
