@@ -40,7 +40,7 @@ void raiseReadahead(Env& env, const std::string& directory, uint64_t bytes) {
   out << bytes / kKiB << std::flush;
   if (!out)
     env.log.info("kernel read-ahead stays at its default",
-                 {{"reason", "only root may write " + path}});
+                 {{"reason", "this process may not write " + path}});
 }
 
 // Lazy unmount: the mount leaves the namespace at once, and ends with its last user.
@@ -116,7 +116,9 @@ class Ending {
 
   // From now on, the mount is abandoned if its servers are unreachable for too long.
   void limitWait() {
-    if (!std::exchange(limited_, true)) scope_.spawn(abandonAfter(kPatience));
+    if (std::exchange(limited_, true)) return;
+    // A mount that has never had a session has nothing to store.
+    scope_.spawn(progress_.connected ? abandonAfter(kPatience) : fs_.abandon());
   }
 
   // Releases the `closed` files, writes buffered data back and ends the session.
@@ -167,7 +169,7 @@ class Ending {
       before = progress_.stores;
       if (co_await ended_.waitFor(patience)) co_return;
     } while (progress_.stores != before);
-    env_.log.error("servers are unreachable: ending the mount; buffered data is lost",
+    env_.log.error("servers are unreachable: ending the mount; any buffered data is lost",
                    {{"mount", directory_}});
     co_await fs_.abandon();
   }

@@ -166,6 +166,10 @@ def late_cluster(c, address):
         process.wait(30)
         check(not os.path.ismount(other), "the mount ends after the time of retry")
     with mounted(c, address, "bg") as (other, process):
+        subprocess.run(["timeout", "-s", "KILL", "0.3", "ls", other], check=False)  # leaves a request that waits
+        sh(["umount", "-lc", other])
+        check(process.wait(10) == 0, "a mount that never had a session ends at once")
+    with mounted(c, address, "bg") as (other, process):
         with subprocess.Popen(f"echo early >{other}/early", shell=True) as writer:
             c.up()
             check(writer.wait(60) == 0 and sh(["cat", f"{c.mount}/early"]) == "early\n", "the file is in the cluster")
