@@ -171,6 +171,14 @@ Task<Result<int>> serve(Daemon& daemon, client::Filesystem& fs, Plan& plan) {
   co_return 0;
 }
 
+// Bounds the shutdown, so that unreachable servers cannot keep the daemon from exiting.
+Task<void> endInTime(Daemon& daemon, client::Filesystem& fs, Event& ended) {
+  co_await daemon.stopping().wait();
+  if (co_await ended.waitFor(30s)) co_return;
+  daemon.env().log.warning("the shutdown takes too long: failing the remaining requests");
+  co_await fs.abandon();
+}
+
 Task<Result<int>> run(Daemon& daemon) {
   auto plan = readPlan(daemon.env(), daemon.config());
   CO_TRY(plan);
@@ -196,8 +204,14 @@ Task<Result<int>> run(Daemon& daemon) {
       daemon.env(), options,
       {.mountPoint = "cairn-gateway", .host = Daemon::hostName(), .pid = Daemon::pid()});
   CO_TRY(fs);
+  Event ended(daemon.env().reactor);
+  TaskScope watch(daemon.env().reactor);
+  watch.spawn(endInTime(daemon, **fs, ended));
   auto served = co_await serve(daemon, **fs, *plan);
+  daemon.stopping().set();  // also if the start has failed
   auto flushed = co_await (*fs)->unmount();
+  ended.set();
+  co_await watch.join();
   CO_TRY(served);
   CO_TRY(flushed);
   co_return served;
