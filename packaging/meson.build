@@ -7,6 +7,9 @@ foreach unit : ['cairn-gateway.service', 'cairn-mirror@.service',
   configure_file(input: 'systemd' / unit + '.in', output: unit, configuration: unit_values,
     install: true, install_dir: unit_dir)
 endforeach
+install_data('systemd/cairn-unmount.service', install_dir: unit_dir)
+install_symlink('cairn-unmount.service', install_dir: unit_dir / 'remote-fs.target.wants',
+  pointing_to: '../cairn-unmount.service')
 # A user and directories for each daemon's package: the same lines, each package its own file.
 foreach daemon : ['cairn-gateway', 'cairn-mds', 'cairn-osd', 'cairn-nbd', 'cairn-tierd']
   install_data('systemd/sysusers.conf', rename: daemon + '.conf',
