@@ -1,7 +1,8 @@
 """Compares the servers' checks for a user key with those of Linux, on two equal random trees.
 
 In one tree the kernel checks the user. In the other, root works on a mount with the user's key, so only the servers check.
-The trees avoid the differences that cairn-user-keys(7) lists: owners have all rights, and a file's writers may read it.
+The test avoids the differences that cairn-user-keys(7) lists: owners have all rights, a file's writers may read it,
+and set-group-ID directories get no new ACL.
 """
 # The harness has no annotations.
 # mypy: allow-untyped-calls
@@ -87,7 +88,7 @@ def actions(dice: random.Random, paths: list[str]) -> dict[str, Action]:
         f"chown {a} {uid} {gid}": lambda: os.chown(a, uid, gid),
         f"touch {a}": lambda: os.utime(a),
         f"utime {a}": lambda: os.utime(a, (1, 1)),
-        f"setfacl {a}": lambda: os.setxattr(a, ACL, acl),
+        f"setfacl {a}": lambda: None if os.stat(a).st_mode & stat.S_ISGID else os.setxattr(a, ACL, acl),
         f"setxattr {a}": lambda: os.setxattr(a, "user.x", b.encode()),
         f"getxattr {a}": lambda: os.getxattr(a, "user.x"),
     }
