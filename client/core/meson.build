@@ -25,6 +25,7 @@ client_sources += files(
   'map_cache.cc',
   'mds_codec.cc',
   'mds_ops.cc',
+  'mds_ops_locks.cc',
   'mount.cc',
   'mount_data.cc',
   'mount_kernel.cc',
