@@ -268,7 +268,9 @@ def killed_mount(c):
     say("a mount whose process was killed is replaced")
     write(f"{c.mount}/kept", b"kept")
     os.kill(c.pid("mount"), signal.SIGKILL)  # it may still be ending when `up` looks
-    c.up()
+    # The new process must not inherit the lock of a script that runs the command.
+    sh(["flock", f"{c.root}/lock", CAIRN, "up", "--data", c.data], timeout=180)
+    sh(["flock", "--nonblock", f"{c.root}/lock", "true"])
     check(os.path.ismount(c.mount) and "kept" in os.listdir(c.mount), "it is mounted again")
     with open("/proc/mounts", encoding="utf-8", errors="replace") as f:
         check(f.read().count(f" {c.mount} ") == 1, "once")

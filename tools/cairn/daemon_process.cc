@@ -144,6 +144,8 @@ Result<void> DaemonProcess::start(const std::vector<std::string>& argv, int time
 
   pid_t pid = ::fork();
   if (pid == 0) {
+    // The caller's descriptors would keep its locks and pipes for as long as the daemon lives.
+    ::close_range(STDERR_FILENO + 1, ~0U, CLOSE_RANGE_CLOEXEC);
     ::fcntl(ready[1], F_SETFD, 0);
     ::fcntl(pidFd, F_SETFD, 0);    // keeps the lock for as long as the daemon lives
     recordPid(pidFd, ::getpid());  // the parent may be killed before it does
