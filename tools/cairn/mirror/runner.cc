@@ -23,12 +23,13 @@ class Runner {
     auto ledger = co_await openMirror(site, dir);
     CO_TRY(ledger);
     TaskScope signals(reactor_);
-    signals.spawn(watchSignals());
+    signals.spawn(watchSignals(signals));
     Result<void> done;
     do {  // a lost session takes the lock with it
       site.expired = false;
       done = co_await lockAndRun(*ledger);
     } while (site.expired && !args_.once && !replaced_ && !stop_.isSet());
+    ended_.set();
     reactor_.closeSignals();
     co_await signals.join();
     co_return done;
@@ -37,12 +38,20 @@ class Runner {
  private:
   static Error stopped() { return Error(Errc::kInterrupted, "a signal has stopped the round"); }
 
-  Task<void> watchSignals() {
+  Task<void> watchSignals(TaskScope& scope) {
     if (co_await reactor_.nextSignal() == 0) co_return;
     stop_.set();
     if (link_) link_->abort(stopped());
-    // An orderly end needs the cluster, which may be down.
+    scope.spawn(exitIfLate());
     if (co_await reactor_.nextSignal() != 0) std::_Exit(1);
+  }
+
+  // An orderly end needs the cluster, which may be down. A round may be killed at any point.
+  Task<void> exitIfLate() {
+    if (co_await ended_.waitFor(5s)) co_return;
+    printError(Error(Errc::kTimeout,
+                     "stopping without an answer from the clusters; the next runner continues"));
+    std::_Exit(1);
   }
 
   Task<Result<void>> lockAndRun(Ledger& ledger) {
@@ -184,7 +193,7 @@ class Runner {
   Env& env_;
   UringReactor& reactor_;
   const Arguments& args_;
-  Event stop_{reactor_};
+  Event stop_{reactor_}, ended_{reactor_};
   std::optional<Link> link_;  // during a round
   std::string kept_;          // the last Progress::kept that was announced
   bool replaced_ = false;     // true once the path has named another directory
