@@ -11,6 +11,7 @@
 
 #include "client/fuse/mount_table.h"
 #include "common/base/text.h"
+#include "common/wire/cluster_key.h"
 
 namespace cairn::tools {
 
@@ -215,6 +216,33 @@ Task<Result<Walked>> walk(MdsConnection& connection, MountEntry entry) {
     putInFront(names, *target);
   }
   co_return Walked{at, {}};
+}
+
+Task<Result<void>> withWalkedFile(Env& env, std::string path, WalkedWork work) {
+  constexpr int kMaxMounts = 40;
+  auto mount = enterMount(path);
+  CO_TRY(mount);
+  const std::string firstPoint = mount->point;
+  // The path may lead to another cluster, which has another key.
+  std::optional<ClusterKeys> otherKeys;
+  for (int i = 0; i < kMaxMounts; ++i) {
+    Env there = env;
+    if (mount->point != firstPoint) {
+      there.keys = &otherKeys.emplace(ClusterKeys::ofProcess(""));
+      CO_TRY(otherKeys->load());
+    }
+    MdsConnection mds(there, mount->servers);
+    auto walked = co_await walk(mds, *mount);
+    co_await mds.close();
+    if (!walked) {
+      const Error& e = walked.error();
+      co_return fail(e.code, quotedName(path) + ": " + (e.message.empty() ? e.text() : e.message));
+    }
+    if (walked->elsewhere.empty()) co_return co_await work(there, *mount, walked->file);
+    mount = enterMount(walked->elsewhere);
+    CO_TRY(mount);
+  }
+  co_return fail(Errc::kLoop, quotedName(path) + ": too many symbolic links");
 }
 
 Task<Result<std::string>> pathOfDirectory(MdsConnection& connection, InodeId dir) {

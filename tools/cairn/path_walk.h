@@ -38,6 +38,11 @@ struct Walked {
 };
 Task<Result<Walked>> walk(MdsConnection& connection, MountEntry entry);
 
+// Resolves `path` with enterMount() and walk(), across any number of mounts, and runs `work` on the
+// file. `work` gets an Env with the key of the cluster in which the file was found.
+using WalkedWork = std::function<Task<Result<void>>(Env&, const MountEntry&, const WalkedFile&)>;
+Task<Result<void>> withWalkedFile(Env& env, std::string path, WalkedWork work);
+
 // The path of a live directory from the root of the filesystem. Errors: kStale or kNotFound if the
 // directory was removed.
 Task<Result<std::string>> pathOfDirectory(MdsConnection& connection, InodeId dir);

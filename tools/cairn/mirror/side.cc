@@ -7,7 +7,6 @@
 
 #include "common/base/snapshot_inodes.h"
 #include "common/base/text.h"
-#include "common/wire/cluster_key.h"
 #include "tools/cairn/path_walk.h"
 #include "tools/cairn/snapshot_list.h"
 
@@ -15,37 +14,20 @@ namespace cairn::tools::mirror {
 
 namespace {
 
-// The Env has the key of the cluster in which the directory was found.
 using FoundWork = std::function<Task<Result<void>>(Env&, const MountEntry&, InodeId)>;
 
-Task<Result<void>> enterDirectory(Env& env, std::string path, MountEntry mount, FoundWork work,
-                                  int linksLeft) {
-  MdsConnection mds(env, mount.servers);
-  auto walked = co_await walk(mds, mount);
-  co_await mds.close();
-  if (!walked) co_return fail(transfer::errorAt(path, walked.error()));
-  if (walked->elsewhere.empty()) {
-    if (!S_ISDIR(walked->file.mode) || inSnapshot(walked->file.ino))
-      co_return fail(Errc::kInvalid,
-                     quotedName(path) + " is a file, or lies in a snapshot; name a directory");
-    co_return co_await work(env, mount, walked->file.ino);
-  }
-  if (linksLeft == 0) co_return fail(Errc::kLoop, quotedName(path) + ": too many symbolic links");
-  auto next = enterMount(walked->elsewhere);
-  CO_TRY(next);
-  // The path may have led to another cluster, which has another key.
-  ClusterKeys keys(ClusterKeys::ofProcess(""));
-  CO_TRY(keys.load());
-  Env there = env;
-  if (next->point != mount.point) there.keys = &keys;
-  co_return co_await enterDirectory(there, path, *next, work, linksLeft - 1);
+Task<Result<void>> refuse(Error error) {
+  co_return fail(std::move(error));
 }
 
 Task<Result<void>> enterPath(Env& env, std::string path, FoundWork work) {
-  constexpr int kMaxLinks = 40;
-  auto mount = enterMount(path);
-  CO_TRY(mount);
-  co_return co_await enterDirectory(env, path, *mount, work, kMaxLinks);
+  co_return co_await withWalkedFile(
+      env, path, [&](Env& there, const MountEntry& mount, const WalkedFile& file) {
+        if (S_ISDIR(file.mode) && !inSnapshot(file.ino)) return work(there, mount, file.ino);
+        return refuse(
+            Error{Errc::kInvalid,
+                  quotedName(path) + " is a file, or lies in a snapshot; name a directory"});
+      });
 }
 
 Task<Result<void>> noteInode(InodeId& found, Env&, const MountEntry&, InodeId ino) {

@@ -14,7 +14,7 @@ using transfer::Ledger;
 using transfer::Site;
 using transfer::Snapshot;
 
-// The notes that are plain text (FORMAT.md).
+// Names of notes in the ledger. The values of these notes are plain text (FORMAT.md).
 inline constexpr const char* kFenceNote = "mirror.fence";
 inline constexpr const char* kResyncNote = "mirror.resync";
 inline constexpr const char* kSendingNote = "mirror.sending";
@@ -59,8 +59,8 @@ bool isOwnSnapshot(const std::string& mirrorId, const std::string& name);
 // Lists the snapshots of `ledger.dir`, oldest first. Omits snapshots of single files, and of the
 // directories above.
 Task<Result<std::vector<Snapshot>>> snapshotsOf(Ledger& ledger);
-// Removes the mirror's own snapshots that are older than the snapshot `base`. The mirror's `keep`
-// newest snapshots always stay.
+// Removes the mirror's own snapshots that are older than the snapshot `base`. The newest snapshots
+// of the mirror always stay; `keep` is their number.
 Task<Result<void>> prune(Ledger& ledger, std::string mirrorId, uint64_t keep, std::string base);
 
 }  // namespace cairn::tools::mirror
