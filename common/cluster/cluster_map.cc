@@ -92,6 +92,7 @@ ClusterMap ClusterMap::read(schema::ClusterMap::Reader reader) {
     e.pid = o.getPid();
     e.incarnation = o.getIncarnation();
     e.autoOut = o.getAutoOut();
+    e.maintenanceEndsNs = o.getMaintenanceEndsNs();
     e.fixedWeight = o.getFixedWeight();
     map.osds[e.id] = std::move(e);
   }
@@ -160,6 +161,7 @@ void ClusterMap::write(schema::ClusterMap::Builder builder) const {
     o.setPid(e.pid);
     o.setIncarnation(e.incarnation);
     o.setAutoOut(e.autoOut);
+    o.setMaintenanceEndsNs(e.maintenanceEndsNs);
     o.setFixedWeight(e.fixedWeight);
   }
   auto poolList = builder.initPools(static_cast<uint32_t>(pools.size()));

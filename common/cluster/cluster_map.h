@@ -40,6 +40,10 @@ struct OsdEntry {
   bool autoOut = false;
   // True if an administrator set `weight`. Otherwise the weight is derived from the OSD's size.
   bool fixedWeight = false;
+  // If not 0, the OSD is in maintenance until this Unix time (mds/ops/osd_maintenance.cc).
+  int64_t maintenanceEndsNs = 0;
+
+  [[nodiscard]] bool inMaintenance() const { return maintenanceEndsNs != 0; }
 };
 
 struct PlacementGroup {

@@ -57,6 +57,7 @@ struct MdsRequest {
     snapshotChanges @48 :SnapshotChanges;  # from administrators -> changedDirectories
     group @49 :AnyPointer;          # GroupRequest (group.capnp); the reply is not an MdsReply
     ownerQuotas @50 :OwnerQuotaList;  # -> quotas
+    filesInUse @52 :FilesInUseList; # from administrators -> filesInUse
   }
   caller @39 :Caller;       # of a change, for the audit trail
   snapshotsFrom @41 :UInt64;  # snapshots: asks for one page, starting at this snapshot number; 0: all in one reply
@@ -309,6 +310,8 @@ struct Mutation {
     keyRevoke @50 :Text;            # from administrators: by name. Answered once no server accepts the key.
     newTimeline @51 :Void;          # from the leader: the metadata went back to an earlier state
     snapshotRevived @52 :UInt64;    # from the leader: a restore has brought back the removed snapshot with this number
+    osdMaintenance @53 :OsdMaintenance;  # from administrators, and from the leader when the time has run out
+    clientEvict @54 :UInt64;        # from administrators: a session. Answered once that session has ended.
   }
 }
 
@@ -554,6 +557,14 @@ struct OsdSet {
   weight @4 :UInt32;        # as OsdInfo.weight; 0: derived from its size
 }
 
+struct OsdMaintenance {
+  # Begins, prolongs or ends the maintenance of OSDs (mds/ops/osd_maintenance.cc).
+  osds @0 :List(UInt32);
+  forSec @1 :UInt32;        # 0 ends it
+  force @2 :Bool;           # begins it even if groups need the OSDs; ends it even if they are not in sync
+  expired @3 :Bool;         # with forSec 0: ends it only if its time has run out
+}
+
 struct OsdRemove {
   id @0 :UInt32;
   force @1 :Bool;           # even if groups list the OSD, provided that the other members hold all data
@@ -667,6 +678,7 @@ struct MdsReply {
     trashBins @34 :List(TrashBin);  # empty after the last page
     purged @35 :List(UInt64);     # the inodes that lost an entry in the trash
     changedDirectories @36 :ChangedDirectories;
+    filesInUse @40 :FilesInUse;
   }
 }
 
@@ -696,6 +708,25 @@ struct Blocker {
   forMs @3 :UInt64;           # how long a request has waited
   lockedBy @4 :UInt32;        # for a file lock: the pid of the holder, if known; 0: a lease
   lock @5 :Bool;
+}
+
+struct FilesInUseList {
+  session @0 :UInt64;
+  ino @1 :UInt64;             # only this inode; 0: all
+  after @2 :UInt64;           # FilesInUse.last of the previous page
+}
+
+struct FilesInUse {
+  # The inodes that one session has open or locked, in ascending order.
+  struct File {
+    ino @0 :UInt64;
+    path @1 :Data;            # empty if the MDS does not know it
+    removed @2 :Bool;         # the inode has no name any more
+    writing @3 :Bool;         # the session holds the write lease
+    locks @4 :List(FileLock);
+  }
+  files @0 :List(File);
+  last @1 :UInt64;            # 0: no page follows
 }
 
 struct Times {
@@ -808,7 +839,8 @@ struct StatusReply {
                host @5 :Text; outOfSync @6 :Bool; }  # `host`: of followers only
   struct PoolUse { id @0 :UInt32; chunks @1 :UInt64; bytes @2 :UInt64; }
   struct Client { id @0 :UInt64; addr @1 :Text; mount @2 :Text; pid @3 :UInt32; leases @4 :UInt32; host @5 :Text;
-                  activity @6 :Activity; key @7 :UInt64; }  # `key`: as in Command
+                  activity @6 :Activity; key @7 :UInt64;  # `key`: as in Command
+                  openFiles @8 :UInt32; locks @9 :UInt32; silentMs @10 :UInt32; }
   map @0 :Types.ClusterMap;
   mds @1 :List(Mds);
   pools @2 :List(PoolUse);

@@ -89,6 +89,7 @@ struct OsdInfo {
   autoOut @13 :Bool;          # out because it was down for too long: in again as soon as it is up
   bytesReserved @15 :UInt64;  # the part of bytesTotal that new data may not use
   fixedWeight @14 :Bool;      # an administrator set the weight; otherwise it follows the size
+  maintenanceEndsNs @16 :Int64;  # Unix time; 0: the OSD is not in maintenance
 }
 
 struct PgInfo {

@@ -90,6 +90,7 @@ class Describer {
           say("osd." + std::to_string(osd.getId()) + (osd.getUp() ? " up" : " down"));
         return {};
       case Kind::OSDS_LOST:
+      case Kind::OSD_MAINTENANCE:
       case Kind::MAP_LOST:
       case Kind::CHUNKS_LEAKED:
       case Kind::SET_LAYOUT:

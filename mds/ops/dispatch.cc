@@ -68,6 +68,10 @@ Result<void> dispatch(OpContext& ctx) {
       return groupReport(ctx, m.getGroupReport());
     case Kind::OSDS_LOST:
       return osdsLost(ctx, m.getOsdsLost());
+    case Kind::OSD_MAINTENANCE:
+      return osdMaintenance(ctx, m.getOsdMaintenance());
+    case Kind::CLIENT_EVICT:
+      return clientEvict(ctx, SessionId(m.getClientEvict()));
     case Kind::OSD_SET:
       return osdSet(ctx, m.getOsdSet());
     case Kind::OSD_REMOVE:

@@ -215,7 +215,14 @@ Result<void> admitMutation(MdsRequest::Reader request, Role role) {
     case Mutation::OSD_SET:
     case Mutation::OSD_REMOVE:
     case Mutation::REBALANCE_PAUSE:
+    case Mutation::CLIENT_EVICT:
       TRY(only(role, Role::ADMIN, "administrators"));
+      needsSession = false;
+      break;
+    case Mutation::OSD_MAINTENANCE:
+      TRY(only(role, Role::ADMIN, "administrators"));
+      if (m.getOsdMaintenance().getOsds().size() > kMaxOsdsAtOnce)
+        return fail(Errc::kTooBig, "too many OSDs at once");
       needsSession = false;
       break;
     case Mutation::POOL_SET:
@@ -357,6 +364,10 @@ std::string_view mutationName(Mutation::Which which) {
       return "group_report";
     case Mutation::OSDS_LOST:
       return "osds_lost";
+    case Mutation::OSD_MAINTENANCE:
+      return "osd_maintenance";
+    case Mutation::CLIENT_EVICT:
+      return "client_evict";
     case Mutation::OSD_SET:
       return "osd_set";
     case Mutation::OSD_REMOVE:
@@ -458,6 +469,7 @@ Result<void> admit(MdsRequest::Reader request, Role role) {
     case MdsRequest::SNAPSHOT_CHANGES:
     case MdsRequest::SNAPSHOTS_OF:
     case MdsRequest::AUDIT:
+    case MdsRequest::FILES_IN_USE:
     case MdsRequest::BLOCKERS:
       return only(role, Role::ADMIN, "administrators");
     case MdsRequest::CHUNK_LIST:
@@ -529,6 +541,8 @@ std::string_view operationName(MdsRequest::Reader request) {
       return "chunk_list";
     case MdsRequest::REMOVE_LEAKED:
       return "remove_leaked";
+    case MdsRequest::FILES_IN_USE:
+      return "files_in_use";
     case MdsRequest::BLOCKERS:
       return "blockers";
     case MdsRequest::TIER:

@@ -287,6 +287,16 @@ std::vector<LockTable::Blocker> LockTable::blockers(InodeId ino) const {
   return out;
 }
 
+std::vector<FileLock> LockTable::locksOf(SessionId session) const {
+  std::vector<FileLock> out;
+  auto it = sessions_.find(session);
+  if (it == sessions_.end()) return out;
+  for (const auto& [key, owner] : it->second.holds)
+    for (const LockPiece& piece : find(key)->held.at(owner).all())
+      out.push_back({key.first, owner, piece});
+  return out;
+}
+
 bool LockTable::blocksOthers(SessionId session) const {
   auto it = sessions_.find(session);
   if (it == sessions_.end()) return false;

@@ -97,6 +97,7 @@ class LockTable {
   [[nodiscard]] size_t size() const { return size_; }  // number of locked ranges
   [[nodiscard]] size_t waiting() const { return waiting_; }
   [[nodiscard]] size_t heldBy(SessionId session) const;
+  [[nodiscard]] std::vector<FileLock> locksOf(SessionId session) const;
 
   static constexpr size_t kMaxPerSession = 100'000;
   static constexpr size_t kMaxPerFile = 16'384;  // locked ranges in one LockSpace

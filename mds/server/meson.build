@@ -3,6 +3,7 @@ mds_sources += files(
   'admission.cc',
   'backups.cc',
   'blockers.cc',
+  'clients.cc',
   'caller.cc',
   'checkpointer.cc',
   'claims.cc',

@@ -139,7 +139,8 @@ bool isOutsideSessions(Mutation::Which which) {
          which == Mutation::SNAPSHOT_REMOVE || which == Mutation::SNAPSHOT_SCHEDULE ||
          which == Mutation::QUOTA_SET || which == Mutation::QUOTA_REMOVE ||
          which == Mutation::TRASH_SET || which == Mutation::KEY_CREATE ||
-         which == Mutation::KEY_REVOKE;
+         which == Mutation::KEY_REVOKE || which == Mutation::OSD_MAINTENANCE ||
+         which == Mutation::CLIENT_EVICT;
 }
 
 // Limit on the map's estimated message size. The whole map must fit in one message.
@@ -150,7 +151,7 @@ size_t clientKeyBytes(size_t nameBytes, size_t groups) {
 }
 
 size_t mapBytes(const ClusterMap& map) {
-  constexpr size_t kOsdBytes = 136, kPoolBytes = 64;
+  constexpr size_t kOsdBytes = 144, kPoolBytes = 64;
   size_t bytes = 0;
   for (const auto& [id, osd] : map.osds)
     bytes += kOsdBytes + osd.addr.size() + osd.host.size() + osd.rack.size();
@@ -224,6 +225,7 @@ bool isOfOsds(Mutation::Reader m) {
   switch (m.which()) {
     case Mutation::OSD_REGISTER:
     case Mutation::OSD_SET:
+    case Mutation::OSD_MAINTENANCE:
     case Mutation::OSD_REMOVE:
     case Mutation::GROUP_REPORT:
     case Mutation::POOL_CREATE:
@@ -359,6 +361,10 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
   }
   CO_TRY(checkPlaced(m));
   CO_TRY(checkMapFits(state_.map(), m));
+  if (m.isOsdMaintenance() && !m.getOsdMaintenance().getForce())
+    CO_TRY(co_await osds_.rollCall(callerOf(peer)));
+  if (m.isClientEvict())
+    CO_TRY(co_await recallWrites(SessionId{m.getClientEvict()}, callerOf(peer)));
   if (m.isSessionOpen())
     CO_TRY(co_await expireReplaced(m.getSessionOpen(), peer.identity().key.id));
   if (m.isSessionOpen() && sessions_.size() >= Sessions::kMaxSessions)
@@ -471,6 +477,7 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
   if (m.isOsdRegister()) peerAt_.at(&peer)->osd = OsdId{static_cast<uint32_t>(idOf(*reply))};
   if (victim) forgetIfGone(victim);
   if (m.isKeyRevoke()) CO_TRY(co_await awaitRevocation(callerOf(peer)));
+  if (m.isClientEvict()) CO_TRY(co_await evict(SessionId{m.getClientEvict()}, callerOf(peer)));
   if (m.isQuotaSet() || m.isQuotaRemove()) CO_TRY(co_await quotas_.announce(m, callerOf(peer)));
   if (m.isAudit() && m.getAudit().isWatch() && m.getAudit().getWatch())
     CO_TRY(co_await announceWatch(callerOf(peer)));

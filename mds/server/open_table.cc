@@ -34,6 +34,12 @@ std::vector<SessionId> OpenTable::holders(InodeId ino) const {
   return i == byInode_.end() ? std::vector<SessionId>{} : i->second;
 }
 
+std::vector<InodeId> OpenTable::inodesOf(SessionId session) const {
+  auto it = bySession_.find(session);
+  if (it == bySession_.end()) return {};
+  return {it->second.begin(), it->second.end()};
+}
+
 size_t OpenTable::opensOf(SessionId session) const {
   auto s = bySession_.find(session);
   return s == bySession_.end() ? 0 : s->second.size();

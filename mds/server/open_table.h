@@ -21,6 +21,7 @@ class OpenTable {
   [[nodiscard]] bool holds(SessionId session, InodeId ino) const;
   [[nodiscard]] std::vector<SessionId> holders(InodeId ino) const;
   [[nodiscard]] size_t opensOf(SessionId session) const;
+  [[nodiscard]] std::vector<InodeId> inodesOf(SessionId session) const;  // in no order
   [[nodiscard]] size_t size() const;  // number of (session, inode) pairs
 
  private:

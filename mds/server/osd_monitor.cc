@@ -169,6 +169,7 @@ Task<void> OsdMonitor::check() {
         {{"osd", id.value}, {"addr", osd.addr}, {"silent_ms", (now - heard.last) / 1ms}});
   }
   if (!silent.empty()) co_await callDown(std::move(silent));
+  co_await watchMaintenance();
   if (auto ids = lost(); !ids.empty() && whyNotOut().empty()) {
     Draft draft(ids.size() + 16);
     auto list = draft.mutation().initOsdsLost(static_cast<uint32_t>(ids.size()));
@@ -179,6 +180,41 @@ Task<void> OsdMonitor::check() {
     (void)co_await proposer_.propose(std::move(draft));
   }
   if (!writable()) writableSince_ = env_.reactor.now();
+}
+
+Task<Result<void>> OsdMonitor::rollCall(const Caller& caller) {
+  constexpr Duration kInterval = 20ms;
+  std::map<OsdId, uint64_t> awaited;
+  for (const auto& [id, osd] : state_.map().osds) awaited[id] = beats(id) + 2;
+  while (true) {
+    std::erase_if(awaited, [this](const auto& entry) {
+      const OsdEntry* osd = state_.map().osd(entry.first);
+      return osd == nullptr || !osd->up || beats(entry.first) >= entry.second;
+    });
+    if (awaited.empty()) co_return {};
+    if (caller.gone()) co_return fail(Errc::kUnavailable, "the connection is gone");
+    co_await sleepFor(env_.reactor, kInterval);
+  }
+}
+
+Task<void> OsdMonitor::watchMaintenance() {
+  std::vector<OsdId> over;
+  for (const auto& [id, osd] : state_.map().osds) {
+    if (!osd.inMaintenance()) continue;
+    if (auto it = heard_.find(id); it != heard_.end()) it->second.excusedAt = env_.reactor.now();
+    if (osd.maintenanceEndsNs <= env_.reactor.wallNow()) over.push_back(id);
+  }
+  if (over.empty()) co_return;
+  Draft draft(over.size() + 16);
+  auto end = draft.mutation().initOsdMaintenance();
+  end.setExpired(true);
+  end.setForce(true);
+  auto list = end.initOsds(static_cast<uint32_t>(over.size()));
+  for (uint32_t i = 0; i < over.size(); ++i) {
+    list.set(i, over[i].value);
+    env_.log.warning("the time for an osd's maintenance has run out", {{"osd", over[i].value}});
+  }
+  (void)co_await proposer_.propose(std::move(draft));  // after a failure the next call repeats it
 }
 
 Task<void> OsdMonitor::recordProgress() {
@@ -212,22 +248,27 @@ void OsdMonitor::warnIfSetBack(schema::OsdRegister::Reader registration) const {
 std::vector<OsdId> OsdMonitor::lost() const {
   std::vector<OsdId> ids;
   if (options_.outAfter == Duration::zero()) return ids;
-  for (const auto& [id, osd] : state_.map().osds)
-    if (!osd.up && osd.in && downFor(id) > options_.outAfter) ids.push_back(id);
+  for (const auto& [id, osd] : state_.map().osds) {
+    if (osd.up || !osd.in || osd.inMaintenance() || downFor(id) <= options_.outAfter) continue;
+    // A maintenance may end just before the OSD is back, so its end restarts the wait.
+    const auto excusedAt = heard_.at(id).excusedAt;
+    if (!excusedAt || env_.reactor.now() - *excusedAt > options_.outAfter) ids.push_back(id);
+  }
   return ids;
 }
 
 // Many OSDs down at once suggest a network or power failure. If all were put out, the first to
 // return would get all data and fill up. So no OSD is put out while more than a quarter are down.
 // Up to two are always allowed, so that small clusters heal themselves. OSDs already put out
-// automatically count too, or the rest would follow a few at a time.
+// automatically count too, or the rest would follow a few at a time. OSDs in maintenance do not
+// count as down, because the cause is known.
 std::string OsdMonitor::whyNotOut() const {
   constexpr size_t kAlways = 2;
   size_t all = 0, down = 0;
   for (const auto& [id, osd] : state_.map().osds) {
     if (!osd.in && !osd.autoOut) continue;
     ++all;
-    down += osd.up ? 0 : 1;
+    down += osd.up || osd.inMaintenance() ? 0 : 1;
   }
   if (down <= std::max(kAlways, all / 4) || lost().empty()) return {};
   return std::to_string(down) + " of " + std::to_string(all) +

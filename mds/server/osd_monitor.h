@@ -31,6 +31,7 @@
 #include "common/base/env.h"
 #include "common/cluster/activity.h"
 #include "common/reactor/sync.h"
+#include "mds/server/caller.h"
 #include "mds/server/proposer.h"
 #include "mds/server/rate_meter.h"
 
@@ -74,8 +75,12 @@ class OsdMonitor {
   // is *unfit*, see unfit_osds.h). The next check() marks the OSD down.
   void resigned(OsdId id);
   // Marks an OSD down if it has been silent for too long. Marks an OSD *lost* if it has been down
-  // for too long. A lost OSD is marked out, so that its data is rebuilt on other OSDs.
+  // for too long. A lost OSD is marked out, so that its data is rebuilt on other OSDs. Also
+  // ends each maintenance whose time has run out.
   Task<void> check();
+  // Waits until each OSD has proved that it was alive after the call began (see beats()), or is
+  // marked down. The map then no longer shows a dead OSD as up. Fails if the caller leaves.
+  Task<Result<void>> rollCall(const Caller& caller);
   // Durably records the progress that the OSDs have reported (mds/ops/osd_progress.cc). Proposes
   // one command for all OSDs. Does nothing if no OSD has reported new progress.
   Task<void> recordProgress();
@@ -133,6 +138,7 @@ class OsdMonitor {
  private:
   struct Heard {
     TimePoint last, downSince;
+    std::optional<TimePoint> excusedAt;  // when check() last saw the OSD in maintenance
     uint64_t incarnation = 0;
     std::optional<MapEpoch> actsOn;
     bool judged = false;  // true while a command that marks the OSD down is in flight
@@ -151,6 +157,7 @@ class OsdMonitor {
   void note(Heard& heard, schema::Heartbeat::Reader beat);
   Task<Result<void>> setState(std::vector<OsdId> ids, bool up);
   Task<void> callDown(std::vector<OsdId> silent);
+  Task<void> watchMaintenance();
   [[nodiscard]] std::vector<OsdId> lost() const;
   [[nodiscard]] bool writable();
 

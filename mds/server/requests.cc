@@ -96,6 +96,8 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
       co_return queries_.chunkList(request.getChunkList());
     case MdsRequest::REMOVE_LEAKED:
       co_return co_await removeLeaked(request.getRemoveLeaked(), peer);
+    case MdsRequest::FILES_IN_USE:
+      co_return filesInUse(request.getFilesInUse());
     case MdsRequest::BLOCKERS:
       co_return blockers(InodeId{request.getBlockers()});
     case MdsRequest::DUMP:

@@ -76,6 +76,8 @@ KeyRole roleForMutation(schema::Mutation::Reader m) {
     case Kind::TRASH_PURGE:
       return KeyRole::MOUNT;
     case Kind::OSD_SET:
+    case Kind::OSD_MAINTENANCE:
+    case Kind::CLIENT_EVICT:
     case Kind::OSD_REMOVE:
     case Kind::POOL_CREATE:
     case Kind::POOL_SET:
@@ -168,6 +170,7 @@ KeyRole roleNeeded(schema::MdsRequest::Reader request) {
     case Kind::QUOTA_RETURN:
       return KeyRole::MOUNT;
     case Kind::CHUNK_LIST:
+    case Kind::FILES_IN_USE:
     case Kind::REMOVE_LEAKED:
     case Kind::DUMP:
     case Kind::AUDIT:

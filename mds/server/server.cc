@@ -485,6 +485,8 @@ void Server::publishHealth() {
                                : 2);
   set("mds_problems", "Problems that cairn status lists", now.problems.size());
   set("mds_osds", "OSDs in the cluster map, up or down", map.osds.size());
+  set("mds_osds_in_maintenance", "OSDs that are in maintenance, up or down",
+      std::ranges::count_if(map.osds, [](const auto& o) { return o.second.inMaintenance(); }));
   for (const char* name : {"mds_pool_groups", "mds_pool_used_bytes", "mds_pool_free_bytes"})
     env_.metrics.removeGauge(name);
   const auto used = poolBytes(map, state_.poolChunks());

@@ -150,6 +150,10 @@ class Server final : public RpcHandler {
   // key_checks.cc
   [[nodiscard]] std::vector<SessionId> revokedSessions() const;
   Task<Result<void>> awaitRevocation(Caller& caller);
+  // clients.cc
+  Answer filesInUse(schema::FilesInUseList::Reader args);
+  Task<Result<void>> recallWrites(SessionId session, Caller& caller);
+  Task<Result<void>> evict(SessionId session, Caller& caller);
   // watches.cc
   [[nodiscard]] bool isWatched(InodeId ino);
   std::vector<InodeId> recallWatched();

@@ -85,6 +85,8 @@ std::string whatFollows(const ClusterMap& map, const PoolCounts& counts, OsdId i
            " has a new store in its place; if the old one will not come back: " + removal;
   if (osd.autoOut)
     return ", for too long: its data is rebuilt on other OSDs where possible" + wayOut + orRemove;
+  if (osd.in && osd.inMaintenance())
+    return ", in maintenance: other OSDs serve its data, and it is not replaced";
   if (!osd.in) return "; it is out, and nothing waits for it; to forget it: " + removal;
   return ": other OSDs serve its data" + wayOut + orRemove;
 }
@@ -246,6 +248,19 @@ std::vector<std::string> judgeDisks(const ClusterMap& map, const std::map<OsdId,
                   " blocks so far, which are repaired from other copies: if the number grows every "
                   "day, replace the disk (cairn osd out " +
                   std::to_string(id.value) + ")");
+  }
+  return out;
+}
+
+std::vector<std::string> judgeMaintenance(const ClusterMap& map, WallNs now) {
+  std::map<WallNs, std::string> idsByEnd;
+  for (const auto& [id, osd] : map.osds)
+    if (osd.inMaintenance()) idsByEnd[osd.maintenanceEndsNs] += " " + std::to_string(id.value);
+  std::vector<std::string> out;
+  for (const auto& [end, ids] : idsByEnd) {
+    const auto left = std::chrono::ceil<std::chrono::minutes>(Duration(end - std::min(end, now)));
+    out.push_back("OSDs are in maintenance for another " + std::to_string(left.count()) +
+                  " min; when the work is done: cairn osd maintenance end" + ids);
   }
   return out;
 }

@@ -24,6 +24,9 @@ Health judge(const ClusterMap& map, const std::function<Duration(OsdId)>& downFo
 std::vector<std::string> judgeDisks(const ClusterMap& map, const std::map<OsdId, DiskDamage>& disks,
                                     WallNs now);
 
+// Returns one sentence for each set of OSDs whose maintenance ends at the same time.
+std::vector<std::string> judgeMaintenance(const ClusterMap& map, WallNs now);
+
 // Returns one sentence for each pool that would be safer with the host as its failure domain.
 std::vector<std::string> judgeDomains(const ClusterMap& map);
 

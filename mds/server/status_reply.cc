@@ -100,6 +100,8 @@ Result<OutMessage> Server::status() {
   auto problems = reply.initProblems(static_cast<uint32_t>(health.problems.size()));
   for (uint32_t i = 0; i < problems.size(); ++i) problems.set(i, health.problems[i].c_str());
   auto told = judgeDisks(map, disks, env_.reactor.wallNow());
+  for (const std::string& notice : judgeMaintenance(map, env_.reactor.wallNow()))
+    told.push_back(notice);
   for (const std::string& notice : judgeDomains(map)) told.push_back(notice);
   for (const std::string& notice : tiering_->notices()) told.push_back(notice);
   for (const std::string& notice : auditor_->notices()) told.push_back(notice);
@@ -156,8 +158,12 @@ Result<OutMessage> Server::status() {
     c.setPid(s.pid);
     c.setKey(s.key.value);
     c.setLeases(static_cast<uint32_t>(leases_.table().heldBy(s.id)));
-    if (const Sessions::State* state = sessions_.find(s.id); state != nullptr && state->activity)
-      state->activity->write(c.initActivity());
+    c.setOpenFiles(static_cast<uint32_t>(sessions_.opens().opensOf(s.id)));
+    c.setLocks(static_cast<uint32_t>(locks_.table().heldBy(s.id)));
+    const Sessions::State* state = sessions_.find(s.id);
+    if (state == nullptr) continue;
+    c.setSilentMs(static_cast<uint32_t>((env_.reactor.now() - state->heard) / 1ms));
+    if (state->activity) state->activity->write(c.initActivity());
   }
   std::vector<OsdId> down;
   for (const auto& [id, osd] : map.osds)

@@ -5,7 +5,8 @@
 namespace cairn::mds {
 namespace {
 
-constexpr uint8_t kEmptiedGroup = 2;  // of a placement group
+// Record versions that have one more field.
+constexpr uint8_t kEmptiedGroup = 2, kOsdInMaintenance = 2;
 
 }  // namespace
 
@@ -101,12 +102,14 @@ Result<Members> decodeTargets(std::string_view key, std::string_view value) {
 
 std::string encodeOsd(const OsdEntry& o) {
   Encoder out;
-  out.u8(kRecordVersion).fixed64(o.uuid.hi).fixed64(o.uuid.lo);
+  out.u8(o.inMaintenance() ? kOsdInMaintenance : kRecordVersion);
+  out.fixed64(o.uuid.hi).fixed64(o.uuid.lo);
   out.bytes(o.addr).bytes(o.host).bytes(o.rack);
   out.u8(static_cast<uint8_t>(o.deviceClass)).varint(o.weight);
   out.u8(static_cast<uint8_t>((o.up ? 1 : 0) | (o.in ? 2 : 0) | (o.autoOut ? 4 : 0) |
                               (o.fixedWeight ? 8 : 0)));
   out.varint(o.bytesUsed).varint(o.bytesTotal).varint(o.pid).varint(o.incarnation);
+  if (o.inMaintenance()) out.varint(static_cast<uint64_t>(o.maintenanceEndsNs));
   return out.take();
 }
 
@@ -131,7 +134,9 @@ Result<OsdEntry> decodeOsd(std::string_view key, std::string_view value) {
   o.bytesTotal = in.varint();
   o.pid = in.varint32();
   o.incarnation = in.varint();
-  if (version != kRecordVersion || !in.done()) return fail(damaged(key, version));
+  if (version == kOsdInMaintenance) o.maintenanceEndsNs = static_cast<int64_t>(in.varint());
+  if (version < kRecordVersion || version > kOsdInMaintenance || !in.done())
+    return fail(damaged(key, version, kOsdInMaintenance));
   return o;
 }
 

@@ -171,6 +171,30 @@ TEST_CASE("an OSD that is down for too long is out until it is back") {
   CHECK(osd(3)->in);
 }
 
+TEST_CASE("an OSD in maintenance is lost only after the maintenance and the usual wait") {
+  Rig rig;
+  rig.stopMds();
+  rig.options.server.osdOutAfter = 5s;
+  rig.startMds();
+  rig.startOsds(4);
+  store(rig);
+  auto osd = [&] { return rig.state().map().osd(OsdId{4}); };
+  Peer admin(rig.world, "admin", {schema::Hello::Role::ADMIN, {}, 0});
+  REQUIRE(admin
+              .call([](auto b) {
+                auto begin = b.initMutate().initOsdMaintenance();
+                begin.setOsds({4});
+                begin.setForSec(20);
+              })
+              .code() == Errc::kOk);
+  rig.osds[3]->stopBeating();
+  rig.world.run(19s);
+  CHECK((!osd()->up && osd()->in && osd()->inMaintenance()));
+  rig.world.run(5s);
+  CHECK((osd()->in && !osd()->inMaintenance()));
+  CHECK(rig.until([&] { return !osd()->in; }, 2s));
+}
+
 TEST_CASE("where many OSDs are down at once none is put out, and status says so") {
   Rig rig;
   rig.stopMds();

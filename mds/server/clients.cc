@@ -1,0 +1,110 @@
+// The requests of `cairn client`: the files that a session uses, and the eviction of a session.
+#include <algorithm>
+
+#include "common/logging/log.h"
+#include "mds/audit/trail.h"
+#include "mds/server/server.h"
+
+namespace cairn::mds {
+namespace {
+
+constexpr Duration kEvictionPoll = 20ms;
+
+struct FileInUse {
+  InodeId ino;
+  std::string path;
+  bool removed = false;
+  std::vector<FileLock> locks;
+};
+
+// The inodes that `args` asks for, each with the session's locks on it.
+std::map<InodeId, std::vector<FileLock>> inodesInUse(schema::FilesInUseList::Reader args,
+                                                     const OpenTable& opens,
+                                                     const LockTable& locks) {
+  const SessionId session{args.getSession()};
+  const auto wanted = [&](InodeId ino) {
+    return ino.value > args.getAfter() && (args.getIno() == 0 || ino.value == args.getIno());
+  };
+  std::map<InodeId, std::vector<FileLock>> used;
+  for (InodeId ino : opens.inodesOf(session))
+    if (wanted(ino)) used.try_emplace(ino);
+  for (const FileLock& lock : locks.locksOf(session))
+    if (wanted(lock.ino)) used[lock.ino].push_back(lock);
+  return used;
+}
+
+void writeFileInUse(const FileInUse& file, schema::FilesInUse::File::Builder out) {
+  out.setIno(file.ino.value);
+  out.setPath(kj::arrayPtr(file.path.data(), file.path.size()).asBytes());
+  out.setRemoved(file.removed);
+  auto locks = out.initLocks(static_cast<uint32_t>(file.locks.size()));
+  for (uint32_t i = 0; i < locks.size(); ++i) {
+    const LockPiece& piece = file.locks[i].piece;
+    locks[i].setSpace(static_cast<schema::LockSpace>(file.locks[i].owner.space));
+    locks[i].setType(static_cast<schema::LockType>(piece.type));
+    locks[i].setStart(piece.start);
+    locks[i].setEnd(piece.end);
+    locks[i].setPid(piece.pid);
+  }
+}
+
+}  // namespace
+
+Result<OutMessage> Server::filesInUse(schema::FilesInUseList::Reader args) {
+  // These bound the size of a reply, and the time for which it keeps other requests waiting.
+  constexpr size_t kPageFiles = 1024, kPageBytes = 256 * kKiB, kLocksShown = 1024, kLockBytes = 48;
+  std::vector<FileInUse> page;
+  size_t bytes = 0;
+  bool more = false;
+  for (auto& [ino, locks] : inodesInUse(args, sessions_.opens(), locks_.table())) {
+    more = page.size() == kPageFiles || bytes >= kPageBytes;
+    if (more) break;
+    const auto inode = state_.inode(ino);
+    if (!inode && inode.error().code == Errc::kStale) continue;  // its snapshot was removed
+    TRY(inode);
+    // The index of names is stale while the audit trail is off.
+    Result<std::string> path;
+    if (state_.trail().on()) path = state_.trail().names().pathOf(ino);
+    TRY(path);
+    if (!path->starts_with('/')) path->clear();
+    locks.resize(std::min(locks.size(), kLocksShown));
+    bytes += path->size() + locks.size() * kLockBytes;
+    page.push_back({ino, std::move(*path), inode->nlink == 0, std::move(locks)});
+  }
+  OutMessage out;
+  auto reply = out.body<schema::MdsReply>().initFilesInUse();
+  if (more) reply.setLast(page.back().ino.value);
+  auto files = reply.initFiles(static_cast<uint32_t>(page.size()));
+  for (uint32_t i = 0; i < files.size(); ++i) {
+    writeFileInUse(page[i], files[i]);
+    files[i].setWriting(leases_.held(SessionId{args.getSession()}, page[i].ino) ==
+                        LeaseMode::kWrite);
+  }
+  return out;
+}
+
+// Gives a client that is about to be evicted the chance to store its buffered data. The loss of a
+// file that is already closed could not be reported to any program.
+Task<Result<void>> Server::recallWrites(SessionId session, Caller& caller) {
+  std::vector<InodeId> written;
+  for (InodeId ino : leases_.table().written())
+    if (leases_.held(session, ino) == LeaseMode::kWrite) written.push_back(ino);
+  for (InodeId ino : written) leases_.recallWriter(ino);
+  const TimePoint deadline = env_.reactor.now() + options_.clientLease;
+  while (!leases_.table().owedBy(session).empty() && env_.reactor.now() < deadline)
+    if (caller.gone() || co_await stopped_.waitFor(kEvictionPoll))
+      co_return fail(Errc::kUnavailable, "the connection is gone");
+  co_return Result<void>{};
+}
+
+// tick() ends a refused session as soon as its client has stopped trusting its leases.
+Task<Result<void>> Server::evict(SessionId session, Caller& caller) {
+  env_.log.warning("an administrator evicts a client", {{"session", session.value}});
+  sessions_.refuse(session);
+  while (sessions_.alive(session))
+    if (caller.gone() || co_await stopped_.waitFor(kEvictionPoll))
+      co_return fail(Errc::kUnavailable, "the connection is gone");
+  co_return Result<void>{};
+}
+
+}  // namespace cairn::mds
