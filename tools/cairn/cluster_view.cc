@@ -48,7 +48,8 @@ ClusterView ClusterView::read(schema::StatusReply::Reader r) {
   for (auto c : r.getClients())
     v.clients.push_back({c.getId(), text(c.getAddr()), text(c.getMount()), text(c.getHost()),
                          c.getPid(), c.getLeases(), Activity::read(c.getActivity()),
-                         c.hasActivity()});
+                         c.hasActivity(), KeyId{c.getKey()}, c.getOpenFiles(), c.getLocks(),
+                         c.getSilentMs()});
   for (auto o : r.getOsds()) v.osdActivity[OsdId(o.getOsd())] = Activity::read(o.getActivity());
   for (auto p : r.getProblems()) v.problems.push_back(text(p));
   for (auto n : r.getNotices()) v.notices.push_back(text(n));
@@ -142,6 +143,7 @@ nlohmann::json ClusterView::json() const {
          {"disk_key", textOrNull(osdActivity.contains(id) ? osdActivity.at(id).diskKey : "")},
          {"up", o.up},
          {"in", o.in},
+         {"maintenance_ends", timeOrNull(o.maintenanceEndsNs)},
          {"weight", o.weight / 65536.0},
          {"bytes_used", o.bytesUsed},
          {"bytes_total", o.bytesTotal},
@@ -169,7 +171,13 @@ nlohmann::json ClusterView::json() const {
                             {"unavailable", p.pgs.unavailable}}}});
   j["clients"] = json::array();
   for (const auto& c : clients) {
+    const ClientKey* key = map.keys.find(c.key);
     j["clients"].push_back({{"id", c.id},
+                            {"host", c.host},
+                            {"key", key == nullptr ? json(nullptr) : json(key->name)},
+                            {"open_files", c.openFiles},
+                            {"locks", c.locks},
+                            {"silent_ms", c.silentMs},
                             {"addr", c.addr},
                             {"pid", pidHere(c.host, c.pid)},
                             {"leases", c.leases},

@@ -47,6 +47,8 @@ struct ClusterView {
     uint32_t pid = 0, leases = 0;
     Activity activity;
     bool heard = false;  // true if the MDS has heard from this client since the MDS started
+    KeyId key = {};      // 0: the cluster's key
+    uint32_t openFiles = 0, locks = 0, silentMs = 0;
   };
   struct Tierd {
     std::string host, version;

@@ -114,6 +114,7 @@ void addTopCommand(CLI::App& app, int& exitCode);
 void addWebCommand(CLI::App& app, int& exitCode);
 void addDfCommand(CLI::App& app, int& exitCode);
 void addOsdCommand(CLI::App& app, int& exitCode);
+void addClientCommand(CLI::App& app, int& exitCode);
 void addPoolCommand(CLI::App& app, int& exitCode);
 void addLayoutCommand(CLI::App& app, int& exitCode);
 void addStatCommand(CLI::App& app, int& exitCode);
@@ -131,5 +132,7 @@ void addViewCommand(CLI::App& app, int& exitCode);
 // The main function of `mount.cairn SOURCE DIR [-sfnv] [-o OPTIONS] [-t TYPE]`. This is the form
 // in which mount(8) calls a helper program.
 int mountHelperMain(int argc, char** argv);
+// The main function of `umount.fuse.cairn DIR [OPTION...]`, which umount(8) calls.
+int unmountHelperMain(int argc, char** argv);
 
 }  // namespace cairn::tools

@@ -1,4 +1,4 @@
-// cairn: the command line of Cairn. Called as mount.cairn it is the helper of mount(8).
+// cairn: the command line of Cairn. Under other names it is the helper of mount(8) and umount(8).
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
@@ -62,6 +62,7 @@ int main(int argc, char** argv) {
   addWebCommand(app, exitCode);
   addDfCommand(app, exitCode);
   addOsdCommand(app, exitCode);
+  addClientCommand(app, exitCode);
   addPoolCommand(app, exitCode);
   addLayoutCommand(app, exitCode);
   addStatCommand(app, exitCode);

@@ -19,6 +19,7 @@ namespace cairn::tools {
 
 void addOsdAdminCommands(CLI::App& osd, int& exitCode);
 void addOsdAddCommand(CLI::App& osd, int& exitCode);
+void addOsdMaintenanceCommand(CLI::App& osd, int& exitCode);
 
 namespace {
 
@@ -299,7 +300,11 @@ std::vector<std::string> adviceLines(const ClusterView& v) {
 }
 
 std::string osdStateText(const OsdEntry& o) {
-  return std::string(o.up ? "up" : "down") + (o.in ? ", in" : o.autoOut ? ", lost" : ", out");
+  return std::string(o.up ? "up" : "down") +
+         (o.in        ? ", in"
+          : o.autoOut ? ", lost"
+                      : ", out") +
+         (o.inMaintenance() ? ", maintenance" : "");
 }
 
 nlohmann::json dfJson(const ClusterView& v) {
@@ -357,6 +362,7 @@ void addOsdCommand(CLI::App& app, int& exitCode) {
   osd->require_subcommand(1);
   addOsdAdminCommands(*osd, exitCode);
   addOsdAddCommand(*osd, exitCode);
+  addOsdMaintenanceCommand(*osd, exitCode);
   auto* ls = osd->add_subcommand("ls", "List them");
   auto o = addShowOptions(*ls);
   ls->callback([o, &exitCode] {
