@@ -19,8 +19,8 @@ foreach daemon : ['cairn-gateway', 'cairn-mds', 'cairn-osd', 'cairn-nbd', 'cairn
 endforeach
 
 # mount(8) looks in /sbin for the helper of a type: of "cairn", and of "fuse.cairn", which is what the
-# kernel calls it once it is mounted (`mount -o remount`). `cairn` sees by its name what it is to do.
-foreach name : ['mount.cairn', 'mount.fuse.cairn']
+# kernel calls it once it is mounted (`mount -o remount`, `umount`). `cairn` sees by its name what it is to do.
+foreach name : ['mount.cairn', 'mount.fuse.cairn', 'umount.fuse.cairn']
   install_symlink(name, install_dir: get_option('sbindir'),
     pointing_to: '../' + get_option('bindir') / 'cairn')
   # It does not look in /usr/local.

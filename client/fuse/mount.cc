@@ -307,7 +307,10 @@ Task<Result<void>> runMount(Env& env, UringReactor& reactor, MountOptions option
       scope.spawn(watch.run());
       ending.watch(edge, given);
       onMounted();
-      co_await edge.serve([&ending] { ending.limitWait(); });
+      co_await edge.serve([&] {
+        options.onUnmounted();
+        ending.limitWait();
+      });
       closed = edge.unreleased();
       watch.end();
       co_await scope.join();

@@ -26,6 +26,8 @@ struct MountOptions {
   // supplementaryGroups() (asker.h).
   using GroupsOf = std::optional<std::vector<uint32_t>> (*)(const Caller&);
   std::function<std::unique_ptr<Filesystem>(Env&, std::unique_ptr<Filesystem>, GroupsOf)> inFront;
+  // Called when the kernel has ended the mount, before buffered data is stored.
+  std::function<void()> onUnmounted = [] {};
 };
 
 // Checks that `directory` is a directory and not already a Cairn mount, and that /dev/fuse works.

@@ -46,6 +46,7 @@ int main(int argc, char** argv) {
   name = name.substr(name.rfind('/') + 1);
   // mount(8) derives the second name from the type of an existing mount.
   if (name == "mount.cairn" || name == "mount.fuse.cairn") return mountHelperMain(argc, argv);
+  if (name == "umount.fuse.cairn") return unmountHelperMain(argc, argv);
 
   CLI::App app("Cairn: a distributed filesystem that people mount and trust with their data",
                "cairn");

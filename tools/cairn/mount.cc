@@ -30,6 +30,7 @@
 #include "common/metrics/metrics.h"
 #include "common/net/uring_network.h"
 #include "tools/cairn/command.h"
+#include "tools/cairn/exit_note.h"
 
 namespace cairn::tools {
 
@@ -137,8 +138,14 @@ Task<Result<void>> serveMount(Env& env, UringReactor& reactor, client::MountOpti
   Event stop(reactor);
   TaskScope scope(reactor);
   scope.spawn(stopOnSignal(reactor, stop, serving));
-  auto outcome = co_await client::runMount(env, reactor, std::move(options), stop,
-                                           [&env, &serving] { detach(env, serving); });
+  ExitNote note;
+  options.onUnmounted = [&note] { note.unmounted(); };
+  auto outcome = co_await client::runMount(env, reactor, options, stop, [&] {
+    if (auto made = note.create(client::deviceOf(options.directory)); !made)
+      env.log.warning("umount will not wait for this mount", {{"reason", made.error().text()}});
+    detach(env, serving);
+  });
+  note.finish(outcome);
   reactor.closeSignals();
   co_await scope.join();
   co_return outcome;
