@@ -1,6 +1,7 @@
 subdir('csi')
-subdir('nbd')
+subdir('tls')
 subdir('gateway')
+subdir('nbd')
 subdir('tierd')
 
 # The commands wait for servers most of the time, and -O3 would almost double their compilation.

@@ -10,8 +10,8 @@
 #include "tools/cairn/web/monitor.h"
 #include "tools/cairn/web/routes.h"
 #include "tools/gateway/http_server.h"
-#include "tools/gateway/https.h"
 #include "tools/gateway/token.h"
+#include "tools/tls/acceptor.h"
 
 namespace cairn::tools {
 
@@ -27,7 +27,7 @@ struct WebPlan {
   Endpoint at;
   std::vector<Endpoint> servers;
   web::Access access;
-  std::optional<gateway::Https> tls;
+  std::optional<tls::Acceptor> tls;
 };
 
 Result<WebPlan> planWeb(const WebOptions& o) {
@@ -44,7 +44,7 @@ Result<WebPlan> planWeb(const WebOptions& o) {
   TRY(servers);
   plan.servers = std::move(*servers);
   if (o.certificate) {
-    auto tls = gateway::Https::load(*o.certificate, *o.privateKey);
+    auto tls = tls::Acceptor::withCertificate({*o.certificate, *o.privateKey});
     TRY(tls);
     plan.tls = std::move(*tls);
   }

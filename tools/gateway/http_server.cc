@@ -5,7 +5,7 @@
 #include <algorithm>
 
 #include "common/logging/log.h"
-#include "tools/gateway/https.h"
+#include "tools/tls/acceptor.h"
 
 namespace cairn::gateway {
 
@@ -74,7 +74,7 @@ HttpServer::Handler wholeBodies(Reactor& reactor, WholeBodyHooks hooks) {
              HttpConnection& http) { return serveWhole(http, hooks, *memory); };
 }
 
-HttpServer::HttpServer(const Env& env, Endpoint at, Handler handler, Https* https)
+HttpServer::HttpServer(const Env& env, Endpoint at, Handler handler, tls::Acceptor* https)
     : env_(env),
       at_(std::move(at)),
       handler_(std::move(handler)),
@@ -125,8 +125,11 @@ Task<void> HttpServer::acceptLoop() {
     if (stream) {
       co_await makeRoom();
       ++accepted_;
-      if (https_) refreshCertificate();
-      tasks_.spawn(serve(https_ ? https_->accept(std::move(*stream)) : std::move(*stream)));
+      if (https_) {
+        refreshCertificate();
+        *stream = https_->accept(env_.reactor, std::move(*stream));
+      }
+      tasks_.spawn(serve(std::move(*stream)));
       continue;
     }
     if (stream.error().code == Errc::kCanceled) co_return;

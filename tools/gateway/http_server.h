@@ -13,9 +13,11 @@
 #include "common/reactor/sync.h"
 #include "tools/gateway/http_connection.h"
 
-namespace cairn::gateway {
+namespace cairn::tls {
+class Acceptor;
+}
 
-class Https;
+namespace cairn::gateway {
 
 // True if `host` is "localhost" or a loopback address. Other names are not looked up.
 bool isLoopback(const std::string& host);
@@ -26,7 +28,7 @@ class HttpServer {
   using Handler = std::function<Task<void>(HttpConnection&)>;
   // If `https` is given, all connections use TLS. `https` and the objects that `env` refers to must
   // outlive the server.
-  HttpServer(const Env& env, Endpoint at, Handler handler, Https* https = nullptr);
+  HttpServer(const Env& env, Endpoint at, Handler handler, tls::Acceptor* https = nullptr);
   ~HttpServer();
   HttpServer(const HttpServer&) = delete;
   HttpServer& operator=(const HttpServer&) = delete;
@@ -46,7 +48,7 @@ class HttpServer {
   Env env_;
   const Endpoint at_;
   const Handler handler_;
-  Https* const https_;
+  tls::Acceptor* const https_;
   std::string certificateProblem_;  // already logged
   std::unique_ptr<Listener> listener_;
   Lobby lobby_;

@@ -1,12 +1,12 @@
 // cairn-gateway: views over HTTP and for Redis clients, and files over S3. See cairn-gateway(8).
 #include "common/daemon/daemon.h"
 #include "common/logging/log.h"
-#include "tools/gateway/https.h"
 #include "tools/gateway/last_session.h"
 #include "tools/gateway/redis_server.h"
 #include "tools/gateway/s3/service.h"
 #include "tools/gateway/service.h"
 #include "tools/gateway/token.h"
+#include "tools/tls/acceptor.h"
 
 namespace cairn::gateway {
 namespace {
@@ -19,7 +19,7 @@ struct Plan {
   s3::Service::Options s3;
   Duration s3SweepPause{};
   std::optional<s3::Credentials> s3Keys;
-  std::optional<Https> s3Tls;
+  std::optional<tls::Acceptor> s3Tls;
   std::string sessionFile;
 };
 
@@ -63,8 +63,8 @@ Result<void> planS3(Env& env, const Config& config, Plan& plan) {
   if (config.isSet("gateway.s3_certificate") || config.isSet("gateway.s3_private_key")) {
     TRY(config.require("gateway.s3_certificate"));
     TRY(config.require("gateway.s3_private_key"));
-    auto tls =
-        Https::load(config.text("gateway.s3_certificate"), config.text("gateway.s3_private_key"));
+    auto tls = tls::Acceptor::withCertificate(
+        {config.text("gateway.s3_certificate"), config.text("gateway.s3_private_key")});
     TRY(tls);
     plan.s3.tls = true;
     plan.s3Tls = std::move(*tls);

@@ -1,0 +1,52 @@
+// The credentials of a TLS server, read from files. One reactor thread; reading the files blocks.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "tools/tls/server_stream.h"
+
+namespace cairn::tls {
+
+// User -> the bytes of its pre-shared key.
+using SharedKeys = std::map<std::string, std::string, std::less<>>;
+inline constexpr size_t kMaxUserBytes = 128, kMaxKeyBytes = 256;
+
+// Paths of PEM files.
+struct CertificateFiles {
+  std::string certificates, privateKey;
+  // If given, each client must show a certificate that one of these authorities has issued.
+  std::string clientAuthorities = {};
+  // The revocation lists of those authorities. The file need not exist.
+  std::string revoked = {};
+};
+
+class Acceptor {
+ public:
+  // Errors: kInvalid; the message names the file.
+  static Result<Acceptor> withCertificate(CertificateFiles files);
+  // Each client must have one of the keys that `read` finds in `file`. Errors: those of `read`.
+  static Result<Acceptor> withSharedKeys(std::string file,
+                                         Result<SharedKeys> (*read)(const std::string& file));
+
+  // Reads the files again if one has changed, so that new credentials need no restart. If the files
+  // are invalid, the previous credentials stay in use. The next call tries again.
+  Result<void> refresh();
+  [[nodiscard]] std::unique_ptr<ServerStream> accept(Reactor& reactor,
+                                                     std::unique_ptr<Stream> below) const;
+
+ private:
+  using Context = std::shared_ptr<ssl_ctx_st>;
+  static Result<Acceptor> make(std::vector<std::string> files,
+                               std::function<Result<Context>()> load);
+
+  std::vector<std::string> files_;
+  std::function<Result<Context>()> load_;
+  std::string stamps_;  // of the files, from before `context_` was read from them
+  Context context_;
+};
+
+}  // namespace cairn::tls
