@@ -274,9 +274,17 @@ constexpr Setting kNbd[] = {
      "socket.",
      Unit::kPath, ""},
     {"nbd.listen",
-     "Address and port where clients are served instead of on the socket. It must be local to this "
-     "machine. Every user of the machine can then read and write the volume.",
+     "Address and port where clients are served instead of on the socket. Without TLS it must be a "
+     "loopback address, and every user of the machine can read and write the volume.",
      Unit::kEndpoint, ""},
+    {"nbd.tls_psk",
+     "File with lines USER:KEY, as psktool(1) writes them. Clients must use TLS, and have one of "
+     "these keys.",
+     Unit::kPath, ""},
+    {"nbd.tls_certificates",
+     "Directory with ca-cert.pem, server-cert.pem, server-key.pem and optionally ca-crl.pem. "
+     "Clients must use TLS, and show a certificate of that authority.",
+     Unit::kPath, ""},
     {"nbd.read_only",
      "Clients cannot change the volume. Several hosts may export it read-only at once.",
      Unit::kBool, "false"},

@@ -12,6 +12,7 @@
 
 #include "common/base/assert.h"
 #include "common/net/socket_address.h"
+#include "common/net/stream_socket.h"
 
 namespace cairn {
 
@@ -149,6 +150,7 @@ class UringStream final : public Stream {
 
   [[nodiscard]] std::string peer() const override { return peer_; }
   [[nodiscard]] std::string local() const override { return addressOf(fd_, &::getsockname); }
+  [[nodiscard]] int socket() const { return fd_; }
 
  private:
   [[nodiscard]] std::unexpected<Error> canceled() const {
@@ -290,6 +292,11 @@ Error connectError(const std::string& what, int err) {
 }
 
 }  // namespace
+
+int socketOf(const Stream& stream) {
+  const auto* real = dynamic_cast<const UringStream*>(&stream);
+  return real != nullptr ? real->socket() : -1;
+}
 
 Task<Result<std::unique_ptr<Stream>>> UringNetwork::connect(Endpoint to, Duration timeout) {
   if (to.port == 0)

@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "common/logging/log.h"
+#include "tools/nbd/deadline.h"
+#include "tools/nbd/receipt.h"
 
 namespace cairn::nbd {
 
@@ -49,6 +51,7 @@ struct Connection::Request {
   uint64_t cookie = 0, offset = 0;
   uint32_t length = 0;
   uint64_t charge = 0;
+  uint64_t arrivals = 0;  // the server's count when the request was read
   Buffer data;
 
   [[nodiscard]] bool changes() const {
@@ -64,15 +67,20 @@ struct Connection::Reply {
   std::vector<Buffer> data;
 };
 
-Connection::Connection(Env& env, Volume& volume, Stream& stream, Export what,
+Connection::Connection(Env& env, Volume& volume, Stream& stream, const Secured* secured,
+                       Export what, const uint64_t& arrivals,
                        std::function<Task<void>(const Connection&)> beforeServing)
     : env_(env),
       volume_(volume),
       stream_(stream),
+      secured_(secured),
       export_(std::move(what)),
       beforeServing_(std::move(beforeServing)),
       in_(stream, env.buffers),
       room_(env.reactor, kRoom),
+      remote_(secured != nullptr && isTcp(secured->socket)),
+      arrivals_(arrivals),
+      asking_(env.reactor),
       scope_(env.reactor) {
   ops_.fill(&env.metrics.op("unknown"));
   for (const auto& [command, name] : {std::pair{Command::kRead, "read"},
@@ -99,7 +107,8 @@ void Connection::finish() {
 Task<void> Connection::run() {
   auto size = co_await volume_.size();
   export_.size = size.value_or(0);
-  Handshake handshake(export_);
+  Handshake handshake =
+      secured_ ? Handshake::insideTls(export_, secured_->noZeroes) : Handshake(export_);
   Result<bool> agreed = false;
   if (size) agreed = co_await negotiate(handshake);
   if (agreed && *agreed) {
@@ -117,6 +126,10 @@ Task<void> Connection::run() {
       env_.log.error("a client was disconnected", {{"reason", reader.error().text()}});
     }
   }
+  if (secured_ && !over_) {
+    const Deadline deadline(env_.reactor, stream_);
+    co_await secured_->stream->sayGoodbye();
+  }
   shutdown();
 }
 
@@ -128,12 +141,20 @@ Task<Result<void>> Connection::sendText(const std::string& text) {
 
 // Returns true if the transmission phase begins.
 Task<Result<bool>> Connection::negotiate(Handshake& handshake) {
-  CO_TRY(co_await sendText(Handshake::greeting()));
+  std::optional<Deadline> deadline;
+  if (secured_)
+    deadline.emplace(env_.reactor, stream_);
+  else
+    CO_TRY(co_await sendText(Handshake::greeting()));
   while (handshake.state() == Handshake::State::kNegotiating) {
     Buffer bytes = env_.buffers.get(handshake.wants());
     CO_TRY(co_await in_.fill(bytes.bytes()));
     const std::string answer = handshake.take(bytes.bytes());
-    if (handshake.state() == Handshake::State::kServing) co_await beforeServing_(*this);
+    if (handshake.state() == Handshake::State::kServing) {
+      deadline.reset();
+      co_await beforeServing_(*this);
+      openAt_ = arrivals_;
+    }
     if (over_) co_return false;
     CO_TRY(co_await sendText(answer));
   }
@@ -168,6 +189,7 @@ Task<Result<void>> Connection::transmit() {
     // Tasks start in spawn order across all connections, so requests take the volume's order() lock
     // in the order in which they were read.
     ++begun_;
+    r.arrivals = arrivals_;
     scope_.spawn(handle(std::move(r)));
   }
 }
@@ -191,6 +213,35 @@ Task<void> Connection::handle(Request r) {
   if (--begun_ == 0 && over_) stream_.shutdown();
 }
 
+// True if the client had this connection open after that many arrivals. None of those clients is
+// then its successor. See "Order over TCP" in README.md.
+Task<bool> Connection::stillOpen(uint64_t arrivals) {
+  const auto alone = co_await asking_.lock();
+  if (openAt_ >= arrivals) co_return true;
+  if (over_) co_return false;
+  const uint64_t now = arrivals_;
+  scope_.spawn(sendFirstByte());  // runs after awaitReceipt() has started
+  const auto receipt = co_await awaitReceipt(env_.reactor, secured_->socket);
+  if (receipt) {
+    openAt_ = now;
+  } else if (!over_) {
+    env_.log.warning("the late writes of an older connection were dropped",
+                     {{"peer", stream_.peer()}, {"reason", receipt.error().message}});
+    shutdown();
+  }
+  co_return receipt.has_value();
+}
+
+// NBD has no ping. But a reply is due, and all replies of this connection begin with the same byte.
+// If that byte is out already, the rest of its reply will bring the receipt.
+Task<void> Connection::sendFirstByte() {
+  if (std::exchange(firstByteSent_, true)) co_return;
+  Reply start;
+  append(start.head, structured_ ? kStructuredReplyMagic : kSimpleReplyMagic);
+  start.head.resize(1);
+  co_await send(std::move(start));
+}
+
 Task<void> Connection::answer(Request r) {
   Reply reply;
   reply.charge = r.charge;
@@ -202,6 +253,10 @@ Task<void> Connection::answer(Request r) {
     RangeLock::Guard order;
     if (r.changes() && r.length != 0)
       order = co_await volume_.order().lock(r.offset, r.end(), true);
+    if (remote_ && r.changes() && r.arrivals > openAt_ && !co_await stillOpen(r.arrivals)) {
+      room_.release(r.charge);
+      co_return;
+    }
     done = co_await perform(r, reply);
   }
   timer->done(done);
@@ -229,11 +284,14 @@ Task<void> Connection::answer(Request r) {
       append(reply.head, status);
       append(reply.head, r.cookie);
     }
+  } else if (reply.head.empty() && remote_ && structured_) {  // see sendFirstByte()
+    reply.head = structuredHead(Chunk::kNone, r.cookie, 0);
   } else if (reply.head.empty()) {
     append(reply.head, kSimpleReplyMagic);
     append(reply.head, Status::kOk);
     append(reply.head, r.cookie);
   }
+  if (std::exchange(firstByteSent_, false)) reply.head.erase(0, 1);
   co_await send(std::move(reply));
 }
 

@@ -1,6 +1,6 @@
 // Serves the connection of one NBD client. After the negotiation, requests run concurrently, and
-// their replies may be sent in any order. One reactor thread. The volume and the stream must
-// outlive run().
+// their replies may be sent in any order. One reactor thread. The constructor's references
+// must outlive run().
 #pragma once
 
 #include <array>
@@ -10,6 +10,7 @@
 
 #include "common/metrics/metrics.h"
 #include "common/net/stream_reader.h"
+#include "tools/nbd/gate.h"
 #include "tools/nbd/handshake.h"
 #include "tools/nbd/volume.h"
 
@@ -19,9 +20,10 @@ class Connection {
  public:
   // `what.size` is ignored; run() gets the size from the volume. run() awaits `beforeServing` just
   // before it sends the last reply of the negotiation. That reply allows the client to send
-  // requests.
-  Connection(Env& env, Volume& volume, Stream& stream, Export what,
-             std::function<Task<void>(const Connection&)> beforeServing);
+  // requests. `secured`: null, or the result of the Gate, whose stream `stream` then is.
+  // `arrivals` must grow with each call of `beforeServing`, by any connection.
+  Connection(Env& env, Volume& volume, Stream& stream, const Secured* secured, Export what,
+             const uint64_t& arrivals, std::function<Task<void>(const Connection&)> beforeServing);
   ~Connection();
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;
@@ -43,6 +45,8 @@ class Connection {
   Task<Result<void>> transmit();
   Task<void> handle(Request request);
   Task<void> answer(Request request);
+  Task<bool> stillOpen(uint64_t arrivals);
+  Task<void> sendFirstByte();
   Task<Result<void>> perform(Request& request, Reply& reply);
   [[nodiscard]] Result<void> check(const Request& request) const;
   Task<void> send(Reply reply);
@@ -51,6 +55,7 @@ class Connection {
   Env& env_;
   Volume& volume_;
   Stream& stream_;
+  const Secured* const secured_;
   Export export_;
   const std::function<Task<void>(const Connection&)> beforeServing_;
   std::array<OpMetrics*, 9> ops_;  // by Command; the last is for all higher numbers
@@ -62,6 +67,14 @@ class Connection {
   Semaphore room_;    // limits the bytes of requests and of unsent replies
   std::deque<Reply> outgoing_;
   bool sending_ = false;
+
+  // For stillOpen(), which only TLS over TCP uses.
+  const bool remote_;
+  const uint64_t& arrivals_;
+  uint64_t openAt_ = 0;  // the client had not closed this connection at that count of arrivals
+  AsyncMutex asking_;
+  bool firstByteSent_ = false;  // of the next reply
+
   TaskScope scope_;
 };
 

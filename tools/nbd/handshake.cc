@@ -7,6 +7,21 @@ constexpr uint32_t kMaxOptionBytes = 64 * kKiB;
 constexpr uint32_t kMinimumBlock = 1, kPreferredBlock = 4096;
 }  // namespace
 
+Handshake Handshake::beforeTls() {
+  Handshake handshake(Export{});
+  handshake.tls_ = Tls::kRequired;
+  return handshake;
+}
+
+Handshake Handshake::insideTls(Export what, bool noZeroes) {
+  Handshake handshake(std::move(what));
+  handshake.tls_ = Tls::kStarted;
+  handshake.noZeroes_ = noZeroes;
+  handshake.step_ = Step::kHeader;
+  handshake.wants_ = 16;
+  return handshake;
+}
+
 std::string Handshake::greeting() {
   std::string out;
   append(out, kServerMagic);
@@ -20,7 +35,8 @@ std::string Handshake::take(Bytes bytes) {
   switch (step_) {
     case Step::kFlags: {
       const auto flags = in.take<uint32_t>();
-      if ((flags & ~uint32_t{kFixedNewstyle | kNoZeroes}) != 0) {
+      if ((flags & ~uint32_t{kFixedNewstyle | kNoZeroes}) != 0 ||
+          (tls_ == Tls::kRequired && (flags & kFixedNewstyle) == 0)) {
         state_ = State::kEnded;
         return {};
       }
@@ -59,8 +75,29 @@ std::string Handshake::reply(OptionReply type, std::string_view data) const {
   return out.append(data);
 }
 
-std::string Handshake::answer(Bytes data) {
+std::string Handshake::answerBeforeTls(Bytes data) {
   switch (static_cast<Option>(option_)) {
+    case Option::kStartTls:
+      if (!data.empty()) return reply(OptionReply::kInvalid, "this option has no data");
+      state_ = State::kStartingTls;
+      return reply(OptionReply::kAck);
+    case Option::kAbort:
+      state_ = State::kEnded;
+      return reply(OptionReply::kAck);
+    case Option::kExportName:  // has no error reply
+      state_ = State::kEnded;
+      return {};
+    default:
+      return reply(OptionReply::kTlsRequired, "this server requires TLS");
+  }
+}
+
+std::string Handshake::answer(Bytes data) {
+  if (tls_ == Tls::kRequired) return answerBeforeTls(data);
+  switch (static_cast<Option>(option_)) {
+    case Option::kStartTls:
+      if (tls_ == Tls::kNone) break;
+      return reply(OptionReply::kInvalid, "TLS has been started already");
     case Option::kExportName:
       return exportName(data);
     case Option::kAbort:

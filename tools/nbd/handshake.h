@@ -4,6 +4,9 @@
 //
 //   Handshake h(export);  send(h.greeting());
 //   while (h.state() == kNegotiating) { read h.wants() bytes; send(h.take(bytes)); }
+//
+// With TLS (the protocol's FORCEDTLS mode) there are two objects: beforeTls(), then insideTls().
+// The first does not know the export. The second knows nothing that was asked in plain text.
 #pragma once
 
 #include <string>
@@ -22,9 +25,13 @@ class Handshake {
  public:
   // kServing: the negotiation has succeeded. The transmission phase starts once the caller has
   // sent the result of the last take().
-  enum class State : uint8_t { kNegotiating, kServing, kEnded };
+  // kStartingTls: likewise, but the TLS handshake starts.
+  enum class State : uint8_t { kNegotiating, kServing, kStartingTls, kEnded };
 
   explicit Handshake(Export what) : export_(std::move(what)) {}
+  static Handshake beforeTls();
+  // Begins with an option: the greeting and the client's flags are not repeated.
+  static Handshake insideTls(Export what, bool noZeroes);
 
   [[nodiscard]] static std::string greeting();
   [[nodiscard]] State state() const { return state_; }
@@ -33,6 +40,7 @@ class Handshake {
   // Requires: exactly wants() bytes. Returns the reply, which may be empty.
   std::string take(Bytes bytes);
 
+  [[nodiscard]] bool noZeroes() const { return noZeroes_; }
   // Whether the client negotiated structured replies. Valid in kServing.
   [[nodiscard]] bool structured() const { return structured_; }
   // Whether the client negotiated the metadata context "base:allocation". Valid in kServing.
@@ -40,7 +48,9 @@ class Handshake {
 
  private:
   enum class Step : uint8_t { kFlags, kHeader, kData };
+  enum class Tls : uint8_t { kNone, kRequired, kStarted };
   std::string answer(Bytes data);
+  std::string answerBeforeTls(Bytes data);
   std::string exportName(Bytes data);
   std::string infoOrGo(Bytes data);
   std::string metaContext(Bytes data);
@@ -52,6 +62,7 @@ class Handshake {
 
   const Export export_;
   State state_ = State::kNegotiating;
+  Tls tls_ = Tls::kNone;
   Step step_ = Step::kFlags;
   size_t wants_ = 4;
   uint32_t option_ = 0;

@@ -36,6 +36,13 @@ bool isLoopback(const Endpoint& at) {
   return ip >> 24 == IN_LOOPBACKNET;
 }
 
+std::optional<Endpoint> tcpAddressOf(int fd) {
+  SocketAddress a;
+  a.length = sizeof a.storage;
+  if (::getsockname(fd, a.get(), &a.length) != 0 || a.endpoint().host.empty()) return std::nullopt;
+  return a.endpoint();
+}
+
 // The socket of an earlier run is replaced, but no other file.
 Result<void> checkReplaceable(const std::string& path) {
   if (struct stat st{}; ::lstat(path.c_str(), &st) != 0 || S_ISSOCK(st.st_mode)) return {};
@@ -66,24 +73,27 @@ Result<int> listenUnix(const std::string& path) {
 
 }  // namespace
 
-Result<std::unique_ptr<Door>> Door::open(UringNetwork& network, const Config& config) {
+Result<std::unique_ptr<Door>> Door::open(UringNetwork& network, const Config& config, bool tls) {
   std::unique_ptr<Door> door(new Door);
   const std::string &path = config.text("nbd.socket"), &listen = config.text("nbd.listen");
   if (wasPassedSocket()) {
     door->name_ = path.empty() ? "a socket of the service manager" : "unix:" + path;
+    door->address_ = tcpAddressOf(kFirstPassed);
     door->listener_ = network.adopt(kFirstPassed, door->name_);
   } else if (!listen.empty()) {
     auto at = parseEndpoint(listen);
     TRY(at);
-    if (!isLoopback(*at))
+    if (!tls && !isLoopback(*at))
       return fail(Errc::kInvalid,
                   "nbd.listen = " + listen +
-                      ": other machines reach this address, and NBD has no access control here; "
-                      "choose 127.0.0.1:PORT, and run cairn-nbd on each machine that needs it");
+                      ": other machines reach this address, and NBD without TLS has no access "
+                      "control; set nbd.tls_psk or nbd.tls_certificates (cairn volume export: "
+                      "--tls-psk or --tls-certificates), or choose 127.0.0.1:PORT");
     auto listener = network.listen(*at);
     TRY(listener);
     door->listener_ = std::move(*listener);
-    door->name_ = Endpoint{at->host, door->listener_->port()}.text();
+    door->address_ = Endpoint{at->host, door->listener_->port()};
+    door->name_ = door->address_->text();
   } else {
     TRY(config.require("nbd.socket"));
     const std::string hidden = path + ".new";
@@ -97,6 +107,10 @@ Result<std::unique_ptr<Door>> Door::open(UringNetwork& network, const Config& co
     door->listener_ = network.adopt(*fd, door->name_);
   }
   return door;
+}
+
+bool Door::reachable() const {
+  return address_ && !isLoopback(*address_);
 }
 
 Result<void> Door::show() {

@@ -5,8 +5,10 @@
 
 #include "common/daemon/daemon.h"
 #include "common/logging/log.h"
+#include "tools/nbd/credentials.h"
 #include "tools/nbd/listen.h"
 #include "tools/nbd/server.h"
+#include "tools/nbd/uri.h"
 
 namespace cairn::nbd {
 namespace {
@@ -44,13 +46,23 @@ Task<Result<int>> serve(Daemon& daemon, bool takeOver) {
   auto options = volumeOptions(config);
   CO_TRY(options);
   options->takeOver = takeOver;
+  auto tls = loadCredentials(config.text("nbd.tls_psk"), config.text("nbd.tls_certificates"));
+  CO_TRY(tls);
   // runDaemon() makes the real network.
-  auto door = Door::open(static_cast<UringNetwork&>(daemon.env().network), config);
+  auto door =
+      Door::open(static_cast<UringNetwork&>(daemon.env().network), config, tls->has_value());
   CO_TRY(door);
+  // Only an inherited socket gets here. Its unit may limit the peers, which this daemon cannot see.
+  if (!*tls && (*door)->reachable())
+    daemon.env().log.warning("every machine that reaches the socket can read and write the volume",
+                             {{"address", (*door)->address()->text()},
+                              {"remedy", "set nbd.tls_psk or nbd.tls_certificates"}});
   const std::string& file = options->file;
   const std::string name =
       config.isSet("nbd.name") ? config.text("nbd.name") : file.substr(file.rfind('/') + 1);
-  Server server(daemon.env(), *options, name, (*door)->listener(), daemon.stopping());
+  if (*tls && (*door)->address()) options->uri = tlsUri(*(*door)->address(), name);
+  Server server(daemon.env(), *options, name, (*door)->listener(), std::move(*tls),
+                daemon.stopping());
   daemon.setHealth([&server] { return server.health(); });
   Result<void> shown;
   auto served = co_await server.run([&] {

@@ -14,18 +14,21 @@ constexpr Duration kPatience = 30s;
 }  // namespace
 
 Server::Server(Env& env, VolumeOptions options, std::string name, Listener& listener,
-               Event& stopping)
+               std::optional<tls::Acceptor> tls, Event& stopping)
     : env_(env),
       options_(std::move(options)),
       name_(std::move(name)),
       listener_(listener),
       stopping_(stopping),
       news_(env.reactor),
-      scope_(env.reactor) {}
+      scope_(env.reactor) {
+  if (tls) gate_.emplace(env, std::move(*tls));
+}
 
 Task<void> Server::awaitStop() {
   co_await stopping_.wait();
   listener_.close();
+  if (gate_) gate_->close();
   news_.fire();
 }
 
@@ -98,8 +101,10 @@ Task<void> Server::awaitNone(Event& none) {
 }
 
 // After losing its connection, a client resends the unanswered requests on a new one. Requests from
-// the old connection must not run after those.
+// the old connection must not run after those. If the end of an old connection has not arrived
+// yet, that connection notices the new count of arrivals.
 Task<void> Server::endGone(const Connection& newcomer) {
+  ++arrivals_;
   auto gone = [&](const Connection* c) { return c != &newcomer && c->peerGone(); };
   while (!newcomer.over() && std::ranges::any_of(clients_, gone)) {
     for (Connection* c : clients_)
@@ -117,19 +122,28 @@ Task<void> Server::acceptClients() {
       if (co_await stopping_.waitFor(kRetryEvery)) co_return;
       continue;
     }
-    if (streams_ == kMaxClients) {
-      env_.log.warning("a client was refused", {{"reason", "there are 16 connections"}});
-      continue;
-    }
-    scope_.spawn(serve(std::move(*stream)));
+    scope_.spawn(admit(std::move(*stream)));
   }
 }
 
-Task<void> Server::serve(std::unique_ptr<Stream> stream) {
+Task<void> Server::admit(std::unique_ptr<Stream> stream) {
+  if (!gate_) co_return co_await serve(*stream, nullptr);
+  const auto secured = co_await gate_->admit(std::move(stream));
+  if (!secured) co_return;
+  env_.log.info("a client was admitted",
+                {{"peer", secured->stream->peer()}, {"client", secured->stream->client()}});
+  co_await serve(*secured->stream, &*secured);
+}
+
+Task<void> Server::serve(Stream& stream, const Secured* secured) {
+  if (streams_ == kMaxClients) {
+    env_.log.warning("a client was refused", {{"reason", "there are 16 connections"}});
+    co_return;
+  }
   ++streams_;
   while (!attached_ && !stopping_.isSet()) co_await news_.wait();
   if (attached_) {
-    Connection connection(env_, *volume_, *stream, {name_, 0, options_.readOnly},
+    Connection connection(env_, *volume_, stream, secured, {name_, 0, options_.readOnly}, arrivals_,
                           [this](const Connection& c) { return endGone(c); });
     const auto at = clients_.insert(clients_.end(), &connection);
     co_await connection.run();

@@ -16,8 +16,9 @@ namespace cairn::nbd {
 
 class Server {
  public:
-  // `name`: the name of the export.
-  Server(Env& env, VolumeOptions options, std::string name, Listener& listener, Event& stopping);
+  // `name`: the name of the export. With `tls`, every client must use TLS.
+  Server(Env& env, VolumeOptions options, std::string name, Listener& listener,
+         std::optional<tls::Acceptor> tls, Event& stopping);
   Server(const Server&) = delete;
   Server& operator=(const Server&) = delete;
 
@@ -32,7 +33,8 @@ class Server {
   Task<void> awaitStop();
   Task<Result<void>> serveVolume();
   Task<void> acceptClients();
-  Task<void> serve(std::unique_ptr<Stream> stream);
+  Task<void> admit(std::unique_ptr<Stream> stream);
+  Task<void> serve(Stream& stream, const Secured* secured);
   Task<void> awaitNone(Event& none);
   Task<void> endGone(const Connection& newcomer);
 
@@ -40,12 +42,14 @@ class Server {
   VolumeOptions options_;
   const std::string name_;
   Listener& listener_;
+  std::optional<Gate> gate_;
   Event& stopping_;
   std::unique_ptr<Volume> volume_;
   bool attached_ = false;  // true while the volume is attached; only then are clients served
   std::list<Connection*> clients_;
   size_t streams_ = 0;
-  Pulse news_;  // signals a change of the fields above, or of `stopping`
+  Pulse news_;             // signals a change of the fields above, or of `stopping`
+  uint64_t arrivals_ = 0;  // how many clients have completed the negotiation so far
   TaskScope scope_;
 };
 

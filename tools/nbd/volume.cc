@@ -9,6 +9,7 @@
 #include "common/base/text.h"
 #include "common/logging/log.h"
 #include "tools/nbd/owner.h"
+#include "tools/nbd/uri.h"
 
 namespace cairn::nbd {
 
@@ -56,8 +57,10 @@ Volume::~Volume() = default;
 Task<Result<std::unique_ptr<Volume>>> Volume::attach(Env& env, VolumeOptions options) {
   std::unique_ptr<Volume> volume(new Volume(env, std::move(options)));
   const VolumeOptions& o = volume->options_;
+  const std::string session =
+      "nbd:" + o.file + (o.uri.empty() ? "" : std::string(kBeforeUri) + o.uri);
   auto fs = co_await client::Filesystem::mount(
-      env, o.filesystem, {"nbd:" + o.file, o.host, static_cast<uint32_t>(::getpid())});
+      env, o.filesystem, {session, o.host, static_cast<uint32_t>(::getpid())});
   CO_TRY(fs);
   volume->fs_ = std::move(*fs);
   volume->fs_->onSessionLost = [v = volume.get()] { v->lose(); };

@@ -24,6 +24,7 @@ struct VolumeOptions {
   client::Options filesystem;
   std::string file;  // path in the cluster: "/.volumes/vm1"
   std::string host;
+  std::string uri;  // for clients on other machines, or empty; `cairn volume ls` shows it
   bool readOnly = false;
   bool shared = false;    // if true, several hosts may attach the volume at once (live migration)
   std::string machine;    // id of this machine; no blanks

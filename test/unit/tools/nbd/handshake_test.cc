@@ -11,10 +11,12 @@ namespace {
 
 // A client that sends options and reads the replies one by one.
 struct Talk {
-  explicit Talk(Export what = {"vm1", 40960, false}) : handshake(std::move(what)) {
+  explicit Talk(Export what = {"vm1", 40960, false}) : Talk(Handshake(std::move(what))) {}
+  explicit Talk(Handshake h, uint32_t clientFlags = kFixedNewstyle | kNoZeroes)
+      : handshake(std::move(h)) {
     std::string flags;
-    append(flags, uint32_t{kFixedNewstyle | kNoZeroes});
-    give(flags);
+    append(flags, clientFlags);
+    if (handshake.wants() == flags.size()) give(flags);
   }
   std::string give(const std::string& bytes) {
     REQUIRE(handshake.wants() == bytes.size());
@@ -123,7 +125,7 @@ TEST_CASE("nbd: what is cut off, too long or unknown gets an error and not a gue
   CHECK(t.ask(Option::kGo, text("vm1")).back().type == OptionReply::kInvalid);
   CHECK(t.ask(Option::kGo, goData("vm1") + "x").back().type == OptionReply::kInvalid);
   CHECK(t.ask(Option::kList, "x").back().type == OptionReply::kInvalid);
-  CHECK(t.ask(static_cast<Option>(5)).back().type == OptionReply::kUnsupported);
+  CHECK(t.ask(Option::kStartTls).back().type == OptionReply::kUnsupported);
   CHECK(t.handshake.state() == Handshake::State::kNegotiating);
   CHECK(t.ask(Option::kAbort).back().type == OptionReply::kAck);
   CHECK(t.handshake.state() == Handshake::State::kEnded);
@@ -144,6 +146,35 @@ TEST_CASE("nbd: the oldest way to begin is answered with size, flags and zeros")
   give(head);
   CHECK(give("vm1").size() == 8 + 2 + 124);
   CHECK(h.state() == Handshake::State::kServing);
+}
+
+TEST_CASE("nbd: before TLS, every option but STARTTLS and ABORT is refused") {
+  Talk t(Handshake::beforeTls());
+  for (uint32_t number = 3; number < 13; ++number) {
+    if (static_cast<Option>(number) == Option::kStartTls) continue;
+    const auto answers = t.ask(static_cast<Option>(number), goData(""));
+    REQUIRE(answers.size() == 1);
+    CHECK(answers[0].type == OptionReply::kTlsRequired);
+  }
+  CHECK(t.ask(Option::kStartTls, "x").back().type == OptionReply::kInvalid);
+  CHECK(t.handshake.state() == Handshake::State::kNegotiating);
+  CHECK(t.ask(Option::kStartTls).back().type == OptionReply::kAck);
+  CHECK(t.handshake.state() == Handshake::State::kStartingTls);
+  CHECK(t.handshake.noZeroes());
+}
+
+TEST_CASE("nbd: a client that cannot be told to use TLS is disconnected") {
+  Talk oldest(Handshake::beforeTls());
+  CHECK(oldest.ask(Option::kExportName).empty());
+  CHECK(oldest.handshake.state() == Handshake::State::kEnded);
+  CHECK(Talk(Handshake::beforeTls(), 0).handshake.state() == Handshake::State::kEnded);
+}
+
+TEST_CASE("nbd: inside TLS the negotiation goes on with an option, and TLS starts only once") {
+  Talk t(Handshake::insideTls({"vm1", 40960, false}, true));
+  CHECK(t.ask(Option::kStartTls).back().type == OptionReply::kInvalid);
+  CHECK(t.ask(Option::kGo, goData("vm1")).back().type == OptionReply::kAck);
+  CHECK(t.handshake.state() == Handshake::State::kServing);
 }
 
 TEST_CASE("nbd: random bytes end or go on, and never ask for more than 64 KiB") {

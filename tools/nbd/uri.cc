@@ -1,0 +1,18 @@
+#include "tools/nbd/uri.h"
+
+#include "common/base/text.h"
+#include "common/daemon/daemon.h"
+
+namespace cairn::nbd {
+
+Endpoint publicAddress(Endpoint listen) {
+  if (listen.host.find_first_not_of("0.:") == std::string::npos) listen.host = Daemon::hostName();
+  return listen;
+}
+
+std::string tlsUri(const Endpoint& listen, const std::string& name, const std::string& user) {
+  return "nbds://" + (user.empty() ? "" : percentEncoded(user) + "@") +
+         percentEncoded(publicAddress(listen).text(), "[]:") + "/" + percentEncoded(name);
+}
+
+}  // namespace cairn::nbd
