@@ -17,7 +17,7 @@ cairn_sources = files(
   'cairn/key_clients.cc', 'cairn/whole_file.cc',
   'cairn/second_look.cc', 'cairn/snapshot_list.cc', 'cairn/fsck.cc', 'cairn/key.cc', 'cairn/mds.cc', 'cairn/view.cc')
 cairn_sources += files('cairn/quota.cc', 'cairn/quota_owners.cc', 'cairn/quota_report.cc')
-cairn_sources += files('cairn/volume.cc', 'cairn/volume_export.cc')
+cairn_sources += files('cairn/volume.cc', 'cairn/volume_export.cc', 'cairn/volume_use.cc')
 cairn_sources += files('cairn/tier.cc', 'cairn/tier_run.cc', 'cairn/tier_show.cc')
 cairn_sources += files('cairn/trash.cc', 'cairn/trash_files.cc', 'cairn/trash_tree.cc')
 cairn_sources += files('cairn/client.cc', 'cairn/osd_maintenance.cc', 'cairn/exit_note.cc', 'cairn/umount.cc')

@@ -21,6 +21,7 @@
 #include "common/wire/cluster_key.h"
 #include "tools/cairn/cluster_view.h"
 #include "tools/nbd/owner.h"
+#include "tools/nbd/uri.h"
 
 namespace cairn::tools::volume {
 
@@ -337,12 +338,18 @@ Task<Result<void>> list(Session s, const VolumeCommand& o) {
     const Pool* pool = map->pool(e.attr->pool);
     const std::string poolName = pool == nullptr ? "" : pool->name;
     const std::string mount = "nbd:/" + std::string(kDirectory) + "/" + e.name;
+    const std::string withUri = mount + std::string(nbd::kBeforeUri);
     std::string attached = confined ? "?" : "";
     auto owners = confined ? nlohmann::json() : nlohmann::json::array();
     for (const auto& c : view->clients) {
-      if (c.mount != mount) continue;
+      const bool hasUri = c.mount.starts_with(withUri + "nbds://");
+      if (c.mount != mount && !hasUri) continue;
       attached += (attached.empty() ? "" : ", ") + c.host + " (" + std::to_string(c.pid) + ")";
-      owners.push_back({{"host", c.host}, {"pid", c.pid}});
+      owners.push_back({{"host", c.host}, {"pid", c.pid}, {"uri", nullptr}});
+      if (!hasUri) continue;
+      const std::string uri = printable(c.mount.substr(withUri.size()));
+      attached += " at " + uri;
+      owners.back()["uri"] = uri;
     }
     rows.push_back({e.name, formatBytes(e.attr->size), poolName, attached});
     json.push_back(

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "client/core/filesystem.h"
+#include "common/config/config.h"
 #include "tools/cairn/command.h"
 #include "tools/cairn/embedded.h"
 
@@ -17,6 +18,8 @@ inline constexpr std::string_view kDirectory = ".volumes";
 Result<void> checkName(const std::string& name);
 
 void addExportCommands(CLI::App& volume, int& exitCode);
+// Prints the URI of the export that has these settings, and how clients attach it.
+Result<void> printUse(const std::string& name, const Config& config);
 
 // An *embedded* cluster runs all its daemons on this machine, and keeps its files in one directory,
 // DIR. Each NBD export of such a cluster has a file DIR/nbd/NAME.conf. `cairn up` calls

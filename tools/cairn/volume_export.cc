@@ -26,6 +26,7 @@
 #include "common/crc/crc32c.h"
 #include "common/wire/cluster_key.h"
 #include "tools/cairn/volume.h"
+#include "tools/nbd/credentials.h"
 
 namespace cairn::tools::volume {
 
@@ -36,7 +37,7 @@ constexpr int kDetachSec = 60;
 
 struct ExportCommand {
   Target target;
-  std::string what, socket, listen;
+  std::string what, socket, listen, tlsPsk, tlsCertificates;
   bool readOnly = false, shared = false;
 };
 
@@ -209,6 +210,9 @@ Result<void> writeConfig(const Exported& e, const ExportCommand& o) {
         "\n";
   else
     text += "listen = " + quoted(o.listen) + "\n";
+  if (!o.tlsPsk.empty()) text += "tls_psk = " + quoted(normalPath(o.tlsPsk)) + "\n";
+  if (!o.tlsCertificates.empty())
+    text += "tls_certificates = " + quoted(normalPath(o.tlsCertificates)) + "\n";
   if (o.readOnly) text += "read_only = true\n";
   if (o.shared) text += "shared = true\n";
   const std::string file = e.config(), fresh = file + ".new";
@@ -230,35 +234,23 @@ Result<void> startExport(const Exported& e, bool takeOver) {
   return e.process().start(command, kAttachSec);
 }
 
-// Prints how clients attach the volume and survive a restart of the server.
-void printUse(const Exported& e, const Config& config) {
-  const std::string &socket = config.text("nbd.socket"), &listen = config.text("nbd.listen");
-  std::string uri, qemu, libvirt, kernel;
-  if (listen.empty()) {
-    uri = "nbd+unix:///" + percentEncoded(e.name) + "?socket=" + percentEncoded(socket, "/");
-    qemu = "server.type=unix,server.path=" + socket;
-    libvirt = "<host transport='unix' socket='" + socket + "'/>";
-    kernel = "-unix " + socket;
-  } else {
-    const Endpoint at = *parseEndpoint(listen);
-    const std::string port = std::to_string(at.port);
-    uri = "nbd://" + at.text() + "/" + percentEncoded(e.name);
-    qemu = "server.type=inet,server.host=" + at.host + ",server.port=" + port;
-    libvirt = "<host name='" + at.host + "' port='" + port + "'/>";
-    kernel = at.host + " " + port;
+// Creates a missing file of keys. Checks the credentials before they replace an export's settings.
+Result<void> prepareTls(const ExportCommand& o) {
+  if (o.tlsPsk.empty() && o.tlsCertificates.empty()) return {};
+  auto at = parseEndpoint(o.listen);
+  TRY(at);
+  if (at->port == 0)
+    return fail(Errc::kInvalid,
+                "--listen " + o.listen + ": clients need a fixed port; choose one, such as 10809");
+  if (!o.tlsPsk.empty()) {
+    auto created = nbd::ensureKeys(o.tlsPsk);
+    TRY(created);
+    if (*created)
+      std::cerr << "note: " << quotedName(o.tlsPsk)
+                << " was created with a new key; copy it to the clients\n";
   }
-  // QEMU's node names begin with a letter, and have at most 31 characters.
-  const bool fits = e.name.size() <= 31 && std::isalpha(static_cast<unsigned char>(e.name[0])) != 0;
-  const std::string node = fits ? e.name : "disk0";
-  std::cout << uri << "\nQEMU:       -blockdev driver=nbd,node-name=" << node
-            << ",export=" << e.name << "," << qemu
-            << ",reconnect-delay=3600,discard=unmap -device virtio-blk-pci,drive=" << node
-            << "\nlibvirt:    <disk type='network' device='disk'><driver name='qemu' type='raw' "
-               "discard='unmap'/><source protocol='nbd' name='"
-            << e.name << "'>" << libvirt
-            << "<reconnect delay='3600'/></source><target dev='vda' bus='virtio'/></disk>\n"
-            << "nbd-client: nbd-client " << kernel << " /dev/nbd0 -N " << e.name
-            << " -persist -timeout 0\n";
+  TRY(nbd::loadCredentials(o.tlsPsk, o.tlsCertificates));
+  return {};
 }
 
 Result<void> exportIt(const ExportCommand& o) {
@@ -295,6 +287,7 @@ Result<void> exportIt(const ExportCommand& o) {
   if (!running) {
     // A killed export restarts with its previous settings.
     const bool known = ::access(e->config().c_str(), F_OK) == 0;
+    TRY(prepareTls(o));
     if (!known || otherwise) TRY(writeConfig(*e, o));
     if (auto started = startExport(*e, true); !started) {
       if (!known) ::unlink(e->config().c_str());
@@ -303,8 +296,7 @@ Result<void> exportIt(const ExportCommand& o) {
   }
   auto config = Config::load(nbdSettings(), e->config());
   TRY(config);
-  printUse(*e, *config);
-  return {};
+  return printUse(e->name, *config);
 }
 
 Result<void> unexportIt(const ExportCommand& o) {
@@ -355,10 +347,27 @@ void addExportCommands(CLI::App& volume, int& exitCode) {
   c->add_option("NAME", e->what, "The volume, or the path of any other file")->required();
   auto* socket =
       c->add_option("--socket", e->socket, "Unix socket for its clients")->type_name("PATH");
-  c->add_option("--listen", e->listen,
-                "Listen on 127.0.0.1:PORT instead; every user of this machine can connect")
-      ->type_name("ADDR")
-      ->excludes(socket);
+  auto* listen =
+      c->add_option(
+           "--listen", e->listen,
+           "Listen on HOST:PORT instead. Without TLS: only 127.0.0.1, open to all local users")
+          ->type_name("ADDR")
+          ->excludes(socket);
+  const auto named = [](const std::string& path) {
+    return path.empty() ? "the path is empty" : "";
+  };
+  auto* psk = c->add_option("--tls-psk", e->tlsPsk,
+                            "Require TLS and a key of this file; a missing file is created")
+                  ->type_name("FILE")
+                  ->check(named)
+                  ->needs(listen);
+  c->add_option("--tls-certificates", e->tlsCertificates,
+                "Require TLS and a client certificate; DIR has ca-cert.pem, server-cert.pem and "
+                "server-key.pem")
+      ->type_name("DIR")
+      ->check(named)
+      ->needs(listen)
+      ->excludes(psk);
   c->add_flag("--read-only", e->readOnly, "Clients cannot change the volume");
   c->add_flag("--shared", e->shared,
               "Other machines may attach the volume too, for a live migration");
