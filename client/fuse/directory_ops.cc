@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "client/fuse/edge.h"
+#include "common/base/snapshot_inodes.h"
 
 namespace cairn::client {
 
@@ -60,13 +61,22 @@ size_t addEntry(FuseEdge& edge, fuse_req_t r, char* to, size_t room, const OpenD
   return fuse_add_direntry_plus(r, to, room, d.name.c_str(), &e, static_cast<off_t>(d.cookie));
 }
 
+// The entry has the cookie 0, so a reader that stops after it misses no other entry.
+size_t addSnap(fuse_req_t r, char* to, size_t room, InodeId dir, bool plus) {
+  fuse_entry_param e{};
+  e.attr.st_ino = inView(kListView, dir).value;
+  e.attr.st_mode = S_IFDIR;
+  return plus ? fuse_add_direntry_plus(r, to, room, ".snap", &e, 0)
+              : fuse_add_direntry(r, to, room, ".snap", &e.attr, 0);
+}
+
 Task<Result<void>> list(FuseEdge& edge, fuse_req_t r, SharedDir shared, uint64_t offset,
                         size_t size, bool plus) {
   OpenDir& dir = *shared;
   CO_TRY(co_await seekTo(edge, dir, offset, plus));
   Buffer out = edge.env.buffers.get(size);
   char* base = reinterpret_cast<char*>(out.data());
-  size_t used = 0;
+  size_t used = std::exchange(dir.namesSnap, false) ? addSnap(r, base, size, dir.ino, plus) : 0;
   std::vector<uint64_t> given;
   auto& entries = dir.page.entries;
   while (dir.position < entries.size()) {
@@ -87,6 +97,8 @@ void opendir(fuse_req_t r, fuse_ino_t ino, fuse_file_info* info) {
   auto dir = std::make_shared<OpenDir>();
   dir->ino = InodeId(ino);
   dir->quiet = (info->flags & O_NOATIME) != 0;
+  const auto sought = FuseEdge::of(r).seekingSnap.extract(FuseEdge::threadOf(r).pid);
+  dir->namesSnap = sought && sought.mapped() == dir->ino;
   auto held = std::make_unique<SharedDir>(std::move(dir));
   fuse_file_info reply = *info;
   reply.fh = reinterpret_cast<uint64_t>(held.get());

@@ -114,7 +114,8 @@ struct OpenDir {
   uint64_t lastCookie = 0;                 // the offset at which the kernel continues
   bool plus = false;                       // `page` was fetched with attributes
   bool loaded = false;
-  bool quiet = false;  // opened with O_NOATIME
+  bool quiet = false;      // opened with O_NOATIME
+  bool namesSnap = false;  // the next reply begins with `.snap`; see FuseEdge::seekingSnap
 };
 
 class FuseEdge {
@@ -153,6 +154,11 @@ class FuseEdge {
   Filesystem& fs;
   KernelCache& cache;
   Processes processes;
+  // To open a directory by its file handle, the kernel looks up "..", and then searches a listing
+  // of that parent for the directory's name. Listings omit `.snap`, so the search for it would fail
+  // with ESTALE. This map holds each thread that has just looked up ".." in a `.snap`, with the
+  // parent. If that thread opens the parent next, its listing includes `.snap`.
+  std::unordered_map<uint32_t, InodeId> seekingSnap;
 
   // The kernel requires the node id 1 for the top of a mount. The top directory therefore swaps its
   // number with the root of the filesystem. The id in a request's header is translated when the
@@ -162,6 +168,7 @@ class FuseEdge {
     return (ino == top_ ? kRootInode : ino == kRootInode ? top_ : ino).value;
   }
   [[nodiscard]] InodeId inodeOf(uint64_t node) const { return InodeId(nodeOf(InodeId(node))); }
+  [[nodiscard]] InodeId top() const { return top_; }
 
   // The caller's ids as the kernel sent them.
   static Caller threadOf(fuse_req_t request) {

@@ -2,6 +2,7 @@
 #include <cstdio>
 
 #include "client/fuse/edge.h"
+#include "common/base/snapshot_inodes.h"
 
 namespace cairn::client {
 
@@ -51,9 +52,23 @@ Maker makerOf(fuse_req_t request) {
           .caller = FuseEdge::of(request).callerOf(request)};
 }
 
+// The kernel looks up ".." only to find the path of a directory that is opened by its file handle.
+Task<Result<Attr>> parentOf(FuseEdge& edge, InodeId dir, uint32_t thread) {
+  // A snapshot may be of a directory above the mount. The path must still end at the mount's top.
+  if (inSnapshot(dir) && viewOf(dir) < kListView && liveOf(dir) == edge.top())
+    co_return co_await edge.fs.lookup(edge.top(), ".snap");
+  auto parent = co_await edge.fs.lookup(dir, "..");
+  if (parent && dir == inView(kListView, parent->ino)) edge.seekingSnap[thread] = parent->ino;
+  co_return parent;
+}
+
 void lookup(fuse_req_t r, fuse_ino_t parent, const char* name) {
   auto& e = FuseEdge::of(r);
-  e.run(r, "lookup", replyEntry(e, r, InodeId(parent), name, e.fs.lookup(InodeId(parent), name)));
+  const InodeId dir(parent);
+  e.run(r, "lookup",
+        replyEntry(e, r, dir, name,
+                   std::string_view(name) == ".." ? parentOf(e, dir, FuseEdge::threadOf(r).pid)
+                                                  : e.fs.lookup(dir, name)));
 }
 
 void mknod(fuse_req_t r, fuse_ino_t parent, const char* name, mode_t mode, dev_t rdev) {

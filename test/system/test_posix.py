@@ -466,6 +466,30 @@ def handles(d, mount, remount):
     fails(errno.ESTALE, "the handle of a removed file", lambda: opened("handles/file"))
 
 
+def snapshot_handles(c: Cluster, address: str) -> None:
+    """The kernel needs the path of a directory that it opens by handle. That path leads through `.snap`, which is not listed."""
+    top, point = f"{c.mount}/kept", f"{c.root}/kept"
+    os.makedirs(f"{top}/a/b")
+    os.mkdir(point)
+    write(f"{top}/a/file", b"")
+    for source, name in ((c.mount, "above"), (top, "top"), (f"{top}/a", "below"), (f"{top}/a/file", "file")):
+        c.cairn("snapshot", "create", source, name)
+    for name in (".snap", ".snap/top/a/b", ".snap/above/a/b", "a/.snap/below/b", "a/.snap/file"):
+        handle = Handle(bytes=128)
+        call("name_to_handle_at", AT_FDCWD, f"{top}/{name}".encode(), ctypes.byref(handle), ctypes.byref(ctypes.c_int()), 0)
+        sh([CAIRN, "mount", f"{address}:/kept", point])  # its kernel knows no inode yet
+        at = os.open(point, os.O_RDONLY)
+        try:
+            fd = call("open_by_handle_at", at, ctypes.byref(handle), os.O_RDONLY)
+            path = os.readlink(f"/proc/self/fd/{fd}")
+            os.close(fd)
+            check(path == os.path.realpath(f"{point}/{name}"), f"the handle of {name} opens {path}")
+            check(os.listdir(point) == ["a"] and ".snap" not in os.listdir(f"{point}/a"), ".snap stays out of listings")
+        finally:
+            os.close(at)
+            sh(["umount", point])
+
+
 def main():
     need("getfattr", "setfacl", "setpriv")
     if os.getuid() != 0:
@@ -496,6 +520,7 @@ def main():
                 sh([CAIRN, "mount", address, second])
             say("handles")
             handles(f"{second}/posix", second, remount)
+            snapshot_handles(c, address)
         finally:
             sh(["umount", second])
 
