@@ -196,7 +196,7 @@ Task<Result<void>> Mount::unmount() {
   gate_.close();
   co_await gate_.drained();
   auto flushed = co_await files_.flushAll();
-  if (flushed) flushed = unflushed();  // if abandon() came meanwhile
+  if (flushed) flushed = lost_;  // if abandon() came meanwhile
   co_await access_.finish();
   co_await session_.end();
   co_await shutDown();
@@ -263,6 +263,8 @@ void Mount::leasesLapsed() {
 }
 
 Task<void> Mount::abandon() {
+  // Count first: a canceled flush drops its data without recording an error.
+  if (lost_) lost_ = unflushed();
   stop_.set();
   gate_.close();
   budget_.wake();
@@ -276,7 +278,6 @@ Task<void> Mount::abandon() {
     co_return;
   }
   ending_ = true;
-  lost_ = unflushed();
   co_await shutDown();
 }
 

@@ -133,6 +133,19 @@ TEST_CASE("flush: killed clients end at once and flush nothing") {
   CHECK(c.mds.file("f").size == 0);
 }
 
+TEST_CASE("flush: an unmount that is abandoned reports the data that it has not stored") {
+  FakeCluster c(1, {.mds = {}, .flushAge = 1h});
+  auto h = c.create("f");
+  REQUIRE(c.write(h, 0, "x"));
+  c.holdWrites();
+  auto unmounted = started(c, c.fs->unmount());
+  c.world.run(1s);
+  c.run(c.fs->abandon());
+  c.world.run(1s);
+  REQUIRE(unmounted->has_value());
+  CHECK_FALSE(unmounted->value().has_value());
+}
+
 TEST_CASE("flush: opening again tells whether the data is what this client knows") {
   FakeCluster c;
   auto h = c.create("f");
