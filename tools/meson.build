@@ -20,7 +20,7 @@ cairn_sources += files('cairn/quota.cc', 'cairn/quota_owners.cc', 'cairn/quota_r
 cairn_sources += files('cairn/volume.cc', 'cairn/volume_export.cc', 'cairn/volume_use.cc')
 cairn_sources += files('cairn/tier.cc', 'cairn/tier_run.cc', 'cairn/tier_show.cc')
 cairn_sources += files('cairn/trash.cc', 'cairn/trash_files.cc', 'cairn/trash_tree.cc')
-cairn_sources += files('cairn/client.cc', 'cairn/osd_maintenance.cc', 'cairn/exit_note.cc', 'cairn/umount.cc')
+cairn_sources += files('cairn/client.cc', 'cairn/osd_maintenance.cc', 'cairn/exit_note.cc', 'cairn/umount.cc', 'cairn/utab.cc')
 cairn_sources += files('cairn/snapshot_transfer.cc')
 # A library without CLI11, so that a change here does not recompile the commands.
 transfer_lib = static_library('cairn_transfer',
@@ -56,5 +56,5 @@ web_page_lib = static_library('cairn_web_page', web_page, include_directories: r
 # One translation unit: nearly all of each file's compilation is CLI11 and JSON.
 cairn_sources += files('cairn/cache.cc', 'cairn/daemon_starts.cc', 'cairn/mds_group.cc', 'cairn/sync.cc')
 cairn = executable('cairn', cairn_sources, include_directories: root_inc, link_with: [web_page_lib, transfer_lib, mirror_lib],
-  dependencies: [dep_audit, dep_client_fuse, dep_client_views, dep_http, dep_nbd, dep_proof, dep_tierd, dep_cli11, dep_json, dep_xxhash], install: true,
+  dependencies: [dep_audit, dep_client_fuse, dep_client_views, dep_http, dep_nbd, dep_proof, dep_tierd, dep_cli11, dep_json, dep_libmount, dep_xxhash], install: true,
   override_options: command_options + ['unity_size=100'])

@@ -56,7 +56,7 @@ void ExitNote::finish(const Result<void>& outcome) {
 
 bool ExitNote::open(const std::string& device) {
   fd_ = ::open((kExitNotes + device).c_str(), O_RDONLY | O_CLOEXEC);
-  return fd_ >= 0 && serving();
+  return fd_ >= 0 && !finished();
 }
 
 bool ExitNote::serving() const {

@@ -31,6 +31,7 @@
 #include "common/net/uring_network.h"
 #include "tools/cairn/command.h"
 #include "tools/cairn/exit_note.h"
+#include "tools/cairn/utab.h"
 
 namespace cairn::tools {
 
@@ -139,9 +140,15 @@ Task<Result<void>> serveMount(Env& env, UringReactor& reactor, client::MountOpti
   TaskScope scope(reactor);
   scope.spawn(stopOnSignal(reactor, stop, serving));
   ExitNote note;
-  options.onUnmounted = [&note] { note.unmounted(); };
+  std::optional<UtabEntry> entry;
+  options.onUnmounted = [&] {
+    note.unmounted();
+    entry.reset();
+  };
   auto outcome = co_await client::runMount(env, reactor, options, stop, [&] {
-    if (auto made = note.create(client::deviceOf(options.directory)); !made)
+    Result<void> made = note.create(client::deviceOf(options.directory));
+    if (made) made = entry.emplace(options.directory).add();
+    if (!made)
       env.log.warning("umount will not wait for this mount", {{"reason", made.error().text()}});
     detach(env, serving);
   });
