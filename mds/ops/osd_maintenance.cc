@@ -47,7 +47,7 @@ struct Shortage {
   OsdSet inMaintenance, down, behind;
 };
 
-// `entering` are those of the `requested` OSDs that are not in maintenance yet.
+// Checks the groups of the OSDs in `entering`, a subset of `requested`.
 Shortage shortageOf(const ClusterState& cluster, const Pool& pool, const OsdSet& requested,
                     const OsdSet& entering) {
   const ClusterMap& map = cluster.map;
@@ -98,7 +98,10 @@ Error refusal(const Pool& pool, const OsdSet& requested, const Shortage& shortag
 
 Result<void> checkDispensable(const ClusterState& cluster, const OsdSet& requested) {
   OsdSet entering = requested;
-  std::erase_if(entering, [&](OsdId id) { return cluster.map.osd(id)->inMaintenance(); });
+  // An OSD in maintenance that still runs is checked again: another OSD may have failed since.
+  std::erase_if(entering, [&](OsdId id) {
+    return cluster.map.osd(id)->inMaintenance() && !cluster.map.osd(id)->up;
+  });
   Result<void> verdict;
   for (const auto& [id, pool] : cluster.map.pools) {
     const Shortage shortage = shortageOf(cluster, pool, requested, entering);

@@ -70,39 +70,49 @@ bool hasMdsBeside(const ClusterView& view, const std::string& host) {
   return std::ranges::any_of(view.mds, [&](const auto& m) { return m.inSync && m.host != host; });
 }
 
-Task<Result<void>> tryBegin(MdsConnection& mds, const Options& o, Duration length) {
-  auto view = co_await fetchView(mds);
-  CO_TRY(view);
-  auto ids = selectedOsds(o, view->map);
-  CO_TRY(ids);
-  CO_TRY(co_await setLength(mds, *ids, length, o.force));
-  std::cout << subject(*ids) << " in maintenance for " << formatDuration(length)
+void report(const Options& o, const ClusterView& view, const std::vector<uint32_t>& ids,
+            Duration length) {
+  if (length == 0s) {
+    std::cout << subject(ids) << (o.wait ? " in sync, and" : "")
+              << " not in maintenance any more\n";
+    return;
+  }
+  std::cout << subject(ids) << " in maintenance for " << formatDuration(length)
             << (o.force ? "" : ", and may be stopped") << std::endl;
-  if (!o.host.empty() && !hasMdsBeside(*view, o.host))
+  if (!o.host.empty() && !hasMdsBeside(view, o.host))
     std::cerr << "warning: no other host has a metadata server in sync, so all clients wait while "
               << printable(o.host) << " is down\n";
-  co_return {};
 }
 
-Task<Result<void>> tryEnd(MdsConnection& mds, const Options& o) {
+// The last request that the MDS has refused for now.
+struct Refusal {
+  MapEpoch epoch;
+  Error error;
+};
+
+// Each request is logged and audited, so a refused one is repeated only after the map has changed.
+Task<Result<void>> tryChange(MdsConnection& mds, const Options& o, Duration length,
+                             std::optional<Refusal>& last) {
   auto view = co_await fetchView(mds);
   CO_TRY(view);
+  if (last && last->epoch == view->map.epoch) co_return fail(last->error);
   auto ids = selectedOsds(o, view->map);
   CO_TRY(ids);
-  CO_TRY(co_await setLength(mds, *ids, 0s, !o.wait));
-  std::cout << subject(*ids) << (o.wait ? " in sync, and" : "") << " not in maintenance any more"
-            << std::endl;
-  co_return {};
+  auto done = co_await setLength(mds, *ids, length, length == 0s ? !o.wait : o.force);
+  if (done) report(o, *view, *ids, length);
+  if (!done && done.error().code == Errc::kBusy) last = Refusal{view->map.epoch, done.error()};
+  co_return done;
 }
 
 // `length` 0 ends the maintenance. --wait also outlasts an MDS that is restarted with its host.
 Task<Result<void>> change(Env& env, std::vector<Endpoint> servers, const Options& o,
                           Duration length) {
-  constexpr Duration kInterval = 250ms, kTellEvery = 30s;
+  constexpr Duration kInterval = 500ms, kTellEvery = 30s;
   MdsConnection mds(env, std::move(servers));
   Result<void> done;
+  std::optional<Refusal> refusal;
   for (TimePoint tellAt = env.reactor.now();; co_await sleepFor(env.reactor, kInterval)) {
-    done = co_await (length == 0s ? tryEnd(mds, o) : tryBegin(mds, o, length));
+    done = co_await tryChange(mds, o, length, refusal);
     if (done || !o.wait || (done.error().code != Errc::kBusy && !done.error().retryable())) break;
     if (env.reactor.now() < tellAt) continue;
     tellAt = env.reactor.now() + kTellEvery;

@@ -60,7 +60,8 @@ TEST_CASE("osdMaintenance: an OSD that is down blocks others, but not its own ma
   CHECK(c.set({1}, 100) == Errc::kBusy);
   CHECK(c.set({3}, 100) == Errc::kOk);
   CHECK(c.set({1}, 100, true) == Errc::kOk);
-  CHECK(c.set({1}, 200) == Errc::kOk);  // prolonging needs no check
+  CHECK(c.set({1}, 200) == Errc::kBusy);  // it still runs, and must not be stopped
+  CHECK(c.set({3}, 200) == Errc::kOk);
 }
 
 TEST_CASE("osdMaintenance: every pool counts, and so do moves that are not finished") {
