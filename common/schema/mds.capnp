@@ -311,7 +311,8 @@ struct Mutation {
     newTimeline @51 :Void;          # from the leader: the metadata went back to an earlier state
     snapshotRevived @52 :UInt64;    # from the leader: a restore has brought back the removed snapshot with this number
     osdMaintenance @53 :OsdMaintenance;  # from administrators, and from the leader when the time has run out
-    clientEvict @54 :UInt64;        # from administrators: a session. Answered once that session has ended.
+    clientEvict @54 :UInt64;        # from administrators: a session -> id, the number of files that it may not have
+                                    # stored. Answered once that session has ended.
   }
 }
 

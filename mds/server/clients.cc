@@ -83,28 +83,50 @@ Result<OutMessage> Server::filesInUse(schema::FilesInUseList::Reader args) {
   return out;
 }
 
-// Gives a client that is about to be evicted the chance to store its buffered data. The loss of a
-// file that is already closed could not be reported to any program.
-Task<Result<void>> Server::recallWrites(SessionId session, Caller& caller) {
-  std::vector<InodeId> written;
-  for (InodeId ino : leases_.table().written())
-    if (leases_.held(session, ino) == LeaseMode::kWrite) written.push_back(ino);
-  for (InodeId ino : written) leases_.recallWriter(ino);
-  const TimePoint deadline = env_.reactor.now() + options_.clientLease;
-  while (!leases_.table().owedBy(session).empty() && env_.reactor.now() < deadline)
-    if (caller.gone() || co_await stopped_.waitFor(kEvictionPoll))
-      co_return fail(Errc::kUnavailable, "the connection is gone");
-  co_return Result<void>{};
+// Lets a client that is about to be evicted store its buffered data, because the loss of a closed
+// file could not be reported to any program. Gives up after a lease period in which the client has
+// finished no file. Returns the number of files that may still have buffered data.
+Task<size_t> Server::drain(SessionId session, const Caller& caller) {
+  size_t fewest = SIZE_MAX;
+  TimePoint giveUp;
+  while (true) {
+    std::vector<InodeId> written;
+    for (InodeId ino : leases_.table().written())
+      if (leases_.held(session, ino) == LeaseMode::kWrite) written.push_back(ino);
+    if (written.size() < fewest) giveUp = env_.reactor.now() + options_.clientLease;
+    fewest = std::min(fewest, written.size());
+    if (written.empty() || env_.reactor.now() >= giveUp || caller.gone()) co_return written.size();
+    for (InodeId ino : written) leases_.recallWriter(ino);
+    co_await sleepFor(env_.reactor, kEvictionPoll);
+  }
 }
 
-// tick() ends a refused session as soon as its client has stopped trusting its leases.
-Task<Result<void>> Server::evict(SessionId session, Caller& caller) {
-  env_.log.warning("an administrator evicts a client", {{"session", session.value}});
+// While a session is drained, it gets no further write lease.
+Result<void> Server::checkNotDrained(schema::MdsRequest::Reader request) const {
+  if (!drained_.contains(SessionId{request.getSession()})) return {};
+  const bool asksToWrite = (request.isLease() && request.getLease().getWrite()) ||
+                           (request.isOpen() && request.getOpen().getWrite()) ||
+                           (request.isMutate() && request.getMutate().isMake());
+  if (!asksToWrite) return {};
+  return fail(Errc::kBusyTryLater, "an administrator is evicting this client");
+}
+
+Task<Result<OutMessage>> Server::evict(SessionId session, const Caller& caller) {
+  const auto mark = drained_.insert(session);
+  const size_t unstored = co_await drain(session, caller);
+  drained_.erase(mark);
+  if (caller.gone()) co_return fail(Errc::kUnavailable, "the connection is gone");
+  env_.log.warning("an administrator evicts a client",
+                   {{"session", session.value}, {"files_not_stored", unstored}});
+  // tick() ends a refused session as soon as its client has stopped trusting its leases.
   sessions_.refuse(session);
-  while (sessions_.alive(session))
-    if (caller.gone() || co_await stopped_.waitFor(kEvictionPoll))
-      co_return fail(Errc::kUnavailable, "the connection is gone");
-  co_return Result<void>{};
+  while (sessions_.alive(session)) {
+    if (caller.gone()) co_return fail(Errc::kUnavailable, "the connection is gone");
+    co_await sleepFor(env_.reactor, kEvictionPoll);
+  }
+  OutMessage out;
+  out.body<schema::MdsReply>().setId(unstored);
+  co_return out;
 }
 
 }  // namespace cairn::mds

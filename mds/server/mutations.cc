@@ -363,8 +363,6 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
   CO_TRY(checkMapFits(state_.map(), m));
   if (m.isOsdMaintenance() && !m.getOsdMaintenance().getForce())
     CO_TRY(co_await osds_.rollCall(callerOf(peer)));
-  if (m.isClientEvict())
-    CO_TRY(co_await recallWrites(SessionId{m.getClientEvict()}, callerOf(peer)));
   if (m.isSessionOpen())
     CO_TRY(co_await expireReplaced(m.getSessionOpen(), peer.identity().key.id));
   if (m.isSessionOpen() && sessions_.size() >= Sessions::kMaxSessions)
@@ -477,7 +475,7 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
   if (m.isOsdRegister()) peerAt_.at(&peer)->osd = OsdId{static_cast<uint32_t>(idOf(*reply))};
   if (victim) forgetIfGone(victim);
   if (m.isKeyRevoke()) CO_TRY(co_await awaitRevocation(callerOf(peer)));
-  if (m.isClientEvict()) CO_TRY(co_await evict(SessionId{m.getClientEvict()}, callerOf(peer)));
+  if (m.isClientEvict()) co_return co_await evict(SessionId{m.getClientEvict()}, callerOf(peer));
   if (m.isQuotaSet() || m.isQuotaRemove()) CO_TRY(co_await quotas_.announce(m, callerOf(peer)));
   if (m.isAudit() && m.getAudit().isWatch() && m.getAudit().getWatch())
     CO_TRY(co_await announceWatch(callerOf(peer)));

@@ -46,6 +46,7 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
     if (sessions_.heardAnswers(session, 0, request.getAckedBelow())) orphans_.kick();
     for (auto range : request.getAnswered())
       if (sessions_.heardAnswers(session, range.getFrom(), range.getTo())) orphans_.kick();
+    CO_TRY(checkNotDrained(request));
   }
   switch (request.which()) {
     case MdsRequest::MUTATE:

@@ -1,14 +1,16 @@
 #!/usr/bin/env python3
 """Work on a cluster in use: maintenance of OSDs, the files and the eviction of clients, and unmounting."""
+import contextlib
 import errno
 import fcntl
 import json
 import os
 import signal
 import subprocess
+import sys
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import CAIRN, SHORT_LEASE, Cluster, alive, check, eventually, say, sh, skip, write
+from harness import BUILD, CAIRN, SHORT_LEASE, Cluster, alive, check, eventually, say, sh, skip, write
 
 
 def refused(c: Cluster, *words: str) -> str:
@@ -60,7 +62,16 @@ def eviction(c: Cluster, at: str, client: dict) -> None:
     check([(f["client"], f["path"], f["locks"]) for f in used] == [(client["id"], "/locked", [lock])], f"{used}")
     check(f"write lock 5-14 by {os.getpid()}" in c.admin("client", "files", "--client", str(client["id"])), "as a table")
     os.write(buffered, b"not synced")
-    c.admin("client", "evict", str(client["id"]))
+    closed: list[str] = []
+    with ThreadPoolExecutor() as pool:
+        evicted = pool.submit(c.admin, "client", "evict", str(client["id"]))
+        with contextlib.suppress(OSError):  # the end of the session
+            while not evicted.done():
+                with open(f"{at}/{len(closed)}", "w", encoding="ascii") as f:
+                    f.write("closed")
+                closed.append(f"{c.mount}/{len(closed)}")
+        evicted.result()
+    check(all(os.path.getsize(path) == len("closed") for path in closed), "no closed file is lost")
     with open(f"{c.mount}/locked", "r+b") as f:
         fcntl.lockf(f, fcntl.LOCK_EX | fcntl.LOCK_NB)
     with open(f"{c.mount}/buffered", "rb") as f:
@@ -77,16 +88,22 @@ def eviction(c: Cluster, at: str, client: dict) -> None:
     check(str(client["id"]) in c.admin("audit", "search", "--op", "client-evict"), "the eviction is audited")
 
 
+def install_helper(c: Cluster) -> None:
+    """umount(8) looks only in /sbin. The overlay is in this test's own mount namespace."""
+    os.mkdir(f"{c.root}/sbin")
+    sh(["mount", "-t", "tmpfs", "none", f"{c.root}/sbin"])
+    os.symlink(CAIRN, f"{c.root}/sbin/umount.fuse.cairn")
+    sh(["mount", "-t", "overlay", "none", "-o", f"lowerdir={c.root}/sbin:/usr/sbin", "/usr/sbin"])
+    sh(["umount", f"{c.root}/sbin"])
+
+
 def unmount(c: Cluster, at: str, pid: int, killed: bool) -> None:
     say(f"umount waits for buffered data{', and reports its loss' if killed else ''}")
-    helper = f"{c.root}/umount.fuse.cairn"
-    if not os.path.exists(helper):
-        os.symlink(CAIRN, helper)
     for name in c.osd_names():
         c.kill(name, signal.SIGSTOP)
     with open(f"{at}/last", "wb") as f:
         f.write(b"closed, not synced")
-    with subprocess.Popen([helper, at], stderr=subprocess.PIPE, text=True) as umount:
+    with subprocess.Popen(["umount", at], stderr=subprocess.PIPE, text=True) as umount:
         eventually(lambda: at not in sh(["cat", "/proc/self/mounts"]), "it is unmounted")
         check(alive(pid) and umount.poll() is None, "the helper waits for the process")
         if killed:
@@ -103,7 +120,10 @@ def unmount(c: Cluster, at: str, pid: int, killed: bool) -> None:
 
 if os.getuid() != 0:
     skip("umount waits only for the mounts of root")
+if sys.argv[-1] != "unshared":
+    os.execvp("unshare", ["unshare", "--mount", sys.executable, sys.argv[0], BUILD, "unshared"])
 with Cluster("operations", osd_size="512MiB", settings=SHORT_LEASE) as cluster:
+    install_helper(cluster)
     maintenance(cluster)
     point, entry = mount_second(cluster)
     eviction(cluster, point, entry)

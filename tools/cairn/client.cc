@@ -124,6 +124,9 @@ Task<Result<void>> evict(MdsConnection& mds, uint64_t id) {
       kRecallPatience);
   CO_TRY(reply);
   std::cout << "client " << id << " is evicted: its locks and leases are released\n";
+  if (const uint64_t files = reply->body<schema::MdsReply>().getId(); files != 0)
+    std::cerr << "warning: it was still writing " << files << (files == 1 ? " file" : " files")
+              << ", whose unsynced changes may be lost\n";
   co_return {};
 }
 
