@@ -169,6 +169,8 @@ Result<int> runIn(const DaemonSpec& spec, const CommandLine& line,
     TRY(endpoint);
     server = std::make_unique<MetricsServer>(env, *endpoint);
     server->setHealth([&daemon] { return daemon.health(); });
+    metrics.gauge("healthy", "1 if the daemon can serve, as /healthz reports",
+                  [&daemon] { return daemon.health() ? 1 : 0; });
   }
   return reactor.run(supervise(reactor, daemon, server.get(), main));
 }
