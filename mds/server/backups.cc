@@ -99,7 +99,8 @@ Task<void> Backups::run() {
     const std::string due =
         backupName(env_.reactor.wallNow() - std::chrono::nanoseconds(options_.interval).count());
     auto recent = co_await list(due);
-    if (recent && !recent->empty()) continue;
+    due_ = !recent || recent->empty();
+    if (!due_) continue;
     if (options_.mayBeOld && options_.mayBeOld()) continue;
     (void)co_await make();
   } while (!co_await stopped_.waitFor(std::min(kLookInterval, options_.interval)));
@@ -120,6 +121,7 @@ void Backups::note(const Result<Backup>& made) {
     if (!damage_.empty()) env_.log.info("the metadata can be read again");
     damage_.clear();
     problem_.clear();
+    due_ = false;
     env_.log.info("metadata dumped", {{"file", at(made->name)}, {"bytes", made->bytes}});
     return;
   }

@@ -69,6 +69,8 @@ class Backups {
   // For `cairn status`: why a dump failed, if the cause was not damaged metadata. Empty again once
   // a dump succeeds.
   [[nodiscard]] const std::string& problem() const { return problem_; }
+  // True from the moment at which a periodic dump is found to be due, until a dump succeeds.
+  [[nodiscard]] bool due() const { return due_; }
 
  private:
   Task<Result<Backup>> makeAlone();
@@ -90,6 +92,7 @@ class Backups {
   Event stopped_;
   std::atomic<bool> stop_ = false;  // tells the worker thread to cancel the dump
   std::string damage_, problem_;
+  bool due_ = false;
 };
 
 }  // namespace cairn::mds

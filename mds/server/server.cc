@@ -485,10 +485,21 @@ void Server::publishHealth() {
                                : 2);
   set("mds_problems", "Problems that cairn status lists", now.problems.size());
   set("mds_osds", "OSDs in the cluster map, up or down", map.osds.size());
-  set("mds_osds_in_maintenance", "OSDs that are in maintenance, up or down",
-      std::ranges::count_if(map.osds, [](const auto& o) { return o.second.inMaintenance(); }));
-  for (const char* name : {"mds_pool_groups", "mds_pool_used_bytes", "mds_pool_free_bytes"})
+  set("mds_metadata_damaged", "1 if a dump has found damaged metadata", !backups_.damage().empty());
+  set("mds_dump_due", "1 while a periodic dump is due and has not succeeded", backups_.due());
+  for (const char* name :
+       {"mds_pool_groups", "mds_pool_used_bytes", "mds_pool_free_bytes", "mds_pool_size_bytes",
+        "mds_osd_up", "mds_free_bytes", "mds_scrub_age_seconds"})
     env_.metrics.removeGauge(name);
+  if (const auto room = space_.room())
+    set("mds_free_bytes", "Free space on the file system of mds.data, less mds.reserve", *room);
+  if (const WallNs oldest = osds_.scrub().oldestNs; oldest != 0)
+    set("mds_scrub_age_seconds", "Longest time since the last scrub of a placement group",
+        static_cast<uint64_t>(std::max(Duration(env_.reactor.wallNow() - oldest), Duration()) /
+                              1s));
+  for (const auto& [id, osd] : map.osds)
+    set("mds_osd_up", "1 if the OSD is up in the cluster map", osd.up,
+        metricLabel("osd", std::to_string(id.value)) + "," + metricLabel("host", osd.host));
   const auto used = poolBytes(map, state_.poolChunks());
   for (const auto& [id, pool] : map.pools) {
     const std::string label = metricLabel("pool", pool.name);
@@ -501,8 +512,11 @@ void Server::publishHealth() {
           label + "," + metricLabel("state", state));
     set("mds_pool_used_bytes", "Estimated data in the pool, without redundancy", used.at(id),
         label);
-    set("mds_pool_free_bytes", "Estimated data that the pool can still take",
-        capacity(map, pool).bytesFree, label);
+    const Capacity room = capacity(map, pool);
+    set("mds_pool_free_bytes", "Estimated data that the pool can still take", room.bytesFree,
+        label);
+    set("mds_pool_size_bytes", "Estimated data that fits into the pool's OSDs", room.bytesTotal,
+        label);
   }
 }
 

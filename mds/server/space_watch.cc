@@ -1,5 +1,7 @@
 #include "mds/server/space_watch.h"
 
+#include <algorithm>
+
 #include "common/base/units.h"
 #include "common/disk/disk.h"
 #include "common/logging/log.h"
@@ -19,6 +21,7 @@ Task<void> SpaceWatch::look() {
   if (problem.empty() && !problem_.empty()) env_.log.info("there is space again");
   if (!problem.empty() && problem_.empty()) env_.log.warning("low on space", {{"reason", problem}});
   problem_ = std::move(problem);
+  room_ = free ? std::optional(*free - std::min(*free, reserve_)) : std::nullopt;
   roomForChunks_ = free && *free >= reserve_ / 2;
 }
 

@@ -4,6 +4,7 @@
 // removals and database compactions, which also need room. One reactor thread.
 #pragma once
 
+#include <optional>
 #include <string>
 
 #include "common/base/env.h"
@@ -28,12 +29,15 @@ class SpaceWatch {
   [[nodiscard]] Result<void> admits(schema::Mutation::Reader change) const;
   // A sentence for `cairn status` if free space is below the reserve or unknown; otherwise empty.
   [[nodiscard]] const std::string& problem() const { return problem_; }
+  // The free bytes above the reserve at the last look(); nullopt if they are unknown.
+  [[nodiscard]] std::optional<uint64_t> room() const { return room_; }
 
  private:
   Env& env_;
   const std::string directory_;
   const uint64_t reserve_;
   std::string problem_;
+  std::optional<uint64_t> room_;
   bool roomForChunks_ = true;
 };
 
