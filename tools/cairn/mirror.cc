@@ -72,7 +72,16 @@ void addRunnerOptions(CLI::App& c, Arguments& a) {
                                      "The mirror's target; the runner sends to no other")
       ->type_name("[HOST:]DIR")
       ->required();
-  c.add_flag("--once", a.once, "Run one round, and exit");
+  auto* once = c.add_flag("--once", a.once, "Run one round, and exit");
+  const auto parseMetrics = [&a](const std::string& text) {
+    auto at = parseEndpoint(text);
+    if (!at) throw CLI::ValidationError("--metrics-listen", at.error().message);
+    a.metrics = *at;
+  };
+  c.add_option_function<std::string>("--metrics-listen", parseMetrics,
+                                     "Serve the mirror's lag to Prometheus at this address")
+      ->type_name("HOST:PORT")
+      ->excludes(once);
   c.add_option("-e,--rsh", a.shell, "Remote shell (default: ssh)")
       ->type_name("COMMAND")
       ->check(notBlank);

@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "common/base/env.h"
+#include "common/net/network.h"
 #include "common/reactor/uring_reactor.h"
 
 namespace cairn::tools::mirror {
@@ -15,6 +16,7 @@ struct Arguments {
   std::string shell = "ssh", program = "cairn", targetKey;  // never stored
   std::optional<Duration> every, timeout, maxLag;
   std::optional<uint64_t> keep, rateBytesPerSec;
+  std::optional<Endpoint> metrics;  // where the runner serves them
   bool once = false, json = false, asIs = false;
 };
 

@@ -6,6 +6,8 @@
 
 #include "common/base/text.h"
 #include "common/config/config.h"
+#include "common/metrics/http.h"
+#include "common/metrics/metrics.h"
 #include "tools/cairn/mirror/remote.h"
 #include "tools/cairn/mirror/round.h"
 
@@ -80,7 +82,9 @@ class Runner {
       if (member->role == Role::kNone) break;
       auto settings = co_await load<Settings>(ledger);
       CO_TRY(settings);
-      if (member->role != Role::kSource || settings->path.empty()) {
+      const bool sends = member->role == Role::kSource && !settings->path.empty();
+      if (args_.metrics) CO_TRY(co_await publishLag(ledger, sends, settings->every));
+      if (!sends) {
         if (std::exchange(due, TimePoint::max()) != TimePoint::max())
           std::cout << "waiting until the directory is a source and has a target" << std::endl;
         used.reset();
@@ -104,6 +108,28 @@ class Runner {
       }
       co_await stop_.waitFor(std::clamp<Duration>(due - reactor_.now(), 0s, 1s));
     }
+    co_return {};
+  }
+
+  // The lag is computed at each scrape, so that it also grows while a round hangs.
+  Task<Result<void>> publishLag(Ledger& ledger, bool sends, Duration every) {
+    if (!sends) {
+      env_.metrics.removeGauge("mirror_lag_seconds");
+      env_.metrics.removeGauge("mirror_interval_seconds");
+      co_return {};
+    }
+    auto progress = co_await load<Progress>(ledger);
+    CO_TRY(progress);
+    const Duration lag(std::max<WallNs>(0, ledger.site.fs.mdsTimeNs() - progress->syncedNs));
+    const TimePoint synced = progress->syncedNs == 0 ? started_ : reactor_.now() - lag;
+    const std::string dir = metricLabel("dir", ledger.dir.path);
+    using Seconds = std::chrono::duration<double>;
+    env_.metrics.gauge(
+        "mirror_lag_seconds", "Time since the start of the last successful round",
+        [&reactor = reactor_, synced] { return Seconds(reactor.now() - synced).count(); }, dir);
+    env_.metrics.gauge(
+        "mirror_interval_seconds", "Interval between rounds",
+        [every] { return Seconds(every).count(); }, dir);
     co_return {};
   }
 
@@ -194,6 +220,7 @@ class Runner {
   UringReactor& reactor_;
   const Arguments& args_;
   Event stop_{reactor_}, ended_{reactor_};
+  const TimePoint started_ = reactor_.now();
   std::optional<Link> link_;  // during a round
   std::string kept_;          // the last Progress::kept that was announced
   bool replaced_ = false;     // true once the path has named another directory
@@ -203,7 +230,11 @@ class Runner {
 
 Task<Result<void>> runMirror(Env& env, UringReactor& reactor, const Arguments& args) {
   Runner runner(env, reactor, args);
-  co_return co_await withDirectory(env, args.dir, std::bind_front(&Runner::run, &runner));
+  std::optional<MetricsServer> server;
+  if (args.metrics) CO_TRY(server.emplace(env, *args.metrics).start());
+  auto done = co_await withDirectory(env, args.dir, std::bind_front(&Runner::run, &runner));
+  if (server) co_await server->close();
+  co_return done;
 }
 
 }  // namespace cairn::tools::mirror
