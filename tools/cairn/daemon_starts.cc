@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "common/base/text.h"
+#include "tools/cairn/embedded_metrics.h"
 
 namespace cairn::tools {
 namespace {
@@ -43,10 +44,12 @@ Result<void> startMds(const Embedded& e, const std::string& name, const Endpoint
   if (process.running()) return {};
   auto binary = siblingBinary("cairn-mds");
   TRY(binary);
+  auto metrics = metricsListen(e, name);
+  TRY(metrics);
   step("starting " + (group ? name : "the metadata server") + " on " + at.text());
   return process.start(Words{*binary, "--set", "mds.listen=" + at.text(), "--set",
                              "mds.replicas=" + std::to_string(e.replicas), "--set",
-                             "mds.metrics_listen=", "--set", "mds.advertise="} +
+                             "mds.metrics_listen=" + *metrics, "--set", "mds.advertise="} +
                            e.mdsArguments(name) + commonArguments(e, "mds"),
                        serverStartSec(e));
 }
@@ -83,14 +86,16 @@ Result<void> startOsd(const Embedded& e, const EmbeddedOsd& o) {
   if (process.running()) return {};
   auto binary = siblingBinary("cairn-osd");
   TRY(binary);
+  auto metrics = metricsListen(e, name);
+  TRY(metrics);
   Endpoint at{"127.0.0.1", o.port};
   step("starting " + name + " on " + at.text());
   return process.start(
       Words{*binary, "--set", "osd.data=" + e.path(name), "--set", "osd.listen=" + at.text(),
             "--set", "osd.mds=" + endpointsText(e.mdsEndpoints()), "--set", "osd.replace=spared",
             "--set", "osd.class=" + o.deviceClass, "--set",
-            "osd.size=" + std::to_string(e.osdBytes), "--set", "osd.metrics_listen=", "--set",
-            "osd.advertise=", "--set", "osd.device="} +
+            "osd.size=" + std::to_string(e.osdBytes), "--set", "osd.metrics_listen=" + *metrics,
+            "--set", "osd.advertise=", "--set", "osd.device="} +
           commonArguments(e, "osd"),
       serverStartSec(e));
 }
@@ -100,12 +105,14 @@ Result<void> startTierd(const Embedded& e) {
   if (process.running()) return {};
   auto binary = siblingBinary("cairn-tierd");
   TRY(binary);
+  auto metrics = metricsListen(e, "tierd");
+  TRY(metrics);
   step("starting the tiering daemon");
-  return process.start(
-      Words{*binary, "--set", "tierd.mds=" + endpointsText(e.mdsEndpoints()), "--set",
-            "tierd.while_exists=" + e.path("embedded.json"), "--set", "tierd.metrics_listen="} +
-          commonArguments(e, "tierd"),
-      kStartSec);
+  return process.start(Words{*binary, "--set", "tierd.mds=" + endpointsText(e.mdsEndpoints()),
+                             "--set", "tierd.while_exists=" + e.path("embedded.json"), "--set",
+                             "tierd.metrics_listen=" + *metrics} +
+                           commonArguments(e, "tierd"),
+                       kStartSec);
 }
 
 Result<void> startMount(const Embedded& e) {

@@ -23,6 +23,7 @@
 #include "tools/cairn/command.h"
 #include "tools/cairn/daemon_starts.h"
 #include "tools/cairn/embedded.h"
+#include "tools/cairn/embedded_metrics.h"
 #include "tools/cairn/spawn.h"
 #include "tools/cairn/volume.h"
 
@@ -42,6 +43,7 @@ struct UpOptions {
   unsigned osds = 0, replicas = 0, mds = 0;
   bool secure = false;  // give a key to a cluster that has none
   Words classes;        // one per OSD, in order; repeated if there are more OSDs
+  MetricsOptions metrics;
 };
 
 Result<uint64_t> defaultOsdBytes(const std::string& directory, unsigned osds) {
@@ -381,11 +383,14 @@ Result<void> addRunning(Embedded& e, unsigned count, const Words& classes) {
           e.path(name) +
               ": left over from an OSD that was removed; delete or move it, then run this again");
     TRY(e.save());
-    if (auto started = startOsd(e, added); !started) {
+    auto started = updateMetrics(e);
+    if (started) started = startOsd(e, added);
+    if (!started) {
       std::error_code ec;
       (void)DaemonProcess(e, name).stop(SIGKILL, kStopSec);
       std::filesystem::remove_all(e.path(name), ec);
       TRY(before.save());
+      TRY(updateMetrics(before));
       return started;
     }
     Target cluster;
@@ -428,7 +433,10 @@ Result<void> upLocked(const UpOptions& o, const std::string& directory) {
       e.osdBytes = *size;
     }
     TRY(makeKey(e, fresh, o.secure));
-    TRY(e.save());
+    // A new directory gets the plan first: a later `up` would refuse other files without it.
+    if (fresh) TRY(e.save());
+    TRY(updateMetrics(e, o.metrics));
+    if (!fresh) TRY(e.save());
     auto members = startAllMds(e, fresh);
     if (!members && !fresh && std::exchange(e.diskKey, knownKey) != knownKey) TRY(e.save());
     TRY(members);
@@ -541,6 +549,16 @@ void addUpCommand(CLI::App& app, int& exitCode) {
   c->add_option("--disk-key", o->diskKey,
                 "Encrypt a new cluster with this key, which `cairn key new --disk FILE` makes")
       ->check([](const std::string& file) { return file.empty() ? "the name is empty" : ""; })
+      ->type_name("FILE");
+  const auto notEmpty = [](const std::string& text) { return text.empty() ? "it is empty" : ""; };
+  c->add_option("--metrics", o->metrics.address,
+                "Let the daemons serve metrics for Prometheus, on this IP address; or off")
+      ->expected(0, 1)
+      ->default_str("127.0.0.1")
+      ->type_name("[ADDRESS]");
+  c->add_option("--metrics-targets", o->metrics.targets,
+                "The file that lists the daemons for Prometheus (default: DIR/targets.json)")
+      ->check(notEmpty)
       ->type_name("FILE");
   c->add_flag("--secure", o->secure,
               "Add a key to a stopped cluster of an older release; new clusters always have one");
