@@ -4,6 +4,7 @@
 //   DIR/embedded.json   the *plan*, made by `cairn up`: ports, number of OSDs, copies, mount point
 //   DIR/key             the cluster's secret key; clusters of older releases have none
 //   DIR/cairn.conf      optional settings for the daemons, written by the user
+//   DIR/metrics.json    the daemons' addresses for metrics, if they serve any (embedded_metrics.h)
 //   DIR/mds/ osd1/ ...  the daemons' data
 //   DIR/mds2/ ...       the data and dumps of further metadata servers, if they form a group
 //   DIR/members         the record that lists the members of that group

@@ -7,6 +7,7 @@
 #include "tools/cairn/cluster_view.h"
 #include "tools/cairn/command.h"
 #include "tools/cairn/embedded.h"
+#include "tools/cairn/embedded_metrics.h"
 
 namespace cairn::tools {
 
@@ -223,6 +224,7 @@ int removeOsd(const OsdOptions& o) {
   if (code != 0 || !number) return code;
   std::erase_if(embedded->osds, [&](const auto& d) { return d.number == *number; });
   auto saved = embedded->save();
+  if (saved) saved = updateMetrics(*embedded);
   if (!saved) printError(saved.error());
   return saved ? 0 : 1;
 }
