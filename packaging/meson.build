@@ -30,5 +30,7 @@ foreach name : ['mount.cairn', 'mount.fuse.cairn', 'umount.fuse.cairn']
   endif
 endforeach
 
+install_subdir('monitoring', install_dir: get_option('datadir') / 'cairn')
+
 install_data('completion/cairn.bash', rename: 'cairn',
   install_dir: get_option('datadir') / 'bash-completion/completions')
