@@ -489,7 +489,7 @@ void Server::publishHealth() {
   set("mds_dump_due", "1 while a periodic dump is due and has not succeeded", backups_.due());
   for (const char* name :
        {"mds_pool_groups", "mds_pool_used_bytes", "mds_pool_free_bytes", "mds_pool_size_bytes",
-        "mds_osd_up", "mds_free_bytes", "mds_scrub_age_seconds"})
+        "mds_osd_up", "mds_osd_in_maintenance", "mds_free_bytes", "mds_scrub_age_seconds"})
     env_.metrics.removeGauge(name);
   if (const auto room = space_.room())
     set("mds_free_bytes", "Free space on the file system of mds.data, less mds.reserve", *room);
@@ -497,9 +497,12 @@ void Server::publishHealth() {
     set("mds_scrub_age_seconds", "Longest time since the last scrub of a placement group",
         static_cast<uint64_t>(std::max(Duration(env_.reactor.wallNow() - oldest), Duration()) /
                               1s));
-  for (const auto& [id, osd] : map.osds)
-    set("mds_osd_up", "1 if the OSD is up in the cluster map", osd.up,
-        metricLabel("osd", std::to_string(id.value)) + "," + metricLabel("host", osd.host));
+  for (const auto& [id, osd] : map.osds) {
+    const std::string labels =
+        metricLabel("osd", std::to_string(id.value)) + "," + metricLabel("host", osd.host);
+    set("mds_osd_up", "1 if the OSD is up in the cluster map", osd.up, labels);
+    set("mds_osd_in_maintenance", "1 if the OSD is in maintenance", osd.inMaintenance(), labels);
+  }
   const auto used = poolBytes(map, state_.poolChunks());
   for (const auto& [id, pool] : map.pools) {
     const std::string label = metricLabel("pool", pool.name);

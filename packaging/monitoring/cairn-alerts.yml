@@ -15,6 +15,9 @@ groups:
           )
       - record: cairn:mds_free:bytes
         expr: min by (cluster) (cairn_mds_free_bytes)
+      # Absent unless an OSD is down for its maintenance. That is a cause without an alert.
+      - record: cairn:osds_down_for_maintenance:count
+        expr: count by (cluster) (cairn_mds_osd_up == 0 and cairn_mds_osd_in_maintenance == 1)
 
       # Availability
 
@@ -65,7 +68,7 @@ groups:
       # It fires before mds.osd_out_after (10 minutes) starts a rebuild.
       - alert: CairnOsdDown
         expr: |
-          count by (cluster, host) (cairn_mds_osd_up == 0)
+          count by (cluster, host) (cairn_mds_osd_up == 0 unless cairn_mds_osd_in_maintenance == 1)
           unless on (cluster) ALERTS{alertname=~"CairnNoLeader|CairnDataUnavailable"}
         for: 5m
         labels: {severity: warning}
@@ -131,6 +134,7 @@ groups:
         expr: |
           sum by (cluster) (cairn_mds_pool_groups{state="degraded"}) > 0
           unless on (cluster) ALERTS{alertname=~"CairnDataUnavailable|CairnOsdDown|CairnPoolFull"}
+          unless on (cluster) cairn:osds_down_for_maintenance:count
         for: 30m
         labels: {severity: warning}
         annotations:
@@ -169,6 +173,7 @@ groups:
           max by (cluster) (cairn_mds_scrub_age_seconds) > 8 * 86400
           and on (cluster) cairn_osd_scrub_groups_left > 0
           unless on (cluster) ALERTS{alertname=~"CairnDataUnavailable|CairnOsdDown|CairnDataDegraded"}
+          unless on (cluster) cairn:osds_down_for_maintenance:count
         for: 6h
         labels: {severity: warning}
         annotations:
@@ -204,6 +209,7 @@ groups:
           )
           unless on (cluster) increase(cairn_tier_moved_bytes_total[1h]) > 0
           unless on (cluster) ALERTS{alertname=~"CairnNoLeader|CairnData(Unavailable|Degraded)|CairnOsdDown|CairnPoolFull"}
+          unless on (cluster) cairn:osds_down_for_maintenance:count
         for: 2h
         labels: {severity: warning}
         annotations:
@@ -227,6 +233,7 @@ groups:
           (up{job="cairn", daemon!="mds"} == 0 or cairn_healthy{daemon!="mds"} == 0)
           unless on (cluster) ALERTS{alertname=~"CairnNoLeader|CairnDataUnavailable"}
           unless on (cluster, daemon) label_replace(ALERTS{alertname="CairnOsdDown"}, "daemon", "osd", "", "")
+          unless on (cluster, daemon) label_replace(cairn:osds_down_for_maintenance:count, "daemon", "osd", "", "")
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -250,6 +257,7 @@ groups:
         expr: |
           max by (cluster) (cairn_mds_problems) > 0
           unless on (cluster) ALERTS{alertname=~"Cairn(NoLeader|Data|MdsOut|MdsFull|Metadata|Osd|Dump|Audit).*"}
+          unless on (cluster) cairn:osds_down_for_maintenance:count
           unless on (cluster) (cairn:pool_fill:ratio > 0.85 or cairn:mds_free:bytes < 2^30)
         for: 30m
         labels: {severity: warning}

@@ -22,6 +22,7 @@ Samples = dict[tuple[str, str], Value]  # by instance and series
 UNAVAILABLE = 'cairn_mds_pool_groups{pool="a",state="unavailable"}'
 DEGRADED = 'cairn_mds_pool_groups{pool="a",state="degraded"}'
 OSD_UP = ['cairn_mds_osd_up{osd="1",host="x"}', 'cairn_mds_osd_up{osd="2",host="x"}']
+MAINTAINED = [series.replace("_up", "_in_maintenance") for series in OSD_UP]
 FREE = ['cairn_mds_pool_free_bytes{pool="a"}', 'cairn_mds_pool_free_bytes{pool="b"}']
 LAG = 'cairn_mirror_lag_seconds{dir="/d"}'
 
@@ -75,6 +76,8 @@ CASES: list[tuple[str, int, Samples, str]] = [
     ("another member takes over", 40, TAKEOVER, "MdsOutOfSync"),
     ("a member falls behind", 40, on("mds2", {"cairn_healthy": 0}) | PROBLEM, "MdsOutOfSync"),
     ("a machine with two OSDs dies", 380, HOST_DOWN | TIER_DUE | NO_SCRUB, "OsdDown"),
+    ("a machine is in maintenance", 380, HOST_DOWN | leader(dict.fromkeys(MAINTAINED, 1)) | TIER_DUE | NO_SCRUB, ""),
+    ("an OSD dies during the maintenance of another", 40, HOST_DOWN | leader({MAINTAINED[0]: 1}), "OsdDown"),
     ("too many OSDs die", 40, HOST_DOWN | leader({UNAVAILABLE: 5}) | free(0) | LAGS | ERRORS, "DataUnavailable"),
     ("an empty pool lacks OSDs", 40,
      leader({UNAVAILABLE: 64, FREE[0]: 0, 'cairn_mds_pool_used_bytes{pool="a"}': 0}) | PROBLEM, "OtherProblem"),
