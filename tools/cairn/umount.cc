@@ -1,5 +1,5 @@
-// umount.fuse.cairn: the helper of umount(8). It leaves the unmounting to umount(8) itself, and then
-// waits until the mount's process has stored its buffered data.
+// umount.fuse.cairn: the helper of umount(8). It leaves the unmounting to umount(8) itself, and
+// then waits until the mount's process has stored its buffered data.
 #include <unistd.h>
 
 #include <algorithm>

@@ -23,8 +23,8 @@ bool updateUtab(libmnt_fs* mount, const char* unmounted) {
 
 Result<void> UtabEntry::add() {
   if (::geteuid() != 0) return {};
-  // The source differs from the mount's, or mount(8) would omit its own entry, and lose options such
-  // as _netdev.
+  // The source differs from the mount's, or mount(8) would omit its own entry, and lose options
+  // such as _netdev.
   const std::unique_ptr<libmnt_fs, void (*)(libmnt_fs*)> mount(mnt_new_fs(), mnt_unref_fs);
   added_ = mount && mnt_fs_set_source(mount.get(), "cairn") == 0 &&
            mnt_fs_set_target(mount.get(), directory_.c_str()) == 0 &&
