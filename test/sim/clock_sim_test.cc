@@ -51,6 +51,10 @@ TEST_CASE("clocks: they jump by minutes and days, and nobody cares") {
       jump(world);
       CHECK(c.scrub() > 0);
     }
+    // The trash expires by the wall clock, and the check expects it empty. An entry may have been
+    // made while the clock of the MDS was ahead.
+    for (const auto& node : world.nodes())
+      if (node->alive()) node->reactor().simClock().setWallOffset(48h);
     run.check(Equality::kBelowSize);
   });
 }
