@@ -16,7 +16,7 @@
 //   the lease
 //   appending_  lets only one append run at a time.
 //   gate_       is held shared by writes, and exclusively by truncate, fallocate (including hole
-//               punching) and cloneFrom(). So no write runs during one of those operations.
+//               punching), cloneFrom() and protect(). So no write runs during those operations.
 //   reserving_  lets only one request for quota run at a time.
 //   onDisk_     locks the byte ranges that are being changed on the OSDs. So no two overlapping
 //               changes are in flight, and retrying a change is safe (see chunk_io.h).
@@ -169,6 +169,9 @@ class File : public std::enable_shared_from_this<File> {
   Task<Result<void>> sync(bool sizeOnly);
   // Changes any attributes. A new size truncates or extends the file, under the write lease.
   Task<Result<Attr>> setattr(AttrChange change);
+  Task<Result<void>> protect(Protection protection, Caller caller);
+  // Fails if the file's protection forbids these flags of open(2).
+  [[nodiscard]] Result<void> allowsOpen(int flags) const;
   // Defers the change: attr() shows it at once, but it is sent to the MDS only after the buffered
   // data is stored (file_held.cc). Returns false and does nothing if the file is not pending(), or
   // if the change cannot be deferred (a new size, for example). `nowNs` is the estimated time on
@@ -308,6 +311,11 @@ class File : public std::enable_shared_from_this<File> {
   Task<Result<void>> writeThrough(uint64_t offset, Buffer data, SessionId session);
   static Task<Result<void>> storePiece(std::shared_ptr<File> self, uint64_t offset, Buffer data,
                                        SessionId session);
+
+  // file_protect.cc
+  [[nodiscard]] Protection protection() const { return state_.server().protection; }
+  // Fails if the protection forbids a write at `offset`, and then drops the pages that show it.
+  Result<void> allowsWrite(uint64_t offset, const Writing& how);
 
   // file_quota.cc
   // True if reserveQuota() must be called before the file grows to `end`.

@@ -14,7 +14,7 @@ bool mayBeRefused(const UserMap& users, const Attr& file, const AttrChange& chan
 
 bool File::hold(const AttrChange& change, int64_t nowNs) {
   if (core_.options.closeWaits || nowNs == 0 || !pending() || state_.held().full()) return false;
-  if (change.size || needsQuota(change)) return false;
+  if (change.size || needsQuota(change) || protection().any()) return false;
   if (mayBeRefused(core_.mds.users(), state_.server(), change)) return false;
   if (!change.mode && !change.uid && !change.gid && !change.atime && !change.mtime) return false;
   // make(1) compares these with times that the MDS has given to other files.

@@ -32,6 +32,7 @@ Task<Result<void>> File::zeroRange(const Handle& handle, uint64_t offset, uint64
   auto mixing =
       co_await mixing_.lock(offset / kBlockSize, roundUp(end, kBlockSize) / kBlockSize, true);
   CO_TRY(handle.usable());
+  CO_TRY(protection().allowsChanging());
   CO_TRY(stillIn(session));
   if (end > size()) co_return fail(Errc::kInvalid, "beyond the end of the file");
   if (dirty_.touches(offset, end)) co_await drain(offset, end);

@@ -24,6 +24,7 @@ Task<Result<Attr>> File::setattr(AttrChange change) {
     CO_TRY(use);
     const SessionId session = core_.io.session();
     auto gate = co_await gate_.lock(0, 1, true);
+    CO_TRY(protection().allowsChanging());
     CO_TRY(co_await sync(false));
     if (co_await unwanted()) co_return fail(Errc::kCanceled, "the calling process was killed");
     auto attr = co_await resize(change, session);
@@ -129,6 +130,7 @@ Task<Result<void>> File::fallocate(const Handle& handle, int mode, uint64_t offs
     CO_TRY(stillIn(session));  // a new session would remove the chunks past the end of the file
     auto gate = co_await gate_.lock(0, 1, true);
     CO_TRY(handle.usable());
+    CO_TRY(what == 0 ? protection().allowsAdding() : protection().allowsChanging());
     CO_TRY(co_await sync(false));
     if (co_await unwanted()) co_return fail(Errc::kCanceled, "the calling process was killed");
     if (what != FALLOC_FL_PUNCH_HOLE) CO_TRY(co_await reserveQuota(end, session));

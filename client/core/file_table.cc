@@ -136,6 +136,7 @@ Task<Result<Filesystem::Opened>> FileTable::open(InodeId ino, int flags, bool cl
   if (!file->loaded()) file->kernel().dropAtOpen();  // see openAhead()
   opening(file, flags);
   auto known = co_await openThere(file, flags);
+  if (auto allowed = file->allowsOpen(flags); known && !allowed) known = fail(allowed.error());
   if (!known) {
     closed(file, flags);
     if (file->opens == 0) {

@@ -48,6 +48,7 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
   auto use = co_await enter(LeaseMode::kWrite, urgency, &request);
   CO_TRY(use);
   const SessionId accepted = core_.io.session();
+  CO_TRY(allowsWrite(append ? size() : offset, how));  // a refused write must clear no privileges
   if (how.clearSuid || how.dropCapability) CO_TRY(co_await clearPrivileges(how, accepted));
   // A chmod that protects these bytes must be durable before them.
   if (!how.fromMapping && holds()) CO_TRY(co_await sync(false));
@@ -81,6 +82,7 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
   }
   if (how.fromMapping) CO_TRY(checkMapping(lossesBefore));
   CO_TRY(handle.usable());
+  CO_TRY(allowsWrite(offset, how));
   if (how.lock) CO_TRY(how.lock->usable());
   if (how.timeline && how.timeline != core_.timeline)
     co_return fail(Errc::kStale, "the metadata was restored; try again");

@@ -31,6 +31,7 @@
 #include "common/base/buffer.h"
 #include "common/base/env.h"
 #include "common/base/ids.h"
+#include "common/base/protection.h"
 #include "common/base/result.h"
 #include "common/base/units.h"
 #include "common/locks/lock_ranges.h"
@@ -51,6 +52,7 @@ struct Attr {
   uint64_t changeVersion = 0;  // grows with every change of the inode at the MDS
   bool view = false;           // the directory is a view (client/views)
   bool watched = false;        // if true, the audit trail records even opens for reading
+  Protection protection = {};
 };
 
 struct DirEntry {
@@ -229,6 +231,9 @@ class Filesystem {
     return std::nullopt;
   }
   virtual Task<Result<Attr>> setattr(InodeId ino, AttrChange change) = 0;
+  // Sets the flags of chattr(1) on a file or a directory. Earlier writes of all mounts are stored
+  // first. Afterwards, each change that the flags forbid fails with kPermission.
+  virtual Task<Result<void>> protect(InodeId ino, Protection protection, Caller caller) = 0;
   virtual Task<Result<std::string>> readlink(InodeId ino) = 0;
   virtual Task<Result<Attr>> mknod(InodeId parent, std::string name, uint32_t mode, uint64_t rdev,
                                    Maker maker) = 0;

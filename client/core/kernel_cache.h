@@ -96,9 +96,9 @@ class KernelFiles {
   // kernel's size if that size is in doubt (see SizeDoubt). With too small a size, a write-back
   // could zero appended bytes.
   std::function<Task<void>(InodeId)> onMappedFill;
-  // Called when a write or a truncating open has cleared set-id bits. The reply to that request has
-  // no attributes, so the kernel would keep the old mode. The hook must invalidate the cached
-  // attributes.
+  // Called when a write or a truncating open has cleared set-id bits, and after protect(). The
+  // reply to such a request has no attributes, so the kernel would keep the old mode or ctime. The
+  // hook must invalidate the cached attributes.
   std::function<void(InodeId)> onModeChanged;
   // Called before the reply to a write that had to wait for its lease. The write's pages may have
   // been dropped meanwhile and refilled with old data. The hook must drop those pages again. Any

@@ -58,6 +58,7 @@ ServerAttr readAttr(schema::Attr::Reader a) {
   out.parent = InodeId{a.getParent()};
   out.dataVersion = a.getDataVersion();
   out.view = a.getView();
+  out.protection = {a.getProtection()};
   out.watched = a.getWatched();
   out.chunkCount = a.getChunkCount();
   out.tailUnclean = a.getTailUnclean();

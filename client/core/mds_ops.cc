@@ -132,6 +132,23 @@ Task<Result<ServerAttr>> MdsOps::setattr(InodeId ino, AttrChange change, Session
   co_return enter(decode(*reply, readAttrReply));
 }
 
+Task<Result<ServerAttr>> MdsOps::protect(InodeId ino, Protection protection, Caller caller,
+                                         std::optional<SessionId> holder) {
+  NameCache::Change changing(names_, ino);
+  auto reply = co_await session_.mutate(
+      [&](Request r) {
+        writeCaller(caller, r.initCaller());
+        auto p = r.initMutate().initProtect();
+        p.setIno(ino.value);
+        p.setFlags(protection.flags);
+        p.setLeased(holder.has_value());
+      },
+      Repeat::kNever, holder);
+  CO_TRY(reply);
+  changing.done();
+  co_return enter(decode(*reply, readAttrReply));
+}
+
 Task<Result<ServerEntry>> MdsOps::make(MakeRequest what) {
   CO_TRY(users().checkActsAsUser(what.caller));
   NameCache::Change changing(names_, {}, {{what.parent, what.name}});

@@ -100,6 +100,9 @@ class MdsOps {
   //     session.
   Task<Result<ServerAttr>> setattr(InodeId ino, AttrChange change, SessionId holder = {},
                                    int64_t heldNs = 0);
+  // `holder` is required for a regular file: the session that has its write lease.
+  Task<Result<ServerAttr>> protect(InodeId ino, Protection protection, Caller caller,
+                                   std::optional<SessionId> holder = {});
   Task<Result<ServerEntry>> make(MakeRequest what);
   // If `only` is set, the request is sent in that session and no other; see Session::mutate.
   Task<Result<ServerAttr>> link(InodeId ino, InodeId parent, std::string name, Caller caller,

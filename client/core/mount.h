@@ -33,6 +33,7 @@ class Mount final : public Filesystem {
   Task<Result<Attr>> lookup(InodeId parent, std::string name) override;
   Task<Result<Attr>> getattr(InodeId ino, bool toRead = false) override;
   Task<Result<Attr>> setattr(InodeId ino, AttrChange change) override;
+  Task<Result<void>> protect(InodeId ino, Protection protection, Caller caller) override;
   Task<Result<std::string>> readlink(InodeId ino) override;
   Task<Result<Attr>> mknod(InodeId parent, std::string name, uint32_t mode, uint64_t rdev,
                            Maker maker) override;

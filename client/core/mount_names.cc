@@ -126,6 +126,20 @@ Task<Result<Attr>> Mount::setattr(InodeId ino, AttrChange change) {
   co_return see(*attr);
 }
 
+Task<Result<void>> Mount::protect(InodeId ino, Protection protection, Caller caller) {
+  OpGate::Pass pass(gate_);
+  CO_TRY(pass.admitted());
+  Changing changing(leases_, ino);
+  if (auto file = co_await files_.fetch(ino)) {
+    CO_TRY(co_await (*file)->protect(protection, std::move(caller)));
+  } else {
+    if (file.error().code != Errc::kIsDirectory) co_return fail(file.error());
+    CO_TRY(co_await mds_.protect(ino, protection, std::move(caller)));
+  }
+  if (core_.kernel.onModeChanged) core_.kernel.onModeChanged(ino);
+  co_return Result<void>{};
+}
+
 Task<Result<std::string>> Mount::readlink(InodeId ino) {
   OpGate::Pass pass(gate_);
   CO_TRY(pass.admitted());

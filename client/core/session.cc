@@ -103,6 +103,7 @@ Task<Result<void>> Session::reclaim(RpcClient& client) {
     reclaim.setLast(end == all && locksTold == held.locks.size());
     reclaim.setLeases(true);
     reclaim.setSnapshots(true);
+    reclaim.setProtection(true);
     reclaim.setSerial(held.serial);
     auto reply = co_await client.callNow(std::move(message), kReclaimTimeout);
     CO_TRY(reply);
@@ -284,6 +285,7 @@ Task<Result<void>> Session::openNew(Duration patience) {
     open.setPid(info_.pid);
     open.setLeases(true);
     open.setSnapshots(true);
+    open.setProtection(true);
     open.setReplaces(options_.replaces.session.value);
     open.setReplacesPid(options_.replaces.pid);
   };

@@ -66,6 +66,7 @@ void ioctl(fuse_req_t r, fuse_ino_t ino, unsigned command, void*, fuse_file_info
   auto& e = FuseEdge::of(r);
   if (command == kSyncMount) return e.run(r, "sync", syncMount(r, e.fs.sync()));
   const std::string_view bytes(static_cast<const char*>(in), size);
+  if (takeFlagIoctl(r, InodeId(ino), command, bytes)) return;
   if (command == kListTrash)
     return e.run(r, "trash_list", listTrash(r, InodeId(ino), argumentOf<TrashPage>(bytes)));
   if (command == kOwnerUsage)

@@ -343,6 +343,8 @@ Task<Result<void>> replyDone(fuse_req_t request, Task<Result<void>> task);
 // If a setxattr request is a command (control.h), starts that command and returns true.
 bool takeControlXattr(fuse_req_t request, InodeId ino, std::string_view name,
                       std::string_view value);
+// If an ioctl is one of chattr(1) or lsattr(1), starts it and returns true.
+bool takeFlagIoctl(fuse_req_t request, InodeId ino, unsigned command, std::string_view argument);
 
 // Each function adds the callbacks of one source file to the table.
 void addNamespaceOps(fuse_lowlevel_ops& ops);

@@ -114,6 +114,12 @@ Task<Result<Attr>> MountedViews::setattr(InodeId ino, AttrChange change) {
   co_return attr;
 }
 
+// An engine must be able to rewrite the files of its view.
+Task<Result<void>> MountedViews::protect(InodeId ino, Protection protection, Caller caller) {
+  if (isShown(ino)) co_return fail(Errc::kNotSupported, "the files of a view cannot be protected");
+  co_return co_await below_->protect(ino, protection, std::move(caller));
+}
+
 Task<Result<void>> MountedViews::truncate(InodeId ino, AttrChange change) {
   if (const auto through = shown(change.through))
     co_return co_await through->item->resize(*change.size);

@@ -22,6 +22,7 @@ class MountedViews final : public Filesystem, private KernelCache {
   Task<Result<Attr>> getattr(InodeId ino, bool toRead) override;
   std::optional<uint64_t> ownSize(const std::shared_ptr<Handle>& h) const override;
   Task<Result<Attr>> setattr(InodeId ino, AttrChange change) override;
+  Task<Result<void>> protect(InodeId ino, Protection protection, Caller caller) override;
   Task<Result<std::string>> readlink(InodeId ino) override;
   Task<Result<Attr>> mknod(InodeId parent, std::string name, uint32_t mode, uint64_t rdev,
                            Maker maker) override;

@@ -90,6 +90,7 @@ struct Reclaim {
   locks @5 :List(FileLock); # the `last` part replaces the session's locks with these, and ends its waits
   serial @6 :UInt64;        # the largest lease serial that the session has seen; the reply has a larger one
   snapshots @7 :Bool;       # as in SessionOpen, for an MDS that has restarted
+  protection @8 :Bool;      # likewise
 }
 
 # Leases: see LEASES.md.
@@ -313,6 +314,7 @@ struct Mutation {
     osdMaintenance @53 :OsdMaintenance;  # from administrators, and from the leader when the time has run out
     clientEvict @54 :UInt64;        # from administrators: a session -> id, the number of files that it may not have
                                     # stored. Answered once that session has ended.
+    protect @55 :Protect;
   }
 }
 
@@ -395,6 +397,12 @@ struct Setattr {
                             # Like commitWrite, the command needs that lease and claims nothing.
 }
 
+struct Protect {
+  ino @0 :UInt64;
+  flags @1 :UInt8;          # replaces the inode's flags: 1 immutable, 2 append-only
+  leased @2 :Bool;          # sent under the file's write lease. Like commitWrite, the command then claims nothing.
+}
+
 struct Setxattr {
   ino @0 :UInt64;
   name @1 :Data;
@@ -455,6 +463,7 @@ struct SessionOpen {
                             # snapshot holds.
   replaces @6 :UInt64;      # a session whose process the client knows to be dead: it is expired at once (LEASES.md)
   replacesPid @7 :UInt32;   # that process
+  protection @8 :Bool;      # the client's writes respect Attr.protection. Others may only read protected files.
 }
 
 struct SessionEnd {

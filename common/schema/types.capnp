@@ -43,6 +43,7 @@ struct Attr {
   dataFence @26 :UInt64;      # a map epoch plus one; rises when a writer of the file expires (LEASES.md). 0: not sent
   realmTop @27 :Bool;         # the directory is the top of a realm
   pass @28 :UInt64;           # for a user key, except for directories: see MdsRequest.pass
+  protection @29 :UInt8;      # Protect.flags
 }
 
 enum Lease {

@@ -58,6 +58,8 @@ class Describer {
         return rename(m.getRename());
       case Kind::SETATTR:
         return setattr(m.getSetattr());
+      case Kind::PROTECT:
+        return protect(m.getProtect());
       case Kind::SETXATTR:
         return xattr("setxattr", m.getSetxattr().getIno(), nameOf(m.getSetxattr().getName()),
                      nameOf(m.getSetxattr().getValue()));
@@ -218,6 +220,14 @@ class Describer {
                     : m.getSetMode()               ? "chmod"
                                                    : "utime",
                     m.getIno());
+  }
+
+  Result<void> protect(schema::Protect::Reader m) {
+    auto stored = state_.inode(InodeId(m.getIno()));
+    TRY(stored);
+    say(std::string(stored->value_or(Inode()).protection.name()) + " -> " +
+        std::string(Protection{m.getFlags()}.name()));
+    return byNumber("chattr", m.getIno());
   }
 
   // Values are contents, and stay out of the trail. Access control lists are rights.

@@ -103,7 +103,7 @@ Result<void> Auditor::admits(schema::Mutation::Reader m) const {
   std::string why = whyFull();
   if (why.empty()) return {};
   if (m.isMake() || m.isLink() || m.isRemove() || m.isRename() || m.isSetxattr() ||
-      m.isRemovexattr() || m.isTrashRestore() || m.isTrashPurge() ||
+      m.isRemovexattr() || m.isProtect() || m.isTrashRestore() || m.isTrashPurge() ||
       (m.isSetattr() && m.getSetattr().getHeldNs() == 0) || (m.isAudit() && m.getAudit().isRead()))
     return fail(Errc::kNoSpace, std::move(why));
   return {};

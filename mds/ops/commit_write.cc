@@ -17,6 +17,10 @@ Result<void> commitWrite(OpContext& ctx, schema::CommitWrite::Reader args) {
   Inode& file = **found;
   // A client that extends a file has already found its tail clean, or cleaned it.
   const bool extends = args.getSize() > file.size;
+  // A count of blocks may follow at any time.
+  if (extends || args.getSetMtime() || args.getReplaced().size() != 0 || args.getClearSuid() ||
+      args.getDropCapability())
+    TRY(file.protection.allowsAdding());
   if (args.getTailCleaned()) file.tailUnclean = false;
   noteWriter(file, ctx.session(), args.getTailCleaned() || extends);
   file.size = std::max(file.size, args.getSize());

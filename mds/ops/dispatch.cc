@@ -26,6 +26,8 @@ Result<void> dispatch(OpContext& ctx) {
       return rename(ctx, m.getRename());
     case Kind::SETATTR:
       return setattr(ctx, m.getSetattr());
+    case Kind::PROTECT:
+      return protect(ctx, m.getProtect());
     case Kind::SETXATTR:
       return setxattr(ctx, m.getSetxattr());
     case Kind::REMOVEXATTR:

@@ -27,6 +27,8 @@ Result<void> link(OpContext& ctx, schema::Link::Reader args) {
   auto taken = ctx.hasEntry(**parent, name);
   TRY(taken);
   if (*taken) return fail(Errc::kExists);
+  TRY((*parent)->protection.allowsAdding());
+  TRY(inode.protection.allowsChanging());
   if (inode.nlink >= kMaxLinks) return fail(Errc::kTooManyLinks);
 
   inode.linkable = false;

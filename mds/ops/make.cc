@@ -62,6 +62,7 @@ Result<void> make(OpContext& ctx, schema::Make::Reader args) {
   TRY(parent);
   Inode& dir = **parent;
   if (named) TRY(checkNew(ctx, dir, name, mode));
+  TRY(dir.protection.allowsAdding());
 
   uint32_t gid = args.getGid();
   if ((dir.mode & S_ISGID) != 0) {

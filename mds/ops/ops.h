@@ -2,6 +2,8 @@
 // name, such as allocChunks() in alloc_chunks.cc. As an exception, mapLost() is in map_found.cc. An
 // operation reads and writes through its context; on failure it simply returns the error
 // (context.h). The messages are in common/schema/mds.capnp.
+//
+// An operation fails with kPermission if the protection of an inode forbids it (protect.cc).
 #pragma once
 
 #include "mds/ops/context.h"
@@ -13,6 +15,7 @@ Result<void> link(OpContext& ctx, schema::Link::Reader args);
 Result<void> remove(OpContext& ctx, schema::Remove::Reader args);
 Result<void> rename(OpContext& ctx, schema::Rename::Reader args);
 Result<void> setattr(OpContext& ctx, schema::Setattr::Reader args);
+Result<void> protect(OpContext& ctx, schema::Protect::Reader args);
 Result<void> setxattr(OpContext& ctx, schema::Setxattr::Reader args);
 Result<void> removeXattr(OpContext& ctx, schema::XattrName::Reader args);
 Result<void> allocChunks(OpContext& ctx, schema::Chunks::Reader args);

@@ -17,6 +17,7 @@ Result<void> remove(OpContext& ctx, schema::Remove::Reader args) {
   if (*found == nullptr) return fail(Errc::kNotFound);
   Inode& victim = **found;
   TRY(checkVictim(victim, args.getOnly()));
+  TRY(checkRemovable(**parent, victim));
   if (args.getDirectory()) {
     if (!victim.isDirectory()) return fail(Errc::kNotDirectory);
     if (victim.size != 0 || ctx.state().snapshots.shownOf(victim.ino)) return fail(Errc::kNotEmpty);

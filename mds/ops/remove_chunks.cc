@@ -13,6 +13,8 @@ Result<void> removeChunks(OpContext& ctx, schema::Chunks::Reader args) {
   auto found = ctx.regularFile(InodeId(args.getIno()));
   TRY(found);
   Inode& file = **found;
+  const bool pastEnd = first * kChunkSize >= file.size;  // such as after a failed fallocate(2)
+  TRY(pastEnd ? file.protection.allowsAdding() : file.protection.allowsChanging());
   if (file.chunkCount != 0) {
     auto records = ctx.state().chunkRecords(file.ino, first, first + count, count);
     TRY(records);

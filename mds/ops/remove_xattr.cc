@@ -10,6 +10,7 @@ Result<void> removeXattr(OpContext& ctx, schema::XattrName::Reader args) {
   auto found = ctx.inode(InodeId(args.getIno()));
   TRY(found);
   Inode& inode = **found;
+  TRY(inode.protection.allowsChanging());
   auto dropped = dropXattr(ctx, inode, name);
   TRY(dropped);
   if (*dropped)

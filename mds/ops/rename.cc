@@ -91,6 +91,8 @@ Result<void> rename(OpContext& ctx, schema::Rename::Reader args) {
   if (target != nullptr) TRY(checkVictim(*target, args.getOnly()));
   if (source == target) return {};  // POSIX: two names of one file, or one name: nothing happens
 
+  TRY(checkRemovable(from, *source));
+  TRY(target != nullptr ? checkRemovable(to, *target) : to.protection.allowsAdding());
   TRY(refuseLoop(ctx, *source, from, to));
   if (exchange)
     TRY(refuseLoop(ctx, *target, to, from));

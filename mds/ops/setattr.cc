@@ -41,6 +41,13 @@ Result<void> resize(OpContext& ctx, Inode& file, uint64_t size) {
   return {};
 }
 
+// True for the changes that an append-only inode allows: touch(1), and growth by fallocate(2).
+bool onlyAdds(const Inode& inode, schema::Setattr::Reader args) {
+  return !args.getSetMode() && !args.getSetUid() && !args.getSetGid() &&
+         (!args.getSetSize() || args.getSize() > inode.size) &&
+         (!args.getSetAtime() || args.getAtimeNow()) && (!args.getSetMtime() || args.getMtimeNow());
+}
+
 }  // namespace
 
 Result<void> setattr(OpContext& ctx, schema::Setattr::Reader args) {
@@ -48,6 +55,7 @@ Result<void> setattr(OpContext& ctx, schema::Setattr::Reader args) {
                                  : ctx.inode(InodeId(args.getIno()));
   TRY(found);
   Inode& inode = **found;
+  TRY(onlyAdds(inode, args) ? inode.protection.allowsAdding() : inode.protection.allowsChanging());
   if (args.getSetSize()) TRY(resize(ctx, inode, args.getSize()));
   if (args.getClearSuid()) clearSuid(inode);
   if (args.getClearSuid() || args.getSetSize() || args.getSetUid() || args.getSetGid())

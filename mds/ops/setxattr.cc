@@ -44,6 +44,7 @@ Result<void> setxattr(OpContext& ctx, schema::Setxattr::Reader args) {
   auto found = ctx.inode(InodeId(args.getIno()));
   TRY(found);
   Inode& inode = **found;
+  TRY(inode.protection.allowsChanging());
   if (flags != 0) {
     auto exists = hasXattr(ctx, inode, name);
     TRY(exists);

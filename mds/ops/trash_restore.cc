@@ -51,6 +51,8 @@ Result<void> trashRestore(OpContext& ctx, schema::TrashRestore::Reader args) {
   auto taken = ctx.hasEntry(dir, name);
   TRY(taken);
   if (*taken) return fail(Errc::kExists);
+  TRY(dir.protection.allowsAdding());
+  TRY(inode.protection.allowsChanging());
   if ((inode.isDirectory() ? dir : inode).nlink >= kMaxLinks) return fail(Errc::kTooManyLinks);
 
   ctx.changed(inode);

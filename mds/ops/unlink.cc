@@ -59,6 +59,11 @@ Result<void> checkVictim(const Inode& victim, schema::Victim::Reader expected) {
   return fail(Errc::kBusy, "the file was changed meanwhile; repeat the request");
 }
 
+Result<void> checkRemovable(const Inode& dir, const Inode& victim) {
+  TRY(dir.protection.allowsChanging());
+  return victim.protection.allowsChanging();
+}
+
 Result<void> dropName(OpContext& ctx, Inode& dir, std::string_view name, Inode& victim, bool keep) {
   ctx.changed(victim);
   TRY(trashName(ctx, dir, name, victim));

@@ -153,6 +153,9 @@ Result<void> admitMutation(MdsRequest::Reader request, Role role) {
     case Mutation::SETATTR:
       (void)m.getSetattr().getIno();
       break;
+    case Mutation::PROTECT:
+      (void)m.getProtect().getIno();
+      break;
     case Mutation::SETXATTR:
       if (m.getSetxattr().getName().size() == 0 || m.getSetxattr().getName().size() > kMaxNameBytes)
         return fail(Errc::kInvalid, "the name of an extended attribute has 1 to 255 bytes");
@@ -336,6 +339,8 @@ std::string_view mutationName(Mutation::Which which) {
       return "rename";
     case Mutation::SETATTR:
       return "setattr";
+    case Mutation::PROTECT:
+      return "protect";
     case Mutation::SETXATTR:
       return "setxattr";
     case Mutation::REMOVEXATTR:

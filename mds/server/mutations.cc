@@ -93,6 +93,8 @@ Changed changedBy(Mutation::Reader m) {
       return {InodeId{m.getRename().getParent()}, InodeId{m.getRename().getNewParent()}, {}};
     case Mutation::SETATTR:
       return {{}, {}, InodeId{m.getSetattr().getIno()}};
+    case Mutation::PROTECT:
+      return {{}, {}, InodeId{m.getProtect().getIno()}};
     case Mutation::SETXATTR:
       return {{}, {}, InodeId{m.getSetxattr().getIno()}};
     case Mutation::REMOVEXATTR:
@@ -120,6 +122,8 @@ bool isHolders(Mutation::Reader m) {
   switch (m.which()) {
     case Mutation::SETATTR:
       return m.getSetattr().getSetSize() || m.getSetattr().getHeldNs() != 0;
+    case Mutation::PROTECT:
+      return m.getProtect().getLeased();
     case Mutation::ALLOC_CHUNKS:
     case Mutation::REMOVE_CHUNKS:
     case Mutation::COMMIT_WRITE:

@@ -85,6 +85,8 @@ class RealmGuard {
         return insideOrGone(m.getRename().getNewParent());
       case Kind::SETATTR:
         return insideOrGone(m.getSetattr().getIno());
+      case Kind::PROTECT:
+        return insideOrGone(m.getProtect().getIno());
       case Kind::SETXATTR:
         return insideOrGone(m.getSetxattr().getIno());
       case Kind::REMOVEXATTR:

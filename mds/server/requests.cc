@@ -343,6 +343,7 @@ Result<OutMessage> Server::reclaim(SessionId session, schema::Reclaim::Reader re
   const bool leases =
       reclaim.getLeases() || reclaim.getRead().size() != 0 || reclaim.getWrite().size() != 0;
   if (reclaim.getSnapshots()) sessions_.knowsSnapshots(session);
+  if (reclaim.getProtection()) sessions_.knowsProtection(session);
   uint64_t& serial = peerAt_.at(&peer)->reclaimSerial;
   sessions_.reclaim(session, open, leases, false);
   serial = leases_.reclaim(session, reclaim, serial,

@@ -64,6 +64,7 @@ KeyRole roleForMutation(schema::Mutation::Reader m) {
     case Kind::LINK:
     case Kind::RENAME:
     case Kind::SETATTR:
+    case Kind::PROTECT:
     case Kind::SETXATTR:
     case Kind::REMOVEXATTR:
     case Kind::ALLOC_CHUNKS:

@@ -305,6 +305,7 @@ void Server::applied(schema::Command::Reader command, const Applied& result) {
         if (const KeyId key{command.getKey()}) keyOf_[session] = key;
         sessions_.addNew(session, env_.reactor.now(), mutation.getSessionOpen().getLeases(),
                          mutation.getSessionOpen().getSnapshots());
+        if (mutation.getSessionOpen().getProtection()) sessions_.knowsProtection(session);
       }
       break;
     case Kind::SESSION_END: {

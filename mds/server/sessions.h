@@ -32,6 +32,7 @@ class Sessions {
     TimePoint heard;
     bool leases = false;                    // the client answers recalls, so it may hold leases
     bool snapshots = false;                 // the client never overwrites a frozen chunk
+    bool protection = false;                // the client's writes respect Attr.protection
     bool refused = false;                   // see refuse()
     std::optional<Activity> activity = {};  // nullopt: no report since this MDS started
   };
@@ -61,6 +62,13 @@ class Sessions {
   }
   void knowsSnapshots(SessionId id) {
     if (auto it = sessions_.find(id); it != sessions_.end()) it->second.snapshots = true;
+  }
+  void knowsProtection(SessionId id) {
+    if (auto it = sessions_.find(id); it != sessions_.end()) it->second.protection = true;
+  }
+  [[nodiscard]] bool respectsProtection(SessionId id) const {
+    const State* s = find(id);
+    return s != nullptr && s->protection;
   }
   [[nodiscard]] bool replacesFrozen(SessionId id) const {
     const State* s = find(id);

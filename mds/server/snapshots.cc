@@ -284,9 +284,11 @@ Result<OutMessage> Server::snapshots(std::vector<Snapshot> all, uint64_t pageFro
   return out;
 }
 
-// A client without snapshot support would overwrite frozen chunks.
+// An older client would overwrite protected files, or frozen chunks.
 Result<void> Server::checkMayWrite(SessionId session, InodeId ino) {
   if (viewOf(ino) != 0) return fail(Errc::kReadOnly, "snapshots are read-only");
+  if (!sessions_.respectsProtection(session))
+    if (auto inode = state_.inode(ino)) TRY(inode->protection.allowsChanging());
   if (sessions_.replacesFrozen(session)) return {};
   auto frozen = state_.holdsFrozen(ino);
   TRY(frozen);

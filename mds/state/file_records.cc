@@ -27,8 +27,11 @@ enum InodeFlag : uint64_t {
   kAllocatedPastEnd = 8192,
   kHasTrashNames = 16384,
   kHasTrashEntries = 32768,
+  kImmutable = 65536,
+  kAppendOnly = 131072,
   kKnownInodeFlags = 127 | kHasRealm | kSparse | kHasBlocks | kView | kHasQuota |
-                     kAllocatedPastEnd | kHasTrashNames | kHasTrashEntries,
+                     kAllocatedPastEnd | kHasTrashNames | kHasTrashEntries | kImmutable |
+                     kAppendOnly,
 };
 
 bool hasDevice(uint32_t mode) {
@@ -45,7 +48,9 @@ std::string encodeInode(const Inode& i) {
                    (i.blocks ? kHasBlocks : 0u) | (i.view ? kView : 0u) |
                    (i.quota ? kHasQuota : 0u) | (i.allocatedEnd > i.size ? kAllocatedPastEnd : 0u) |
                    (i.trashNames != 0 ? kHasTrashNames : 0u) |
-                   (i.trashEntries != 0 ? kHasTrashEntries : 0u) | (i.realm ? kHasRealm : 0u);
+                   (i.trashEntries != 0 ? kHasTrashEntries : 0u) | (i.realm ? kHasRealm : 0u) |
+                   (i.protection.immutable() ? kImmutable : 0u) |
+                   (i.protection.appendOnly() ? kAppendOnly : 0u);
   Encoder out;
   out.u8(kRecordVersion).varint(flags).varint(i.mode).varint(i.nlink).varint(i.uid).varint(i.gid);
   out.varint(i.size).varint(i.generation).varint(i.pool.value).varint(i.chunkCount);
@@ -102,6 +107,8 @@ Result<Inode> decodeInode(std::string_view key, std::string_view value) {
   i.tailUnclean = (flags & kTailUnclean) != 0;
   i.linkable = (flags & kLinkable) != 0;
   i.view = (flags & kView) != 0;
+  if ((flags & kImmutable) != 0) i.protection.flags |= Protection::kImmutable;
+  if ((flags & kAppendOnly) != 0) i.protection.flags |= Protection::kAppendOnly;
   if ((flags & kHasXattrs) != 0) {
     i.xattrCount = in.varint32();
     i.xattrListBytes = in.varint32();

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "common/base/ids.h"
+#include "common/base/protection.h"
 #include "common/schema/types.capnp.h"
 
 namespace cairn::mds {
@@ -68,7 +69,8 @@ struct Inode {
   bool sparse = false;
   std::optional<uint64_t> blocks;  // stored 4 KiB blocks of a sparse file; empty if not counted
   bool view = false;  // true for a directory with the xattr user.cairn.kind (client/views)
-  InodeId quota;      // the quota that the inode is charged to (mds/quota/README.md); 0: none
+  Protection protection;
+  InodeId quota;  // the quota that the inode is charged to (mds/quota/README.md); 0: none
   // The end of the space that fallocate(2) has reserved. Has no meaning unless it is above `size`.
   uint64_t allocatedEnd = 0;
   uint64_t trashNames = 0;  // the number of this inode's names that are in the trash

@@ -78,6 +78,7 @@ void Inode::write(schema::Attr::Builder attr) const {
   attr.setDataVersion(dataVersion);
   attr.setBare(xattrCount == 0);
   attr.setView(view);
+  attr.setProtection(protection.flags);
   attr.setRealmTop(realm == liveOf(ino));
   attr.setUnderQuota(static_cast<bool>(quota));
   attr.setSparse(sparse);

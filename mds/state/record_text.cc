@@ -40,6 +40,7 @@ void show(std::ostream& out, std::string_view, const Inode& i) {
       << " chunks=" << i.chunkCount << " since=" << i.since << " seen=" << i.seen;
   if (i.realm) out << " realm=" << i.realm.value;
   if (i.quota) out << " quota=" << i.quota.value;
+  if (i.protection.any()) out << " " << i.protection.name();
   if (i.isSymlink()) out << " target=" << inQuotes(i.target);
 }
 

@@ -34,6 +34,7 @@ Result<void> Permissions::check(const Inode& inode, uint32_t rights) const {
 }
 
 Result<void> Permissions::checkWriteData(const Inode& file) const {
+  TRY(file.protection.allowsAdding());
   TRY(check(file, W_OK));
   TRY(check(file, R_OK));  // a writer copies the chunks that a snapshot holds
   // Data goes directly to the OSDs, so a modified client could keep the privileges of a program.

@@ -52,8 +52,7 @@ def refused(d):
         fails(errno.EOPNOTSUPP, "clone", lambda: fcntl.ioctl(other, 0x40049409, f.fileno()))
         fiemap = struct.pack("=QQLLLL", 0, 1 << 60, 0, 0, 0, 0)
         fails(errno.EOPNOTSUPP, "fiemap", lambda: fcntl.ioctl(f, 0xC020660B, fiemap))
-        for name, code, size in (("getflags", 0x80086601, 8), ("fsgetxattr", 0x801C581F, 28), ("enable verity", 0x40806685, 128)):
-            fails(errno.ENOTTY, name, lambda c=code, s=size: fcntl.ioctl(f, c, bytes(s)))
+        fails(errno.ENOTTY, "enable verity", lambda: fcntl.ioctl(f, 0x40806685, bytes(128)))
     if os.getuid() == 0:
         swap = f"{d}/swap"
         write(swap, bytes(1 << 20))

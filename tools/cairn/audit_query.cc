@@ -15,9 +15,8 @@ namespace {
 
 // Operations of administration have a hyphen, and come from the schema of the server's release.
 constexpr std::string_view kAuditOps =
-    " create mkdir symlink mknod link unlink rmdir rename chmod chown setacl truncate utime "
-    "setxattr "
-    "removexattr write read mount unmount seal ";
+    " create mkdir symlink mknod link unlink rmdir rename chmod chown chattr setacl truncate "
+    "utime setxattr removexattr write read mount unmount seal ";
 
 Result<uint32_t> auditUid(const std::string& user) {
   uint32_t uid = 0;

@@ -3,6 +3,7 @@
 // identify a file across renames.
 #pragma once
 
+#include "common/base/protection.h"
 #include "tools/cairn/command.h"
 
 namespace cairn::tools {
@@ -38,6 +39,7 @@ struct DiffEntry {
   int64_t atimeNs, mtimeNs, ctimeNs;
   uint64_t size;  // of a directory: its number of entries
   uint64_t rdev, dataVersion;
+  Protection protection;
   bool hasXattrs, isView, isRealmTop, belowView = false;
 };
 

@@ -66,6 +66,7 @@ inline std::vector<Change> changesOf(InodeId ino, InodeId own) {
           changes::accessed({own, ino}, 1),
           [=](M m) { m.initRemoveChunks().setIno(ino.value); },
           [=](M m) { m.initTailCleaned().setIno(ino.value); },
+          [=](M m) { m.initProtect().setIno(ino.value); },
           [=](M m) { m.initSetLayout().setIno(ino.value); },
           [=](M m) { m.initAudit().setIno(ino.value); },
           [=](M m) { m.initTrashPurge().setDir(ino.value); },

@@ -120,6 +120,18 @@ TEST_CASE("a client from before there were snapshots cannot write what one holds
   CHECK(old.lease(made, true).code() == Errc::kOk);
 }
 
+TEST_CASE("a client that ignores the protection of files cannot write them") {
+  World w;
+  const auto protect = [&](schema::Mutation::Builder m) {
+    m.initProtect().setIno(w.file.value);
+    m.getProtect().setFlags(Protection::kAppendOnly);
+  };
+  REQUIRE(w.a.mutate(protect).code() == Errc::kOk);
+  CHECK(w.a.lease(w.file, true).code() == Errc::kPermission);
+  CHECK(w.a.openFor(w.file, true).code() == Errc::kPermission);
+  CHECK(w.a.openFor(w.file, false).code() == Errc::kOk);
+}
+
 TEST_CASE("nothing in a snapshot can be changed, and removed ones are purged") {
   World w;
   auto taken = w.start(w.dir, "s");

@@ -65,7 +65,7 @@ struct UserRig : KeyedRig {
                             .mutate([&](auto m) {
                               change(m);
                               if (m.isTrashPurge()) m.getTrashPurge().setVia(ino.value);
-                              if (m.isSetLayout()) expected = Errc::kPermission;
+                              if (m.isSetLayout() || m.isProtect()) expected = Errc::kPermission;
                               if (m.isAccessed()) expected = Errc::kOk;
                             })
                             .code();

@@ -1,0 +1,35 @@
+// The flags of chattr(1) that protect a file or a directory from changes; see cairn-protection(7).
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+
+#include "common/base/result.h"
+
+namespace cairn {
+
+struct Protection {
+  static constexpr uint8_t kImmutable = 1, kAppendOnly = 2, kAll = 3;
+  uint8_t flags = 0;  // as on the wire
+
+  [[nodiscard]] bool any() const { return flags != 0; }
+  [[nodiscard]] bool immutable() const { return (flags & kImmutable) != 0; }
+  [[nodiscard]] bool appendOnly() const { return (flags & kAppendOnly) != 0; }
+  [[nodiscard]] std::string_view name() const {
+    if (immutable()) return appendOnly() ? "immutable+append-only" : "immutable";
+    return appendOnly() ? "append-only" : "unprotected";
+  }
+
+  // For a change that only adds bytes at the end of a file, or a name to a directory.
+  [[nodiscard]] Result<void> allowsAdding() const {
+    if (immutable()) return fail(Errc::kPermission, "it is immutable; `chattr -i` lifts that");
+    return {};
+  }
+  // For any other change.
+  [[nodiscard]] Result<void> allowsChanging() const {
+    if (!appendOnly() || immutable()) return allowsAdding();
+    return fail(Errc::kPermission, "it is append-only; `chattr -a` lifts that");
+  }
+};
+
+}  // namespace cairn

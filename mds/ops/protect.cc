@@ -1,0 +1,23 @@
+// Sets the flags of chattr(1). The operations that these flags forbid check them themselves. Data
+// goes directly to the OSDs, so clients check writes (client/core/file_protect.cc).
+//
+// Errors: kStale, kNotSupported (an unknown flag, a view, neither a file nor a directory).
+#include "mds/ops/ops.h"
+
+namespace cairn::mds::ops {
+
+Result<void> protect(OpContext& ctx, schema::Protect::Reader args) {
+  auto found = ctx.inode(InodeId(args.getIno()));
+  TRY(found);
+  Inode& inode = **found;
+  if ((args.getFlags() & ~Protection::kAll) != 0)
+    return fail(Errc::kNotSupported, "this MDS does not know that flag");
+  if (inode.view || (!inode.isRegular() && !inode.isDirectory()))
+    return fail(Errc::kNotSupported, "only ordinary files and directories can be protected");
+  inode.protection = {args.getFlags()};
+  ctx.changed(inode);
+  ctx.replyAttr(inode);
+  return {};
+}
+
+}  // namespace cairn::mds::ops
