@@ -294,6 +294,8 @@ void OpContext::finish() {
   }
   if (opened_) state_.setSession(*opened_);
   if (ended_) state_.dropSession(*ended_);
+  if (!newSnapshots_.empty() || command_.getMutation().isStarted())
+    state_.snapshots.changedNs = std::max(state_.snapshots.changedNs + 1, timeNs());
   for (auto& [number, snapshot] : newSnapshots_) {
     if (snapshot)
       state_.setSnapshot(std::move(*snapshot));

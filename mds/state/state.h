@@ -52,6 +52,8 @@ struct ClusterState {
 // All snapshots. A removed snapshot stays here until the records saved for it are purged.
 struct Snapshots {
   uint64_t last = 0;  // number of the last snapshot taken
+  // The mtime of every `.snap`. It is not stored: each start of a leader sets it.
+  int64_t changedNs = 0;
   std::map<uint64_t, Snapshot> all;
   std::set<std::pair<InodeId, uint64_t>> bySource, byHome;
 

@@ -85,10 +85,9 @@ Result<Inode> Machine::viewed(InodeId ino) {
     list.nlink = 2;
     list.uid = dir->uid;
     list.gid = dir->gid;
-    list.atimeNs = list.mtimeNs = list.ctimeNs = list.btimeNs = dir->btimeNs;
-    if (!state_.snapshots.all.empty())
-      list.mtimeNs = list.ctimeNs =
-          std::max(dir->btimeNs, state_.snapshots.all.rbegin()->second.timeNs);
+    list.atimeNs = list.btimeNs = dir->btimeNs;
+    // NFS clients keep a listing until these times change.
+    list.mtimeNs = list.ctimeNs = std::max(dir->btimeNs, state_.snapshots.changedNs);
     list.pool = dir->pool;
     list.realm = dir->realm;
     list.parent = live;

@@ -95,6 +95,10 @@ def previous_versions() -> None:
     check(name in two.smbclient("allinfo docs/deep/letter"), f"{name} is a previous version")
     check(two.smbclient(f"get {name}/docs/deep/letter -") == "first", "the previous version has the old data")
     check(nfs.run("nfs-cat", nfs.url(f"docs/.snap/{name}/deep/letter", 3)) == "first", "NFS has the snapshot")
+    c.cairn("snapshot", "create", f"{files}/docs", "newer")
+    before = os.stat(f"{files}/docs/.snap").st_ctime_ns
+    c.cairn("snapshot", "rm", f"{files}/docs", name)
+    check(os.stat(f"{files}/docs/.snap").st_ctime_ns > before, "a removal tells NFS clients to list .snap again")
 
 
 def quota_and_trash() -> None:
