@@ -36,4 +36,12 @@ void Wait::await_resume() {
   posted_ = false;
 }
 
+Task<Result<void>> pollUntil(Reactor& reactor, const Caller& caller, std::function<bool()> done) {
+  while (!done()) {
+    if (caller.gone()) co_return fail(Errc::kUnavailable, "the connection is gone");
+    co_await sleepFor(reactor, 20ms);
+  }
+  co_return Result<void>{};
+}
+
 }  // namespace cairn::mds

@@ -11,11 +11,13 @@
 #pragma once
 
 #include <coroutine>
+#include <functional>
 #include <list>
 
 #include "common/base/assert.h"
 #include "common/base/result.h"
 #include "common/reactor/reactor.h"
+#include "common/reactor/task.h"
 
 namespace cairn::mds {
 
@@ -70,5 +72,9 @@ class Wait {
   std::list<Wait*>::iterator position_;
   bool posted_ = false;
 };
+
+// Calls `done` every 20 ms until it returns true. This is for rare requests of administrators,
+// whose conditions signal no event. Errors: kUnavailable if the connection closes first.
+Task<Result<void>> pollUntil(Reactor& reactor, const Caller& caller, std::function<bool()> done);
 
 }  // namespace cairn::mds

@@ -8,8 +8,6 @@
 namespace cairn::mds {
 namespace {
 
-constexpr Duration kEvictionPoll = 20ms;
-
 struct FileInUse {
   InodeId ino;
   std::string path;
@@ -89,16 +87,18 @@ Result<OutMessage> Server::filesInUse(schema::FilesInUseList::Reader args) {
 Task<size_t> Server::drain(SessionId session, const Caller& caller) {
   size_t fewest = SIZE_MAX;
   TimePoint giveUp;
-  while (true) {
-    std::vector<InodeId> written;
+  std::vector<InodeId> written;
+  (void)co_await pollUntil(env_.reactor, caller, [&] {
+    written.clear();
     for (InodeId ino : leases_.table().written())
       if (leases_.held(session, ino) == LeaseMode::kWrite) written.push_back(ino);
     if (written.size() < fewest) giveUp = env_.reactor.now() + options_.clientLease;
     fewest = std::min(fewest, written.size());
-    if (written.empty() || env_.reactor.now() >= giveUp || caller.gone()) co_return written.size();
+    if (written.empty() || env_.reactor.now() >= giveUp) return true;
     for (InodeId ino : written) leases_.recallWriter(ino);
-    co_await sleepFor(env_.reactor, kEvictionPoll);
-  }
+    return false;
+  });
+  co_return written.size();
 }
 
 // While a session is drained, it gets no further write lease.
@@ -120,10 +120,7 @@ Task<Result<OutMessage>> Server::evict(SessionId session, const Caller& caller) 
                    {{"session", session.value}, {"files_not_stored", unstored}});
   // tick() ends a refused session as soon as its client has stopped trusting its leases.
   sessions_.refuse(session);
-  while (sessions_.alive(session)) {
-    if (caller.gone()) co_return fail(Errc::kUnavailable, "the connection is gone");
-    co_await sleepFor(env_.reactor, kEvictionPoll);
-  }
+  CO_TRY(co_await pollUntil(env_.reactor, caller, [&] { return !sessions_.alive(session); }));
   OutMessage out;
   out.body<schema::MdsReply>().setId(unstored);
   co_return out;

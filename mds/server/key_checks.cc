@@ -111,14 +111,9 @@ std::vector<SessionId> Server::revokedSessions() const {
 // Waits until tick() has ended the sessions, and every OSD has the new map or has lost its lease.
 // That map must also have their fence: only the fence stops a write that waits inside an OSD.
 Task<Result<void>> Server::awaitRevocation(Caller& caller) {
-  constexpr Duration kInterval = 20ms;
-  std::optional<MapEpoch> epoch;
-  while (true) {
-    if (!epoch && revokedSessions().empty()) epoch = state_.map().epoch;
-    if (epoch && osds_.adopted() >= *epoch) co_return Result<void>{};
-    if (caller.gone() || co_await stopped_.waitFor(kInterval))
-      co_return fail(Errc::kUnavailable, "the connection is gone");
-  }
+  CO_TRY(co_await pollUntil(env_.reactor, caller, [this] { return revokedSessions().empty(); }));
+  const MapEpoch epoch = state_.map().epoch;
+  co_return co_await pollUntil(env_.reactor, caller, [&] { return osds_.adopted() >= epoch; });
 }
 
 }  // namespace cairn::mds

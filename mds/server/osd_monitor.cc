@@ -183,18 +183,15 @@ Task<void> OsdMonitor::check() {
 }
 
 Task<Result<void>> OsdMonitor::rollCall(const Caller& caller) {
-  constexpr Duration kInterval = 20ms;
   std::map<OsdId, uint64_t> awaited;
   for (const auto& [id, osd] : state_.map().osds) awaited[id] = beats(id) + 2;
-  while (true) {
+  co_return co_await pollUntil(env_.reactor, caller, [&] {
     std::erase_if(awaited, [this](const auto& entry) {
       const OsdEntry* osd = state_.map().osd(entry.first);
       return osd == nullptr || !osd->up || beats(entry.first) >= entry.second;
     });
-    if (awaited.empty()) co_return {};
-    if (caller.gone()) co_return fail(Errc::kUnavailable, "the connection is gone");
-    co_await sleepFor(env_.reactor, kInterval);
-  }
+    return awaited.empty();
+  });
 }
 
 Task<void> OsdMonitor::watchMaintenance() {
