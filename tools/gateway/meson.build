@@ -1,6 +1,6 @@
 # The HTTP server, which `cairn web` uses too.
 http_lib = static_library('cairn_http',
-  files('http_connection.cc', 'http_input.cc', 'http_server.cc', 'secret_file.cc', 'token.cc'),
+  files('http_connection.cc', 'http_input.cc', 'http_server.cc', 'token.cc'),
   override_options: edge_options, include_directories: root_inc, dependencies: dep_tls)
 dep_http = declare_dependency(link_with: http_lib, dependencies: dep_tls)
 gateway_lib = static_library('cairn_gateway',

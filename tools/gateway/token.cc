@@ -1,6 +1,6 @@
 #include "tools/gateway/token.h"
 
-#include "tools/gateway/secret_file.h"
+#include "common/crypto/secret_file.h"
 
 namespace cairn::gateway {
 

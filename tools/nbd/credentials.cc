@@ -6,7 +6,7 @@
 #include <algorithm>
 
 #include "common/base/text.h"
-#include "tools/gateway/secret_file.h"
+#include "common/crypto/secret_file.h"
 
 namespace cairn::nbd {
 
@@ -57,7 +57,7 @@ Result<tls::SharedKeys> readKeys(const std::string& file) {
   if (struct stat st{}; ::stat(file.c_str(), &st) == 0 && !S_ISREG(st.st_mode))
     return fail(Errc::kInvalid,
                 quotedName(file) + ": not a regular file; name a file of keys, such as keys.psk");
-  auto text = gateway::readSecretFile(file);
+  auto text = readSecretFile(file);
   if (!text && text.error().code == Errc::kNotFound)
     return fail(Errc::kInvalid, quotedName(file) +
                                     ": there is no such file of keys; restore it, or create one "
@@ -72,9 +72,8 @@ Result<tls::SharedKeys> readKeys(const std::string& file) {
 
 Result<bool> ensureKeys(const std::string& file) {
   if (::access(file.c_str(), F_OK) == 0) return false;
-  TRY(gateway::ensureSecretFile(
-      file, "--tls-psk",
-      std::string(kDefaultUser) + ":" + gateway::randomHex(2 * kNewKeyBytes) + "\n"));
+  TRY(ensureSecretFile(file, "--tls-psk",
+                       std::string(kDefaultUser) + ":" + randomHex(2 * kNewKeyBytes) + "\n"));
   return ::access(file.c_str(), F_OK) == 0;
 }
 

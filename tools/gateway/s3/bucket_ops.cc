@@ -4,8 +4,8 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "common/crypto/secret_file.h"
 #include "tools/gateway/s3/call.h"
-#include "tools/gateway/secret_file.h"
 
 namespace cairn::s3 {
 
@@ -31,7 +31,7 @@ std::string ownerHasFullControl() {
 Task<Result<void>> makeBucketDirectory(Call& call, bool locked) {
   Store& store = call.store;
   const InodeId root = call.root.ino;
-  const std::string first = locked ? ".new-" + gateway::randomHex(16) : call.request.bucket;
+  const std::string first = locked ? ".new-" + randomHex(16) : call.request.bucket;
   auto made =
       co_await store.fs.mkdir(root, first, call.root.mode & 01777, store.makerIn(call.root));
   CO_TRY(made);

@@ -2,11 +2,11 @@
 
 #include <algorithm>
 
+#include "common/crypto/secret_file.h"
 #include "common/logging/log.h"
 #include "common/reactor/reactor.h"
 #include "tools/gateway/s3/digest.h"
 #include "tools/gateway/s3/text.h"
-#include "tools/gateway/secret_file.h"
 
 namespace cairn::s3 {
 
@@ -31,9 +31,9 @@ std::string Account::auditName() const {
 }
 
 Result<Credentials> Credentials::load(Env& env, std::string path) {
-  TRY(gateway::ensureSecretFile(path, "gateway.s3_keys",
-                                "[default]\naws_access_key_id = CAIRN" + gateway::randomHex(16) +
-                                    "\naws_secret_access_key = " + gateway::randomHex(48) + "\n"));
+  TRY(ensureSecretFile(path, "gateway.s3_keys",
+                       "[default]\naws_access_key_id = CAIRN" + randomHex(16) +
+                           "\naws_secret_access_key = " + randomHex(48) + "\n"));
   Credentials credentials(env, std::move(path));
   TRY(credentials.read());
   return credentials;
@@ -41,7 +41,7 @@ Result<Credentials> Credentials::load(Env& env, std::string path) {
 
 Result<void> Credentials::read() {
   readAt_ = env_.reactor.now();
-  auto text = gateway::readSecretFile(path_);
+  auto text = readSecretFile(path_);
   TRY(text);
   auto parsed = parseAccounts(*text);
   if (!parsed) return fail(Errc::kInvalid, path_ + ": " + parsed.error().message);

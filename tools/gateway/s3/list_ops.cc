@@ -1,9 +1,9 @@
 // ListObjects, ListObjectsV2 and ListObjectVersions. In a bucket without versioning, they differ
 // only in the names of parameters and elements: each object has one version, whose id is "null".
 #include "common/base/text.h"
+#include "common/crypto/secret_file.h"
 #include "tools/gateway/s3/call.h"
 #include "tools/gateway/s3/version_listing.h"
-#include "tools/gateway/secret_file.h"
 
 namespace cairn::s3 {
 
@@ -139,7 +139,7 @@ Task<Outcome<void>> listObjects(Call& call) {
   xml.add("IsTruncated", truncated ? "true" : "false");
   if (form == ListForm::kV2) xml.add("KeyCount", items->size());
   if (truncated && form == ListForm::kV2) {
-    const std::string id = gateway::randomHex(kListingIdDigits);
+    const std::string id = randomHex(kListingIdDigits);
     xml.add("NextContinuationToken", toBase64(id + items->back().key));
     call.listings.keep(id, std::move(*listing), reactor.now());
   } else if (truncated) {

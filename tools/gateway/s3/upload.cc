@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "tools/gateway/secret_file.h"
+#include "common/crypto/secret_file.h"
 
 namespace cairn::s3 {
 
@@ -18,7 +18,7 @@ WallNs Upload::startedNs() const {
 std::string newUploadId(WallNs now) {
   const auto bigEndian = std::byteswap(now);
   return toHex({reinterpret_cast<const char*>(&bigEndian), sizeof bigEndian}) +
-         gateway::randomHex(kUploadIdDigits - 2 * sizeof bigEndian);
+         randomHex(kUploadIdDigits - 2 * sizeof bigEndian);
 }
 
 Task<Outcome<std::optional<Upload>>> findUpload(Store& store, InodeId work, std::string id) {

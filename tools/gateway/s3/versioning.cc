@@ -1,10 +1,10 @@
 #include "tools/gateway/s3/versioning.h"
 
 #include "common/base/text.h"
+#include "common/crypto/secret_file.h"
 #include "tools/gateway/http_input.h"
 #include "tools/gateway/s3/text.h"
 #include "tools/gateway/s3/xml_tree.h"
-#include "tools/gateway/secret_file.h"
 
 namespace cairn::s3 {
 
@@ -31,7 +31,7 @@ Outcome<void> checkVersionId(std::string_view id) {
 }
 
 std::string Versioning::newId() const {
-  return enabled() ? gateway::randomHex(kVersionIdDigits) : "";
+  return enabled() ? randomHex(kVersionIdDigits) : "";
 }
 
 std::string Versioning::encode() const {

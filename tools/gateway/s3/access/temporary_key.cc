@@ -1,9 +1,9 @@
 #include "tools/gateway/s3/access/temporary_key.h"
 
+#include "common/crypto/secret_file.h"
 #include "tools/gateway/http_input.h"
 #include "tools/gateway/s3/digest.h"
 #include "tools/gateway/s3/text.h"
-#include "tools/gateway/secret_file.h"
 
 namespace cairn::s3 {
 
@@ -22,7 +22,7 @@ TemporaryKey keyOfToken(const Role& role, std::string token) {
 
 TemporaryKey issueKey(const Role& role, const std::string& user, int64_t expires) {
   return keyOfToken(role, "1." + std::to_string(expires) + '.' + toHex(role.account.name) + '.' +
-                              toHex(user) + '.' + gateway::randomHex(16));
+                              toHex(user) + '.' + randomHex(16));
 }
 
 Outcome<Account> findAccount(const Accounts& accounts, const std::string& keyId,

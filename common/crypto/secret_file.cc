@@ -1,4 +1,4 @@
-#include "tools/gateway/secret_file.h"
+#include "common/crypto/secret_file.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -10,7 +10,7 @@
 #include "common/base/owned_fd.h"
 #include "common/reactor/clock.h"
 
-namespace cairn::gateway {
+namespace cairn {
 
 // Writes the file atomically: a partial secret would be refused at the next start.
 Result<void> ensureSecretFile(const std::string& path, std::string_view setting,
@@ -57,4 +57,4 @@ std::string randomHex(size_t digits) {
   return out;
 }
 
-}  // namespace cairn::gateway
+}  // namespace cairn

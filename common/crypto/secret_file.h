@@ -1,11 +1,11 @@
-// Local files that hold the gateway's secrets. Only their owner may read them.
+// Local files that hold a server's secrets, such as S3 keys. Only their owner may read them.
 #pragma once
 
 #include <string>
 
 #include "common/base/result.h"
 
-namespace cairn::gateway {
+namespace cairn {
 
 // Creates the file with `content`, unless the file exists. `setting` is the name of the option that
 // gave `path`, for error messages.
@@ -17,4 +17,4 @@ Result<std::string> readSecretFile(const std::string& path);
 // Returns unpredictable hexadecimal digits.
 std::string randomHex(size_t digits);
 
-}  // namespace cairn::gateway
+}  // namespace cairn
