@@ -5,9 +5,11 @@ import errno
 import fcntl
 import json
 import os
+import resource
 import signal
 import subprocess
 import sys
+import tempfile
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import BUILD, CAIRN, SHORT_LEASE, Cluster, alive, check, eventually, say, sh, skip, write
@@ -49,6 +51,16 @@ def mount_second(c: Cluster) -> tuple[str, dict]:
     os.makedirs(at, exist_ok=True)
     sh([CAIRN, "mount", "--log", f"{c.data}/log/second.log", c.status()["mds"][0]["addr"], at])
     return at, [m for m in json.loads(c.admin("client", "ls", "--json")) if m["mount"] == at][-1]
+
+
+def many_open_files(c: Cluster, at: str, client: dict) -> None:
+    say("a list of open files that is longer than one reply")
+    hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
+    with contextlib.ExitStack() as files:
+        inodes = [os.fstat(files.enter_context(tempfile.TemporaryFile(dir=at)).fileno()).st_ino for _ in range(1100)]
+        listed = json.loads(c.admin("client", "files", "--json", "--client", str(client["id"])))
+    check([f["inode"] for f in listed] == inodes, f"{len(listed)} of {len(inodes)} files are listed")
 
 
 def eviction(c: Cluster, at: str, client: dict) -> None:
@@ -129,4 +141,5 @@ with Cluster("operations", osd_size="512MiB", settings=SHORT_LEASE) as cluster:
     eviction(cluster, point, entry)
     unmount(cluster, point, entry["pid"], killed=False)
     point, entry = mount_second(cluster)
+    many_open_files(cluster, point, entry)
     unmount(cluster, point, entry["pid"], killed=True)
