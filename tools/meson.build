@@ -36,10 +36,12 @@ mirror_lib = static_library('cairn_mirror',
   include_directories: root_inc, link_with: transfer_lib, dependencies: [dep_client_views, dep_json],
   override_options: command_options)
 
+walk_lib = static_library('cairn_walk', files('cairn/tree_walk.cc'), include_directories: root_inc, override_options: edge_options)
+
 cairn_sources += files('cairn/proof.cc', 'cairn/proof_verify.cc', 'cairn/proof/snapshot_plan.cc')
 proof_lib = static_library('cairn_proof',
   files('cairn/proof/formats.cc', 'cairn/proof/merkle.cc', 'cairn/proof/scan.cc'),
-  include_directories: root_inc, dependencies: [dep_audit, dep_openssl], override_options: edge_options)
+  include_directories: root_inc, link_with: walk_lib, dependencies: [dep_audit, dep_openssl], override_options: edge_options)
 dep_proof = declare_dependency(link_with: proof_lib, dependencies: dep_audit)
 
 cairn_sources += files('cairn/audit.cc', 'cairn/audit_query.cc', 'cairn/audit_search.cc', 'cairn/audit_verify.cc')

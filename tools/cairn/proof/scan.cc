@@ -1,31 +1,24 @@
 #include "tools/cairn/proof/scan.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <openssl/evp.h>
 #include <sys/stat.h>
 
-#include <algorithm>
 #include <atomic>
 #include <climits>
-#include <condition_variable>
-#include <iostream>
 #include <memory>
 #include <mutex>
-#include <thread>
 
 #include "common/base/assert.h"
 #include "common/base/owned_fd.h"
 #include "common/base/text.h"
 #include "common/base/units.h"
 #include "common/config/config.h"
+#include "tools/cairn/tree_walk.h"
 
 namespace cairn::tools::proof {
 
 namespace {
-
-// On a network filesystem, a reader of small files waits most of the time.
-constexpr int kReaders = 16;
 
 struct Progress {
   std::atomic<uint64_t> files = 0, bytes = 0;
@@ -49,95 +42,69 @@ Result<Digest> hashToEnd(int fd, const std::string& shown, Progress& progress) {
   return digest;
 }
 
-class Scanner {
+class Scanner : public TreeVisitor {
  public:
   Scanner(const std::string& top, const Subtrees& wanted) : top_(top), wanted_(wanted) {}
 
   Result<Scanned> run() {
-    auto top = std::make_shared<OwnedFd>(::open(top_.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
-    if (top->fd < 0) return fail(errnoError(errno, quotedName(top_)));
-    stack_.push_back({top, kTop, DT_DIR});
-    {
-      std::vector<std::jthread> readers;
-      for (int i = 0; i < kReaders; ++i) readers.emplace_back([this] { work(); });
-      if (::isatty(STDERR_FILENO) == 1) showProgress();
-    }
+    const OwnedFd top(::open(top_.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
+    if (top.fd < 0) return fail(errnoError(errno, quotedName(top_)));
+    walkTrees({top_ + '/'}, *this, {.crossMounts = true});  // the slash follows a symbolic link
     if (error_) return fail(*error_);
     return Scanned{std::move(listing_), progress_.files, progress_.bytes};
   }
 
  private:
-  struct Job {
-    std::shared_ptr<OwnedFd> parent;
-    std::string path;
-    unsigned char type;  // as in a dirent
-
-    [[nodiscard]] const char* name() const { return path.c_str() + (path.rfind('/') + 1); }
-
-    // A new access time would make tiering treat old files as used. Only the owner can avoid it.
-    [[nodiscard]] int open(int flags) const {
-      flags |= O_RDONLY | O_NOFOLLOW | O_CLOEXEC;
-      const int fd = ::openat(parent->fd, name(), flags | O_NOATIME);
-      return fd < 0 && errno == EPERM ? ::openat(parent->fd, name(), flags) : fd;
-    }
-  };
-
-  // Requires: the mutex is held.
-  [[nodiscard]] bool over() const { return error_ || (stack_.empty() && busy_ == 0); }
-
-  void showProgress() {
-    std::unique_lock lock(mutex_);
-    while (!changed_.wait_for(lock, 250ms, [this] { return over(); }))
-      std::cerr << "\rread " << progress_.files << " files, " << formatBytes(progress_.bytes)
-                << "\x1b[K";
-    std::cerr << "\r\x1b[K";
+  bool begin(TreeEntry& top) override {
+    top.type = DT_DIR;
+    return true;
   }
 
-  void work() {
-    std::unique_lock lock(mutex_);
-    while (true) {
-      changed_.wait(lock, [this] { return over() || !stack_.empty(); });
-      if (over()) return;
-      Job job = std::move(stack_.back());
-      stack_.pop_back();
-      ++busy_;
-      lock.unlock();
-      auto entry = visit(job, quotedName(top_ + '/' + job.path));
-      job.parent.reset();
-      lock.lock();
-      --busy_;
-      if (entry)
-        listing_.emplace(std::move(job.path), *entry);
-      else if (!progress_.failed.exchange(true))
-        error_ = entry.error();
-      if (over()) changed_.notify_all();
-    }
+  bool listed(TreeEntry& entry) override {
+    const std::string path = relative(entry);
+    return wanted_.contains(path) || wanted_.beginBelow(path);
   }
 
-  Result<Entry> visit(Job& job, const std::string& shown) {
-    if (struct stat st{}; job.type == DT_UNKNOWN) {
-      if (::fstatat(job.parent->fd, job.name(), &st, AT_SYMLINK_NOFOLLOW) != 0)
-        return fail(errnoError(errno, shown));
-      job.type = IFTODT(st.st_mode);
-    }
-    switch (job.type) {
-      case DT_REG:
-        return readFile(job, shown);
-      case DT_DIR:
-        return readDirectory(job, shown);
-      case DT_LNK:
-        return readLink(job, shown);
-      default:
-        return Entry{Kind::kSpecial};
-    }
+  bool enter(TreeEntry& directory) override { return !progress_.failed; }
+
+  void visit(TreeEntry& file) override {
+    if (progress_.failed) return;
+    const std::string shown = quotedName(file.path());
+    if (file.type == DT_REG)
+      record(file, readFile(file, shown));
+    else
+      record(file, file.type == DT_LNK ? readLink(file, shown) : Entry{Kind::kSpecial});
   }
 
-  Result<Entry> readFile(const Job& job, const std::string& shown) {
+  void leave(TreeEntry& directory, int error) override {
+    if (error == 0)
+      record(directory, Entry{Kind::kDirectory});
+    else
+      record(directory, fail(errnoError(error, quotedName(directory.path()))));
+  }
+
+  [[nodiscard]] std::string progress() const override {
+    return "read " + std::to_string(progress_.files) + " files, " + formatBytes(progress_.bytes);
+  }
+
+  [[nodiscard]] std::string relative(const TreeEntry& entry) const {
+    return entry.parent ? entry.path().substr(top_.size() + 1) : kTop;
+  }
+
+  void record(const TreeEntry& place, const Result<Entry>& entry) {
+    const std::lock_guard lock(mutex_);
+    if (entry)
+      listing_.emplace(relative(place), *entry);
+    else if (!progress_.failed.exchange(true))
+      error_ = entry.error();
+  }
+
+  Result<Entry> readFile(const TreeEntry& entry, const std::string& shown) {
     const auto changed = [&] {
       return fail(Errc::kBusy,
                   shown + " changed while it was read; use a snapshot, or stop its writer");
     };
-    const OwnedFd file(job.open(O_NONBLOCK));  // a FIFO may have taken the file's place
+    const OwnedFd file(entry.open(O_NONBLOCK, true));  // a FIFO may have taken the file's place
     struct stat before{}, after{};
     if (file.fd < 0 || ::fstat(file.fd, &before) != 0) return fail(errnoError(errno, shown));
     if (!S_ISREG(before.st_mode)) return changed();
@@ -151,36 +118,11 @@ class Scanner {
     return Entry{Kind::kFile, *digest};
   }
 
-  static Result<Entry> readLink(const Job& job, const std::string& shown) {
+  static Result<Entry> readLink(const TreeEntry& entry, const std::string& shown) {
     char target[PATH_MAX];
-    const ssize_t n = ::readlinkat(job.parent->fd, job.name(), target, sizeof target);
+    const ssize_t n = ::readlinkat(entry.at(), entry.name.c_str(), target, sizeof target);
     if (n < 0) return fail(errnoError(errno, shown));
     return Entry{Kind::kSymlink, audit::sha256({target, static_cast<size_t>(n)})};
-  }
-
-  Result<Entry> readDirectory(const Job& job, const std::string& shown) {
-    const auto directory = std::make_shared<OwnedFd>(job.open(O_DIRECTORY));
-    if (directory->fd < 0) return fail(errnoError(errno, shown));
-    const std::string prefix = job.path == kTop ? "" : job.path + '/';
-    const bool all = wanted_.contains(job.path);
-    std::vector<Job> found;
-    alignas(dirent64) char buffer[32 * kKiB];
-    while (const ssize_t n = ::getdents64(directory->fd, buffer, sizeof buffer)) {
-      if (n < 0) return fail(errnoError(errno, shown));
-      for (ssize_t at = 0; at < n;) {
-        const auto* entry = reinterpret_cast<const dirent64*>(buffer + at);
-        at += entry->d_reclen;
-        const std::string name = entry->d_name, path = prefix + name;
-        if (name == "." || name == "..") continue;
-        if (all || wanted_.tops.contains(path) || wanted_.beginBelow(path))
-          found.push_back({directory, path, entry->d_type});
-      }
-    }
-    // All at once: a later part would cover the jobs of subdirectories, which would then stay open.
-    const std::lock_guard lock(mutex_);
-    std::ranges::move(found, std::back_inserter(stack_));
-    changed_.notify_all();
-    return Entry{Kind::kDirectory};
   }
 
   const std::string& top_;
@@ -188,9 +130,6 @@ class Scanner {
   Progress progress_;
 
   std::mutex mutex_;  // guards the members below
-  std::condition_variable changed_;
-  std::vector<Job> stack_;  // depth first, so that few directories are open at a time
-  int busy_ = 0;
   Listing listing_;
   std::optional<Error> error_;
 };
