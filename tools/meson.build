@@ -37,6 +37,10 @@ mirror_lib = static_library('cairn_mirror',
   override_options: command_options)
 
 walk_lib = static_library('cairn_walk', files('cairn/tree_walk.cc'), include_directories: root_inc, override_options: edge_options)
+cairn_sources += files('cairn/bulk.cc')
+bulk_lib = static_library('cairn_bulk',
+  files('cairn/bulk/mount_visitor.cc', 'cairn/bulk/removal.cc', 'cairn/bulk/usage.cc', 'cairn/bulk/warming.cc'),
+  include_directories: root_inc, link_with: walk_lib, dependencies: [dep_client_fuse, dep_json], override_options: command_options)
 
 cairn_sources += files('cairn/proof.cc', 'cairn/proof_verify.cc', 'cairn/proof/snapshot_plan.cc')
 proof_lib = static_library('cairn_proof',
@@ -57,6 +61,6 @@ web_page_lib = static_library('cairn_web_page', web_page, include_directories: r
 
 # One translation unit: nearly all of each file's compilation is CLI11 and JSON.
 cairn_sources += files('cairn/cache.cc', 'cairn/daemon_starts.cc', 'cairn/embedded_metrics.cc', 'cairn/mds_group.cc', 'cairn/sync.cc')
-cairn = executable('cairn', cairn_sources, include_directories: root_inc, link_with: [web_page_lib, transfer_lib, mirror_lib],
+cairn = executable('cairn', cairn_sources, include_directories: root_inc, link_with: [web_page_lib, transfer_lib, mirror_lib, bulk_lib],
   dependencies: [dep_audit, dep_client_fuse, dep_client_views, dep_http, dep_nbd, dep_proof, dep_tierd, dep_cli11, dep_json, dep_libmount, dep_xxhash], install: true,
   override_options: command_options + ['unity_size=100'])

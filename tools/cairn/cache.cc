@@ -1,4 +1,6 @@
-// `cairn cache MOUNT`: shows how a mount's disk cache performs.
+// `cairn cache MOUNT`: shows how a mount's disk cache performs. `cairn cache warm` fills it.
+#include "tools/cairn/cache.h"
+
 #include <fcntl.h>
 #include <unistd.h>
 
@@ -7,28 +9,33 @@
 #include <cstdio>
 
 #include "client/fuse/control.h"
+#include "common/base/owned_fd.h"
 #include "common/base/text.h"
 #include "common/config/config.h"
+#include "tools/cairn/bulk/commands.h"
 #include "tools/cairn/command.h"
 #include "tools/cairn/output.h"
 
 namespace cairn::tools {
 
-namespace {
-
-Result<client::DiskCacheStats> cacheStatsOf(const std::string& path) {
-  auto found = mountedPath(path);
-  TRY(found);
-  const std::string name = quotedName(found->mount);
-  const int fd = ::open(found->mount.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-  if (fd < 0) return fail(errnoError(errno, name));
+Result<client::DiskCacheStats> cacheStatsOf(int fd, const std::string& mount) {
   client::DiskCacheStats stats;
   const int err = ::ioctl(fd, client::kDiskCacheStats, &stats) == 0 ? 0 : errno;
-  ::close(fd);
-  if (err != 0 && err != ENOTTY) return fail(errnoError(err, name));
+  if (err != 0 && err != ENOTTY) return fail(errnoError(err, quotedName(mount)));
   if (stats.sizeBytes == 0)
-    return fail(Errc::kNotFound, name + " has no disk cache; mount it with -o disk_cache=DIR");
+    return fail(Errc::kNotFound,
+                quotedName(mount) + " has no disk cache; mount it with -o disk_cache=DIR");
   return stats;
+}
+
+namespace {
+
+Result<client::DiskCacheStats> cacheStatsAt(const std::string& path) {
+  auto found = mountedPath(path);
+  TRY(found);
+  const OwnedFd mount(::open(found->mount.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
+  if (mount.fd < 0) return fail(errnoError(errno, quotedName(found->mount)));
+  return cacheStatsOf(mount.fd, found->mount);
 }
 
 void printCacheStats(const client::DiskCacheStats& s) {
@@ -46,7 +53,7 @@ void printCacheStats(const client::DiskCacheStats& s) {
 }
 
 int showCache(const std::string& path, bool asJson) {
-  const auto s = cacheStatsOf(path);
+  const auto s = cacheStatsAt(path);
   if (!s) {
     printError(s.error());
     return 1;
@@ -68,11 +75,28 @@ int showCache(const std::string& path, bool asJson) {
 
 void addCacheCommand(CLI::App& app, int& exitCode) {
   auto path = std::make_shared<std::string>();
-  auto asJson = std::make_shared<bool>(false);
-  auto* c = app.add_subcommand("cache", "Show the size and the hits of a mount's disk cache");
-  c->add_option("MOUNT", *path, "A mount, or any file on it")->required();
-  c->add_flag("--json", *asJson, "Print JSON");
-  c->callback([path, asJson, &exitCode] { exitCode = showCache(*path, *asJson); });
+  auto o = std::make_shared<bulk::WarmingOptions>();
+  auto* c = app.add_subcommand("cache", "Show the hits of a mount's disk cache, or fill the cache");
+  auto* mount = c->add_option("MOUNT", *path, "A mount, or any file on it");
+  c->add_flag("--json", o->json, "Print JSON");
+  auto* warm = c->add_subcommand("warm", "Read trees into the disk cache of their mount");
+  warm->add_option("PATH", o->paths, "Files or directories on one mount");
+  warm->add_option("--from", o->from, "A file with more paths, one a line (-: standard input)");
+  warm->add_flag("--json", o->json, "Print JSON");
+  c->callback([path, o, mount, warm, &exitCode] {
+    if (!warm->parsed()) {
+      if (mount->empty()) throw CLI::RequiredError("MOUNT");
+      exitCode = showCache(*path, o->json);
+    } else if (!mount->empty()) {
+      throw CLI::ExtrasError({*path});
+    } else if (!o->paths.empty() || !o->from.empty()) {
+      exitCode = bulk::warmCache(*o);
+    } else if (::access("warm", F_OK) == 0) {  // a MOUNT with that name
+      exitCode = showCache("warm", o->json);
+    } else {
+      throw CLI::RequiredError("PATH or --from");
+    }
+  });
 }
 
 }  // namespace cairn::tools

@@ -4,11 +4,13 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cstdio>
+#include <set>
 #include <string_view>
 
 #include "common/base/text.h"
 #include "common/daemon/daemon.h"
 #include "tools/cairn/audit.h"
+#include "tools/cairn/bulk.h"
 #include "tools/cairn/command.h"
 #include "tools/cairn/mirror.h"
 #include "tools/cairn/proof.h"
@@ -29,7 +31,8 @@ void removeEndMarks(CLI::App& command) {
 // the bracket prevents that, and cannot occur in a real argument.
 void parseArguments(CLI::App& app, int argc, char** argv) {
   std::vector<std::string> words(argv + std::min(argc, 1), argv + argc);
-  if (!words.empty() && (words[0] == "snapshot" || words[0] == "trash" || words[0] == "sync")) {
+  const std::set<std::string> takeNames = {"cache", "du", "rm", "snapshot", "sync", "trash"};
+  if (!words.empty() && takeNames.contains(words[0])) {
     for (std::string& word : words)
       if (word.starts_with('[') && word.ends_with(']')) word.push_back('\0');
     removeEndMarks(*app.get_subcommand(words[0]));
@@ -58,6 +61,7 @@ int main(int argc, char** argv) {
   addMountCommand(app, exitCode);
   addSyncCommand(app, exitCode);
   addCacheCommand(app, exitCode);
+  bulk::addCommands(app, exitCode);
   addStatusCommand(app, exitCode);
   addTopCommand(app, exitCode);
   addWebCommand(app, exitCode);

@@ -1,0 +1,39 @@
+#include "tools/cairn/bulk.h"
+
+#include <CLI/CLI.hpp>
+
+#include "tools/cairn/bulk/commands.h"
+
+namespace cairn::tools::bulk {
+
+namespace {
+
+void addDuCommand(CLI::App& app, int& exitCode) {
+  auto o = std::make_shared<UsageOptions>();
+  auto* c = app.add_subcommand("du", "Show the size of trees and their largest subdirectories");
+  c->add_option("PATH", o->paths, "Files or directories on a mount")->required();
+  c->add_option("--depth", o->depth, "Levels of subdirectories to show (default 1)")
+      ->check(CLI::Range(0, 100));
+  c->add_option("--top", o->top, "Subdirectories to show of each directory (default 10; 0: all)")
+      ->check(CLI::Range(0, 1'000'000'000));
+  c->add_flag("--json", o->json, "Print JSON");
+  c->callback([o, &exitCode] { exitCode = showUsage(*o); });
+}
+
+void addRmCommand(CLI::App& app, int& exitCode) {
+  auto o = std::make_shared<RemovalOptions>();
+  auto* c = app.add_subcommand("rm", "Remove trees, in many directories at once");
+  c->add_option("PATH", o->paths, "Files or directories on a mount")->required();
+  c->add_flag("-r,--recursive", o->recursive, "Remove directories and everything in them");
+  c->add_flag("-f,--force", o->force, "Ignore a missing PATH, and remove write-protected files");
+  c->callback([o, &exitCode] { exitCode = removeTrees(*o); });
+}
+
+}  // namespace
+
+void addCommands(CLI::App& app, int& exitCode) {
+  addDuCommand(app, exitCode);
+  addRmCommand(app, exitCode);
+}
+
+}  // namespace cairn::tools::bulk

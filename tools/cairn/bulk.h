@@ -1,0 +1,13 @@
+// `cairn du` and `cairn rm`.
+#pragma once
+
+namespace CLI {
+class App;
+}
+
+namespace cairn::tools::bulk {
+
+// Adds both subcommands to `app`. When one of them runs, it sets `exitCode`.
+void addCommands(CLI::App& app, int& exitCode);
+
+}  // namespace cairn::tools::bulk

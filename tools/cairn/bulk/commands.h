@@ -1,0 +1,31 @@
+// The commands for whole trees. They work through a mount, with the caller's permissions and
+// without a key. Each names its errors on standard error, continues, and returns the exit code.
+#pragma once
+
+#include <string>
+#include <vector>
+
+namespace cairn::tools::bulk {
+
+struct UsageOptions {
+  std::vector<std::string> paths;
+  size_t depth = 1;
+  size_t top = 10;  // 0: all
+  bool json = false;
+};
+int showUsage(const UsageOptions& options);
+
+struct RemovalOptions {
+  std::vector<std::string> paths;
+  bool recursive = false, force = false;
+};
+int removeTrees(const RemovalOptions& options);
+
+struct WarmingOptions {
+  std::vector<std::string> paths;
+  std::string from;  // a file with more paths, one a line; "-" is standard input
+  bool json = false;
+};
+int warmCache(const WarmingOptions& options);
+
+}  // namespace cairn::tools::bulk

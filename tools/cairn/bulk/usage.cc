@@ -1,0 +1,162 @@
+// `cairn du`.
+#include <algorithm>
+#include <array>
+#include <cstdio>
+#include <deque>
+#include <map>
+#include <mutex>
+#include <unordered_set>
+
+#include "common/config/config.h"
+#include "tools/cairn/bulk/commands.h"
+#include "tools/cairn/bulk/mount_visitor.h"
+#include "tools/cairn/output.h"
+
+namespace cairn::tools::bulk {
+
+namespace {
+
+// The sums of a top, or of a directory within --depth.
+struct Usage {
+  std::string path;
+  Usage* parent = nullptr;
+  size_t depth = 0;
+  uint64_t files = 0, directories = 0, apparentBytes = 0, storedBytes = 0;
+  std::unordered_set<uint64_t> linked = {};  // the counted inodes that have several names
+  std::vector<Usage*> below = {};
+  size_t omitted = 0;  // subdirectories that --top has removed from `below`
+
+  void add(const Status& status) {
+    const bool isDirectory = S_ISDIR(status.stx_mode);
+    if (!isDirectory && status.stx_nlink > 1 && !linked.insert(status.stx_ino).second) return;
+    ++(isDirectory ? directories : files);
+    if (!isDirectory) apparentBytes += status.stx_size;
+    storedBytes += status.stx_blocks * 512;
+  }
+
+  void keepLargest(size_t top) {
+    std::ranges::sort(below, [](const Usage* a, const Usage* b) {
+      return std::tie(b->storedBytes, a->path) < std::tie(a->storedBytes, b->path);
+    });
+    if (top != 0 && below.size() > top) omitted = below.size() - top;
+    below.resize(below.size() - omitted);
+    for (Usage* usage : below) usage->keepLargest(top);
+  }
+};
+
+// An entry's note is the index in `usages_` of the nearest Usage at or above the entry.
+class UsageCounter : public MountVisitor {
+ public:
+  explicit UsageCounter(size_t depth) : depth_(depth) {}
+
+  bool begin(TreeEntry& top) override {
+    Status status{};
+    if (const int error = statusOf(top, status)) {
+      report(top, error);
+      return false;
+    }
+    if (!accept(top, status)) return false;
+    const std::lock_guard lock(mutex_);
+    if (tops_.contains(top.name)) return false;
+    top.note = usages_.size();
+    Usage& usage = usages_.emplace_back(Usage{.path = top.name});
+    tops_[top.name] = &usage;
+    usage.add(status);
+    return true;
+  }
+
+  // If stat(2) alternates with the listing, Linux keeps using READDIRPLUS. The attributes then
+  // arrive with the names, and stat(2) needs no request of its own.
+  bool listed(TreeEntry& entry) override {
+    Status status{};
+    if (const int error = statusOf(entry, status)) {
+      if (error != ENOENT) report(entry, error);
+      return false;
+    }
+    if (isMountPoint(status)) return false;
+    ++seen_;
+    entry.type = IFTODT(status.stx_mode);
+    entry.note = entry.parent->note.load();
+    const std::lock_guard lock(mutex_);
+    if (Usage& above = usages_[entry.note]; entry.type == DT_DIR && above.depth < depth_) {
+      entry.note = usages_.size();
+      usages_.push_back({.path = entry.path(), .parent = &above, .depth = above.depth + 1});
+      above.below.push_back(&usages_.back());
+    }
+    for (Usage* usage = &usages_[entry.note]; usage != nullptr; usage = usage->parent)
+      usage->add(status);
+    return entry.type == DT_DIR;
+  }
+
+  void leave(TreeEntry& directory, int error) override {
+    if (error != 0 && error != ENOENT) report(directory, error);
+  }
+
+  [[nodiscard]] std::string progress() const override {
+    return "counted " + std::to_string(seen_) + " names";
+  }
+
+  // Null if the top has failed. Requires: the walk is over.
+  [[nodiscard]] Usage* take(const std::string& top) { return std::exchange(tops_[top], nullptr); }
+
+ private:
+  const size_t depth_;
+  std::atomic<uint64_t> seen_ = 0;
+
+  std::mutex mutex_;  // guards the members below
+  std::deque<Usage> usages_;
+  std::map<std::string, Usage*> tops_;
+};
+
+nlohmann::json usageJson(const Usage& usage) {
+  nlohmann::json j = {{"files", usage.files},
+                      {"directories", usage.directories},
+                      {"apparent_bytes", usage.apparentBytes},
+                      {"stored_bytes", usage.storedBytes},
+                      {"subdirectories", nlohmann::json::array()},
+                      {"omitted", usage.omitted}};
+  setName(j, "path", usage.path);
+  for (const Usage* below : usage.below) j["subdirectories"].push_back(usageJson(*below));
+  return j;
+}
+
+void printUsageLine(const std::array<std::string, 4>& numbers, size_t depth,
+                    const std::string& text) {
+  for (const std::string& number : numbers) std::printf("%10s  ", number.c_str());
+  std::printf("%s%s\n", std::string(2 * depth, ' ').c_str(), text.c_str());
+}
+
+void printUsage(const Usage& usage) {
+  printUsageLine({formatBytes(usage.storedBytes), formatBytes(usage.apparentBytes),
+                  std::to_string(usage.files), std::to_string(usage.directories)},
+                 usage.depth, shownName(usage.path));
+  for (const Usage* below : usage.below) printUsage(*below);
+  if (usage.omitted != 0)
+    printUsageLine({}, usage.depth + 1,
+                   "(" + std::to_string(usage.omitted) + " more; --top 0 shows all)");
+}
+
+}  // namespace
+
+int showUsage(const UsageOptions& options) {
+  UsageCounter counter(options.depth);
+  walkTrees(options.paths, counter, {});
+  std::vector<const Usage*> tops;
+  for (const std::string& path : options.paths) {
+    Usage* usage = counter.take(path);
+    if (usage == nullptr) continue;
+    usage->keepLargest(options.top);
+    tops.push_back(usage);
+  }
+  if (options.json) {
+    auto all = nlohmann::json::array();
+    for (const Usage* usage : tops) all.push_back(usageJson(*usage));
+    printJson(all);
+  } else if (!tops.empty()) {
+    printUsageLine({"STORED", "APPARENT", "FILES", "DIRS"}, 0, "PATH");
+    for (const Usage* usage : tops) printUsage(*usage);
+  }
+  return counter.exitCode();
+}
+
+}  // namespace cairn::tools::bulk
