@@ -6,6 +6,7 @@
 #include "client/core/quota_usage.h"
 #include "client/core/trash.h"
 #include "client/disk_cache/stats.h"
+#include "client/fuse/trace_record.h"
 
 namespace cairn::client {
 
@@ -29,5 +30,9 @@ constexpr unsigned kDiskCacheStats = _IOR(0xCA, 4, DiskCacheStats);
 // mount blocks them. Such a mount would let an ioctl through.
 constexpr const char* kRestoreFromTrash = "system.cairn.trash.restore";
 constexpr const char* kPurgeFromTrash = "system.cairn.trash.purge";
+
+// An ioctl(2) on any file or directory: Tracers::add(). Errors: EPERM unless the caller is root or
+// the user who runs the mount; EBUSY if there are too many tracers; ENOTTY as above.
+constexpr unsigned kOpenTrace = _IOR(0xCA, 16, TracePipe);
 
 }  // namespace cairn::client

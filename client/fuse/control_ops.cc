@@ -61,6 +61,15 @@ Task<Result<void>> tellOwnerUsage(fuse_req_t request, Result<QuotaUsage> usage) 
   co_return Result<void>{};
 }
 
+Task<Result<void>> openTrace(fuse_req_t request) {
+  const Asker asker(request);
+  if (!asker.isRoot() && !asker.is(::geteuid())) co_return fail(Errc::kPermission);
+  const auto pipe = FuseEdge::of(request).addTracer();
+  CO_TRY(pipe);
+  fuse_reply_ioctl(request, 0, &*pipe, sizeof *pipe);
+  co_return Result<void>{};
+}
+
 void ioctl(fuse_req_t r, fuse_ino_t ino, unsigned command, void*, fuse_file_info*, unsigned,
            const void* in, size_t size, size_t) {
   auto& e = FuseEdge::of(r);
@@ -71,6 +80,7 @@ void ioctl(fuse_req_t r, fuse_ino_t ino, unsigned command, void*, fuse_file_info
     return e.run(r, "trash_list", listTrash(r, InodeId(ino), argumentOf<TrashPage>(bytes)));
   if (command == kOwnerUsage)
     return e.run(r, "quota", tellOwnerUsage(r, argumentOf<QuotaUsage>(bytes)));
+  if (command == kOpenTrace) return e.run(r, "trace", openTrace(r));
   if (command == kDiskCacheStats)
     fuse_reply_ioctl(r, 0, &e.fs.diskCacheStats(), sizeof(DiskCacheStats));
   else

@@ -53,7 +53,7 @@ ssize_t writeToKernel(int fd, iovec* iov, int count, void* userdata) {
     errno = ENOENT;  // the kernel's error for an unknown request
     return -1;
   }
-  edge.answering(header.unique);
+  edge.answering(header.unique, {iov, static_cast<size_t>(count)});
   if (edge.firstAnswer() && count == 2 && iov[1].iov_len >= kInitFlags2 + sizeof(uint32_t)) {
     auto add = [&](size_t at, uint32_t flag) {
       uint32_t flags = 0;
@@ -176,7 +176,8 @@ FuseEdge::FuseEdge(Env& e, UringReactor& r, Filesystem& f, InodeId top)
           [this](InodeId ino, std::shared_ptr<PageDrops::Walk> walk) {
             return dropPages(ino, std::move(walk));
           }),
-      names_(r, scope_, gone_) {
+      names_(r, scope_, gone_),
+      tracers_(r, scope_, gone_, [this](uint64_t node) { return inodeOf(node).value; }) {
   fs.describeCaller = [this](Caller said) { return processes.describe(std::move(said)); };
   cache.hasInode = [this](InodeId ino) { return known_.contains(ino); };
   cache.onForget = [this](InodeId ino, KernelCache::Cached what) { return forget(ino, what); };
@@ -339,6 +340,7 @@ FuseEdge::Taken FuseEdge::takeRequests() {
     }
     callers_.asked({receive_.data(), buf.size}, reactor.now());
     underWay_.asked({receive_.data(), buf.size});
+    tracers_.asked({receive_.data(), buf.size}, longSetxattr_);
     if (followsLookup(header->opcode)) names_.asked(header->pid);
     if (takeNewer(*this, {receive_.data(), buf.size})) continue;
     taking_ = header->unique;
@@ -422,9 +424,9 @@ int FuseEdge::answer(uint64_t unique, int error, std::string_view payload) {
 }
 
 int FuseEdge::tell(uint64_t unique, int error, std::string_view payload) {
-  answering(unique);
   fuse_out_header header{static_cast<uint32_t>(sizeof header + payload.size()), -error, unique};
   iovec iov[] = {{&header, sizeof header}, {const_cast<char*>(payload.data()), payload.size()}};
+  answering(unique, iov);
   return ::writev(fuse_session_fd(session_), iov, 2) < 0 ? -errno : 0;
 }
 

@@ -72,6 +72,7 @@
 #include "client/fuse/kernel_names.h"
 #include "client/fuse/page_drops.h"
 #include "client/fuse/processes.h"
+#include "client/fuse/tracers.h"
 #include "client/fuse/under_way.h"
 #include "common/base/env.h"
 #include "common/metrics/metrics.h"
@@ -145,8 +146,12 @@ class FuseEdge {
   // Whether the reply to a request must be written. False if the requesting process was killed, and
   // the edge has already answered the request with EINTR.
   [[nodiscard]] bool expected(uint64_t unique);
-  // Call when the reply is being written.
-  void answering(uint64_t unique) { underWay_.answered(unique); }
+  // Call when the reply is being written. `reply` begins with the fuse_out_header.
+  void answering(uint64_t unique, std::span<const iovec> reply) {
+    underWay_.answered(unique);
+    tracers_.answered(unique, reply);
+  }
+  Result<TracePipe> addTracer() { return tracers_.add(); }
 
   // ---- For the operations, that is, the handlers of the kernel's requests ----
   Env& env;
@@ -335,6 +340,7 @@ class FuseEdge {
   TaskScope scope_;
   PageDrops drops_;
   KernelNames names_;
+  Tracers tracers_;
 };
 
 // Replies success when `task` has succeeded.
