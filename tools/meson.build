@@ -59,8 +59,15 @@ web_page = custom_target('web_page', output: 'web_page.cc',
   command: [find_program('python3'), files('cairn/web/embed.py'), '@INPUT@'], capture: true)
 web_page_lib = static_library('cairn_web_page', web_page, include_directories: root_inc, override_options: ['unity=off'])
 
+cairn_sources += files('cairn/bench.cc', 'cairn/trace.cc')
+speed_lib = static_library('cairn_speed',
+  files('cairn/speed/bench_files.cc', 'cairn/speed/bench_report.cc', 'cairn/speed/bench_run.cc', 'cairn/speed/figures.cc',
+    'cairn/speed/stop_signals.cc', 'cairn/speed/trace_paths.cc', 'cairn/speed/trace_run.cc', 'cairn/speed/trace_stream.cc',
+    'cairn/speed/trace_summary.cc'),
+  include_directories: root_inc, dependencies: [dep_client_fuse, dep_json], override_options: command_options)
+
 # One translation unit: nearly all of each file's compilation is CLI11 and JSON.
 cairn_sources += files('cairn/cache.cc', 'cairn/daemon_starts.cc', 'cairn/embedded_metrics.cc', 'cairn/mds_group.cc', 'cairn/sync.cc')
-cairn = executable('cairn', cairn_sources, include_directories: root_inc, link_with: [web_page_lib, transfer_lib, mirror_lib, bulk_lib],
+cairn = executable('cairn', cairn_sources, include_directories: root_inc, link_with: [web_page_lib, transfer_lib, mirror_lib, bulk_lib, speed_lib],
   dependencies: [dep_audit, dep_client_fuse, dep_client_views, dep_http, dep_nbd, dep_proof, dep_tierd, dep_cli11, dep_json, dep_libmount, dep_xxhash], install: true,
   override_options: command_options + ['unity_size=100'])

@@ -20,7 +20,7 @@ RULES = [
      ("tools/", "common/disk/open_direct", "common/net/uring_network")),
     ("a thread (use Reactor::offload)",
      r"\bstd::j?thread\b|\bpthread_create\b|\bstd::async\b",
-     ("common/reactor/", "common/kv/", "tools/cairn/tree_walk.cc")),
+     ("common/reactor/", "common/kv/", "tools/cairn/tree_walk.cc", "tools/cairn/speed/bench_run.cc")),
 ]
 COMMENT = re.compile(r"//.*")
 

@@ -14,6 +14,7 @@
 #include "tools/cairn/command.h"
 #include "tools/cairn/mirror.h"
 #include "tools/cairn/proof.h"
+#include "tools/cairn/speed.h"
 #include "tools/cairn/tier.h"
 
 namespace {
@@ -62,6 +63,8 @@ int main(int argc, char** argv) {
   addSyncCommand(app, exitCode);
   addCacheCommand(app, exitCode);
   bulk::addCommands(app, exitCode);
+  speed::addTraceCommand(app, exitCode);
+  speed::addBenchCommand(app, exitCode);
   addStatusCommand(app, exitCode);
   addTopCommand(app, exitCode);
   addWebCommand(app, exitCode);
