@@ -81,6 +81,9 @@ with desktop():
     sh(["/mnt/build/tools/cairn", "volume", "create", "roots", "16MiB", "--data", DATA])
     check(user("stat -c %u cairn/.volumes/roots").strip() == "0", "a volume that root creates belongs to root")
 
+    say("the user may trace the mount")
+    check("requests in" in user("cairn trace cairn --summary --for 0s"), "the trace has a summary")
+
     say("a second mount finds the key, and fusermount3 ends it")
     address = user("findmnt -no SOURCE cairn").strip()
     user(f"mkdir second; cairn mount {address} second; cmp original second/file; fusermount3 -u second")

@@ -2,6 +2,7 @@ test('tools', executable('test_tools', 'chunk_findings_test.cc', 'erasure_code_t
   'second_look_test.cc', 'nbd/credentials_test.cc', 'nbd/handshake_test.cc', meson.project_source_root() / 'tools/cairn/second_look.cc',
   meson.project_source_root() / 'tools/cairn/chunk_findings.cc',
   meson.project_source_root() / 'tools/cairn/erasure_code.cc',
+  'trace_paths_test.cc', meson.project_source_root() / 'tools/cairn/speed/trace_paths.cc',
   'stream_test.cc', meson.project_source_root() / 'tools/cairn/transfer/stream.cc', dependencies: [dep_nbd, dep_proof, dep_xxhash],
   kwargs: test_program))
 subdir('gateway')
