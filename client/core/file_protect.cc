@@ -20,6 +20,13 @@ Task<Result<void>> File::protect(Protection protection, Caller caller) {
     if (co_await unwanted()) co_return fail(Errc::kCanceled, "the calling process was killed");
     auto attr = co_await core_.mds.protect(ino_, protection, caller, session);
     if (!attr && leaseWent(attr.error())) continue;
+    if (!attr && attr.error().code == Errc::kIo) {
+      // The request has timed out, but may take effect. Obey the flags until the next reply.
+      ServerAttr assumed = state_.server();
+      assumed.protection.flags |= protection.flags;
+      state_.learn(assumed);
+      doubtAccess();
+    }
     CO_TRY(attr);
     state_.learn(*attr);
     co_return Result<void>{};

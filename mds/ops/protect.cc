@@ -1,7 +1,8 @@
 // Sets the flags of chattr(1). The operations that these flags forbid check them themselves. Data
 // goes directly to the OSDs, so clients check writes (client/core/file_protect.cc).
 //
-// Errors: kStale, kNotSupported (an unknown flag, a view, neither a file nor a directory).
+// Errors: kStale, kNotFound (it has no name), kNotSupported (an unknown flag, the root, a view,
+// neither a file nor a directory).
 #include "mds/ops/ops.h"
 
 namespace cairn::mds::ops {
@@ -14,6 +15,10 @@ Result<void> protect(OpContext& ctx, schema::Protect::Reader args) {
     return fail(Errc::kNotSupported, "this MDS does not know that flag");
   if (inode.view || (!inode.isRegular() && !inode.isDirectory()))
     return fail(Errc::kNotSupported, "only ordinary files and directories can be protected");
+  if (inode.ino == kRootInode)
+    return fail(Errc::kNotSupported, "the root must stay unprotected: it holds the list of views");
+  // A protected file could not leave the trash, and has no name through which to lift the flag.
+  if (inode.nlink == 0) return fail(Errc::kNotFound);
   inode.protection = {args.getFlags()};
   ctx.changed(inode);
   ctx.replyAttr(inode);

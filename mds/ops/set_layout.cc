@@ -10,6 +10,7 @@ Result<void> setLayout(OpContext& ctx, schema::SetLayout::Reader args) {
   auto found = ctx.inode(InodeId(args.getIno()));
   TRY(found);
   Inode& inode = **found;
+  TRY(inode.protection.allowsChanging());
   const auto name = textOf(args.getPool());
   const Pool* pool = ctx.cluster().map.poolByName(name);
   if (pool == nullptr) return fail(Errc::kNotFound, "there is no pool '" + std::string(name) + "'");

@@ -271,6 +271,7 @@ Task<Result<OutMessage>> Server::open(MdsRequest::Reader request, RpcPeer& peer)
   if (!sessions_.alive(session)) co_return fail(Errc::kSessionExpired);
   CO_TRY(inode);
   CO_TRY(recheckUser(request, peer));
+  if (request.getOpen().getWrite()) CO_TRY(checkMayWrite(session, ino));  // again after the waits
   // Only sessions that already hold an unlinked inode may open it.
   if (inode->nlink == 0 && sessions_.surelyNotHolding(session, ino)) co_return fail(Errc::kStale);
   CO_TRY(sessions_.mayOpen(session, ino));

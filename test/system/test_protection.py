@@ -145,6 +145,14 @@ def snapshots_views_and_rights() -> None:
     sh(["chattr", "-a", f"{other}/s/log"])
     sh(rollback)
     check(read(f"{other}/s/log") == b"1\n" and flags(f"{other}/s/fixed") == "i", "an unchanged file is no obstacle")
+    check("chattr -a" in complaint([CAIRN, "snapshot", "clone", f"{c.mount}/s@one", f"{c.mount}/logs/clone"])
+          and sorted(os.listdir(f"{other}/logs")) == ["new", "old"], "a refused clone leaves nothing behind")
+
+    sh(f"{CAIRN} snapshot send s@one | {CAIRN} snapshot receive copy", cwd=c.mount)
+    sh(f"echo 3 >> s/log && rm s/plain && {CAIRN} snapshot create s two && chattr +a copy/log", cwd=c.mount)
+    receive = f"{CAIRN} snapshot send s@two --since one | {CAIRN} snapshot receive copy"
+    check("chattr -a" in complaint(["sh", "-c", receive]) and os.path.exists(f"{other}/copy/plain"), "nothing is received")
+    sh(f"chattr -a copy/log && {receive} && touch s/plain", cwd=c.mount)
 
     c.cairn("view", "create", "kv", f"{c.mount}/view")
     write(f"{c.mount}/view/key", b"1")

@@ -294,7 +294,6 @@ DiffEntry::DiffEntry(Place at, std::string shown, schema::Attr::Reader attr)
       size(attr.getSize()),
       rdev(attr.getRdev()),
       dataVersion(attr.getDataVersion()),
-      protection{attr.getProtection()},
       hasXattrs(!attr.getBare()),
       isView(attr.getView()),
       isRealmTop(attr.getRealmTop()) {}

@@ -3,7 +3,6 @@
 // identify a file across renames.
 #pragma once
 
-#include "common/base/protection.h"
 #include "tools/cairn/command.h"
 
 namespace cairn::tools {
@@ -39,7 +38,6 @@ struct DiffEntry {
   int64_t atimeNs, mtimeNs, ctimeNs;
   uint64_t size;  // of a directory: its number of entries
   uint64_t rdev, dataVersion;
-  Protection protection;
   bool hasXattrs, isView, isRealmTop, belowView = false;
 };
 

@@ -51,6 +51,8 @@ class Applier {
   Task<Result<void>> run(StepSource source) {
     auto top = co_await fs_.getattr(top_.ino);
     CO_TRY(top);
+    if (auto allowed = top->protection.allowsChanging(); !allowed)
+      co_return fail(errorAt(top_.path, allowed.error()));
     nodes_[kTopNode] = {
         .name = top_.path, .type = S_IFDIR, .attr = *top, .original = before_, .unfinished = true};
     auto done = co_await source(std::bind_front(&Applier::put, this));
@@ -195,6 +197,9 @@ class Applier {
   Task<Result<void>> find(Node& node, InodeId dir) {
     auto attr = co_await fs_.lookup(dir, node.name);
     CO_TRY(attr);
+    // All finds come first, so this leaves the tree unchanged. Later steps are still unknown, so
+    // a directory is refused even if they would only pass through it.
+    CO_TRY(attr->protection.allowsChanging());
     node.attr = *attr;
     node.type = attr->mode & S_IFMT;
     if (node.parent->original) {
@@ -208,6 +213,7 @@ class Applier {
   Task<Result<void>> checkRemovable(InodeId dir, std::string name) {
     auto attr = co_await fs_.lookup(dir, name);
     CO_TRY(attr);
+    CO_TRY(attr->protection.allowsChanging());
     if (!S_ISDIR(attr->mode)) co_return co_await checkUnused(*attr);
     auto snapshots = co_await fetchSnapshots(site_.mds, attr->ino);
     CO_TRY(snapshots);

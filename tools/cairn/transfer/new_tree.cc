@@ -57,6 +57,10 @@ Task<Result<void>> makeTree(Site& site, Destination to, FillTree fill) {
   if (parent->view)
     co_return fail(Errc::kInvalid,
                    quotedName(to.path) + " lies in a view; name a directory outside of it");
+  // The stage could not be removed from a protected directory.
+  if (auto allowed = parent->protection.allowsChanging(); !allowed)
+    co_return fail(Errc::kPermission,
+                   "the directory above " + quotedName(to.path) + ": " + allowed.error().message);
   const std::string name =
       ".cairn-partial." + std::to_string(XXH3_64bits(to.name.data(), to.name.size()));
   auto stage =

@@ -18,7 +18,6 @@ class TreeEmitter {
       : site_(site), top_(liveOf(top)), reach_(reach), sink_(std::move(sink)) {}
 
   Task<Result<void>> run(const std::vector<EntryPair>& pairs) {
-    if (reach_ == Reach::kSameCluster) CO_TRY(checkUnprotected(pairs));
     plan(pairs);
     CO_TRY(co_await findNodes());
     CO_TRY(co_await takeNames());
@@ -43,16 +42,6 @@ class TreeEmitter {
     auto taken = co_await sink_(std::move(step));
     sinkFailed_ |= !taken;
     co_return taken;
-  }
-
-  // A rollback changes the inodes of the first state, and must not stop midway.
-  [[nodiscard]] Result<void> checkUnprotected(const std::vector<EntryPair>& pairs) const {
-    for (const EntryPair& pair : pairs) {
-      if (!pair.before || (!pair.touched() && nodeOf(pair.before->ino) != kTopNode)) continue;
-      if (auto allowed = pair.before->protection.allowsChanging(); !allowed)
-        return fail(errorAt(pair.before->path, allowed.error()));
-    }
-    return {};
   }
 
   void plan(const std::vector<EntryPair>& pairs) {

@@ -321,6 +321,7 @@ Task<Outcome<void>> Bucket::prune(Trail trail) {
       break;
     auto removed = co_await fs.rmdir(parent, name, store_.caller);
     if (!removed && (removed.error().code == Errc::kNotEmpty || vanished(removed.error()))) break;
+    if (!removed && removed.error().code == Errc::kPermission) break;  // see cairn-protection(7)
     CO_TRY(removed);
   }
   co_return Outcome<void>{};

@@ -76,8 +76,12 @@ TEST_CASE("protect: a protected directory loses no entry, and gains one only if 
   }
 }
 
-TEST_CASE("protect: unknown flags and special files are refused") {
+TEST_CASE("protect: unknown flags, special files, removed files and the root are refused") {
   Mds mds;
+  const InodeId removed = mds.file("removed");
+  REQUIRE(mds.unlink("removed", {.openBy = {mds.session()}}).ok());
+  CHECK(setProtection(mds, removed, 1) == Errc::kNotFound);
+  CHECK(setProtection(mds, kRootInode, 2) == Errc::kNotSupported);
   CHECK(setProtection(mds, mds.file("f"), 4) == Errc::kNotSupported);
   CHECK(setProtection(mds, mds.make(kRootInode, "p", S_IFIFO).ino(), 1) == Errc::kNotSupported);
 }
