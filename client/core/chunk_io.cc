@@ -33,11 +33,13 @@ MapEpoch emptied(const ClusterMap& map, ChunkAddr at) {
 }
 }  // namespace
 
-ChunkIo::ChunkIo(Env& env, const Options& options, MapCache& maps, OsdLinks& links, Event& stop)
+ChunkIo::ChunkIo(Env& env, const Options& options, MapCache& maps, OsdLinks& links,
+                 Throttle& throttle, Event& stop)
     : env_(env),
       options_(options),
       maps_(maps),
       links_(links),
+      throttle_(throttle),
       stop_(stop),
       zeros_(env.buffers.zeroed(kPieceSize)) {}
 
@@ -95,10 +97,16 @@ Task<Result<InMessage>> ChunkIo::attempt(const ClusterMap& map, ChunkAddr at, co
 }
 
 Task<Result<void>> ChunkIo::ask(SessionId session, ChunkAddr at, Fill fill,
-                                std::vector<Buffer> payload, Check take, Recalled recalled) {
+                                std::vector<Buffer> payload, Check take, Recalled recalled,
+                                uint32_t readBytes) {
+  const MapEpoch began = maps_.map()->epoch;
+  if (throttle_.active() && session_ == session) {
+    uint64_t writeBytes = 0;
+    for (const Buffer& part : payload) writeBytes += part.size();
+    CO_TRY(co_await throttle_.pass(at.file, readBytes, writeBytes));
+  }
   Retry retry(env_, stop_, options_.requestTimeout, "osd");
   int damaged = 0;
-  const MapEpoch began = maps_.map()->epoch;
   std::optional<TimePoint> fullSince;
   bool nothingFreed = false;  // at the last attempt, the MDS had no space left to free
   while (!stop_.isSet()) {
@@ -193,7 +201,8 @@ Task<Result<Buffer>> ChunkIo::read(ChunkAddr at, uint32_t offset, uint32_t lengt
     got = reply.payload();
     return {};
   };
-  CO_TRY(co_await ask(session, at, std::move(fill), {}, std::move(take), std::move(recalled)));
+  CO_TRY(
+      co_await ask(session, at, std::move(fill), {}, std::move(take), std::move(recalled), length));
   co_return got;
 }
 

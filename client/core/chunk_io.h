@@ -20,6 +20,9 @@
 // returns the error. From the MDS's reply, the rest of the client learns that the session has
 // ended.
 //
+// Each request first waits for the rate limits (throttle.h). A read or write whose task is
+// canceled during that wait fails with kCanceled.
+//
 // A mutation that completed is durable on every in-sync copy. One reactor thread.
 #pragma once
 
@@ -32,6 +35,7 @@
 
 #include "client/core/map_cache.h"
 #include "client/core/osd_links.h"
+#include "client/core/throttle.h"
 #include "common/schema/osd.capnp.h"
 
 namespace cairn::client {
@@ -45,6 +49,7 @@ struct ChunkAddr {
   // in the file with a copy (File::ownChunk). The flag is valid while the write lease is held.
   bool frozen = false;
   uint64_t permit = 0;  // see OsdRequest.permit
+  InodeId file = {};    // the file whose ChunkMap lists the chunk
   bool operator==(const ChunkAddr& o) const { return chunk == o.chunk && pool == o.pool; }
 };
 
@@ -60,7 +65,8 @@ inline constexpr uint64_t kPieceSize = kMiB;
 
 class ChunkIo {
  public:
-  ChunkIo(Env& env, const Options& options, MapCache& maps, OsdLinks& links, Event& stop);
+  ChunkIo(Env& env, const Options& options, MapCache& maps, OsdLinks& links, Throttle& throttle,
+          Event& stop);
   ChunkIo(const ChunkIo&) = delete;
   ChunkIo& operator=(const ChunkIo&) = delete;
 
@@ -131,13 +137,14 @@ class ChunkIo {
   // Validates a reply. Returns kCorrupt if the reply was damaged in transit.
   using Check = std::function<Result<void>(const InMessage&)>;
   Task<Result<void>> ask(SessionId session, ChunkAddr at, Fill fill, std::vector<Buffer> payload,
-                         Check take, Recalled recalled = {});
+                         Check take, Recalled recalled = {}, uint32_t readBytes = 0);
   Task<Result<InMessage>> attempt(const ClusterMap& map, ChunkAddr at, const Fill& fill,
                                   const std::vector<Buffer>& payload, Duration timeout);
   Env& env_;
   const Options& options_;
   MapCache& maps_;
   OsdLinks& links_;
+  Throttle& throttle_;
   Event& stop_;
   std::optional<SessionId> session_;
   MapEpoch barrier_;

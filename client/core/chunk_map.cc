@@ -21,6 +21,7 @@ void ChunkMap::put(uint32_t index, ChunkAddr addr) {
     addr.written = true;
   // The snapshot may be removed during the copy. A write to the source would then be lost.
   if (addr.chunk == copied_) addr.frozen = true;
+  addr.file = ino_;
   chunks_[index] = addr;
 }
 
@@ -126,6 +127,7 @@ Task<Result<std::optional<ChunkAddr>>> ChunkMap::makeSpare(uint32_t index, Sessi
       list->spares.empty() || list->chunks.empty() ? ChunkId{} : list->chunks.front().second.chunk;
   note(*list, index, 1);
   if (list->spares.empty()) co_return std::nullopt;
+  list->spares.front().file = ino_;
   co_return list->spares.front();
 }
 

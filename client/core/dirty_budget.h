@@ -27,28 +27,44 @@ class DirtyBudget {
     }
     co_return Result<void>{};
   }
-  void take(uint64_t bytes) { used_ += bytes; }
+  // Each call of the next four functions stands for one extent.
+  void take(uint64_t bytes) {
+    used_ += bytes;
+    ++usedExtents_;
+  }
   void give(uint64_t bytes) {
     used_ -= bytes;
+    --usedExtents_;
     freed_.fire();
+    if (onFreed) onFreed();
   }
-  void takeIdle(uint64_t bytes) { idle_ += bytes; }
-  void giveIdle(uint64_t bytes) { idle_ -= bytes; }
+  void takeIdle(uint64_t bytes) {
+    idle_ += bytes;
+    ++idleExtents_;
+  }
+  void giveIdle(uint64_t bytes) {
+    idle_ -= bytes;
+    --idleExtents_;
+  }
   void wake() { freed_.fire(); }
 
   [[nodiscard]] uint64_t usedBytes() const { return used_; }
   // The part of usedBytes() that is not yet queued for flushing.
   [[nodiscard]] uint64_t idleBytes() const { return idle_; }
   [[nodiscard]] uint64_t limitBytes() const { return limit_; }
+  [[nodiscard]] uint64_t usedExtents() const { return usedExtents_; }
+  [[nodiscard]] uint64_t idleExtents() const { return idleExtents_; }
 
   // Starts flushing idle data (see idleBytes()). admit() calls this hook if there is idle data and
   // at least half of the budget is used.
   std::function<void()> onPressure;
+  std::function<void()> onFreed;  // called by give(); may be empty
 
  private:
   const uint64_t limit_;
   uint64_t used_ = 0;
   uint64_t idle_ = 0;
+  uint64_t usedExtents_ = 0, idleExtents_ = 0;
   Pulse freed_;
 };
 

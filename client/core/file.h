@@ -74,6 +74,7 @@ struct Core {
   BlockCache& cache;
   DiskCache& diskCache;
   DirtyBudget& budget;
+  Throttle& throttle;
   TaskScope& scope;
   KernelFiles& kernel;                           // only the hooks are used
   std::function<void(File&)> onPending;          // called when a file has new changes

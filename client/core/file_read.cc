@@ -159,7 +159,8 @@ Task<void> File::fillPiece(std::shared_ptr<File> self, std::shared_ptr<BlockCach
 void File::readAhead(uint64_t from, uint64_t to, SessionId session) {
   // Pieces in flight count against the cache limit. Beyond it they would evict each other before
   // they are read.
-  const uint64_t room = core_.cache.limitBytes() / 2 / kPieceSize;
+  const uint64_t room =
+      std::min(core_.cache.limitBytes() / 2 / kPieceSize, core_.throttle.spareReads(kPieceSize));
   for (uint64_t index = from / kPieceSize; index * kPieceSize < to; ++index) {
     if (core_.cache.fillsInFlight() >= room) break;
     if (core_.cache.holds(ino_, index) || core_.cache.filling(ino_, index)) continue;

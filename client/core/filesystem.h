@@ -28,6 +28,7 @@
 #include <vector>
 
 #include "client/core/caller.h"
+#include "client/core/rate_limits.h"
 #include "common/base/buffer.h"
 #include "common/base/env.h"
 #include "common/base/ids.h"
@@ -105,6 +106,7 @@ Attr lastKnownAttr(const Handle& handle);
 struct DiskCacheStats;
 class KernelCache;
 struct QuotaUsage;
+class Throttle;
 class Trash;
 
 // The changes for setattr(). An attribute whose field is unset keeps its value.
@@ -169,7 +171,9 @@ struct Options {
   // for the MDS.
   bool connectsLater = false;
   std::function<void(SessionId)> onSession = {};  // called when a session has been opened
-  std::function<void()> onStored = {};  // called when the OSDs have acknowledged written data
+  // Reports progress. Called when the OSDs have acknowledged written data, and several times a
+  // second while such data waits for a rate limit.
+  std::function<void()> onStored = {};
   // The session of a dead process that served the same mount point on this host. The MDS expires
   // that session at once, without waiting for its leases to lapse. So the caller must be sure that
   // the process is dead.
@@ -183,6 +187,7 @@ struct Options {
   bool makesSnapshots = true;  // if false, mkdir() in `.snap` fails with kPermission
   // If this is empty, mount() refuses a user key: the program needs the rights of root.
   std::optional<LocalUser> localUser = {};
+  RateLimits limits = {};  // at the start; Filesystem::throttle() changes them
 };
 
 // How bytes are read.
@@ -273,6 +278,8 @@ class Filesystem {
   // has a quota.
   virtual Task<Result<void>> ownerUsage(QuotaUsage& usage) = 0;
   [[nodiscard]] virtual const DiskCacheStats& diskCacheStats() const = 0;
+  // The rate limits (throttle.h). unmount() lifts them.
+  virtual Throttle& throttle() = 0;
   // The removed names that can be restored (trash.h).
   virtual Trash& trash() = 0;
   // Fails if there is no session, or the MDS has not answered for a lease period. Sends no request.

@@ -80,6 +80,8 @@ void LeaseTable::recalled(InodeId ino, uint64_t serial, bool toRead) {
     return;
   }
   e.givingUp = true;
+  e.recalledAt = env_.reactor.now();
+  recalls_.insert(e.recalledAt);
   e.toRead = toRead;
   scope_.spawn(giveUp(ino));
 }
@@ -208,6 +210,16 @@ bool LeaseTable::givingUp(InodeId ino) const {
   return it != entries_.end() && it->second.givingUp;
 }
 
+std::optional<TimePoint> LeaseTable::recalledAt(InodeId ino) const {
+  if (!givingUp(ino)) return std::nullopt;
+  return entries_.at(ino).recalledAt;
+}
+
+bool LeaseTable::anyRecalledBetween(TimePoint from, TimePoint to) const {
+  const auto it = recalls_.lower_bound(from);
+  return it != recalls_.end() && *it <= to;
+}
+
 Task<void> LeaseTable::settled(InodeId ino, Urgency urgency) {
   while (!stop_.isSet()) {
     auto it = entries_.find(ino);
@@ -287,6 +299,7 @@ Task<void> LeaseTable::giveUp(InodeId ino) {
   e.mode = back.keepRead ? LeaseMode::kRead : LeaseMode::kNone;
   back.serial = e.serial;
   e.givingUp = false;
+  recalls_.erase(recalls_.find(e.recalledAt));
   // A stopping mount does not wait for Uses to end; the last Use then drops the entry.
   if (e.mode == LeaseMode::kNone && e.users == 0) drop(ino);
   if (session == session_) give(back);

@@ -17,6 +17,8 @@
 #include <functional>
 #include <list>
 #include <memory>
+#include <optional>
+#include <set>
 #include <unordered_map>
 #include <utility>
 #include <vector>
@@ -158,6 +160,10 @@ class LeaseTable {
   //   - `urgency` allows an exception (see Urgency).
   [[nodiscard]] Use tryUse(InodeId ino, LeaseMode mode, Urgency urgency = Urgency::kCanWait);
   [[nodiscard]] bool givingUp(InodeId ino) const;
+  // When the inode's lease was recalled, if it is being given up.
+  [[nodiscard]] std::optional<TimePoint> recalledAt(InodeId ino) const;
+  // Whether any lease that is being given up was recalled in [from, to].
+  [[nodiscard]] bool anyRecalledBetween(TimePoint from, TimePoint to) const;
   // Waits while the inode's lease is being given up. Returns earlier if an operation of this
   // urgency may begin.
   Task<void> settled(InodeId ino, Urgency urgency = Urgency::kCanWait);
@@ -197,6 +203,7 @@ class LeaseTable {
     bool bare = false;                // see bare()
     TimePoint lastUsed{};             // time of the last grant, Use or handOut()
     TimePoint keptUntil{};            // see pageShown()
+    TimePoint recalledAt{};           // valid while `givingUp`
     std::list<InodeId>::iterator at;  // this entry's position in order_
   };
   void leave(InodeId ino);
@@ -220,7 +227,8 @@ class LeaseTable {
   TaskScope& scope_;
   const Hooks hooks_;
   std::unordered_map<InodeId, Entry> entries_;
-  std::list<InodeId> order_;  // the keys of entries_, least recently used first
+  std::list<InodeId> order_;          // the keys of entries_, least recently used first
+  std::multiset<TimePoint> recalls_;  // Entry::recalledAt of the leases that are being given up
   std::vector<LeaseReturn> returns_;
   bool sending_ = false;
   TimePoint validUntil_{};

@@ -87,7 +87,7 @@ Mount::Mount(Env& env, Options options, MountInfo info)
                   .dropped = [this](InodeId ino) { mds_.names().drop(ino); },
               }),
       mds_(session_, leases_),
-      io_(env, options_, maps_, links_, stop_),
+      io_(env, options_, maps_, links_, throttle_, stop_),
       cache_(env.reactor, options_.cacheBytes),
       budget_(env.reactor, options_.writeBufferBytes),
       kernel_(core_, files_),
@@ -100,6 +100,7 @@ Mount::Mount(Env& env, Options options, MountInfo info)
             .cache = cache_,
             .diskCache = diskCache_,
             .budget = budget_,
+            .throttle = throttle_,
             .scope = scope_,
             .kernel = kernel_.files(),
             .onPending = {},
@@ -153,6 +154,10 @@ WallNs Mount::mdsTimeNs() const {
 }
 
 Task<Result<void>> Mount::start() {
+  if (auto limited = throttle_.set(options_.limits); !limited) {
+    co_await abandon();
+    co_return limited;
+  }
   if (!options_.diskCache.empty()) {
     const auto cache = co_await diskCache_.open(options_.diskCache, options_.diskCacheBytes);
     if (!cache) {
@@ -193,6 +198,7 @@ Task<Result<void>> Mount::unmount() {
     co_return lost_;
   }
   ending_ = true;
+  throttle_.lift();
   gate_.close();
   co_await gate_.drained();
   auto flushed = co_await files_.flushAll();
@@ -259,6 +265,7 @@ bool Mount::muchToForget() const {
 void Mount::leasesLapsed() {
   env_.log.info("no reply from the MDS: dropping the kernel's cache of open files");
   budget_.wake();
+  throttle_.wake();
   for (InodeId ino : files_.openInodes()) scope_.spawn(kernel_.forget(ino));
 }
 
@@ -267,6 +274,7 @@ Task<void> Mount::abandon() {
   if (lost_) lost_ = unflushed();
   stop_.set();
   gate_.close();
+  throttle_.lift();
   budget_.wake();
   maps_.news().fire();
   files_.stop();

@@ -58,6 +58,7 @@ class Mount final : public Filesystem {
   Task<Result<Capacity>> statfs(InodeId ino) override;
   Task<Result<void>> ownerUsage(QuotaUsage& usage) override;
   [[nodiscard]] const DiskCacheStats& diskCacheStats() const override { return diskCache_.stats(); }
+  Throttle& throttle() override { return throttle_; }
   Trash& trash() override { return trash_; }
   Task<Result<void>> sync() override;
   Task<Result<void>> audit(Audited what, InodeId ino, std::string path, Caller caller) override;
@@ -138,6 +139,7 @@ class Mount final : public Filesystem {
   BlockCache cache_;
   DiskCache diskCache_{env_};
   DirtyBudget budget_;
+  Throttle throttle_{env_.reactor, leases_, budget_, options_.onStored};
   MountKernel kernel_;
   Core core_;
   FileTable files_;

@@ -52,6 +52,7 @@ class MountedViews final : public Filesystem, private KernelCache {
     return below_->diskCacheStats();
   }
   Task<Result<void>> ownerUsage(QuotaUsage& usage) override { return below_->ownerUsage(usage); }
+  Throttle& throttle() override { return below_->throttle(); }
   Trash& trash() override { return below_->trash(); }
   [[nodiscard]] Result<void> health() const override { return below_->health(); }
   [[nodiscard]] WallNs mdsTimeNs() const override { return below_->mdsTimeNs(); }

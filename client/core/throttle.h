@@ -1,0 +1,65 @@
+// Applies a client's rate limits (cairn-limits(7)). A request waits here before its first attempt,
+// so the wait counts for no timeout and against no OSD. Retries do not wait again.
+//
+// The MDS expires a session that does not return a recalled lease, and its buffered data is then
+// lost. Two rules keep a limit from causing that:
+//   - Writers may buffer only what the limits let through in about a second.
+//   - The requests of a file are *exempt* from the limits if its recall takes too long.
+// A write waits for a limit under its lease. The kernel may already show the write's data, and
+// another mount must not read the old data meanwhile.
+//
+// One reactor thread. The constructor's arguments outlive this object. Call lift() when the mount
+// stops.
+#pragma once
+
+#include "client/core/token_bucket.h"
+
+namespace cairn::client {
+
+class DirtyBudget;
+class LeaseTable;
+
+class Throttle {
+ public:
+  // `onProgress` is called several times a second while written data waits. It may be empty.
+  Throttle(Reactor& reactor, LeaseTable& leases, DirtyBudget& budget,
+           std::function<void()> onProgress);
+  Throttle(const Throttle&) = delete;
+  Throttle& operator=(const Throttle&) = delete;
+
+  // Applies at once, also to waiting requests. Errors: see checkLimits().
+  Result<void> set(const RateLimits& limits);
+  // Removes all limits.
+  void lift() { (void)set({}); }
+  [[nodiscard]] RateLimits limits() const {
+    return {read_.rate(), write_.rate(), requests_.rate()};
+  }
+  [[nodiscard]] ThrottleStats stats() const {
+    return {read_.stats(), write_.stats(), requests_.stats()};
+  }
+  // If this is false, callers may skip pass() and roomToBuffer().
+  [[nodiscard]] bool active() const { return limits() != RateLimits{}; }
+
+  // Waits until one request may be sent, or until the session is lost.
+  // Errors: kCanceled if the request moves data, and the task's cancellation flag is set (task.h).
+  Task<Result<void>> pass(InodeId file, uint64_t readBytes, uint64_t writeBytes);
+  // Waits until a write may add to the buffer. Requires: a Use of the file's write lease.
+  Task<void> roomToBuffer(InodeId file, bool fromMapping);
+  // The number of reads of `bytes` each that could be sent without a wait. Read-ahead takes no
+  // more, so it never queues ahead of a read that a program waits for.
+  [[nodiscard]] uint64_t spareReads(uint64_t bytes);
+  // Call when the leases have lapsed.
+  void wake() { writers_.wakeAll(); }
+
+ private:
+  [[nodiscard]] bool exempt(InodeId file) const;
+
+  Reactor& reactor_;
+  LeaseTable& leases_;
+  DirtyBudget& budget_;
+  const std::function<void()> onProgress_;
+  TokenBucket read_, write_, requests_;
+  WaitLine writers_;  // in roomToBuffer()
+};
+
+}  // namespace cairn::client
