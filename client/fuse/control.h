@@ -4,6 +4,7 @@
 #include <sys/ioctl.h>
 
 #include "client/core/quota_usage.h"
+#include "client/core/rate_limits.h"
 #include "client/core/trash.h"
 #include "client/disk_cache/stats.h"
 #include "client/fuse/trace_record.h"
@@ -33,6 +34,15 @@ constexpr const char* kPurgeFromTrash = "system.cairn.trash.purge";
 
 // An ioctl(2) on any file or directory: Tracers::add(). Errors: EPERM unless the caller is root or
 // the user who runs the mount; EBUSY if there are too many tracers; ENOTTY as above.
-constexpr unsigned kOpenTrace = _IOR(0xCA, 16, TracePipe);
+constexpr unsigned kOpenTrace = _IOR(0xCA, 5, TracePipe);
+
+// An ioctl(2) on any file or directory: Throttle::stats(). Errors: ENOTTY as above.
+constexpr unsigned kThrottleStats = _IOR(0xCA, 6, ThrottleStats);
+
+// An ioctl(2) on any file or directory: Throttle::set(). A limit that is kKeepLimit stays as it is.
+// Errors: EPERM unless the caller is root or the user of the mount's process; EINVAL if a limit is
+// out of bounds; ENOTTY as above.
+constexpr unsigned kSetLimits = _IOW(0xCA, 7, RateLimits);
+constexpr uint64_t kKeepLimit = UINT64_MAX;
 
 }  // namespace cairn::client

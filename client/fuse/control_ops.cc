@@ -1,11 +1,15 @@
 // The commands of control.h.
 #include "client/fuse/control.h"
 
+#include <unistd.h>
+
 #include <cerrno>
 #include <cstring>
 
+#include "client/core/throttle.h"
 #include "client/fuse/asker.h"
 #include "client/fuse/edge.h"
+#include "common/logging/log.h"
 
 namespace cairn::client {
 
@@ -61,12 +65,40 @@ Task<Result<void>> tellOwnerUsage(fuse_req_t request, Result<QuotaUsage> usage) 
   co_return Result<void>{};
 }
 
-Task<Result<void>> openTrace(fuse_req_t request) {
+// Fails unless the caller is root, or the user of the mount's process.
+Result<void> checkRunsMount(fuse_req_t request) {
   const Asker asker(request);
-  if (!asker.isRoot() && !asker.is(::geteuid())) co_return fail(Errc::kPermission);
+  if (asker.isRoot() || asker.is(::geteuid())) return {};
+  return fail(Errc::kPermission);
+}
+
+Task<Result<void>> openTrace(fuse_req_t request) {
+  CO_TRY(checkRunsMount(request));
   const auto pipe = FuseEdge::of(request).addTracer();
   CO_TRY(pipe);
   fuse_reply_ioctl(request, 0, &*pipe, sizeof *pipe);
+  co_return Result<void>{};
+}
+
+Task<Result<void>> tellThrottleStats(fuse_req_t request) {
+  const ThrottleStats stats = FuseEdge::of(request).fs.throttle().stats();
+  fuse_reply_ioctl(request, 0, &stats, sizeof stats);
+  co_return Result<void>{};
+}
+
+Task<Result<void>> setLimits(fuse_req_t request, Result<RateLimits> wanted) {
+  CO_TRY(wanted);
+  CO_TRY(checkRunsMount(request));
+  auto& e = FuseEdge::of(request);
+  RateLimits limits = e.fs.throttle().limits();
+  for (auto limit :
+       {&RateLimits::readBytesPerSec, &RateLimits::writeBytesPerSec, &RateLimits::requestsPerSec})
+    if ((*wanted).*limit != kKeepLimit) limits.*limit = (*wanted).*limit;
+  CO_TRY(e.fs.throttle().set(limits));
+  e.env.log.info("the rate limits were changed", {{"read", limits.readBytesPerSec},
+                                                  {"write", limits.writeBytesPerSec},
+                                                  {"iops", limits.requestsPerSec}});
+  fuse_reply_ioctl(request, 0, nullptr, 0);
   co_return Result<void>{};
 }
 
@@ -81,6 +113,8 @@ void ioctl(fuse_req_t r, fuse_ino_t ino, unsigned command, void*, fuse_file_info
   if (command == kOwnerUsage)
     return e.run(r, "quota", tellOwnerUsage(r, argumentOf<QuotaUsage>(bytes)));
   if (command == kOpenTrace) return e.run(r, "trace", openTrace(r));
+  if (command == kThrottleStats) return e.run(r, "limit", tellThrottleStats(r));
+  if (command == kSetLimits) return e.run(r, "limit", setLimits(r, argumentOf<RateLimits>(bytes)));
   if (command == kDiskCacheStats)
     fuse_reply_ioctl(r, 0, &e.fs.diskCacheStats(), sizeof(DiskCacheStats));
   else

@@ -28,6 +28,34 @@ constexpr Setting pollSetting(std::string_view name) {
           10 * kMs};
 }
 
+constexpr Setting readLimitSetting(std::string_view name) {
+  return {name,
+          "Bytes a second that may be read from the OSDs, at least 64KiB; see cairn-limits(7). 0: "
+          "no limit.",
+          Unit::kBytes,
+          "0",
+          0,
+          kTi};
+}
+
+constexpr Setting writeLimitSetting(std::string_view name) {
+  return {name,
+          "Bytes a second that may be written to the OSDs, at least 64KiB. 0: no limit.",
+          Unit::kBytes,
+          "0",
+          0,
+          kTi};
+}
+
+constexpr Setting iopsLimitSetting(std::string_view name) {
+  return {name,
+          "Requests a second that may be sent to the OSDs. 0: no limit.",
+          Unit::kCount,
+          "0",
+          0,
+          1'000'000'000};
+}
+
 constexpr Setting kMds[] = {
     {"mds.data",
      "Directory of the namespace, the cluster map and the command log. One daemon at a time uses "
@@ -241,6 +269,9 @@ constexpr Setting kClient[] = {
      "How far ahead of a sequential reader data is fetched. 0: not at all; a program that reads "
      "the files of a directory in turn then gets no files fetched ahead either.",
      Unit::kBytes, "16MiB", 0, 1 * kGi},
+    readLimitSetting("client.read_limit"),
+    writeLimitSetting("client.write_limit"),
+    iopsLimitSetting("client.iops_limit"),
     {"client.request_timeout",
      "How long an operation waits for unreachable servers before it fails with an error. 0: no "
      "limit.",
@@ -300,6 +331,9 @@ constexpr Setting kNbd[] = {
      16 * kMi, 1 * kTi},
     {"nbd.readahead_bytes", "How far ahead of a sequential reader data is fetched. 0: not at all.",
      Unit::kBytes, "16MiB", 0, 1 * kGi},
+    readLimitSetting("nbd.read_limit"),
+    writeLimitSetting("nbd.write_limit"),
+    iopsLimitSetting("nbd.iops_limit"),
     pollSetting("nbd.poll"),
     {"nbd.metrics_listen",
      "Address and port of /metrics and /healthz. Each volume of a host needs its own port. Empty: "

@@ -16,7 +16,7 @@ from view_tools import another_mount, equal, fails
 
 MIB = 1 << 20
 NOBODY = 65534
-OPEN_TRACE = 0x8018ca10  # kOpenTrace in client/fuse/control.h
+OPEN_TRACE = 0x8018ca05  # kOpenTrace in client/fuse/control.h
 QUICK = ["--size", "4MiB", "--files", "21", "--threads", "2", "--time", "50ms"]
 PIPES = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
 

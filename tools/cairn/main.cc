@@ -12,6 +12,7 @@
 #include "tools/cairn/audit.h"
 #include "tools/cairn/bulk.h"
 #include "tools/cairn/command.h"
+#include "tools/cairn/limit.h"
 #include "tools/cairn/mirror.h"
 #include "tools/cairn/proof.h"
 #include "tools/cairn/speed.h"
@@ -65,6 +66,7 @@ int main(int argc, char** argv) {
   bulk::addCommands(app, exitCode);
   speed::addTraceCommand(app, exitCode);
   speed::addBenchCommand(app, exitCode);
+  addLimitCommand(app, exitCode);
   addStatusCommand(app, exitCode);
   addTopCommand(app, exitCode);
   addWebCommand(app, exitCode);

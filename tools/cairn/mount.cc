@@ -232,6 +232,8 @@ Result<Serving> applyConfig(const MountArguments& a, client::MountOptions& o) {
   o.filesystem.flushAge = config->duration("client.flush_age");
   o.filesystem.readaheadBytes = config->bytes("client.readahead_bytes");
   o.filesystem.requestTimeout = config->duration("client.request_timeout");
+  o.filesystem.limits = {config->bytes("client.read_limit"), config->bytes("client.write_limit"),
+                         static_cast<uint64_t>(config->integer("client.iops_limit"))};
   Serving serving{.readyFd = a.readyFd};
   parseLogLevel(config->text("client.log_level"), serving.level);
   serving.keyFile = config->text("client.key");

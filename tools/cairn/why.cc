@@ -1,5 +1,5 @@
 // `cairn why PATH`: shows why an operation on PATH waits, and since when. It queries the daemons,
-// never the mount, so it works while the mount hangs.
+// so it works while the mount hangs. Only if they show no cause, it asks the mount for its limits.
 #include <sys/stat.h>
 
 #include <CLI/CLI.hpp>
@@ -11,6 +11,7 @@
 #include "common/reactor/sync.h"
 #include "tools/cairn/cluster_view.h"
 #include "tools/cairn/command.h"
+#include "tools/cairn/limit.h"
 #include "tools/cairn/osd_calls.h"
 #include "tools/cairn/output.h"
 #include "tools/cairn/path_walk.h"
@@ -277,17 +278,27 @@ nlohmann::json groupJson(const ClusterMap& map, const NeededGroup& g) {
           {"waits_on", g.waits.empty() ? nlohmann::json() : nlohmann::json(g.waits)}};
 }
 
-bool report(const WhyOptions& o, const WalkedFile& file, const ClusterMap& map,
-            const std::vector<Blocker>& blockers, const std::vector<NeededGroup>& groups) {
-  const bool waits = !blockers.empty() ||
-                     std::ranges::any_of(groups, [](const auto& g) { return !g.waits.empty(); });
+bool report(const WhyOptions& o, const std::string& point, const WalkedFile& file,
+            const ClusterMap& map, const std::vector<Blocker>& blockers,
+            const std::vector<NeededGroup>& groups) {
+  bool waits = !blockers.empty() ||
+               std::ranges::any_of(groups, [](const auto& g) { return !g.waits.empty(); });
+  std::vector<LimitWait> limits;
+  if (!waits && S_ISREG(file.mode)) limits = limitWaitsOf(point, kAnswerWithin);
+  waits = waits || !limits.empty();
   if (o.json) {
     nlohmann::json j = {{"inode", file.ino.value},
                         {"waits", waits},
                         {"mds", {{"answers", true}, {"waits_on", nullptr}}},
                         {"mounts", nlohmann::json::array()},
+                        {"limits", nlohmann::json::array()},
                         {"groups", nlohmann::json::array()}};
     setName(j, "path", o.path);
+    for (const auto& l : limits)
+      j["limits"].push_back({{"limit", l.limit},
+                             {"per_second", l.perSec},
+                             {"waiting", l.waiting},
+                             {"waits_on", l.text}});
     for (const auto& b : blockers) {
       j["mounts"].push_back(
           {{"host", b.host},
@@ -302,6 +313,7 @@ bool report(const WhyOptions& o, const WalkedFile& file, const ClusterMap& map,
     printJson(j);
   } else if (waits) {
     for (const auto& b : blockers) std::cout << "waits: " << textOf(b) << "\n";
+    for (const auto& l : limits) std::cout << "waits: " << l.text << "\n";
     printWaits(map, groups);
   } else if (groups.empty()) {
     std::cout << "nothing: the metadata server answers\n";
@@ -312,7 +324,7 @@ bool report(const WhyOptions& o, const WalkedFile& file, const ClusterMap& map,
 }
 
 Task<Result<bool>> whyOf(MdsConnection& connection, OsdCalls& osds, Env& env, const WhyOptions& o,
-                         const WalkedFile& file) {
+                         const std::string& point, const WalkedFile& file) {
   auto status = co_await connection.ask([](schema::MdsRequest::Builder b) { b.setStatus(); });
   CO_TRY(status);
   const ClusterView view = ClusterView::read(status->body<schema::MdsReply>().getStatus());
@@ -335,7 +347,7 @@ Task<Result<bool>> whyOf(MdsConnection& connection, OsdCalls& osds, Env& env, co
       questions.push_back(askForReads(osds, view, g));
   }
   co_await whenAll(env.reactor, std::move(questions));
-  co_return report(o, file, view.map, *blockers, groups);
+  co_return report(o, point, file, view.map, *blockers, groups);
 }
 
 void reportMds(const WhyOptions& o, const Error& error) {
@@ -343,6 +355,7 @@ void reportMds(const WhyOptions& o, const Error& error) {
     nlohmann::json j = {{"waits", true},
                         {"mds", {{"answers", false}, {"waits_on", error.message}}},
                         {"mounts", nlohmann::json::array()},
+                        {"limits", nlohmann::json::array()},
                         {"groups", nlohmann::json::array()}};
     setName(j, "path", o.path);
     printJson(j);
@@ -370,7 +383,7 @@ Task<Result<void>> why(Env& env, const WhyOptions& o, bool& waits) {
     if (!walked)
       found = fail(walked.error());
     else if (walked->elsewhere.empty())
-      found = co_await whyOf(connection, osds, env, o, walked->file);
+      found = co_await whyOf(connection, osds, env, o, entry->point, walked->file);
     co_await osds.close();
     co_await connection.close();
     if (!found && found.error().code == Errc::kUnavailable) {

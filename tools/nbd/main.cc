@@ -30,6 +30,8 @@ Result<VolumeOptions> volumeOptions(const Config& config) {
   o.filesystem.mds = *mds;
   o.filesystem.cacheBytes = config.bytes("nbd.cache_bytes");
   o.filesystem.readaheadBytes = config.bytes("nbd.readahead_bytes");
+  o.filesystem.limits = {config.bytes("nbd.read_limit"), config.bytes("nbd.write_limit"),
+                         static_cast<uint64_t>(config.integer("nbd.iops_limit"))};
   o.filesystem.access.when = client::AccessPolicy::When::kNever;
   o.file = config.text("nbd.file");
   o.host = Daemon::hostName();

@@ -1,0 +1,197 @@
+// `cairn limit MOUNT`: shows or changes the rate limits of a running mount.
+#include "tools/cairn/limit.h"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <CLI/CLI.hpp>
+#include <array>
+#include <cerrno>
+#include <charconv>
+#include <cstdio>
+
+#include "client/fuse/control.h"
+#include "common/base/text.h"
+#include "common/config/config.h"
+#include "tools/cairn/output.h"
+
+namespace cairn::tools {
+
+namespace {
+
+struct LimitCommand {
+  std::string path;
+  LimitFlags flags;
+  bool json = false;
+};
+
+struct NamedLimit {
+  std::string name;
+  client::LimitStats stats;
+  [[nodiscard]] bool countsBytes() const { return name != "iops"; }
+  [[nodiscard]] std::string rateText() const {
+    if (stats.perSec == 0) return "none";
+    return (countsBytes() ? formatBytes(stats.perSec) : std::to_string(stats.perSec)) + "/s";
+  }
+};
+
+std::array<NamedLimit, 3> namedLimits(const client::ThrottleStats& s) {
+  return {{{"read", s.read}, {"write", s.write}, {"iops", s.requests}}};
+}
+
+Result<uint64_t> parseByteRate(const std::string& name, const std::string& text) {
+  auto rate = parseBytes(text);
+  if (rate) return rate;
+  return fail(Errc::kInvalid, name + " limit " + quotedName(text) + ": " + rate.error().message);
+}
+
+Result<uint64_t> parseRequestRate(const std::string& text) {
+  uint64_t rate = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), rate);
+  if (error == std::errc() && end == text.data() + text.size()) return rate;
+  return fail(Errc::kInvalid,
+              "iops limit " + quotedName(text) + ": give a whole number, or 0 for none");
+}
+
+// Returns 0 or an errno. Safe to call after fork(2).
+int controlMount(const char* point, unsigned command, void* argument) {
+  const int fd = ::open(point, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+  if (fd < 0) return errno;
+  const int err = ::ioctl(fd, command, argument) == 0 ? 0 : errno;
+  ::close(fd);
+  return err;
+}
+
+Result<void> controlLimits(const std::string& point, unsigned command, void* argument) {
+  const int err = controlMount(point.c_str(), command, argument);
+  if (err == 0) return {};
+  const std::string name = quotedName(point);
+  if (err == ENOTTY)
+    return fail(Errc::kNotSupported,
+                name + " is served by an older release, which has no limits; mount it again");
+  if (err == EPERM)
+    return fail(Errc::kPermission,
+                name + ": only root and the user who mounted it may change its limits");
+  return fail(errnoError(err, name));
+}
+
+std::string waitText(uint64_t us) {
+  char text[32];
+  std::snprintf(text, sizeof text, "%.1f ms", static_cast<double>(us) / 1000);
+  return text;
+}
+
+void printLimits(const client::ThrottleStats& stats) {
+  constexpr const char* kRow = "%-6s %12s %8s %10s %13s %13s %9s\n";
+  std::printf(kRow, "", "LIMIT", "WAITING", "DELAYED", "MEAN WAIT", "LONGEST WAIT", "EXEMPTED");
+  for (const NamedLimit& limit : namedLimits(stats)) {
+    const client::LimitStats& s = limit.stats;
+    std::printf(kRow, limit.name.c_str(), limit.rateText().c_str(),
+                std::to_string(s.waiting).c_str(), std::to_string(s.delayed).c_str(),
+                s.delayed == 0 ? "-" : waitText(s.waitedUs / s.delayed).c_str(),
+                s.delayed == 0 ? "-" : waitText(s.longestUs).c_str(),
+                std::to_string(s.exempted).c_str());
+  }
+}
+
+nlohmann::json limitsJson(const client::ThrottleStats& stats) {
+  nlohmann::json out;
+  for (const auto& [name, s] : namedLimits(stats))
+    out[name] = {{"per_second", s.perSec},  {"waiting", s.waiting},      {"delayed", s.delayed},
+                 {"waited_us", s.waitedUs}, {"longest_us", s.longestUs}, {"exempted", s.exempted}};
+  return out;
+}
+
+Result<void> runLimit(const LimitCommand& o) {
+  auto wanted = o.flags.parse(client::kKeepLimit);
+  TRY(wanted);
+  auto found = mountedPath(o.path);
+  TRY(found);
+  if (o.flags.any()) TRY(controlLimits(found->mount, client::kSetLimits, &*wanted));
+  client::ThrottleStats stats;
+  TRY(controlLimits(found->mount, client::kThrottleStats, &stats));
+  if (o.json)
+    printJson(limitsJson(stats));
+  else
+    printLimits(stats);
+  return {};
+}
+
+// A child process asks, because a call into a mount that hangs may not even end with SIGKILL.
+std::optional<client::ThrottleStats> throttleStatsWithin(const std::string& point,
+                                                         Duration patience) {
+  int ends[2];
+  if (::pipe2(ends, O_CLOEXEC) != 0) return std::nullopt;
+  client::ThrottleStats stats;
+  const pid_t pid = ::fork();
+  if (pid == 0) {
+    // The reader of this command's output must not wait for the child.
+    ::dup2(ends[1], STDIN_FILENO);
+    ::closefrom(STDOUT_FILENO);
+    if (controlMount(point.c_str(), client::kThrottleStats, &stats) == 0)
+      (void)!::write(STDIN_FILENO, &stats, sizeof stats);
+    ::_exit(0);
+  }
+  ::close(ends[1]);
+  pollfd answer{ends[0], POLLIN, 0};
+  const bool ended = ::poll(&answer, 1, static_cast<int>(patience / 1ms)) == 1;
+  const bool answered = ended && ::read(ends[0], &stats, sizeof stats) == sizeof stats;
+  ::close(ends[0]);
+  if (pid > 0 && ended) ::waitpid(pid, nullptr, 0);
+  if (pid > 0 && !ended) ::kill(pid, SIGKILL);
+  return answered ? std::optional(stats) : std::nullopt;
+}
+
+}  // namespace
+
+Result<client::RateLimits> LimitFlags::parse(uint64_t otherwise) const {
+  const auto reads = parseByteRate("read", read.value_or("0"));
+  TRY(reads);
+  const auto writes = parseByteRate("write", write.value_or("0"));
+  TRY(writes);
+  const auto requests = parseRequestRate(iops.value_or("0"));
+  TRY(requests);
+  TRY(client::checkLimits({*reads, *writes, *requests}));
+  return client::RateLimits{read ? *reads : otherwise, write ? *writes : otherwise,
+                            iops ? *requests : otherwise};
+}
+
+void addLimitFlags(CLI::App& command, LimitFlags& flags, const std::string& suffix) {
+  const auto add = [&](const char* name, std::optional<std::string>& value, const char* type,
+                       const char* help) {
+    command
+        .add_option_function<std::string>(
+            name + suffix, [&value](const std::string& text) { value = text; }, help)
+        ->type_name(type);
+  };
+  add("--read", flags.read, "RATE", "Bytes a second read from the OSDs, like 50MiB; 0: no limit");
+  add("--write", flags.write, "RATE", "Bytes a second written to the OSDs; 0: no limit");
+  add("--iops", flags.iops, "N", "Requests a second to the OSDs; 0: no limit");
+}
+
+std::vector<LimitWait> limitWaitsOf(const std::string& point, Duration patience) {
+  std::vector<LimitWait> waits;
+  const auto stats = throttleStatsWithin(point, patience);
+  for (const NamedLimit& limit : namedLimits(stats.value_or(client::ThrottleStats{})))
+    if (const uint64_t n = limit.stats.waiting; n != 0)
+      waits.push_back({limit.name, limit.stats.perSec, n,
+                       "the mount " + quotedName(point) + " is at its " + limit.name +
+                           " limit of " + limit.rateText() + ", with " + std::to_string(n) +
+                           (n == 1 ? " request" : " requests") +
+                           " waiting; cairn limit changes it"});
+  return waits;
+}
+
+void addLimitCommand(CLI::App& app, int& exitCode) {
+  auto o = std::make_shared<LimitCommand>();
+  auto* c = app.add_subcommand("limit", "Show or change the rate limits of a mount");
+  c->add_option("MOUNT", o->path, "A mount, or any file on it")->required();
+  addLimitFlags(*c, o->flags, "");
+  c->add_flag("--json", o->json, "Print JSON");
+  c->callback([o, &exitCode] { exitCode = exitCodeOf(runLimit(*o)); });
+}
+
+}  // namespace cairn::tools
