@@ -25,6 +25,7 @@
 #include "common/config/config.h"
 #include "common/crc/crc32c.h"
 #include "common/wire/cluster_key.h"
+#include "tools/cairn/limit.h"
 #include "tools/cairn/volume.h"
 #include "tools/nbd/credentials.h"
 
@@ -39,6 +40,7 @@ struct ExportCommand {
   Target target;
   std::string what, socket, listen, tlsPsk, tlsCertificates;
   bool readOnly = false, shared = false;
+  LimitFlags limits;
 };
 
 // An exported file and its cluster.
@@ -192,7 +194,8 @@ std::string defaultSocket(const Exported& e) {
   return e.base + "/run/" + std::to_string(crc32c(name)) + ".sock";
 }
 
-Result<void> writeConfig(const Exported& e, const ExportCommand& o) {
+Result<void> writeConfig(const Exported& e, const ExportCommand& o,
+                         const client::RateLimits& limits) {
   std::error_code ec;
   for (const char* sub : {"nbd", "run", "log"}) {
     std::filesystem::create_directories(e.base + "/" + sub, ec);
@@ -215,6 +218,10 @@ Result<void> writeConfig(const Exported& e, const ExportCommand& o) {
     text += "tls_certificates = " + quoted(normalPath(o.tlsCertificates)) + "\n";
   if (o.readOnly) text += "read_only = true\n";
   if (o.shared) text += "shared = true\n";
+  for (const auto& [key, limit] : {std::pair{"read_limit", limits.readBytesPerSec},
+                                   {"write_limit", limits.writeBytesPerSec},
+                                   {"iops_limit", limits.requestsPerSec}})
+    if (limit != 0) text += std::string(key) + " = " + std::to_string(limit) + "\n";
   const std::string file = e.config(), fresh = file + ".new";
   {
     std::ofstream out(fresh);
@@ -254,6 +261,8 @@ Result<void> prepareTls(const ExportCommand& o) {
 }
 
 Result<void> exportIt(const ExportCommand& o) {
+  const auto limits = o.limits.parse(0);
+  TRY(limits);
   auto e = locate(o);
   TRY(e);
   std::error_code ec;
@@ -261,7 +270,7 @@ Result<void> exportIt(const ExportCommand& o) {
   auto lock = EmbeddedLock::take(e->base);
   TRY(lock);
   const bool running = e->process().running().has_value();
-  const bool otherOptions = !o.socket.empty() || !o.listen.empty() || o.readOnly;
+  const bool otherOptions = !o.socket.empty() || !o.listen.empty() || o.readOnly || o.limits.any();
   bool otherwise = otherOptions || o.shared;
   if (const auto stored = Config::load(nbdSettings(), e->config())) {
     TRY(checkSameFile(*e, *stored));
@@ -288,7 +297,7 @@ Result<void> exportIt(const ExportCommand& o) {
     // A killed export restarts with its previous settings.
     const bool known = ::access(e->config().c_str(), F_OK) == 0;
     TRY(prepareTls(o));
-    if (!known || otherwise) TRY(writeConfig(*e, o));
+    if (!known || otherwise) TRY(writeConfig(*e, o, *limits));
     if (auto started = startExport(*e, true); !started) {
       if (!known) ::unlink(e->config().c_str());
       return started;
@@ -371,6 +380,7 @@ void addExportCommands(CLI::App& volume, int& exitCode) {
   c->add_flag("--read-only", e->readOnly, "Clients cannot change the volume");
   c->add_flag("--shared", e->shared,
               "Other machines may attach the volume too, for a live migration");
+  addLimitFlags(*c, e->limits, "-limit");
   c->callback([e, &exitCode] { exitCode = exitCodeOf(exportIt(*e)); });
   auto u = std::make_shared<ExportCommand>();
   auto* d = volume.add_subcommand("unexport", "Stop serving a volume that was exported");

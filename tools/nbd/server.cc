@@ -76,6 +76,7 @@ Task<Result<void>> Server::serveVolume() {
   news_.fire();
   while (!volume_->lost() && !stopping_.isSet()) co_await news_.wait();
   attached_ = false;
+  volume_->liftLimits();
   if (volume_->lost()) env_.log.warning("the session was lost: the volume is attached again");
   for (Connection* c : clients_) volume_->lost() ? c->shutdown() : c->finish();
   Event none(env_.reactor);

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 
+#include "client/core/throttle.h"
 #include "common/base/text.h"
 #include "common/logging/log.h"
 #include "tools/nbd/owner.h"
@@ -136,6 +137,10 @@ void Volume::lose() {
 Task<void> Volume::abandon() {
   lose();
   co_await fs_->abandon();
+}
+
+void Volume::liftLimits() {
+  fs_->throttle().lift();
 }
 
 Task<Result<void>> Volume::detach() {

@@ -53,6 +53,8 @@ class Volume {
   Task<Result<void>> detach();
   // Fails every running operation, leaving its outcome unknown. Afterwards lost() is true.
   Task<void> abandon();
+  // Removes the rate limits, so that the running operations end soon.
+  void liftLimits();
 
   // True once the session has ended. The file lock is then lost, so another host may have attached
   // the volume. From then on, the caller must not reply to any request.
