@@ -18,6 +18,7 @@
 #include <filesystem>
 #include <fstream>
 
+#include "client/core/throttle.h"
 #include "client/fuse/access_options.h"
 #include "client/fuse/asker.h"
 #include "client/fuse/edge.h"
@@ -117,6 +118,7 @@ class Ending {
   // From now on, the mount is abandoned if its servers are unreachable for too long.
   void limitWait() {
     if (std::exchange(limited_, true)) return;
+    fs_.throttle().lift();
     // A mount that has never had a session has nothing to store.
     scope_.spawn(progress_.connected ? abandonAfter(kPatience) : fs_.abandon());
   }
