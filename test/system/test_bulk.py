@@ -140,6 +140,14 @@ def rm_refuses() -> None:
     os.close(terminal)
 
 
+def deep_trees_and_links() -> None:
+    here("mkdir -p deep/$(printf 'd/%.0s' $(seq 150)) real/1/in real/2/in && ln -s real link")
+    told = here(f"ulimit -n 64 && {CAIRN} du --json deep && {CAIRN} proof create deep {public}/manifest >/dev/null")
+    check(json.loads(told)[0]["directories"] == 151, "du and proofs need no descriptor for each level")
+    run("rm", "-r", "link/1", "link/2", "link")
+    check(names("real") == [] and not os.path.lexists(f"{top}/link"), "paths through a link go before the link")
+
+
 def rm_is_interrupted() -> None:
     here("mkdir -p stop/a stop/b")
     c.kill("mds", signal.SIGSTOP)
@@ -191,6 +199,6 @@ with Cluster("bulk", osds=1, replicas=1, osd_size="512MiB") as c, tempfile.Tempo
     shutil.copy(CAIRN, public)
     with cairn_mount("top") as top:
         for part in (du_counts, rm_goes_to_the_trash, rm_leaves_what_rm_leaves, rm_refuses, rm_is_interrupted,
-                     warm_fills_the_cache):
+                     deep_trees_and_links, warm_fills_the_cache):
             say(part.__name__.replace("_", " "))
             part()

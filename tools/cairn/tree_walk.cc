@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <linux/openat2.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 
@@ -95,15 +96,24 @@ class TreeWalk {
 
   void perform(Job job) {
     if (!job->parent && !visitor_.begin(*job)) return;
+    bool listed = false;
     if (job->type != DT_DIR) {
       visitor_.visit(*job);
     } else if (visitor_.enter(*job)) {
       const int error = descend(job);
-      if (error == 0) return finishOneIn(std::move(job));
-      job->directory_.reset();
-      visitor_.leave(*job, error);
+      listed = error == 0;
+      if (!listed) {
+        job->directory_.reset();
+        visitor_.leave(*job, error);
+      }
     }
-    finishOneIn(std::move(job->parent));
+    if (job->parent) release(*job->parent);
+    if (listed) release(*job);
+    finishOneIn(listed ? std::move(job) : std::move(job->parent));
+  }
+
+  void release(TreeEntry& directory) const {
+    if (!options_.keepsParentsOpen && --directory.users_ == 0) directory.directory_.reset();
   }
 
   // A loop, because a tree can be deeper than the stack.
@@ -125,6 +135,7 @@ class TreeWalk {
     // All at once: a later part would cover the jobs of subdirectories, which would then stay open.
     if (!shared.empty()) {
       directory->unfinished_ += shared.size();
+      directory->users_ += shared.size();
       const std::lock_guard lock(mutex_);
       std::ranges::move(shared, std::back_inserter(stack_));
       changed_.notify_all();
@@ -165,6 +176,10 @@ class TreeWalk {
 };
 
 void walkTrees(const std::vector<std::string>& tops, TreeVisitor& visitor, WalkOptions options) {
+  if (rlimit files{}; ::getrlimit(RLIMIT_NOFILE, &files) == 0) {
+    files.rlim_cur = files.rlim_max;
+    ::setrlimit(RLIMIT_NOFILE, &files);
+  }
   TreeWalk(visitor, options).run(tops);
 }
 

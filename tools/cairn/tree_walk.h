@@ -32,6 +32,7 @@ struct TreeEntry {
   friend class TreeWalk;
   std::optional<OwnedFd> directory_;
   std::atomic<size_t> unfinished_ = 1;  // the entry itself, and the entries directly below it
+  std::atomic<size_t> users_ = 1;  // of `directory_`: the listing, and the entries yet to be opened
 };
 
 // All methods may be called by several threads at once.
@@ -57,9 +58,11 @@ class TreeVisitor {
 struct WalkOptions {
   bool crossMounts = false;    // as in TreeEntry::open()
   bool filesTogether = false;  // one thread visits all files of a directory
+  // Set if leave() uses TreeEntry::at(). Each thread then needs a descriptor for each level.
+  bool keepsParentsOpen = false;
 };
 
-// Returns when all trees are done. Needs a descriptor for each directory above an unfinished entry.
+// Returns when all trees are done. Raises the process's limit of open files.
 void walkTrees(const std::vector<std::string>& tops, TreeVisitor& visitor, WalkOptions options);
 
 }  // namespace cairn::tools

@@ -1,7 +1,5 @@
 #include "tools/cairn/bulk/mount_visitor.h"
 
-#include <sys/resource.h>
-
 #include <cstdio>
 
 #include "client/fuse/mount_table.h"
@@ -23,11 +21,6 @@ void warn(const std::string& text) {
 MountVisitor::MountVisitor() {
   for (const client::MountLine& m : client::mountTable())
     if (m.isCairn()) cairnMounts_.insert(m.id);
-  // The limit of open files also limits the depth of a walk.
-  if (rlimit files{}; ::getrlimit(RLIMIT_NOFILE, &files) == 0) {
-    files.rlim_cur = files.rlim_max;
-    ::setrlimit(RLIMIT_NOFILE, &files);
-  }
 }
 
 bool MountVisitor::accept(TreeEntry& top, const Status& status) {

@@ -1,5 +1,7 @@
 // `cairn rm`. Linux locks a directory for each removal of a name. So only removals in different
 // directories overlap, and one thread takes all files of a directory.
+#include <filesystem>
+
 #include "common/base/text.h"
 #include "tools/cairn/bulk/commands.h"
 #include "tools/cairn/bulk/mount_visitor.h"
@@ -51,7 +53,10 @@ class Remover : public MountVisitor {
       report(quotedName(directory.path()) + " is a mount point; unmount it first");
       return keepParent(directory);
     }
-    // An empty directory can be removed even if it cannot be read.
+    // An empty directory can be removed even if it may not be read. After other errors do not try:
+    // in `.snap`, the call would remove a whole snapshot.
+    if (listingError != 0 && listingError != EACCES && listingError != ENOENT)
+      return failed(directory, listingError);
     if (const int error = removeName(directory, AT_REMOVEDIR))
       failed(directory, listingError != 0 ? listingError : error);
   }
@@ -99,7 +104,14 @@ class Remover : public MountVisitor {
 
 int removeTrees(const RemovalOptions& options) {
   Remover remover(options);
-  walkTrees(options.paths, remover, {.filesTogether = true});
+  // Symbolic links go last, because other paths may lead through them.
+  std::vector<std::string> links, others;
+  for (const std::string& path : options.paths) {
+    std::error_code unknown;
+    (std::filesystem::is_symlink(path, unknown) ? links : others).push_back(path);
+  }
+  for (const auto& tops : {others, links})
+    walkTrees(tops, remover, {.filesTogether = true, .keepsParentsOpen = true});
   return remover.exitCode();
 }
 

@@ -33,11 +33,12 @@ class Pacer {
     sinceLook_ += bytes;
     if (sinceLook_ < kMiB) return;
     sinceLook_ = 0;
-    uint64_t stored = 0;
+    int64_t least = INT64_MAX;
     for (int idle = 0;; ++idle) {
       const auto now = cacheStatsOf(fd_, "");
       if (!now) return;  // the reads will fail too
-      if (std::exchange(stored, storedSoFar(*now)) != storedSoFar(*now)) idle = 0;
+      if (unstored(*now) < least) idle = 0;
+      least = std::min(least, unstored(*now));
       // Some misses are never stored: holes, and the random reads of other programs.
       if (idle == kIdleLooks || unstored(*now) < forgiven_) forgiven_ = unstored(*now);
       if (unstored(*now) - forgiven_ <= kBacklogBytes) return;
