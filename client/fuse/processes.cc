@@ -1,10 +1,12 @@
 #include "client/fuse/processes.h"
 
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <charconv>
+#include <filesystem>
 
 namespace cairn::client {
 
@@ -25,6 +27,15 @@ uint32_t lastInStatus(std::string_view status, std::string_view key) {
   return procNumber(status.substr(status.rfind('\t', status.find('\n', at + 1)) + 1));
 }
 
+// Linux lists the main thread first, and its id is that of the process.
+uint32_t firstThreadBeside(uint32_t thread) {
+  std::error_code ended;
+  const std::filesystem::directory_iterator first("/proc/" + std::to_string(thread) + "/task",
+                                                  ended);
+  if (first == std::filesystem::directory_iterator()) return Caller::kUnknown;
+  return procNumber(first->path().filename().native());
+}
+
 }  // namespace
 
 Processes::ProcFile::ProcFile(uint32_t thread, const char* name)
@@ -39,28 +50,28 @@ std::string_view Processes::ProcFile::read() {
   return {text_, static_cast<size_t>(std::max<ssize_t>(bytes, 0))};
 }
 
-Processes::Thread::Thread(uint32_t thread)
+Processes::Thread::Thread(uint32_t thread, bool waits)
     : id(thread),
       status(thread, "status"),
       login(thread, "loginuid"),
-      process(lastInStatus(status.read(), "\nTgid:")),
+      process(waits ? lastInStatus(status.read(), "\nTgid:") : firstThreadBeside(thread)),
       name(process, "comm") {}
 
-Caller Processes::describe(Caller said) {
+Caller Processes::describe(Caller said, bool waits) {
   if (said.pid == 0) return said;  // outside of our pid namespace
   auto thread = std::ranges::find(threads_, said.pid, &Thread::id);
   std::string_view login;
   if (thread != threads_.end()) {
     login = thread->login.read();
     // Descriptors of a thread that has ended fail, also when a new thread has its number.
-    if (login.empty() && thread->status.read().empty()) {
+    if (login.empty() && (!waits || thread->status.read().empty())) {
       threads_.erase(thread);
       thread = threads_.end();
     }
   }
   if (thread == threads_.end()) {
     if (threads_.size() == kMostThreads) threads_.pop_back();
-    thread = threads_.emplace(threads_.begin(), said.pid);
+    thread = threads_.emplace(threads_.begin(), said.pid, waits);
     login = thread->login.read();
   }
   threads_.splice(threads_.begin(), threads_, thread);
@@ -70,7 +81,12 @@ Caller Processes::describe(Caller said) {
   said.process = name.substr(0, name.size() - 1);
   said.pid = thread->process;
   said.loginUid = procNumber(login);
-  if (said.uid == Caller::kUnknown) {  // asker.h says when
+  if (said.uid != Caller::kUnknown) return said;  // asker.h says when it is missing
+  if (!waits) {
+    struct stat owner{};
+    if (::stat(("/proc/" + std::to_string(thread->id)).c_str(), &owner) == 0)
+      said.uid = owner.st_uid;
+  } else {
     const std::string_view status = thread->status.read();
     said.uid = lastInStatus(status, "\nUid:");
     said.gid = lastInStatus(status, "\nGid:");

@@ -1,6 +1,5 @@
 // Fills in the details of a request's Caller from proc(5). The *thread* below is the application's
-// thread that made the request. That thread is still waiting for the reply while its details are
-// read.
+// thread that made the request.
 //
 // The proc files are kept open. Their contents are not cached, because they can change between two
 // requests: a shell may call execve(2), and a file server may call setfsuid(2). One reactor thread.
@@ -17,7 +16,12 @@ class Processes {
  public:
   // `said` has the ids from the kernel's request, and `said.pid` is a thread id. In the result,
   // `pid` is the process id. If the thread is not visible in proc(5), returns `said` unchanged.
-  Caller describe(Caller said);
+  //
+  // Clear `waits` unless the thread is sure to be waiting for the reply. Its `status` file is then
+  // not read. That read holds the thread's memory, so if the thread exits meanwhile, the reader
+  // must write back its mappings, and would wait for this mount. Without `status`, a missing uid is
+  // filled with the effective uid, not the filesystem uid.
+  Caller describe(Caller said, bool waits = true);
 
  private:
   class ProcFile {
@@ -34,7 +38,7 @@ class Processes {
     char text_[512];
   };
   struct Thread {
-    explicit Thread(uint32_t thread);
+    Thread(uint32_t thread, bool waits);
     const uint32_t id;
     ProcFile status, login;
     const uint32_t process;

@@ -1,6 +1,7 @@
 #include "client/fuse/tracers.h"
 
 #include <fcntl.h>
+#include <linux/fuse.h>
 #include <poll.h>
 #include <sys/stat.h>
 
@@ -62,7 +63,9 @@ void Tracers::begin(std::span<const uint8_t> request, bool longSetxattr) {
     return;
   }
   TraceRecord& r = traced->record;
-  const Caller caller = processes_.describe({.uid = r.uid, .pid = r.thread});
+  const bool background = r.opcode == FUSE_READ || r.opcode == FUSE_WRITE ||
+                          r.opcode == FUSE_RELEASE || r.opcode == FUSE_RELEASEDIR;
+  const Caller caller = processes_.describe({.uid = r.uid, .pid = r.thread}, !background);
   r.pid = caller.pid;
   r.uid = caller.uid;
   caller.process.copy(r.program, sizeof r.program - 1);

@@ -96,7 +96,7 @@ class TraceRun {
       const TimePoint now = std::chrono::steady_clock::now();
       if (stopSignalled()) endAt_ = std::min(endAt_, now);
       if (received == TraceStream::Received::kData) heardAt = now;
-      if (now >= endAt_ && now - heardAt > kSilenceAtEnd)
+      if (now >= endAt_ && now - std::max(heardAt, endAt_) > kSilenceAtEnd)
         return note("the mount does not answer; its last requests may be missing");
       while (const auto event = stream.next()) {
         take(*event);

@@ -53,7 +53,8 @@ Result<std::unique_ptr<TraceStream>> TraceStream::open(const std::string& mount)
 
 TraceStream::Received TraceStream::receive(Duration patience) {
   pollfd ready{pipe_.fd, POLLIN, 0};
-  if (::poll(&ready, 1, static_cast<int>(patience / 1ms)) != 1) return Received::kSilent;
+  // Read after a signal too: a process that was stopped has records waiting.
+  if (::poll(&ready, 1, static_cast<int>(patience / 1ms)) == 0) return Received::kSilent;
   char part[64 * kKiB];
   const ssize_t got = ::read(pipe_.fd, part, sizeof part);
   if (got < 0 && errno == EAGAIN) return Received::kSilent;
