@@ -49,8 +49,9 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
   CO_TRY(use);
   const SessionId accepted = core_.io.session();
   CO_TRY(allowsWrite(append ? size() : offset, how));  // a refused write must clear no privileges
-  if (!through && core_.throttle.active())
-    co_await core_.throttle.roomToBuffer(ino_, how.fromMapping);
+  // Waiting write-back of a mapping would fill the kernel's queue, and so hold up all read-ahead.
+  if (!through && !how.fromMapping && core_.throttle.active())
+    co_await core_.throttle.roomToBuffer(ino_);
   if (how.clearSuid || how.dropCapability) CO_TRY(co_await clearPrivileges(how, accepted));
   // A chmod that protects these bytes must be durable before them.
   if (!how.fromMapping && holds()) CO_TRY(co_await sync(false));

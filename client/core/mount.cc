@@ -265,7 +265,6 @@ bool Mount::muchToForget() const {
 void Mount::leasesLapsed() {
   env_.log.info("no reply from the MDS: dropping the kernel's cache of open files");
   budget_.wake();
-  throttle_.wake();
   for (InodeId ino : files_.openInodes()) scope_.spawn(kernel_.forget(ino));
 }
 

@@ -67,7 +67,7 @@ Task<Result<void>> Throttle::pass(InodeId file, uint64_t readBytes, uint64_t wri
   co_return co_await requests_.take(1, file, mayGo).unless(never);
 }
 
-Task<void> Throttle::roomToBuffer(InodeId file, bool fromMapping) {
+Task<void> Throttle::roomToBuffer(InodeId file) {
   WaitLine::Place place(reactor_, writers_);
   while (true) {
     // Each extent may need a request of its own.
@@ -77,8 +77,7 @@ Task<void> Throttle::roomToBuffer(InodeId file, bool fromMapping) {
     if (budget_.idleBytes() > bytes / 2 || budget_.idleExtents() > extents / 2)
       budget_.onPressure();
     if (place.first() && budget_.usedBytes() < bytes && budget_.usedExtents() < extents) break;
-    // After a lapse the kernel must drop mapped pages at once; see File::write().
-    if (exempt(file) || (fromMapping && !leases_.standing()) || co_await unwanted()) break;
+    if (exempt(file) || co_await unwanted()) break;
     co_await place.wait(TokenBucket::kCheckEvery);
   }
 }

@@ -44,12 +44,10 @@ class Throttle {
   // Errors: kCanceled if the request moves data, and the task's cancellation flag is set (task.h).
   Task<Result<void>> pass(InodeId file, uint64_t readBytes, uint64_t writeBytes);
   // Waits until a write may add to the buffer. Requires: a Use of the file's write lease.
-  Task<void> roomToBuffer(InodeId file, bool fromMapping);
+  Task<void> roomToBuffer(InodeId file);
   // The number of reads of `bytes` each that could be sent without a wait. Read-ahead takes no
   // more, so it never queues ahead of a read that a program waits for.
   [[nodiscard]] uint64_t spareReads(uint64_t bytes);
-  // Call when the leases have lapsed.
-  void wake() { writers_.wakeAll(); }
 
  private:
   [[nodiscard]] bool exempt(InodeId file) const;

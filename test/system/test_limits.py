@@ -96,7 +96,7 @@ def check_waits_end(cluster: Cluster, top: str, source: str) -> None:
     say("a waiting reader can be killed")
     reader = stuck(top, "read", f"if={top}/source", "of=/dev/null", "iflag=direct")
     reader.kill()
-    reader.wait(timeout=30)
+    reader.wait(timeout=12)  # the read would take 16 s
     limits(top, "--read", "0")
 
     say("another mount gets the buffered data long before the limit would store it")
@@ -144,7 +144,7 @@ with Cluster("limits", osds=1, replicas=1) as c:
             check_refusals(c, limited)
             check_waits_end(c, limited, local)
             sh(["umount", limited], timeout=60)
-            check(mount.wait(timeout=60) == 0, "the mount ends without an error")
+            check(mount.wait(timeout=12) == 0, "the mount ends without an error, and not after 16 s at the limit")
         finally:
             mount.kill()
     check(read(f"{c.mount}/closed") == DATA[:MIB], "the closed file is stored")

@@ -270,7 +270,7 @@ Result<void> exportIt(const ExportCommand& o) {
   auto lock = EmbeddedLock::take(e->base);
   TRY(lock);
   const bool running = e->process().running().has_value();
-  const bool otherOptions = !o.socket.empty() || !o.listen.empty() || o.readOnly || o.limits.any();
+  const bool otherOptions = !o.socket.empty() || !o.listen.empty() || o.readOnly;
   bool otherwise = otherOptions || o.shared;
   if (const auto stored = Config::load(nbdSettings(), e->config())) {
     TRY(checkSameFile(*e, *stored));
@@ -288,14 +288,15 @@ Result<void> exportIt(const ExportCommand& o) {
     if (wasShared) otherwise = otherOptions;  // --shared alone keeps the other options
   }
   if (!o.socket.empty()) TRY(checkSocketFree(*e, o.socket));
-  if (running && otherwise)
+  // Limits alone must not replace the stored settings, such as read_only.
+  const bool known = ::access(e->config().c_str(), F_OK) == 0;
+  if ((running && otherwise) || (known && !otherwise && o.limits.any()))
     return fail(Errc::kBusy,
                 e->name +
                     ": exported already; to change the options, first run: cairn volume unexport " +
                     o.what);
   if (!running) {
     // A killed export restarts with its previous settings.
-    const bool known = ::access(e->config().c_str(), F_OK) == 0;
     TRY(prepareTls(o));
     if (!known || otherwise) TRY(writeConfig(*e, o, *limits));
     if (auto started = startExport(*e, true); !started) {

@@ -316,14 +316,11 @@ TEST_CASE("throttle: the requests of an expired session leave the line unsent") 
   CHECK(c.run(c.fs->fsync(h)).error().code == Errc::kIo);
 }
 
-TEST_CASE("throttle: mapped pages are taken without a wait when the leases lapse") {
+TEST_CASE("throttle: mapped pages are taken without a wait") {
   FakeCluster c;
   auto h = c.create("f");
   bufferTooMuch(c, h);
   auto page = started(c, c.fs->write(h, 0, c.bytes("page"), {.fromMapping = true}));
-  CHECK_FALSE(*page);
-  c.mds.fault = [](schema::MdsRequest::Reader) { return Fault::kRefuse; };
-  REQUIRE(c.world.runUntil([&] { return !c.fs->health(); }, 20s));
   c.world.run(1ms);
   CHECK(page->value());
 }
