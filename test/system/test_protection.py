@@ -154,6 +154,12 @@ def snapshots_views_and_rights() -> None:
     check("chattr -a" in complaint(["sh", "-c", receive]) and os.path.exists(f"{other}/copy/plain"), "nothing is received")
     sh(f"chattr -a copy/log && {receive} && touch s/plain", cwd=c.mount)
 
+    c.admin("volume", "create", "golden", "1MiB")
+    sh(["chattr", "+i", f"{c.mount}/.volumes/golden"])
+    for words in (["rm", "golden"], ["resize", "golden", "2MiB"], ["export", "golden"]):
+        said = complaint([CAIRN, "volume", *words, "--data", c.data])
+        check("golden: it is immutable" in said, f"volume {words}: {said}")
+
     c.cairn("view", "create", "kv", f"{c.mount}/view")
     write(f"{c.mount}/view/key", b"1")
     for words in (["+i", "view"], ["+i", "view/key"], ["+d", "s/plain"]):

@@ -247,7 +247,7 @@ Task<Result<void>> clone(Session s, const VolumeCommand& o) {
 Task<Result<std::shared_ptr<client::Handle>>> takeAlone(Session s, const std::string& name,
                                                         InodeId ino) {
   auto opened = co_await s.fs.open(ino, O_WRONLY);
-  CO_TRY(opened);
+  if (!opened) co_return nbd::failFor(name, opened.error());
   auto owned = co_await nbd::own(s.env, s.fs, s.mds, ino, opened->handle, false);
   if (owned) co_return opened->handle;
   co_await s.fs.release(opened->handle);
@@ -271,7 +271,7 @@ Task<Result<void>> resize(Session s, const VolumeCommand& o) {
   change.caller = client::ownCaller();
   auto done = co_await s.fs.setattr(found->file.ino, change);
   if (alone) co_await s.fs.release(alone);
-  CO_TRY(done);
+  if (!done) co_return nbd::failFor(o.name, done.error());
   std::cout << "volume " << o.name << " has " << formatBytes(*size)
             << (alone ? "" : "; clients see the new size when they reconnect") << "\n";
   co_return Result<void>{};

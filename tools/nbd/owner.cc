@@ -1,5 +1,6 @@
 #include "tools/nbd/owner.h"
 
+#include "common/base/text.h"
 #include "common/cluster/mds_clients.h"
 #include "common/schema/mds.capnp.h"
 
@@ -70,6 +71,11 @@ Task<Result<void>> own(Env& env, client::Filesystem& fs, const std::vector<Endpo
   if (waiting.outcome.error().code != Errc::kInterrupted) co_return waiting.outcome;
   co_return fail(Errc::kBusy, "attached by " + (owner.empty() ? "another process" : owner) +
                                   "; detach it there first");
+}
+
+std::unexpected<Error> failFor(const std::string& name, const Error& error) {
+  return fail(error.code,
+              quotedName(name) + ": " + (error.message.empty() ? error.text() : error.message));
 }
 
 }  // namespace cairn::nbd

@@ -17,4 +17,7 @@ inline constexpr uint64_t kLockOwner = 1;  // LockRequest::owner of the lock
 Task<Result<void>> own(Env& env, client::Filesystem& fs, const std::vector<Endpoint>& mds,
                        InodeId ino, std::shared_ptr<client::Handle> handle, bool shared);
 
+// Puts the name of a volume or its file in front of the error's message.
+std::unexpected<Error> failFor(const std::string& name, const Error& error);
+
 }  // namespace cairn::nbd

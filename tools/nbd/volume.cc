@@ -79,12 +79,11 @@ Task<Result<void>> Volume::open() {
   ino_ = file->ino;
   auto opened = co_await fs_->open(ino_, options_.readOnly ? O_RDONLY : O_WRONLY | O_DIRECT, false,
                                    client::ownCaller());
-  CO_TRY(opened);
+  if (!opened) co_return failFor(options_.file, opened.error());
   handle_ = opened->handle;
   auto locked = co_await own(env_, *fs_, options_.filesystem.mds, ino_, handle_,
                              options_.shared || options_.readOnly);
-  if (!locked)
-    co_return fail(locked.error().code, quotedName(options_.file) + ": " + locked.error().message);
+  if (!locked) co_return failFor(options_.file, locked.error());
   std::string reason = discontinuity(opened->attr);
   if (!options_.readOnly) co_return co_await claim(std::move(reason));
   if (!reason.empty()) co_return fail(mustNotResume(options_.file, reason));
