@@ -36,10 +36,13 @@ void Wait::await_resume() {
   posted_ = false;
 }
 
-Task<Result<void>> pollUntil(Reactor& reactor, const Caller& caller, std::function<bool()> done) {
+Task<Result<void>> Waiters::until(Caller& caller, std::function<bool()> done) {
   while (!done()) {
-    if (caller.gone()) co_return fail(Errc::kUnavailable, "the connection is gone");
-    co_await sleepFor(reactor, 20ms);
+    CO_TRY(caller.mayWait());
+    Wait wait(reactor_, caller);
+    const auto at = waits_.insert(waits_.end(), &wait);
+    co_await wait;
+    waits_.erase(at);
   }
   co_return Result<void>{};
 }

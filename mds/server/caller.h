@@ -73,8 +73,21 @@ class Wait {
   bool posted_ = false;
 };
 
-// Calls `done` every 20 ms until it returns true. This is for rare requests of administrators,
-// whose conditions signal no event. Errors: kUnavailable if the connection closes first.
-Task<Result<void>> pollUntil(Reactor& reactor, const Caller& caller, std::function<bool()> done);
+// Requests that wait for conditions of their own. It must outlive them.
+class Waiters {
+ public:
+  explicit Waiters(Reactor& reactor) : reactor_(reactor) {}
+
+  // Calls `done` now and after each wake(), until it returns true. Errors: see Caller::mayWait().
+  Task<Result<void>> until(Caller& caller, std::function<bool()> done);
+  // Call when a condition may have become true.
+  void wake() {
+    for (Wait* wait : waits_) wait->wake();
+  }
+
+ private:
+  Reactor& reactor_;
+  std::list<Wait*> waits_;
+};
 
 }  // namespace cairn::mds

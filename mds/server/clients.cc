@@ -84,11 +84,11 @@ Result<OutMessage> Server::filesInUse(schema::FilesInUseList::Reader args) {
 // Lets a client that is about to be evicted store its buffered data, because the loss of a closed
 // file could not be reported to any program. Gives up after a lease period in which the client has
 // finished no file. Returns the number of files that may still have buffered data.
-Task<size_t> Server::drain(SessionId session, const Caller& caller) {
+Task<Result<size_t>> Server::drain(SessionId session, Caller& caller) {
   size_t fewest = SIZE_MAX;
   TimePoint giveUp;
   std::vector<InodeId> written;
-  (void)co_await pollUntil(env_.reactor, caller, [&] {
+  const auto waited = co_await waiters_.until(caller, [&] {
     written.clear();
     for (InodeId ino : leases_.table().written())
       if (leases_.held(session, ino) == LeaseMode::kWrite) written.push_back(ino);
@@ -98,6 +98,7 @@ Task<size_t> Server::drain(SessionId session, const Caller& caller) {
     for (InodeId ino : written) leases_.recallWriter(ino);
     return false;
   });
+  CO_TRY(waited);
   co_return written.size();
 }
 
@@ -111,18 +112,18 @@ Result<void> Server::checkNotDrained(schema::MdsRequest::Reader request) const {
   return fail(Errc::kBusyTryLater, "an administrator is evicting this client");
 }
 
-Task<Result<OutMessage>> Server::evict(SessionId session, const Caller& caller) {
+Task<Result<OutMessage>> Server::evict(SessionId session, Caller& caller) {
   const auto mark = drained_.insert(session);
-  const size_t unstored = co_await drain(session, caller);
+  const auto unstored = co_await drain(session, caller);
   drained_.erase(mark);
-  if (caller.gone()) co_return fail(Errc::kUnavailable, "the connection is gone");
+  CO_TRY(unstored);
   env_.log.warning("an administrator evicts a client",
-                   {{"session", session.value}, {"files_not_stored", unstored}});
+                   {{"session", session.value}, {"files_not_stored", *unstored}});
   // tick() ends a refused session as soon as its client has stopped trusting its leases.
   sessions_.refuse(session);
-  CO_TRY(co_await pollUntil(env_.reactor, caller, [&] { return !sessions_.alive(session); }));
+  CO_TRY(co_await waiters_.until(caller, [&] { return !sessions_.alive(session); }));
   OutMessage out;
-  out.body<schema::MdsReply>().setId(unstored);
+  out.body<schema::MdsReply>().setId(*unstored);
   co_return out;
 }
 

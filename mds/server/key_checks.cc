@@ -111,9 +111,9 @@ std::vector<SessionId> Server::revokedSessions() const {
 // Waits until tick() has ended the sessions, and every OSD has the new map or has lost its lease.
 // That map must also have their fence: only the fence stops a write that waits inside an OSD.
 Task<Result<void>> Server::awaitRevocation(Caller& caller) {
-  CO_TRY(co_await pollUntil(env_.reactor, caller, [this] { return revokedSessions().empty(); }));
+  CO_TRY(co_await waiters_.until(caller, [this] { return revokedSessions().empty(); }));
   const MapEpoch epoch = state_.map().epoch;
-  co_return co_await pollUntil(env_.reactor, caller, [&] { return osds_.adopted() >= epoch; });
+  co_return co_await waiters_.until(caller, [&] { return osds_.adopted() >= epoch; });
 }
 
 }  // namespace cairn::mds

@@ -366,7 +366,7 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
   CO_TRY(checkPlaced(m));
   CO_TRY(checkMapFits(state_.map(), m));
   if (m.isOsdMaintenance() && !m.getOsdMaintenance().getForce())
-    CO_TRY(co_await osds_.rollCall(callerOf(peer)));
+    CO_TRY(co_await osds_.rollCall(waiters_, callerOf(peer)));
   if (m.isSessionOpen())
     CO_TRY(co_await expireReplaced(m.getSessionOpen(), peer.identity().key.id));
   if (m.isSessionOpen() && sessions_.size() >= Sessions::kMaxSessions)

@@ -182,10 +182,10 @@ Task<void> OsdMonitor::check() {
   if (!writable()) writableSince_ = env_.reactor.now();
 }
 
-Task<Result<void>> OsdMonitor::rollCall(const Caller& caller) {
+Task<Result<void>> OsdMonitor::rollCall(Waiters& waiters, Caller& caller) {
   std::map<OsdId, uint64_t> awaited;
   for (const auto& [id, osd] : state_.map().osds) awaited[id] = beats(id) + 2;
-  co_return co_await pollUntil(env_.reactor, caller, [&] {
+  co_return co_await waiters.until(caller, [&] {
     std::erase_if(awaited, [this](const auto& entry) {
       const OsdEntry* osd = state_.map().osd(entry.first);
       return osd == nullptr || !osd->up || beats(entry.first) >= entry.second;

@@ -80,7 +80,8 @@ class OsdMonitor {
   Task<void> check();
   // Waits until each OSD has proved that it was alive after the call began (see beats()), or is
   // marked down. The map then no longer shows a dead OSD as up. Fails if the caller leaves.
-  Task<Result<void>> rollCall(const Caller& caller);
+  // Requires: `waiters` is woken after each heartbeat() and check().
+  Task<Result<void>> rollCall(Waiters& waiters, Caller& caller);
   // Durably records the progress that the OSDs have reported (mds/ops/osd_progress.cc). Proposes
   // one command for all OSDs. Does nothing if no OSD has reported new progress.
   Task<void> recordProgress();

@@ -318,6 +318,7 @@ Result<OutMessage> Server::leaseReturn(SessionId session,
                                        capnp::List<schema::LeaseReturn>::Reader leases) {
   const TimePoint now = env_.reactor.now();
   for (auto back : leases) leases_.giveBack(session, back, now);
+  waiters_.wake();
   return none();
 }
 
@@ -445,6 +446,7 @@ Task<Result<OutMessage>> Server::heartbeat(schema::Heartbeat::Reader beat) {
     CO_TRY(co_await osds_.heartbeat(beat));
   else if (beat.getUnleased())
     osds_.resigned(id);
+  waiters_.wake();
   writeMap(MapEpoch{beat.getMapEpoch()}, rests ? Duration::zero() : options_.osdLease, reply, true);
   reply.setAdopted(osds_.adopted().value);
   const std::string& seal = auditor_->publishedSeal();

@@ -316,6 +316,7 @@ void Server::applied(schema::Command::Reader command, const Applied& result) {
       unreached_.forget(session);
       leases_.drop(session);
       locks_.drop(session);
+      waiters_.wake();
       orphans_.kick();
       // A session that closes itself still needs its connection for the reply.
       if (mutation.getSessionEnd().getExpired())
@@ -378,6 +379,7 @@ Task<void> Server::tick() {
       env_.log.warning("session expired", {{"session", id.value}});
       if (!co_await endSession(id, true)) break;  // the log is closed
     }
+    waiters_.wake();
     last = env_.reactor.now();  // time spent on commands is not a pause
   }
 }

@@ -152,8 +152,8 @@ class Server final : public RpcHandler {
   Task<Result<void>> awaitRevocation(Caller& caller);
   // clients.cc
   Answer filesInUse(schema::FilesInUseList::Reader args);
-  Task<Answer> evict(SessionId session, const Caller& caller);
-  Task<size_t> drain(SessionId session, const Caller& caller);
+  Task<Answer> evict(SessionId session, Caller& caller);
+  Task<Result<size_t>> drain(SessionId session, Caller& caller);
   [[nodiscard]] Result<void> checkNotDrained(schema::MdsRequest::Reader request) const;
   // watches.cc
   [[nodiscard]] bool isWatched(InodeId ino);
@@ -305,6 +305,9 @@ class Server final : public RpcHandler {
   MapEpoch pushed_;                                           // the last epoch announced to peers
   std::set<PoolId> placed_;           // pools in which every group has at least one in-sync member
   std::map<SessionId, KeyId> keyOf_;  // the live sessions that a client key has opened
+  // Revocations, evictions and roll calls. The end of a session, a heartbeat and a returned lease
+  // wake them. So does tick(), for their deadlines.
+  Waiters waiters_{env_.reactor};
   std::multiset<SessionId> drained_;  // the sessions for which drain() is running
   bool serving_ = false;
   std::set<std::string_view> gauges_;  // the names that the destructor removes from the registry
