@@ -278,6 +278,8 @@ class Filesystem {
   // has a quota.
   virtual Task<Result<void>> ownerUsage(QuotaUsage& usage) = 0;
   [[nodiscard]] virtual const DiskCacheStats& diskCacheStats() const = 0;
+  // Waits while the disk cache is behind with its writes. It skips new data if it falls far behind.
+  virtual Task<void> awaitDiskCache() = 0;
   // The rate limits (throttle.h). unmount() lifts them.
   virtual Throttle& throttle() = 0;
   // The removed names that can be restored (trash.h).

@@ -58,6 +58,7 @@ class Mount final : public Filesystem {
   Task<Result<Capacity>> statfs(InodeId ino) override;
   Task<Result<void>> ownerUsage(QuotaUsage& usage) override;
   [[nodiscard]] const DiskCacheStats& diskCacheStats() const override { return diskCache_.stats(); }
+  Task<void> awaitDiskCache() override { return diskCache_.awaitRoom(); }
   Throttle& throttle() override { return throttle_; }
   Trash& trash() override { return trash_; }
   Task<Result<void>> sync() override;

@@ -168,12 +168,17 @@ void DiskCache::add(Key key, Buffer piece) {
   transfers_.spawn(store(key, std::move(entry), std::move(piece)));
 }
 
+Task<void> DiskCache::awaitRoom() {
+  while (writingBytes_ > kMaxWritingBytes / 4) co_await written_.wait();
+}
+
 Task<void> DiskCache::store(Key key, disk_cache::Entry entry, Buffer piece) {
   std::vector<Buffer> parts{std::move(piece)};
   const auto done =
       co_await file_->write(std::move(parts), entry.segment * kSegmentBytes + entry.offset, false);
   --segments_[entry.segment].writes;
   writingBytes_ -= entry.length;
+  written_.fire();
   unsaved_.insert(entry.segment);
   if (done)
     insert(key, std::move(entry));

@@ -14,6 +14,7 @@
 #include "client/disk_cache/summary.h"
 #include "common/base/env.h"
 #include "common/disk/disk.h"
+#include "common/reactor/pulse.h"
 #include "common/reactor/sync.h"
 
 namespace cairn::client {
@@ -38,6 +39,8 @@ class DiskCache {
   // Starts to store the piece, unless the disk is busy.
   // Requires: `piece` consists of whole, aligned blocks, and has at most kPieceSize bytes.
   void add(Key key, Buffer piece);
+  // Waits until the disk has caught up so far that add() can take 48 MiB without skipping any.
+  Task<void> awaitRoom();
 
   [[nodiscard]] const DiskCacheStats& stats() const { return stats_; }
 
@@ -76,6 +79,7 @@ class DiskCache {
   std::vector<uint32_t> unfilled_;  // segments that may have room; new pieces go to the last
   std::set<uint32_t> unsaved_;      // segments whose summary on disk is out of date
   uint64_t writingBytes_ = 0;
+  Pulse written_{env_.reactor};
   size_t overdueReads_ = 0;  // while this is not 0, the disk gets no new pieces or reads
   DiskCacheStats stats_;
   Event closing_;

@@ -45,4 +45,7 @@ constexpr unsigned kThrottleStats = _IOR(0xCA, 6, ThrottleStats);
 constexpr unsigned kSetLimits = _IOW(0xCA, 7, RateLimits);
 constexpr uint64_t kKeepLimit = UINT64_MAX;
 
+// An ioctl(2) on any file or directory: Filesystem::awaitDiskCache(). Errors: ENOTTY as above.
+constexpr unsigned kAwaitDiskCache = _IO(0xCA, 8);
+
 }  // namespace cairn::client

@@ -102,6 +102,12 @@ Task<Result<void>> setLimits(fuse_req_t request, Result<RateLimits> wanted) {
   co_return Result<void>{};
 }
 
+Task<Result<void>> awaitDiskCache(fuse_req_t request) {
+  co_await FuseEdge::of(request).fs.awaitDiskCache();
+  fuse_reply_ioctl(request, 0, nullptr, 0);
+  co_return Result<void>{};
+}
+
 void ioctl(fuse_req_t r, fuse_ino_t ino, unsigned command, void*, fuse_file_info*, unsigned,
            const void* in, size_t size, size_t) {
   auto& e = FuseEdge::of(r);
@@ -115,6 +121,7 @@ void ioctl(fuse_req_t r, fuse_ino_t ino, unsigned command, void*, fuse_file_info
   if (command == kOpenTrace) return e.run(r, "trace", openTrace(r));
   if (command == kThrottleStats) return e.run(r, "limit", tellThrottleStats(r));
   if (command == kSetLimits) return e.run(r, "limit", setLimits(r, argumentOf<RateLimits>(bytes)));
+  if (command == kAwaitDiskCache) return e.run(r, "cache_wait", awaitDiskCache(r));
   if (command == kDiskCacheStats)
     fuse_reply_ioctl(r, 0, &e.fs.diskCacheStats(), sizeof(DiskCacheStats));
   else

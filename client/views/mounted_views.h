@@ -51,6 +51,7 @@ class MountedViews final : public Filesystem, private KernelCache {
   [[nodiscard]] const DiskCacheStats& diskCacheStats() const override {
     return below_->diskCacheStats();
   }
+  Task<void> awaitDiskCache() override { return below_->awaitDiskCache(); }
   Task<Result<void>> ownerUsage(QuotaUsage& usage) override { return below_->ownerUsage(usage); }
   Throttle& throttle() override { return below_->throttle(); }
   Trash& trash() override { return below_->trash(); }

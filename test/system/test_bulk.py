@@ -171,7 +171,7 @@ def warm_fills_the_cache() -> None:
     here("ln data/in/large data/link")
     cache = f"disk_cache={c.root}/cache,disk_cache_bytes=64MiB"
     with cairn_mount("cached", "-o", cache) as m:
-        told = run("cache", "warm", "data", "--from", "-", "--json", input="pointer\n\nmissing\n", cwd=m, code=1)
+        told = run("cache", "warm", "data", "--from", "-", "--json", input="\ufeffpointer\r\n\nmissing\n", cwd=m, code=1)
         found = json.loads(told.stdout)
         check(told.stderr == "cairn: missing: No such file or directory\n", f"one error, and no warning: {told.stderr}")
         check(found["files"] == 4 and found["fits"] and found["fetched_bytes"] >= found["read_bytes"] > 9 * MIB, f"{found}")

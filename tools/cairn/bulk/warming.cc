@@ -5,9 +5,9 @@
 #include <fstream>
 #include <iostream>
 #include <mutex>
-#include <thread>
 #include <unordered_set>
 
+#include "client/fuse/control.h"
 #include "common/base/text.h"
 #include "common/config/config.h"
 #include "tools/cairn/bulk/commands.h"
@@ -26,48 +26,28 @@ using client::DiskCacheStats;
 // 64 MiB wait for that disk.
 class Pacer {
  public:
-  Pacer(int fd, const DiskCacheStats& start) : fd_(fd), forgiven_(unstored(start)) {}
+  explicit Pacer(int fd) : fd_(fd) {}
 
   void beforeRead(uint64_t bytes) {
     const std::lock_guard lock(mutex_);
-    sinceLook_ += bytes;
-    if (sinceLook_ < kMiB) return;
-    sinceLook_ = 0;
-    int64_t least = INT64_MAX;
-    for (int idle = 0;; ++idle) {
-      const auto now = cacheStatsOf(fd_, "");
-      if (!now) return;  // the reads will fail too
-      if (unstored(*now) < least) idle = 0;
-      least = std::min(least, unstored(*now));
-      // Some misses are never stored: holes, and the random reads of other programs.
-      if (idle == kIdleLooks || unstored(*now) < forgiven_) forgiven_ = unstored(*now);
-      if (unstored(*now) - forgiven_ <= kBacklogBytes) return;
-      std::this_thread::sleep_for(2ms);
-    }
+    sinceWait_ += bytes;
+    if (sinceWait_ < kMiB) return;
+    sinceWait_ = 0;
+    // An older mount does not know this command. The result then shows the skipped data.
+    (void)::ioctl(fd_, client::kAwaitDiskCache);
   }
 
  private:
-  // Leaves room for the read-ahead that the next reads of all threads start.
-  static constexpr int64_t kBacklogBytes = 16 * kMiB;
-  static constexpr int kIdleLooks = 250;
-
-  static uint64_t storedSoFar(const DiskCacheStats& s) { return s.usedBytes + s.evictedBytes; }
-  // Grows with each miss, and shrinks when the data is on the disk. Only differences have meaning.
-  static int64_t unstored(const DiskCacheStats& s) {
-    return static_cast<int64_t>(s.missBytes - s.skippedBytes - storedSoFar(s));
-  }
-
   const int fd_;
-  std::mutex mutex_;  // guards the members below; a reader that waits holds up the others
-  int64_t forgiven_;
-  uint64_t sinceLook_ = 0;
+  std::mutex mutex_;  // a reader that waits holds up the others
+  uint64_t sinceWait_ = 0;
 };
 
 class Warmer : public MountVisitor {
  public:
   // `fd` is the open directory `mount`.
   Warmer(int fd, std::string mount, const DiskCacheStats& start)
-      : mount_(std::move(mount)), roomBytes_(start.sizeBytes / 16 * 15), pacer_(fd, start) {
+      : mount_(std::move(mount)), roomBytes_(start.sizeBytes / 16 * 15), pacer_(fd) {
     ::statx(fd, "", AT_EMPTY_PATH, 0, &root_);
   }
 
@@ -181,7 +161,11 @@ Result<std::vector<std::string>> pathsToWarm(const WarmingOptions& options) {
   std::istream& in = options.from == "-" ? std::cin : file;
   for (std::string line; std::getline(in, line);) {
     if (line.contains('\0'))
-      return fail(Errc::kInvalid, quotedName(options.from) + " has a NUL; give one path a line");
+      return fail(Errc::kInvalid, quotedName(options.from) +
+                                      " has a NUL; give one path a line, and do not use UTF-16");
+    // Editors on Windows add these.
+    if (line.starts_with("\xEF\xBB\xBF")) line.erase(0, 3);
+    if (line.ends_with('\r')) line.pop_back();
     if (!line.empty()) paths.push_back(line);
   }
   if (!in.eof()) return fail(errnoError(errno, quotedName(options.from)));
