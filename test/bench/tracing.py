@@ -16,7 +16,7 @@ import sys
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../system"))
-from harness import CAIRN, Cluster, sh, write  # noqa: E402
+from harness import CAIRN, Cluster, eventually, pipes_of, sh, write  # noqa: E402
 
 PAIRS = 21
 BLOCKS = 4096
@@ -46,6 +46,7 @@ def rates(top: str) -> Figures:
 
 
 def traced(stopped: bool) -> Figures:
+    idle = pipes_of(c.pid("mount"))
     with subprocess.Popen([CAIRN, "trace", c.mount], stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as tracer:
         tracer.stderr.readline()
         if stopped:
@@ -54,7 +55,7 @@ def traced(stopped: bool) -> Figures:
                 os.access(f"{c.mount}/{'x' * 255}", os.F_OK)
         found = rates(c.mount)
         tracer.kill()
-    time.sleep(0.1)  # the mount notices the death within 50 ms
+    eventually(lambda: pipes_of(c.pid("mount")) == idle, "the mount forgets the tracer")
     return found
 
 

@@ -257,6 +257,17 @@ def alive(pid):
         return False
 
 
+def pipes_of(pid):
+    """The number of the process's descriptors that are pipes."""
+    count = 0
+    for name in os.listdir(f"/proc/{pid}/fd"):
+        try:
+            count += os.readlink(f"/proc/{pid}/fd/{name}").startswith("pipe:")
+        except FileNotFoundError:
+            pass  # closed meanwhile
+    return count
+
+
 def fingerprint(root):
     """Everything a backup would compare: type, mode, owner, times, links, targets, xattrs, sizes and digests."""
     names = {}

@@ -11,14 +11,10 @@ import threading
 from collections.abc import Callable
 
 from harness import CAIRN, Cluster, check, eventually, need, say, sh, skip, write
+from view_tools import another_mount, read
 
 MIB = 1 << 20
 FS_IOC_FSGETXATTR, FS_IOC_FSSETXATTR, FS_XFLAG_APPEND = 0x801C581F, 0x401C5820, 0x10
-
-
-def read(path: str) -> bytes:
-    with open(path, "rb") as f:
-        return f.read()
 
 
 def flags(path: str) -> str:
@@ -171,14 +167,8 @@ def snapshots_views_and_rights() -> None:
 if os.geteuid() != 0:
     skip("chattr needs root")
 need("chattr")
-with Cluster("protection", osds=2, replicas=2, osd_size="512MiB") as c:
-    other = f"{c.root}/other"
-    os.mkdir(other)
-    c.cairn("mount", c.status()["mds"][0]["addr"], other)
+with Cluster("protection", osds=2, replicas=2, osd_size="512MiB") as c, another_mount(c, "other") as other:
     mounts = [c.mount, other]
-    try:
-        for part in (forbidden_changes, no_accepted_write_is_lost, directories_and_restart, snapshots_views_and_rights):
-            say(part.__name__.replace("_", " "))
-            part()
-    finally:
-        sh(["umount", "--lazy", other])
+    for part in (forbidden_changes, no_accepted_write_is_lost, directories_and_restart, snapshots_views_and_rights):
+        say(part.__name__.replace("_", " "))
+        part()

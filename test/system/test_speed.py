@@ -11,7 +11,7 @@ import signal
 import subprocess
 from collections.abc import Iterator
 
-from harness import CAIRN, Cluster, check, eventually, say, sh, write
+from harness import CAIRN, Cluster, check, eventually, pipes_of, say, sh, write
 from view_tools import another_mount, equal, fails
 
 MIB = 1 << 20
@@ -59,14 +59,6 @@ def has(found: list[dict], **fields) -> None:
 def refused(words: list[str], text: str, code: int = 1, **more) -> None:
     done = subprocess.run([CAIRN, *words], capture_output=True, text=True, timeout=60, check=False, **more)
     check(done.returncode == code and text in done.stderr, f"{words}: exit {done.returncode}: {done.stderr}")
-
-
-def pipes_of_mount() -> int:
-    count = 0
-    for link in glob.glob(f"/proc/{c.pid('mount')}/fd/*"):
-        with contextlib.suppress(FileNotFoundError):
-            count += os.readlink(link).startswith("pipe:")
-    return count
 
 
 def shows_requests(top: str) -> None:
@@ -133,7 +125,7 @@ def filters(top: str) -> None:
 
 
 def never_hinders(top: str) -> None:
-    eventually(lambda: pipes_of_mount() == idle_pipes, "the mount forgets the tracers that have ended")
+    eventually(lambda: pipes_of(c.pid("mount")) == idle_pipes, "the mount forgets the tracers that have ended")
     calls = 6000  # with long names, more than the mount holds for a tracer
     with tracing(top, "--json") as tracer, tracing(top) as killed:
         tracer.send_signal(signal.SIGSTOP)
@@ -143,7 +135,7 @@ def never_hinders(top: str) -> None:
         found = records(tracer)
     shown, dropped = sum(one.get("op") == "lookup" for one in found), sum(one.get("dropped", 0) for one in found)
     check(0 < shown < calls <= shown + dropped, f"of {calls} lookups, {shown} are shown and {dropped} requests are dropped")
-    eventually(lambda: pipes_of_mount() == idle_pipes, "the mount forgets a killed tracer")
+    eventually(lambda: pipes_of(c.pid("mount")) == idle_pipes, "the mount forgets a killed tracer")
 
     with open(f"{top}/log", "wb") as log, tracing(top, "--json", stdout=log) as tracer:
         os.statvfs(top)
@@ -215,7 +207,7 @@ def benchmarks(top: str) -> None:
 
 
 with Cluster("speed", osds=1, replicas=1) as c:
-    idle_pipes = pipes_of_mount()
+    idle_pipes = pipes_of(c.pid("mount"))
     for step in (shows_requests, filters, never_hinders, refuses):
         say(f"trace {step.__name__.replace('_', ' ')}")
         step(c.mount)
