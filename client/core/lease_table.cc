@@ -215,9 +215,8 @@ std::optional<TimePoint> LeaseTable::recalledAt(InodeId ino) const {
   return entries_.at(ino).recalledAt;
 }
 
-bool LeaseTable::anyRecalledBetween(TimePoint from, TimePoint to) const {
-  const auto it = recalls_.lower_bound(from);
-  return it != recalls_.end() && *it <= to;
+bool LeaseTable::anyRecalledBy(TimePoint time) const {
+  return !recalls_.empty() && *recalls_.begin() <= time;
 }
 
 Task<void> LeaseTable::settled(InodeId ino, Urgency urgency) {

@@ -162,8 +162,8 @@ class LeaseTable {
   [[nodiscard]] bool givingUp(InodeId ino) const;
   // When the inode's lease was recalled, if it is being given up.
   [[nodiscard]] std::optional<TimePoint> recalledAt(InodeId ino) const;
-  // Whether any lease that is being given up was recalled in [from, to].
-  [[nodiscard]] bool anyRecalledBetween(TimePoint from, TimePoint to) const;
+  // Whether any lease that is being given up was recalled at `time` or earlier.
+  [[nodiscard]] bool anyRecalledBy(TimePoint time) const;
   // Waits while the inode's lease is being given up. Returns earlier if an operation of this
   // urgency may begin.
   Task<void> settled(InodeId ino, Urgency urgency = Urgency::kCanWait);

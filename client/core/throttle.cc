@@ -12,9 +12,9 @@ namespace {
 // let `ls -l` on another machine defeat the limits.
 constexpr Duration kFileExemptAfter = 5s;
 // A recall can also wait for requests of other files: those may fill the write buffer, or the
-// kernel's queue of background requests. So all requests are exempt while a recall is this old. A
-// recall that outlasts the period waits for something else, such as a placement group that is down.
-constexpr Duration kAllExemptAfter = 20s, kAllExemptUntil = 60s;
+// kernel's queue of background requests. So all requests are exempt while a recall is older than
+// this, even during an outage. Otherwise the limit could use up the time that is left after it.
+constexpr Duration kAllExemptAfter = 20s;
 
 // The buffer holds at least one window that is being filled, and one that is being flushed.
 constexpr uint64_t kLeastBufferedBytes = 2 * kMiB;
@@ -50,7 +50,7 @@ bool Throttle::exempt(InodeId file) const {
   const TimePoint now = reactor_.now();
   const auto recalledAt = leases_.recalledAt(file);
   return (recalledAt && now - *recalledAt >= kFileExemptAfter) ||
-         leases_.anyRecalledBetween(now - kAllExemptUntil, now - kAllExemptAfter);
+         leases_.anyRecalledBy(now - kAllExemptAfter);
 }
 
 Task<Result<void>> Throttle::pass(InodeId file, uint64_t readBytes, uint64_t writeBytes) {

@@ -3,7 +3,8 @@
 //
 // The MDS expires a session that does not return a recalled lease, and its buffered data is then
 // lost. Two rules keep a limit from causing that:
-//   - Writers may buffer only what the limits let through in about a second.
+//   - Writers may buffer only what the limits let through in about a second. The write-back of
+//     mappings is an exception.
 //   - The requests of a file are *exempt* from the limits if its recall takes too long.
 // A write waits for a limit under its lease. The kernel may already show the write's data, and
 // another mount must not read the old data meanwhile.

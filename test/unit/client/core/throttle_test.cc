@@ -267,6 +267,27 @@ TEST_CASE("throttle: a recall that waits for another file's requests ends in tim
   c.kernelCache().onForget = {};
 }
 
+TEST_CASE("throttle: the limits stay lifted until an overdue recall ends") {
+  FakeCluster c(1, limitedTo({.writeBytesPerSec = 64 * kKiB}));
+  c.create("f", O_WRONLY);
+  auto other = c.create("other", O_WRONLY | O_DIRECT);
+  Event outageEnded(c.env.reactor);
+  c.kernelCache().onForget = [&](InodeId, KernelCache::Cached) { return outageEnded.wait(); };
+  c.mds.recall("f");
+  c.world.run(70s);
+  REQUIRE(c.mds.leaseReturns == 0);
+  auto during = started(c, c.fs->write(other, 0, c.bytes(pattern(kMiB, 1))));
+  c.world.run(1s);
+  CHECK(*during);
+  outageEnded.set();
+  c.world.run(1s);
+  auto after = started(c, c.fs->write(other, 0, c.bytes(pattern(kMiB, 2))));
+  c.world.run(1s);
+  CHECK_FALSE(*after);
+  c.kernelCache().onForget = {};
+  c.world.run(20s);
+}
+
 TEST_CASE("throttle: a killed caller leaves the line, and its waiting write is never stored") {
   FakeCluster c(1, limitedTo({.writeBytesPerSec = 64 * kKiB}));
   auto buffered = c.create("buffered"), direct = c.create("direct", O_WRONLY | O_DIRECT);
