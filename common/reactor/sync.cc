@@ -96,7 +96,7 @@ struct Event::Waiter final : Timer {
   std::optional<TimePoint> until;
   std::coroutine_handle<> handle;
   std::list<Waiter*>::iterator position;
-  bool woken = false;
+  bool woken = false, timedOut = false;
 
   bool await_ready() { return event.set_; }
   void await_suspend(std::coroutine_handle<> h) {
@@ -104,9 +104,14 @@ struct Event::Waiter final : Timer {
     position = event.waiters_.insert(event.waiters_.end(), this);
     if (until) arm(*until);
   }
-  bool await_resume() { return woken || !handle; }
-  void fire() override {
+  bool await_resume() {
+    if (woken || !handle) return true;
     event.waiters_.erase(position);
+    return false;
+  }
+  // The waiter stays listed until it runs, so that it still learns of a set() in between.
+  void fire() override {
+    timedOut = true;
     event.reactor_.post(handle);
   }
 };
@@ -122,7 +127,7 @@ void Event::set() {
     waiters_.pop_front();
     w->disarm();
     w->woken = true;
-    reactor_.post(w->handle);
+    if (!w->timedOut) reactor_.post(w->handle);
   }
 }
 

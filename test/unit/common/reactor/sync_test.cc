@@ -123,7 +123,7 @@ TEST_CASE("an event wakes its waiters in order, and lets later ones through unti
   CHECK(trace.size() == 4);
 }
 
-TEST_CASE("waitFor ends by the event or by time, whichever is first, and only once") {
+TEST_CASE("waitFor ends by the event or by time, and only once") {
   ManualReactor r;
   Event e(r);
   Trace trace;
@@ -156,8 +156,7 @@ TEST_CASE("waitFor ends by the event or by time, whichever is first, and only on
     CHECK(r.passWithoutRunning(10ms) == 1);
     e.set();
     r.settle();
-    CHECK(trace == Trace{"timeout"});
-    CHECK(e.isSet());
+    CHECK(trace == Trace{"set"});  // or a loop would begin another round after its stop
   }
   SUBCASE("already set") {
     e.set();
