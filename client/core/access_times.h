@@ -28,6 +28,7 @@
 #include "client/core/filesystem.h"
 #include "client/core/mds_ops.h"
 #include "common/reactor/pulse.h"
+#include "common/schema/handover.capnp.h"
 
 namespace cairn::client {
 
@@ -72,6 +73,9 @@ class AccessTimes {
   Task<void> finish();
   // Call after setting `stop`.
   void wake();
+  // For a reload; see succession.h.
+  void save(schema::Handover::Accesses::Builder out) const;
+  void restore(schema::Handover::Accesses::Reader in);
 
  private:
   void note(InodeId ino, int64_t atNs);

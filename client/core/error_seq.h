@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "common/base/result.h"
+#include "common/schema/handover.capnp.h"
 
 namespace cairn::client {
 
@@ -71,6 +72,10 @@ class ErrorSeq {
   void emptied() { unsynced_ = false; }
   // Call when a sync of the whole mount has reported the error.
   void told() { unseen_ = false; }
+  [[nodiscard]] bool any() const { return count_ != 0; }
+  // For a reload; see succession.h.
+  void save(schema::Handover::File::Builder out) const;
+  void restore(schema::Handover::File::Reader in);
 
  private:
   Error error_;

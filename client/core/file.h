@@ -241,6 +241,9 @@ class File : public std::enable_shared_from_this<File> {
   void noneMaps() { readyToMap_ = false; }
   // Call at the end of the mount. Afterwards the file does not need `core`.
   void abandon() { dirty_.drop(); }
+  // For a reload; see succession.h.
+  void save(schema::Handover::File::Builder out) const;
+  void restore(schema::Handover::File::Reader in);
 
   ErrorSeq& errors() { return errors_; }
   // Call before data changes through the handle. The first call for a handle makes the next commit

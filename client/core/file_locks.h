@@ -26,6 +26,7 @@
 
 #include "client/core/file.h"
 #include "client/core/held_lock.h"
+#include "client/core/succession.h"
 #include "common/reactor/pulse.h"
 
 namespace cairn::client {
@@ -65,6 +66,10 @@ class FileLocks {
   void sessionLost();
   // Call after setting `stop`.
   void wake();
+
+  // For a reload; see succession.h.
+  void save(schema::Handover::Core::Builder out, const Handles& handles) const;
+  void restore(schema::Handover::Core::Reader in, const Handles& handles);
 
  private:
   struct Key {

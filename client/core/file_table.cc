@@ -78,6 +78,7 @@ Task<Result<std::shared_ptr<File>>> FileTable::fetch(InodeId ino) {
   if (S_ISDIR(attr->mode)) co_return fail(Errc::kIsDirectory, "it is a directory");
   if (!S_ISREG(attr->mode)) co_return fail(Errc::kInvalid, "it is not a regular file");
   auto file = get(ino);
+  if (!file->loaded()) file->kernel().dropAtOpen();  // see openAhead()
   file->learn(*attr);
   co_return file;
 }

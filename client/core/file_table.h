@@ -11,6 +11,7 @@
 #include <unordered_map>
 
 #include "client/core/file.h"
+#include "client/core/succession.h"
 
 namespace cairn::client {
 
@@ -77,6 +78,13 @@ class FileTable {
   void sessionLost(const std::vector<InodeId>& written);
   // Flushes and commits everything. Returns the first error not yet reported to an application.
   Task<Result<void>> flushAll();
+
+  // For a reload; see succession.h. settleAll() checks the buffered changes, and pagesSettled() the
+  // kernel's pages.
+  Result<void> settleAll();
+  [[nodiscard]] Result<void> pagesSettled() const;
+  void save(schema::Handover::Core::Builder out, const Handles& handles) const;
+  Handles restore(schema::Handover::Core::Reader in);
 
   // Background loops. Both run until stop() is called.
   Task<void> flushAging();

@@ -106,6 +106,7 @@ Attr lastKnownAttr(const Handle& handle);
 struct DiskCacheStats;
 class KernelCache;
 struct QuotaUsage;
+class Succession;
 class Throttle;
 class Trash;
 
@@ -170,6 +171,9 @@ struct Options {
   // If true, mount() succeeds even if no MDS answers within connectTimeout. Operations then wait
   // for the MDS.
   bool connectsLater = false;
+  // If true, mount() opens no session and does not wait. The caller must continue with
+  // Succession::restore().
+  bool resumes = false;
   std::function<void(SessionId)> onSession = {};  // called when a session has been opened
   // Reports progress. Called when the OSDs have acknowledged written data, and several times a
   // second while such data waits for a rate limit.
@@ -414,6 +418,7 @@ class Filesystem {
 
   // Only for client/fuse and for layers that wrap this filesystem. See kernel_cache.h.
   virtual KernelCache& kernelCache() = 0;
+  virtual Succession& succession() = 0;  // likewise; see succession.h
 };
 
 }  // namespace cairn::client

@@ -10,6 +10,7 @@
 #include "client/core/kernel_cache.h"
 #include "common/base/buffer.h"
 #include "common/reactor/pulse.h"
+#include "common/schema/handover.capnp.h"
 
 namespace cairn::client {
 
@@ -107,6 +108,10 @@ class KernelState {
   [[nodiscard]] std::vector<KernelFiles::PageWait> pageWaits() const;
   [[nodiscard]] bool writeWaits() const;
   Task<void> writesAdmitted();
+
+  // For a reload; see succession.h.
+  void save(schema::Handover::File::Builder out) const;
+  void restore(schema::Handover::File::Reader in);
 
  private:
   friend class PageRequest;

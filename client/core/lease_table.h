@@ -27,6 +27,7 @@
 #include "common/base/ids.h"
 #include "common/base/result.h"
 #include "common/reactor/pulse.h"
+#include "common/schema/handover.capnp.h"
 
 namespace cairn::client {
 
@@ -187,6 +188,9 @@ class LeaseTable {
   Task<void> watchTime();
   // Call after setting `stop`.
   void wake() { changed_.fire(); }
+  // For a reload; see succession.h.
+  void save(schema::Handover::Leases::Builder out) const;
+  void restore(schema::Handover::Leases::Reader in);
 
  private:
   struct Entry {

@@ -38,11 +38,19 @@ Result<void> MapCache::take(const InMessage& reply, bool keepalive) {
     return std::make_shared<const ClusterMap>(ClusterMap::read(answer.getMap()));
   });
   TRY(news);
-  if (!*news || (*news)->epoch <= map_->epoch) return {};
+  if (!*news || (*news)->epoch < map_->epoch) return {};
+  if (!std::exchange(inherited_, false) && (*news)->epoch == map_->epoch) return {};
   map_ = std::move(*news);
   onChanged_(*map_);
   news_.fire();
   return {};
+}
+
+void MapCache::inherit(ClusterMap map, Duration lease) {
+  map_ = std::make_shared<const ClusterMap>(std::move(map));
+  lease_ = lease;
+  inherited_ = true;
+  poke();
 }
 
 Task<Result<void>> MapCache::refresh() {
@@ -51,8 +59,9 @@ Task<Result<void>> MapCache::refresh() {
   // If two fetches have ended meanwhile, the second began after this call, so its result is fresh
   // enough.
   if (fetches_ >= before + 2) co_return Result<void>{};
-  auto reply = co_await session_.query(
-      [this](schema::MdsRequest::Builder request) { request.setMap(map_->epoch.value); });
+  auto reply = co_await session_.query([this](schema::MdsRequest::Builder request) {
+    request.setMap(inherited_ ? 0 : map_->epoch.value);
+  });
   ++fetches_;
   CO_TRY(reply);
   co_return take(*reply, false);

@@ -27,6 +27,9 @@ class MapCache {
   // Never null; empty, with epoch 0, before the first fetch. The map is immutable, so a copy of the
   // pointer stays valid across waits.
   [[nodiscard]] const std::shared_ptr<const ClusterMap>& map() const { return map_; }
+  // Begins with the map and the lease period of the mount's predecessor (succession.h). That map
+  // may lack fields that the predecessor did not know, so it is fetched again in the background.
+  void inherit(ClusterMap map, Duration lease);
   // Asks the MDS once for a newer map. Concurrent calls share one request.
   Task<Result<void>> refresh();
   // Starts refresh() in the background.
@@ -69,6 +72,7 @@ class MapCache {
   AsyncMutex fetching_;
   uint64_t fetches_ = 0;  // completed fetches
   bool poked_ = false;
+  bool inherited_ = false;  // map_ has come from inherit()
   Duration lease_{};
   std::set<PoolId> nearlyFull_;
   bool freeing_ = false;

@@ -75,6 +75,36 @@ ServerAttr readAttr(schema::Attr::Reader a) {
   return out;
 }
 
+void writeAttr(const ServerAttr& a, schema::Attr::Builder out) {
+  out.setIno(a.ino.value);
+  out.setGeneration(a.generation);
+  out.setMode(a.mode);
+  out.setNlink(a.nlink);
+  out.setUid(a.uid);
+  out.setGid(a.gid);
+  out.setRdev(a.rdev);
+  out.setSize(a.size);
+  out.setAtimeNs(a.atimeNs);
+  out.setMtimeNs(a.mtimeNs);
+  out.setCtimeNs(a.ctimeNs);
+  out.setBtimeNs(a.btimeNs);
+  out.setPool(a.pool.value);
+  out.setParent(a.parent.value);
+  out.setDataVersion(a.dataVersion);
+  out.setView(a.view);
+  out.setProtection(a.protection.flags);
+  out.setWatched(a.watched);
+  out.setChunkCount(a.chunkCount);
+  out.setTailUnclean(a.tailUnclean);
+  out.setChangeVersion(a.changeVersion);
+  out.setBare(a.bare);
+  out.setUnderQuota(a.underQuota);
+  out.setOwnerQuotas(a.ownerQuotas);
+  out.setSparse(a.sparse);
+  if (a.blocks) out.setBlocks(*a.blocks + 1);
+  if (a.dataFence) out.setDataFence(a.dataFence->value + 1);
+}
+
 Attr readTimes(InodeId ino, uint32_t type, schema::Times::Reader times) {
   Attr out;
   out.ino = ino;
@@ -114,12 +144,25 @@ Result<ChunkList> readChunksReply(const InMessage& m) {
   return readChunks(body.getChunks().getChunks(), body.getChunks().getPermits());
 }
 
+Caller readCaller(schema::Caller::Reader in) {
+  return {.uid = in.getUid(),
+          .gid = in.getGid(),
+          .loginUid = in.getLoginUid(),
+          .pid = in.getPid(),
+          .process = text(in.getProcess())};
+}
+
 void writeCaller(const Caller& caller, schema::Caller::Builder out) {
   out.setUid(caller.uid);
   out.setGid(caller.gid);
   out.setLoginUid(caller.loginUid);
   out.setPid(caller.pid);
   out.setProcess(bytes(caller.process));
+}
+
+HeldLock readLock(schema::FileLock::Reader in) {
+  return {InodeId{in.getIno()}, static_cast<LockSpace>(in.getSpace()), in.getOwner(),
+          LockPiece{in.getStart(), in.getEnd(), static_cast<LockType>(in.getType()), in.getPid()}};
 }
 
 void writeLock(const HeldLock& lock, schema::FileLock::Builder out) {

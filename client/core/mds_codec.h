@@ -7,12 +7,16 @@
 namespace cairn::client {
 
 ServerAttr readAttr(schema::Attr::Reader a);
+// The inverse of readAttr(), except for the lease and the pass.
+void writeAttr(const ServerAttr& a, schema::Attr::Builder out);
 Attr readTimes(InodeId ino, uint32_t type, schema::Times::Reader times);
 Result<ServerAttr> readAttrReply(const InMessage& m);
 Result<ServerEntry> readEntryReply(const InMessage& m);
 Result<std::string> readDataReply(const InMessage& m);
 Result<ChunkList> readChunksReply(const InMessage& m);
+Caller readCaller(schema::Caller::Reader in);
 void writeCaller(const Caller& caller, schema::Caller::Builder out);
+HeldLock readLock(schema::FileLock::Reader in);
 void writeLock(const HeldLock& lock, schema::FileLock::Builder out);
 
 }  // namespace cairn::client

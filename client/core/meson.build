@@ -39,6 +39,7 @@ client_sources += files(
   'read_pattern.cc',
   'retry.cc',
   'session.cc',
+  'succession.cc',
   'throttle.cc',
   'token_bucket.cc',
   'trash.cc',

@@ -153,32 +153,39 @@ WallNs Mount::mdsTimeNs() const {
   return estimate != 0 ? estimate : env_.reactor.wallNow();
 }
 
-Task<Result<void>> Mount::start() {
-  if (auto limited = throttle_.set(options_.limits); !limited) {
-    co_await abandon();
-    co_return limited;
-  }
-  if (!options_.diskCache.empty()) {
-    const auto cache = co_await diskCache_.open(options_.diskCache, options_.diskCacheBytes);
-    if (!cache) {
-      co_await abandon();
-      const Error& e = cache.error();
-      co_return fail(
-          e.code,
-          "disk cache: " + e.message +
-              (e.code == Errc::kBusy ? ", or give this mount a disk_cache of its own" : ""));
-    }
-  }
+Task<Result<void>> Mount::openDiskCache() {
+  if (options_.diskCache.empty()) co_return Result<void>{};
+  const auto cache = co_await diskCache_.open(options_.diskCache, options_.diskCacheBytes);
+  if (cache) co_return cache;
+  const Error& e = cache.error();
+  co_return fail(e.code,
+                 "disk cache: " + e.message +
+                     (e.code == Errc::kBusy ? ", or give this mount a disk_cache of its own" : ""));
+}
+
+// Programs are using the mount already, so they must not wait for the cache or fail with it.
+Task<void> Mount::reopenDiskCache() {
+  if (const auto opened = co_await openDiskCache(); !opened)
+    env_.log.error("the mount goes on without its disk cache", {{"reason", opened.error().text()}});
+}
+
+Task<Result<void>> Mount::connect() {
+  CO_TRY(co_await openDiskCache());
   auto opened = co_await session_.open(options_.connectTimeout);
   if (opened) opened = co_await maps_.refresh();
+  if (opened || opened.error().code != Errc::kIo) co_return opened;
   // Operations and keepalives open a session when there is none, and a keepalive brings the map.
-  const bool later = !opened && opened.error().code == Errc::kIo && options_.connectsLater;
-  if (!opened && !later) {
+  if (options_.connectsLater) co_return Result<void>{};
+  // The connect timeout has passed; the message names the cause.
+  co_return fail(Errc::kUnavailable, opened.error().message);
+}
+
+Task<Result<void>> Mount::start() {
+  Result<void> ready = throttle_.set(options_.limits);
+  if (ready && !options_.resumes) ready = co_await connect();
+  if (!ready) {
     co_await abandon();
-    // The connect timeout has passed; the message names the cause.
-    if (opened.error().code == Errc::kIo)
-      co_return fail(Errc::kUnavailable, opened.error().message);
-    co_return opened;
+    co_return ready;
   }
   maps_.unreached = [this] { return links_.unreached(); };
   maps_.activity = [this] { return activity(); };
@@ -188,7 +195,11 @@ Task<Result<void>> Mount::start() {
   scope_.spawn(leases_.returnUnused());
   scope_.spawn(leases_.watchTime());
   scope_.spawn(access_.run());
-  env_.log.info("mounted", {{"session", session_.id().value}, {"epoch", maps_.map()->epoch.value}});
+  if (options_.resumes)
+    scope_.spawn(reopenDiskCache());
+  else
+    env_.log.info("mounted",
+                  {{"session", session_.id().value}, {"epoch", maps_.map()->epoch.value}});
   co_return Result<void>{};
 }
 

@@ -8,13 +8,14 @@
 #include "client/core/file_table.h"
 #include "client/core/mount_kernel.h"
 #include "client/core/op_gate.h"
+#include "client/core/succession.h"
 #include "client/core/trash.h"
 #include "client/core/walk_pattern.h"
 #include "client/disk_cache/disk_cache.h"
 
 namespace cairn::client {
 
-class Mount final : public Filesystem {
+class Mount final : public Filesystem, private Succession {
  public:
   Mount(Env& env, Options options, MountInfo info);
   ~Mount() override;
@@ -28,6 +29,7 @@ class Mount final : public Filesystem {
   [[nodiscard]] uint64_t timeline() const override { return session_.timeline(); }
   [[nodiscard]] InodeId root() const override { return session_.root(); }
   KernelCache& kernelCache() override { return kernel_; }
+  Succession& succession() override { return *this; }
   void recordAccesses(AccessPolicy policy) override { access_.follow(policy); }
 
   Task<Result<Attr>> lookup(InodeId parent, std::string name) override;
@@ -94,6 +96,13 @@ class Mount final : public Filesystem {
   Task<void> unlockRanges(std::shared_ptr<Handle> h, uint64_t owner) override;
 
  private:
+  Result<void> settle() override;
+  void save(schema::Handover::Builder out, const Handles& handles) const override;
+  Handles restore(schema::Handover::Reader in) override;
+
+  Task<Result<void>> openDiskCache();
+  Task<void> reopenDiskCache();
+  Task<Result<void>> connect();
   Task<void> shutDown();
   [[nodiscard]] Result<void> unflushed() const;
   [[nodiscard]] Activity activity() const;

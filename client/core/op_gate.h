@@ -33,6 +33,7 @@ class OpGate {
   };
 
   void close() { closed_ = true; }
+  [[nodiscard]] bool idle() const { return running_ == 0; }
   Task<void> drained() {
     while (running_ != 0) co_await left_.wait();
   }

@@ -6,6 +6,7 @@
 #include <unordered_map>
 
 #include "common/base/ids.h"
+#include "common/schema/handover.capnp.h"
 #include "common/schema/kj_fix.h"
 #include "common/schema/mds.capnp.h"
 
@@ -22,6 +23,7 @@ class Passes {
   void learn(InodeId file, uint64_t pass);
   // If the request names a file with a pass, adds that pass.
   void addTo(schema::MdsRequest::Builder request) const;
+  void save(schema::Handover::Session::Builder out) const;  // see succession.h
 
  private:
   struct Entry {

@@ -30,6 +30,7 @@
 #include "client/core/user_map.h"
 #include "common/cluster/mds_clients.h"
 #include "common/reactor/sync.h"
+#include "common/schema/handover.capnp.h"
 #include "common/schema/mds.capnp.h"
 #include "common/wire/rpc.h"
 
@@ -110,6 +111,9 @@ class Session {
   // Ends every call with kCanceled, and waits until this object has no running task. Requires:
   // `stop` is set.
   Task<void> close();
+  // For a reload; see succession.h.
+  void save(schema::Handover::Session::Builder out) const;
+  void restore(schema::Handover::Session::Reader in);
 
   [[nodiscard]] SessionId id() const { return id_; }
   [[nodiscard]] Uuid cluster() const { return cluster_; }

@@ -3,6 +3,7 @@
 // groups. So each function works in both directions, and no two ids become one. A plain value.
 #pragma once
 
+#include <array>
 #include <string>
 
 #include "client/core/caller.h"
@@ -14,6 +15,10 @@ class UserMap {
  public:
   UserMap() = default;  // for other keys: all ids stay
   UserMap(const KeyUser& user, LocalUser local);
+  // The whole state: the user's id in the cluster and on this machine, then the group's ids.
+  using Ids = std::array<uint32_t, 4>;
+  explicit UserMap(const Ids& ids) : uids_{ids[0], ids[1]}, gids_{ids[2], ids[3]} {}
+  [[nodiscard]] Ids ids() const { return {uids_.cluster, uids_.local, gids_.cluster, gids_.local}; }
 
   [[nodiscard]] bool hasUser() const { return uids_.cluster != 0; }
   // True if `uid` is the local id of the key's user.

@@ -33,6 +33,7 @@ Task<Result<void>> DiskCache::open(std::string directory, uint64_t sizeBytes) {
   TaskScope readers(env_.reactor);
   for (uint32_t i = 0; i < kSummaryReaders; ++i) readers.spawn(loadSummaries(i, kSummaryReaders));
   co_await readers.join();
+  indexed_ = true;
   saver_.spawn(saveSummaries());
   co_return Result<void>{};
 }

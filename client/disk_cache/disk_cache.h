@@ -32,7 +32,8 @@ class DiskCache {
   Task<Result<void>> open(std::string directory, uint64_t sizeBytes);
   // Waits for the disk, and closes the file. Requires: no read() is in progress.
   Task<void> close();
-  [[nodiscard]] bool isOpen() const { return file_ != nullptr; }
+  // False until open() has completed.
+  [[nodiscard]] bool isOpen() const { return file_ != nullptr && indexed_; }
 
   // Returns bytes [offset, offset + length) of the piece, or nullopt on a miss.
   Task<std::optional<Buffer>> read(Key key, uint64_t offset, uint64_t length);
@@ -75,6 +76,7 @@ class DiskCache {
   std::string path_;
   std::unique_ptr<cairn::File> file_;
   std::unordered_map<Key, disk_cache::Entry, KeyHash> index_;
+  bool indexed_ = false;  // all summaries have been read
   std::vector<Segment> segments_;
   std::vector<uint32_t> unfilled_;  // segments that may have room; new pieces go to the last
   std::set<uint32_t> unsaved_;      // segments whose summary on disk is out of date

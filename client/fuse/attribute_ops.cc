@@ -82,8 +82,8 @@ int64_t nsOf(const timespec& t) {
 // For a read(2) or lseek(2) the kernel names the open file, for a stat(2) it does not.
 void getattr(fuse_req_t r, fuse_ino_t ino, fuse_file_info* info) {
   auto& e = FuseEdge::of(r);
-  const bool throughPages = info != nullptr && !openFileOf(info).direct;
-  const auto ownSize = info != nullptr ? e.fs.ownSize(handleOf(info)) : std::nullopt;
+  const bool throughPages = info != nullptr && !openFileOf(r, info).direct;
+  const auto ownSize = info != nullptr ? e.fs.ownSize(handleOf(r, info)) : std::nullopt;
   e.run(r, "getattr", replyAttr(e, r, e.settledAttr(InodeId(ino), throughPages), ownSize));
 }
 
@@ -113,12 +113,12 @@ void setattr(fuse_req_t r, fuse_ino_t ino, struct stat* st, int valid, fuse_file
   // Ignore the truncation after a failed write. Do not wait for page drops, which may be waiting
   // for this reply.
   if ((valid & FUSE_SET_ATTR_SIZE) != 0 && info != nullptr &&
-      openFileOf(info).failed.explain(static_cast<uint32_t>(fuse_req_ctx(r)->pid),
-                                      static_cast<uint64_t>(st->st_size), e.reactor.now()))
+      openFileOf(r, info).failed.explain(static_cast<uint32_t>(fuse_req_ctx(r)->pid),
+                                         static_cast<uint64_t>(st->st_size), e.reactor.now()))
     return e.run(r, "setattr", replyAttr(e, r, e.fs.getattr(InodeId(ino))));
   if (valid == 0) return e.run(r, "setattr", replyAttr(e, r, emptySetattr(e, r, InodeId(ino))));
   AttrChange c;
-  if (info != nullptr && (valid & FUSE_SET_ATTR_SIZE) != 0) c.through = handleOf(info);
+  if (info != nullptr && (valid & FUSE_SET_ATTR_SIZE) != 0) c.through = handleOf(r, info);
   c.caller = e.callerOf(r);
   c.clearSuid =
       e.clearsSuid() || ((valid & FUSE_SET_ATTR_SIZE) != 0 && !Asker(r).mayHave(CAP_FSETID));

@@ -48,4 +48,14 @@ constexpr uint64_t kKeepLimit = UINT64_MAX;
 // An ioctl(2) on any file or directory: Filesystem::awaitDiskCache(). Errors: ENOTTY as above.
 constexpr unsigned kAwaitDiskCache = _IO(0xCA, 8);
 
+// An ioctl(2) on any file or directory: FuseEdge::reload(). The new program sends the answer,
+// unless that is a refusal. Errors: EPERM unless the caller is root or the user of the mount's
+// process; ENOTTY as above.
+struct ReloadAnswer {
+  uint32_t pausedMs = 0;
+  char version[124] = {};   // of the new program
+  char refusal[1024] = {};  // empty if the mount was reloaded
+};
+constexpr unsigned kReload = _IOR(0xCA, 9, ReloadAnswer);
+
 }  // namespace cairn::client

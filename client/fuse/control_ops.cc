@@ -108,6 +108,19 @@ Task<Result<void>> awaitDiskCache(fuse_req_t request) {
   co_return Result<void>{};
 }
 
+Task<Result<void>> reload(fuse_req_t request, uint64_t unique) {
+  CO_TRY(checkRunsMount(request));
+  const Result<void> handedOver = co_await FuseEdge::of(request).reload(unique);
+  if (handedOver) {
+    fuse_reply_none(request);
+  } else {
+    ReloadAnswer answer;
+    handedOver.error().message.copy(answer.refusal, sizeof answer.refusal - 1);
+    fuse_reply_ioctl(request, 0, &answer, sizeof answer);
+  }
+  co_return Result<void>{};
+}
+
 void ioctl(fuse_req_t r, fuse_ino_t ino, unsigned command, void*, fuse_file_info*, unsigned,
            const void* in, size_t size, size_t) {
   auto& e = FuseEdge::of(r);
@@ -122,6 +135,7 @@ void ioctl(fuse_req_t r, fuse_ino_t ino, unsigned command, void*, fuse_file_info
   if (command == kThrottleStats) return e.run(r, "limit", tellThrottleStats(r));
   if (command == kSetLimits) return e.run(r, "limit", setLimits(r, argumentOf<RateLimits>(bytes)));
   if (command == kAwaitDiskCache) return e.run(r, "cache_wait", awaitDiskCache(r));
+  if (command == kReload) return e.run(r, "reload", reload(r, e.taking()));
   if (command == kDiskCacheStats)
     fuse_reply_ioctl(r, 0, &e.fs.diskCacheStats(), sizeof(DiskCacheStats));
   else

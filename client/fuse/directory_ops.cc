@@ -10,15 +10,6 @@ namespace {
 
 constexpr uint32_t kPageEntries = 1024;
 
-// The kernel holds a pointer to one SharedDir (fuse_file_info.fh), and each listing has its own
-// copy. A listing continues after its process is killed, and the kernel may release the directory
-// meanwhile.
-using SharedDir = std::shared_ptr<OpenDir>;
-
-SharedDir dirOf(const fuse_file_info* info) {
-  return *reinterpret_cast<SharedDir*>(info->fh);
-}
-
 // Positions `dir` at `offset`, fetching a page if those entries are not cached.
 Task<Result<void>> seekTo(FuseEdge& edge, OpenDir& dir, uint64_t offset, bool plus) {
   bool continues = dir.loaded && offset != 0 && offset == dir.lastCookie && (!plus || dir.plus);
@@ -70,8 +61,8 @@ size_t addSnap(fuse_req_t r, char* to, size_t room, InodeId dir, bool plus) {
               : fuse_add_direntry(r, to, room, ".snap", &e.attr, 0);
 }
 
-Task<Result<void>> list(FuseEdge& edge, fuse_req_t r, SharedDir shared, uint64_t offset,
-                        size_t size, bool plus) {
+Task<Result<void>> list(FuseEdge& edge, fuse_req_t r, std::shared_ptr<OpenDir> shared,
+                        uint64_t offset, size_t size, bool plus) {
   OpenDir& dir = *shared;
   CO_TRY(co_await seekTo(edge, dir, offset, plus));
   Buffer out = edge.env.buffers.get(size);
@@ -94,25 +85,27 @@ Task<Result<void>> list(FuseEdge& edge, fuse_req_t r, SharedDir shared, uint64_t
 }
 
 void opendir(fuse_req_t r, fuse_ino_t ino, fuse_file_info* info) {
+  auto& e = FuseEdge::of(r);
   auto dir = std::make_shared<OpenDir>();
   dir->ino = InodeId(ino);
   dir->quiet = (info->flags & O_NOATIME) != 0;
-  const auto sought = FuseEdge::of(r).seekingSnap.extract(FuseEdge::threadOf(r).pid);
+  const auto sought = e.seekingSnap.extract(FuseEdge::threadOf(r).pid);
   dir->namesSnap = sought && sought.mapped() == dir->ino;
-  auto held = std::make_unique<SharedDir>(std::move(dir));
   fuse_file_info reply = *info;
-  reply.fh = reinterpret_cast<uint64_t>(held.get());
-  if (fuse_reply_open(r, &reply) != -ENOENT) held.release();
+  reply.fh = e.newOpenId();
+  if (fuse_reply_open(r, &reply) != -ENOENT) e.openDirs[reply.fh] = std::move(dir);
 }
 
 void readdir(fuse_req_t r, fuse_ino_t, size_t size, off_t offset, fuse_file_info* info) {
   auto& e = FuseEdge::of(r);
-  e.run(r, "readdir", list(e, r, dirOf(info), static_cast<uint64_t>(offset), size, false));
+  e.run(r, "readdir",
+        list(e, r, e.openDirs.at(info->fh), static_cast<uint64_t>(offset), size, false));
 }
 
 void readdirplus(fuse_req_t r, fuse_ino_t, size_t size, off_t offset, fuse_file_info* info) {
   auto& e = FuseEdge::of(r);
-  e.run(r, "readdirplus", list(e, r, dirOf(info), static_cast<uint64_t>(offset), size, true));
+  e.run(r, "readdirplus",
+        list(e, r, e.openDirs.at(info->fh), static_cast<uint64_t>(offset), size, true));
 }
 
 void fsyncdir(fuse_req_t r, fuse_ino_t, int, fuse_file_info*) {
@@ -120,7 +113,7 @@ void fsyncdir(fuse_req_t r, fuse_ino_t, int, fuse_file_info*) {
 }
 
 void releasedir(fuse_req_t r, fuse_ino_t, fuse_file_info* info) {
-  delete reinterpret_cast<SharedDir*>(info->fh);
+  FuseEdge::of(r).openDirs.erase(info->fh);
   fuse_reply_err(r, 0);
 }
 

@@ -178,6 +178,7 @@ FuseEdge::FuseEdge(Env& e, UringReactor& r, Filesystem& f, InodeId top)
           }),
       names_(r, scope_, gone_),
       tracers_(r, scope_, gone_, [this](uint64_t node) { return inodeOf(node).value; }) {
+  serving_.set();
   fs.describeCaller = [this](Caller said) { return processes.describe(std::move(said)); };
   cache.hasInode = [this](InodeId ino) { return known_.contains(ino); };
   cache.onForget = [this](InodeId ino, KernelCache::Cached what) { return forget(ino, what); };
@@ -219,14 +220,15 @@ FuseEdge::~FuseEdge() {
   if (quit_ >= 0) ::close(quit_);
   if (session_ == nullptr) return;
   const FuseSays said;
-  fuse_session_unmount(session_);  // if there is still a mount; frees what libfuse keeps of it
+  // Unmounts if there is still a mount, and frees what libfuse keeps of it.
+  if (!handedOver_) fuse_session_unmount(session_);
   if (const std::string text = said.orElse(""); !text.empty())
     env.log.warning("unmounting failed", {{"reason", text}});
   fuse_session_destroy(session_);
 }
 
-Result<void> FuseEdge::mount(const std::string& directory,
-                             const std::vector<std::string>& arguments) {
+Result<void> FuseEdge::makeSession(const std::string& name,
+                                   const std::vector<std::string>& arguments) {
   std::vector<char*> argv;
   std::string program = "cairn";
   argv.push_back(program.data());
@@ -237,30 +239,40 @@ Result<void> FuseEdge::mount(const std::string& directory,
   session_ = fuse_session_new(&args, &operations(), sizeof(fuse_lowlevel_ops), this);
   fuse_opt_free_args(&args);
   if (session_ == nullptr)
-    return fail(Errc::kInvalid, directory + ": libfuse refused a mount option (" +
+    return fail(Errc::kInvalid, name + ": libfuse refused a mount option (" +
                                     said.orElse("no reason given") + "); see mount.cairn(8)");
+  return {};
+}
+
+Result<void> FuseEdge::mount(const std::string& directory,
+                             const std::vector<std::string>& arguments) {
+  TRY(makeSession(directory, arguments));
+  const FuseSays said;
   if (fuse_session_mount(session_, directory.c_str()) != 0)
     return fail(Errc::kIo, directory + ": cannot mount: " +
                                said.orElse("see the message of fusermount3; is it installed, and "
                                            "allowed to mount here? See fuse(8)"));
+  return attach(directory, fuse_session_fd(session_));
+}
+
+Result<void> FuseEdge::attach(const std::string& name, int fd) {
   mounted_ = true;
-  int fd = fuse_session_fd(session_);
-  if (::fcntl(fd, F_SETFL, ::fcntl(fd, F_GETFL) | O_NONBLOCK) != 0)
-    return fail(errnoError(errno, directory + ": /dev/fuse descriptor"));
+  if (::fcntl(fd, F_SETFL, ::fcntl(fd, F_GETFL) | O_NONBLOCK) != 0 ||
+      ::fcntl(fd, F_SETFD, FD_CLOEXEC) != 0)
+    return fail(errnoError(errno, name + ": /dev/fuse descriptor"));
   fuse_custom_io io{};
   io.writev = writeToKernel;
   io.read = readFromKernel;
   if (int err = fuse_session_custom_io(session_, &io, fd); err != 0)
-    return fail(errnoError(-err, directory + ": libfuse"));
+    return fail(errnoError(-err, name + ": libfuse"));
   ready_ = ::epoll_create1(EPOLL_CLOEXEC);
   quit_ = ::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-  if (ready_ < 0 || quit_ < 0)
-    return fail(errnoError(errno, directory + ": cannot wait for events"));
+  if (ready_ < 0 || quit_ < 0) return fail(errnoError(errno, name + ": cannot wait for events"));
   for (int one : {fd, quit_}) {
     epoll_event event{};
     event.events = EPOLLIN;
     if (::epoll_ctl(ready_, EPOLL_CTL_ADD, one, &event) != 0)
-      return fail(errnoError(errno, directory + ": cannot wait for requests"));
+      return fail(errnoError(errno, name + ": cannot wait for requests"));
   }
   return {};
 }
@@ -271,13 +283,13 @@ void FuseEdge::quit() {
 
 std::vector<std::shared_ptr<Handle>> FuseEdge::unreleased() const {
   std::vector<std::shared_ptr<Handle>> handles;
-  for (const auto& [address, file] : open_)
-    if (file->closed && !refusing_) handles.push_back(file->handle);
+  for (const auto& [id, file] : open_)
+    if (file->closed && !refusing_ && !handedOver_) handles.push_back(file->handle);
   return handles;
 }
 
 Task<void> FuseEdge::notifyOnPool(std::function<void()> notify) {
-  ++notifying_;
+  if (notifying_++ == 0) notifiedAt_ = reactor.now();
   co_await offloaded(reactor, std::move(notify));
   if (--notifying_ == 0) notified_.fire();
 }
@@ -286,7 +298,6 @@ Task<void> FuseEdge::disconnect() {
   // A notification keeps /dev/fuse open, and may wait for a page that a request has locked. So
   // requests must get their replies until all notifications have returned.
   while (notifying_ != 0) co_await notified_.wait();
-  fuse_session_exit(session_);
   // Closing /dev/fuse ends the connection. An unconnected /dev/fuse takes the descriptor's number,
   // because libfuse still uses that number. libfuse then finds the connection ended, and does not
   // unmount the directory, which may hold another filesystem by then.
@@ -295,6 +306,12 @@ Task<void> FuseEdge::disconnect() {
     ::dup3(unconnected, fuse_session_fd(session_), O_CLOEXEC);
     ::close(unconnected);
   }
+  endServing();
+}
+
+void FuseEdge::endServing() {
+  fuse_session_exit(session_);
+  serving_.set();
   const uint64_t one = 1;
   (void)!::write(quit_, &one, sizeof one);
 }
@@ -302,13 +319,17 @@ Task<void> FuseEdge::disconnect() {
 Task<void> FuseEdge::serve(std::function<void()> onGone) {
   scope_.spawn(dismissCallers());
   while (fuse_session_exited(session_) == 0) {
+    if (holding()) {
+      co_await serving_.wait();
+      continue;
+    }
     if (takeRequests() == Taken::kGone) break;
     int events = co_await reactor.pollFd(ready_, POLLIN);
     if (events < 0 && events != -EINTR) break;
   }
-  mounted_ = false;  // the kernel has taken it down
+  mounted_ = false;
   gone_.set();
-  onGone();
+  if (!handedOver_) onGone();
   for (auto& [unique, say] : std::exchange(onGivenUp, {})) say();
   co_await scope_.join();
 }
@@ -319,9 +340,6 @@ FuseEdge::Taken FuseEdge::takeRequests() {
     if (fuse_session_exited(session_) != 0) return Taken::kGone;
     if (receive_.empty() || receiveTaken_) receive_ = env.buffers.get(kReceiveBytes);
     receiveTaken_ = false;
-    fuse_buf buf{};
-    buf.mem = receive_.data();
-    buf.size = receive_.size();
     ssize_t got = ::read(fd, receive_.data(), receive_.size());
     if (got < 0) {
       if (errno == EINTR || errno == ENOENT)
@@ -331,30 +349,41 @@ FuseEdge::Taken FuseEdge::takeRequests() {
         env.log.error("reading /dev/fuse failed", {{"reason", std::strerror(errno)}});
       return Taken::kGone;
     }
-    buf.size = static_cast<size_t>(got);
     auto* header = reinterpret_cast<fuse_in_header*>(receive_.data());
     header->nodeid = inodeOf(header->nodeid).value;
-    if (refusing_) {
-      (void)tell(header->unique, ENOTCONN, {});
-      continue;
-    }
-    callers_.asked({receive_.data(), buf.size}, reactor.now());
-    underWay_.asked({receive_.data(), buf.size});
-    tracers_.asked({receive_.data(), buf.size}, longSetxattr_);
-    if (followsLookup(header->opcode)) names_.asked(header->pid);
-    if (takeNewer(*this, {receive_.data(), buf.size})) continue;
-    taking_ = header->unique;
-    clearsSuid_ = flaggedToClearSuid({receive_.data(), buf.size});
-    if (header->opcode == FUSE_INIT)
-      longSetxattr_ = offersLongSetxattr({receive_.data(), buf.size});
-    if (header->opcode == FUSE_SETXATTR && longSetxattr_) {
-      const ShortSetxattr shortened = shortenSetxattr({receive_.data(), buf.size});
-      buf.size = shortened.sizeBytes;
-      clearsSuid_ = shortened.clearsSgid;
-    }
-    fuse_session_process_buf(session_, &buf);
+    dispatch({receive_.data(), static_cast<size_t>(got)});
   }
   return Taken::kSome;
+}
+
+void FuseEdge::dispatch(std::span<uint8_t> request) {
+  const auto* header = reinterpret_cast<const fuse_in_header*>(request.data());
+  if (refusing_) {
+    (void)tell(header->unique, ENOTCONN, {});
+    return;
+  }
+  if (header->opcode == FUSE_INTERRUPT && interruptsParked(request)) return;
+  callers_.asked(request, reactor.now());
+  underWay_.asked(request);
+  tracers_.asked(request, longSetxattr_);
+  if (followsLookup(header->opcode)) names_.asked(header->pid);
+  if (takeNewer(*this, request)) return;
+  taking_ = header->unique;
+  takingBytes_ = {reinterpret_cast<const char*>(request.data()), request.size()};
+  clearsSuid_ = flaggedToClearSuid(request);
+  if (header->opcode == FUSE_INIT) {
+    init_ = takingBytes_;
+    longSetxattr_ = offersLongSetxattr(request);
+  }
+  fuse_buf buf{};
+  buf.mem = request.data();
+  buf.size = request.size();
+  if (header->opcode == FUSE_SETXATTR && longSetxattr_) {
+    const ShortSetxattr shortened = shortenSetxattr(request);
+    buf.size = shortened.sizeBytes;
+    clearsSuid_ = shortened.clearsSgid;
+  }
+  fuse_session_process_buf(session_, &buf);
 }
 
 Task<void> FuseEdge::takeAllRequests() {
@@ -382,11 +411,23 @@ Task<void> FuseEdge::hearCloses(InodeId ino, std::shared_ptr<Event> heard) {
 }
 
 void FuseEdge::run(fuse_req_t request, const char* op, Task<Result<void>> task) {
+  ++running_;
   scope_.spawn(answered(request, taking_, env.metrics.op(op), std::move(task)));
 }
 
 void FuseEdge::run(uint64_t unique, const char* op, Task<Result<void>> task) {
+  ++running_;
   scope_.spawn(answered(unique, env.metrics.op(op), std::move(task)));
+}
+
+void FuseEdge::start(Task<void> task) {
+  ++running_;
+  scope_.spawn(counted(std::move(task)));
+}
+
+Task<void> FuseEdge::counted(Task<void> task) {
+  co_await std::move(task);
+  --running_;
 }
 
 // Returns the errno to reply with, or 0 if the task has replied.
@@ -399,6 +440,7 @@ Task<int> FuseEdge::outcome(uint64_t unique, OpMetrics& metrics, Task<Result<voi
     result = co_await std::move(task).unless(gone);
   } catch (const kj::Exception&) {  // `result` already holds the error
   }
+  --running_;
   onGivenUp.erase(unique);
   timer.done(result);
   if (result) co_return 0;

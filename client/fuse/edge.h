@@ -67,11 +67,13 @@
 
 #include "client/core/filesystem.h"
 #include "client/core/kernel_cache.h"
+#include "client/core/succession.h"
 #include "client/fuse/callers.h"
 #include "client/fuse/failed_writes.h"
 #include "client/fuse/kernel_names.h"
 #include "client/fuse/page_drops.h"
 #include "client/fuse/processes.h"
+#include "client/fuse/successor_hooks.h"
 #include "client/fuse/tracers.h"
 #include "client/fuse/under_way.h"
 #include "common/base/env.h"
@@ -82,7 +84,7 @@
 
 namespace cairn::client {
 
-// An open file. The kernel identifies it by the address of this object, in fuse_file_info.fh.
+// An open file. The kernel identifies it by a number in fuse_file_info.fh (FuseEdge::newOpenId).
 struct OpenFile {
   OpenFile(const Filesystem::Opened& opened, int openFlags)
       : handle(opened.handle),
@@ -97,13 +99,6 @@ struct OpenFile {
   bool setId = false;   // the file had set-id bits before a write; see privileges.h
   FailedWrites failed;
 };
-
-inline OpenFile& openFileOf(const fuse_file_info* info) {
-  return *reinterpret_cast<OpenFile*>(info->fh);
-}
-inline std::shared_ptr<Handle> handleOf(const fuse_file_info* info) {
-  return openFileOf(info).handle;
-}
 
 // An open directory. It keeps the page of entries that was fetched last. The kernel reads entries
 // in small portions, and the page serves these reads without round trips to the MDS.
@@ -130,6 +125,12 @@ class FuseEdge {
   // Mounts the filesystem on `directory`, which the caller has already checked (see mount.h).
   // `arguments`: "-o" options for libfuse.
   Result<void> mount(const std::string& directory, const std::vector<std::string>& arguments);
+  // In place of mount(): continues the mount of a predecessor. Requires: see Succession::restore().
+  Result<void> takeOver(schema::Handover::Reader in, const std::vector<std::string>& arguments);
+  // Hands the mount over (README.md), and ends serve() without a call of `onGone`. The successor
+  // then answers the request `unique`. After a failure, the mount goes on as before.
+  Task<Result<void>> reload(uint64_t unique);
+  SuccessorHooks successor;
   // Serves until the kernel ends the mount or quit() is called. Then calls `onGone`, and completes
   // every request that was already read.
   Task<void> serve(std::function<void()> onGone);
@@ -207,26 +208,26 @@ class FuseEdge {
   [[nodiscard]] static bool bypassesPages(int flags) { return (flags & O_APPEND) != 0; }
   static struct stat statOf(const Attr& attr);
   static timespec timeOf(int64_t ns);
+  // The number for a new open file or directory.
+  uint64_t newOpenId() { return ++lastOpenId_; }
   // Keeps the OpenFile alive until the kernel sends its RELEASE, or until the mount ends. After a
   // forced unmount, the kernel sends no RELEASE.
-  void handedOut(std::shared_ptr<OpenFile> file) {
-    OpenFile* const key = file.get();
-    open_[key] = std::move(file);
-  }
+  void handedOut(uint64_t id, std::shared_ptr<OpenFile> file) { open_[id] = std::move(file); }
   std::shared_ptr<OpenFile> takeBack(const fuse_file_info* info) {
-    auto file = open_.extract(reinterpret_cast<OpenFile*>(info->fh));
+    auto file = open_.extract(info->fh);
     return file ? std::move(file.mapped()) : nullptr;
   }
-  // Null after takeBack() of this file.
-  std::shared_ptr<OpenFile> find(const fuse_file_info* info) const {
-    auto file = open_.find(reinterpret_cast<OpenFile*>(info->fh));
-    return file == open_.end() ? nullptr : file->second;
+  [[nodiscard]] const std::shared_ptr<OpenFile>& openFile(const fuse_file_info* info) const {
+    return open_.at(info->fh);
   }
+  // Each listing has its own pointer. A listing continues after its process is killed, and the
+  // kernel may release the directory meanwhile.
+  std::unordered_map<uint64_t, std::shared_ptr<OpenDir>> openDirs;
   // Takes time in proportion to the number of open files.
   [[nodiscard]] std::vector<OpenFile*> writersOf(InodeId ino) const {
     std::vector<OpenFile*> writers;
-    for (const auto& [file, owner] : open_)
-      if (file->ino == ino && file->writable) writers.push_back(file);
+    for (const auto& [id, file] : open_)
+      if (file->ino == ino && file->writable) writers.push_back(file.get());
     return writers;
   }
   // Records that a direct write failed; see FailedWrites. `caller` is the id of the writing thread,
@@ -264,9 +265,17 @@ class FuseEdge {
   // common/reactor/task.h). An operation may install its own callback instead.
   std::unordered_map<uint64_t, std::function<void()>> onGivenUp;
   // Starts a background task. serve() waits for it before returning.
-  void start(Task<void> task) { scope_.spawn(std::move(task)); }
+  void start(Task<void> task);
   // The id of the request that is being dispatched.
   [[nodiscard]] uint64_t taking() const { return taking_; }
+  // The bytes of that request.
+  [[nodiscard]] std::string_view takingBytes() const { return takingBytes_; }
+  // A wait for a file lock can last for ever, so a reload *parks* it: the wait is interrupted, the
+  // request stays unanswered, and is dispatched again later. A request that is dispatched while
+  // holding() is true must not begin to wait.
+  std::unordered_map<uint64_t, std::shared_ptr<LockWait>> lockWaits;  // by request id
+  [[nodiscard]] bool holding() const { return !serving_.isSet(); }
+  void park(uint64_t unique, std::string request);
   // Whether the request being dispatched has the kernel's flag to clear set-id bits (privileges.h).
   [[nodiscard]] bool clearsSuid() const { return clearsSuid_; }
   // Whether the kernel sends that flag with SETXATTR too.
@@ -283,6 +292,15 @@ class FuseEdge {
   enum class Taken : uint8_t { kAll, kSome, kGone };
   // Reads and dispatches a limited number of the kernel's queued requests.
   Taken takeRequests();
+  void dispatch(std::span<uint8_t> request);
+  void dispatch(std::string& request) {
+    dispatch({reinterpret_cast<uint8_t*>(request.data()), request.size()});
+  }
+  // `name` is the mount's name in error messages.
+  Result<void> makeSession(const std::string& name, const std::vector<std::string>& arguments);
+  Result<void> attach(const std::string& name, int fd);
+  void endServing();
+  Task<void> counted(Task<void> task);
   Task<void> takeAllRequests();
   Task<void> hearCloses(InodeId ino, std::shared_ptr<Event> heard);
   int tell(uint64_t unique, int error, std::string_view payload);
@@ -315,6 +333,15 @@ class FuseEdge {
   Task<void> notifyOnPool(std::function<void()> notify);
   Task<void> disconnect();
 
+  // edge_reload.cc
+  // While on, serve() leaves requests in the kernel's queue.
+  void hold(bool on);
+  // If the FUSE_INTERRUPT is for a parked request, answers that request and returns true.
+  bool interruptsParked(std::span<const uint8_t> request);
+  Result<void> settle();
+  Task<Result<void>> handOverWhenSettled(uint64_t unique);
+  void save(schema::Handover::Builder out, uint64_t unique) const;
+
   const InodeId top_;
   KernelFiles& files_;
   fuse_session* session_ = nullptr;
@@ -326,22 +353,38 @@ class FuseEdge {
   bool forgettingAll_ = false, forgetAgain_ = false;
   // The raiseSize() calls in progress for settleFill(), by inode and SizeDoubt::growth.
   std::map<std::pair<InodeId, uint64_t>, std::shared_ptr<std::atomic<uint32_t>>> raising_;
-  std::unordered_map<OpenFile*, std::shared_ptr<OpenFile>> open_;
+  std::unordered_map<uint64_t, std::shared_ptr<OpenFile>> open_;
+  uint64_t lastOpenId_ = 0;
   std::unordered_map<InodeId, uint64_t> known_;  // the kernel's lookup count of each inode
   Buffer receive_;                               // where the next request lands
   bool receiveTaken_ = false;
   uint64_t taking_ = 0;
+  std::string_view takingBytes_;
+  std::string init_;    // the kernel's first request
+  size_t running_ = 0;  // tasks of run(), start() and forget()
+  bool reloading_ = false, handedOver_ = false;
+  Event serving_{reactor};  // see hold()
+  TimePoint heldAt_{};
+  std::map<uint64_t, std::string> parked_;  // by request id, which grows
   bool clearsSuid_ = false, longSetxattr_ = false;
   Callers callers_;
   UnderWay underWay_;
-  size_t notifying_ = 0;  // calls of notifyOnPool() in progress
-  Pulse notified_;        // fires when `notifying_` reaches 0
-  Event gone_;            // the mount has ended
+  size_t notifying_ = 0;    // calls of notifyOnPool() in progress
+  TimePoint notifiedAt_{};  // when `notifying_` last rose from 0
+  Pulse notified_;          // fires when `notifying_` reaches 0
+  Event gone_;              // the mount has ended
   TaskScope scope_;
   PageDrops drops_;
   KernelNames names_;
   Tracers tracers_;
 };
+
+inline OpenFile& openFileOf(fuse_req_t request, const fuse_file_info* info) {
+  return *FuseEdge::of(request).openFile(info);
+}
+inline std::shared_ptr<Handle> handleOf(fuse_req_t request, const fuse_file_info* info) {
+  return openFileOf(request, info).handle;
+}
 
 // Replies success when `task` has succeeded.
 Task<Result<void>> replyDone(fuse_req_t request, Task<Result<void>> task);

@@ -232,10 +232,12 @@ Task<void> FuseEdge::dropPages(InodeId ino, std::shared_ptr<PageDrops::Walk> wal
 Task<void> FuseEdge::forget(InodeId ino, KernelCache::Cached what) {
   // An invalidation makes the kernel ignore replies that are not yet consumed (edge.h).
   if (what == KernelCache::Cached::kUntold && !dropping(ino)) co_return;
+  ++running_;
   co_await names_.runOut(ino);
   co_await attrForgotten(ino);
   const bool pages = what == KernelCache::Cached::kPages || what == KernelCache::Cached::kUntold;
   if (pages && mounted_) co_await drops_.drop(ino);
+  --running_;
 }
 
 }  // namespace cairn::client

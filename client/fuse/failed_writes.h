@@ -44,6 +44,10 @@ class FailedWrites {
     all_.erase(it);
     return true;
   }
+  // Whether the truncation for a failed write may still arrive.
+  [[nodiscard]] bool any(TimePoint now) const {
+    return std::ranges::any_of(all_, [&](const Failed& f) { return now - f.at <= kFollows; });
+  }
 
  private:
   // The longest time between a failed write and a matching truncation. The kernel sends the

@@ -17,14 +17,14 @@ Task<Result<void>> replyOpen(FuseEdge& edge, fuse_req_t request, fuse_file_info 
   auto opened = co_await std::move(task);
   CO_TRY(opened);
   auto file = std::make_shared<OpenFile>(*opened, info.flags);
-  info.fh = reinterpret_cast<uint64_t>(file.get());
+  info.fh = edge.newOpenId();
   info.direct_io = opened->direct || FuseEdge::bypassesPages(info.flags) ? 1 : 0;
   info.keep_cache = opened->dataUnchanged && !edge.dropping(opened->attr.ino) ? 1 : 0;
   co_await edge.dropped(opened->attr.ino);
   if (fuse_reply_open(request, &info) == -ENOENT) {
     co_await edge.fs.release(file->handle);  // the caller was interrupted: no release will come
   } else {
-    edge.handedOut(std::move(file));
+    edge.handedOut(info.fh, std::move(file));
   }
   co_return Result<void>{};
 }
@@ -116,11 +116,11 @@ void open(fuse_req_t r, fuse_ino_t ino, fuse_file_info* info) {
 
 void read(fuse_req_t r, fuse_ino_t, size_t size, off_t offset, fuse_file_info* info) {
   auto& e = FuseEdge::of(r);
-  e.run(
-      r, "read",
-      replyRead(
-          r, e.fs.read(handleOf(info), static_cast<uint64_t>(offset), static_cast<uint32_t>(size),
-                       {.intoPages = fillsPages(*info), .quiet = (info->flags & O_NOATIME) != 0})));
+  e.run(r, "read",
+        replyRead(
+            r,
+            e.fs.read(handleOf(r, info), static_cast<uint64_t>(offset), static_cast<uint32_t>(size),
+                      {.intoPages = fillsPages(*info), .quiet = (info->flags & O_NOATIME) != 0})));
 }
 
 void write(fuse_req_t r, fuse_ino_t ino, const char* data, size_t size, off_t offset,
@@ -128,33 +128,34 @@ void write(fuse_req_t r, fuse_ino_t ino, const char* data, size_t size, off_t of
   auto& e = FuseEdge::of(r);
   const bool fromMapping = info->writepage != 0;
   const bool intoPages = !fromMapping && fillsPages(*info);
-  const bool clearSuid =
-      e.clearsSuid() || (!fromMapping && openFileOf(info).setId && !Asker(r).mayHave(CAP_FSETID));
+  const bool clearSuid = e.clearsSuid() || (!fromMapping && openFileOf(r, info).setId &&
+                                            !Asker(r).mayHave(CAP_FSETID));
   const Writing how{.fromMapping = fromMapping,
                     .intoPages = intoPages,
                     .clearSuid = clearSuid,
                     .dropCapability = !fromMapping,
                     .flags = info->flags};
   const auto at = static_cast<uint64_t>(offset);
-  openFileOf(info).closed = false;
-  auto written = e.fs.write(handleOf(info), at, e.takeWritten(data, size), how);
-  if (auto file = e.find(info); !fromMapping && !intoPages && file)
+  openFileOf(r, info).closed = false;
+  auto written = e.fs.write(handleOf(r, info), at, e.takeWritten(data, size), how);
+  if (!fromMapping && !intoPages)
     written = writeDirectly(e, e.taking(), static_cast<uint32_t>(fuse_req_ctx(r)->pid),
-                            InodeId(ino), std::move(file), at + size, (info->flags & O_APPEND) != 0,
-                            std::move(written));
+                            InodeId(ino), e.openFile(info), at + size,
+                            (info->flags & O_APPEND) != 0, std::move(written));
   e.run(r, "write", replyWritten(r, size, std::move(written)));
 }
 
 void flush(fuse_req_t r, fuse_ino_t, fuse_file_info* info) {
   auto& e = FuseEdge::of(r);
-  openFileOf(info).closed = true;
-  e.run(r, "flush", flushFile(e, r, e.taking(), handleOf(info), info->lock_owner));
+  openFileOf(r, info).closed = true;
+  e.run(r, "flush", flushFile(e, r, e.taking(), handleOf(r, info), info->lock_owner));
 }
 
 void fsync(fuse_req_t r, fuse_ino_t, int dataOnly, fuse_file_info* info) {
   auto& e = FuseEdge::of(r);
   e.run(r, "fsync",
-        replyDone(r, dataOnly != 0 ? e.fs.fdatasync(handleOf(info)) : e.fs.fsync(handleOf(info))));
+        replyDone(
+            r, dataOnly != 0 ? e.fs.fdatasync(handleOf(r, info)) : e.fs.fsync(handleOf(r, info))));
 }
 
 void release(fuse_req_t r, fuse_ino_t, fuse_file_info* info) {
@@ -166,13 +167,14 @@ void fallocate(fuse_req_t r, fuse_ino_t, int mode, off_t offset, off_t length,
                fuse_file_info* info) {
   auto& e = FuseEdge::of(r);
   e.run(r, "fallocate",
-        replyDone(r, e.fs.fallocate(handleOf(info), mode, static_cast<uint64_t>(offset),
+        replyDone(r, e.fs.fallocate(handleOf(r, info), mode, static_cast<uint64_t>(offset),
                                     static_cast<uint64_t>(length), !Asker(r).isRoot())));
 }
 
 void lseek(fuse_req_t r, fuse_ino_t, off_t offset, int whence, fuse_file_info* info) {
   auto& e = FuseEdge::of(r);
-  e.run(r, "lseek", replySeek(r, e.fs.seek(handleOf(info), static_cast<uint64_t>(offset), whence)));
+  e.run(r, "lseek",
+        replySeek(r, e.fs.seek(handleOf(r, info), static_cast<uint64_t>(offset), whence)));
 }
 
 void copyFileRange(fuse_req_t r, fuse_ino_t, off_t inOffset, fuse_file_info* in, fuse_ino_t target,
@@ -184,8 +186,8 @@ void copyFileRange(fuse_req_t r, fuse_ino_t, off_t inOffset, fuse_file_info* in,
     return;
   }
   e.run(r, "copy_file_range",
-        replyCopied(r, e.fs.copyRange(handleOf(in), static_cast<uint64_t>(inOffset), handleOf(out),
-                                      at, length, !Asker(r).isRoot())));
+        replyCopied(r, e.fs.copyRange(handleOf(r, in), static_cast<uint64_t>(inOffset),
+                                      handleOf(r, out), at, length, !Asker(r).isRoot())));
 }
 
 }  // namespace

@@ -22,7 +22,7 @@ constexpr Duration kMountPause = 2s, kFirstNamePause = 10s, kLongestNamePause = 
 Duration KernelNames::give(InodeId dir, uint32_t thread) {
   const TimePoint now = reactor_.now();
   // Thread 0 is in a namespace of processes that cannot be seen from here.
-  if (thread == 0 || waiting_ != 0 || now < pausedUntil_) return {};
+  if (thread == 0 || suspended_ || waiting_ != 0 || now < pausedUntil_) return {};
   if (auto pause = pauses_.find(dir); pause != pauses_.end() && now < pause->second.until)
     return {};
   Untaken& answer = untaken_[thread];

@@ -45,6 +45,10 @@ class KernelNames {
   void moved(InodeId from, InodeId to);
   // Waits until all names that the kernel has cached in `dir` have expired.
   Task<void> runOut(InodeId dir);
+  // While suspended, give() returns 0.
+  void suspend(bool on) { suspended_ = on; }
+  // Whether the kernel may have any name cached.
+  [[nodiscard]] bool any() const { return !dirs_.empty(); }
 
  private:
   struct Directory {
@@ -74,7 +78,7 @@ class KernelNames {
   std::unordered_map<InodeId, Pause> pauses_;
   TimePoint pausedUntil_{};
   uint32_t waiting_ = 0;
-  bool sweeping_ = false;
+  bool sweeping_ = false, suspended_ = false;
 };
 
 }  // namespace cairn::client

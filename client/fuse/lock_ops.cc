@@ -42,38 +42,55 @@ void interrupted(fuse_req_t, void* wait) {
 
 // After the kernel sends an interrupt for a request, it still waits for the reply. Any signal
 // interrupts a blocking request, but not a non-blocking one. See Callers for killed processes.
+// `bytes` holds the request if it may wait, and is empty otherwise.
 Task<Result<void>> lockAndReply(FuseEdge& edge, fuse_req_t request, uint64_t unique,
-                                std::shared_ptr<Handle> handle, LockRequest what, bool waits) {
+                                std::shared_ptr<Handle> handle, LockRequest what,
+                                std::string bytes) {
+  const bool waits = !bytes.empty();
   auto wait = std::make_shared<LockWait>(edge.reactor, waits);
   edge.onGivenUp[unique] = [wait] { wait->interrupt(); };
-  if (waits) fuse_req_interrupt_func(request, interrupted, wait.get());
+  if (waits) {
+    fuse_req_interrupt_func(request, interrupted, wait.get());
+    edge.lockWaits[unique] = wait;
+    if (edge.holding()) wait->interrupt();
+  }
   auto locked = co_await edge.fs.lock(std::move(handle), what, wait);
   edge.onGivenUp.erase(unique);
+  edge.lockWaits.erase(unique);
   if (waits) fuse_req_interrupt_func(request, nullptr, nullptr);
+  if (waits && !locked && locked.error().code == Errc::kInterrupted &&
+      fuse_req_interrupted(request) == 0) {
+    fuse_reply_none(request);
+    edge.park(unique, std::move(bytes));
+    co_return Result<void>{};
+  }
   CO_TRY(locked);
   fuse_reply_err(request, 0);
   co_return Result<void>{};
 }
 
+void startLock(fuse_req_t r, const char* op, fuse_file_info* info, LockRequest what, bool patient) {
+  auto& e = FuseEdge::of(r);
+  const bool waits = patient && what.piece.type != LockType::kNone;
+  e.run(r, op,
+        lockAndReply(e, r, e.taking(), handleOf(r, info), what,
+                     std::string(waits ? e.takingBytes() : "")));
+}
+
 void getLock(fuse_req_t r, fuse_ino_t, fuse_file_info* info, struct flock* lock) {
   auto& e = FuseEdge::of(r);
-  e.run(r, "getlk", replyHeld(r, e.fs.testLock(handleOf(info), rangeOf(info, *lock))));
+  e.run(r, "getlk", replyHeld(r, e.fs.testLock(handleOf(r, info), rangeOf(info, *lock))));
 }
 
 void setLock(fuse_req_t r, fuse_ino_t, fuse_file_info* info, struct flock* lock, int sleep) {
-  auto& e = FuseEdge::of(r);
-  const LockRequest what = rangeOf(info, *lock);
-  const bool waits = sleep != 0 && what.piece.type != LockType::kNone;
-  e.run(r, "setlk", lockAndReply(e, r, e.taking(), handleOf(info), what, waits));
+  startLock(r, "setlk", info, rangeOf(info, *lock), sleep != 0);
 }
 
 void lockWhole(fuse_req_t r, fuse_ino_t, fuse_file_info* info, int op) {
-  auto& e = FuseEdge::of(r);
   LockRequest what{.space = LockSpace::kFlock, .owner = info->lock_owner, .piece = {}};
   if ((op & LOCK_SH) != 0) what.piece.type = LockType::kRead;
   if ((op & LOCK_EX) != 0) what.piece.type = LockType::kWrite;
-  const bool waits = (op & LOCK_NB) == 0 && what.piece.type != LockType::kNone;
-  e.run(r, "flock", lockAndReply(e, r, e.taking(), handleOf(info), what, waits));
+  startLock(r, "flock", info, what, (op & LOCK_NB) == 0);
 }
 
 }  // namespace

@@ -197,6 +197,7 @@ Options filesystemOptions(const MountOptions& options) {
   o.makesSnapshots = given.makesSnapshots;
   o.localUser = given.localUser.value_or(LocalUser{::geteuid(), ::getegid()});
   o.connectsLater = given.background;
+  o.resumes = options.predecessor.has_value();
   if (given.retry) o.connectTimeout = std::max(*given.retry, kFirstTry);
   if (given.background) o.connectTimeout = kFirstTry;
   return o;
@@ -219,6 +220,33 @@ Task<Result<InodeId>> findTop(Filesystem& fs, std::filesystem::path path) {
     top = found->ino;
   }
   co_return top;
+}
+
+Result<void> mountOrTakeOver(FuseEdge& edge, const MountOptions& options) {
+  const GivenOptions& given = options.given;
+  const std::vector<std::string> arguments = {"-o",
+                                              fuseOptions(given, options.source, ::geteuid() == 0)};
+  if (options.predecessor) return edge.takeOver(*options.predecessor, arguments);
+  TRY(edge.mount(options.directory, arguments));
+  if ((given.flags & MS_NOSYMFOLLOW) != 0) TRY(followNoLinks(options.directory));
+  raiseReadahead(edge.env, options.directory, options.kernelReadaheadBytes);
+  if (const AccessPolicy access = accessPolicyOf(given.flags); access != AccessPolicy{})
+    if (auto set = setAccessOptions(options.directory, access); !set)
+      edge.env.log.info("the kernel's table of mounts does not show all options",
+                        {{"reason", set.error().text()}});
+  return {};
+}
+
+// The successor finds the mount by its directory, and would not hear of a signal that has arrived.
+SuccessorHooks whileInPlace(SuccessorHooks hooks, const std::string& directory, Event& stop) {
+  hooks.keep = [keep = std::move(hooks.keep), directory, device = deviceOf(directory), &stop](
+                   capnp::MessageBuilder& state, int fuseFd) -> Result<void> {
+    if (stop.isSet()) return fail(Errc::kCanceled, "the mount is ending");
+    if (deviceOf(directory) == device) return keep(state, fuseFd);
+    return fail(Errc::kBusy, "it was moved away from " + quotedName(directory) +
+                                 ", or is covered there; unmount it and mount it again");
+  };
+  return hooks;
 }
 
 }  // namespace
@@ -262,7 +290,7 @@ void clearDeadMount(const std::string& directory) {
 
 Task<Result<void>> runMount(Env& env, UringReactor& reactor, MountOptions options, Event& stop,
                             std::function<void()> onMounted) {
-  CO_TRY(checkMountPoint(options.directory));
+  if (!options.predecessor) CO_TRY(checkMountPoint(options.directory));
   if (options.given.background && (!options.subdirectory.empty() || hasConfinedKey(env)))
     co_return fail(Errc::kInvalid,
                    "the option bg needs a mount of the whole filesystem, and a key without --dir "
@@ -281,7 +309,11 @@ Task<Result<void>> runMount(Env& env, UringReactor& reactor, MountOptions option
   if (options.inFront) *fs = options.inFront(env, std::move(*fs), supplementaryGroups);
 
   Ending ending(env, **fs, options.directory, stop, progress);
-  const auto top = co_await findTop(**fs, options.subdirectory);
+  Result<InodeId> top;
+  if (options.predecessor)
+    top = InodeId{options.predecessor->getEdge().getTop()};
+  else
+    top = co_await findTop(**fs, options.subdirectory);
   Result<void> outcome;
   std::vector<std::shared_ptr<Handle>> closed;
   if (!top) {
@@ -295,15 +327,9 @@ Task<Result<void>> runMount(Env& env, UringReactor& reactor, MountOptions option
     if (*top != kRootInode && options.subdirectory.empty()) options.subdirectory = "/";
     if (!options.subdirectory.empty()) options.source += ":" + options.subdirectory;
     FuseEdge edge(env, reactor, **fs, *top);
-    outcome =
-        edge.mount(options.directory, {"-o", fuseOptions(given, options.source, ::geteuid() == 0)});
-    if (outcome && (given.flags & MS_NOSYMFOLLOW) != 0) outcome = followNoLinks(options.directory);
+    outcome = mountOrTakeOver(edge, options);
     if (outcome) {
-      raiseReadahead(env, options.directory, options.kernelReadaheadBytes);
-      if (const AccessPolicy access = accessPolicyOf(given.flags); access != AccessPolicy{})
-        if (auto set = setAccessOptions(options.directory, access); !set)
-          env.log.info("the kernel's table of mounts does not show all options",
-                       {{"reason", set.error().text()}});
+      edge.successor = whileInPlace(options.successor, options.directory, stop);
       MountTableWatch watch(reactor, **fs, options.directory);
       TaskScope scope(reactor);
       scope.spawn(watch.run());

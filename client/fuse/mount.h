@@ -8,6 +8,7 @@
 
 #include "client/core/filesystem.h"
 #include "client/fuse/mount_options.h"
+#include "client/fuse/successor_hooks.h"
 #include "common/base/env.h"
 #include "common/base/result.h"
 #include "common/reactor/uring_reactor.h"
@@ -28,6 +29,9 @@ struct MountOptions {
   std::function<std::unique_ptr<Filesystem>(Env&, std::unique_ptr<Filesystem>, GroupsOf)> inFront;
   // Called when the kernel has ended the mount, before buffered data is stored.
   std::function<void()> onUnmounted = [] {};
+  SuccessorHooks successor;
+  // If set, runMount() continues this mount instead of mounting.
+  std::optional<schema::Handover::Reader> predecessor;
 };
 
 // Checks that `directory` is a directory and not already a Cairn mount, and that /dev/fuse works.
@@ -39,7 +43,8 @@ Result<void> checkMountPoint(const std::string& directory);
 void clearDeadMount(const std::string& directory);
 
 // Connects, mounts, calls `onMounted`, and serves until the unmount (by umount, fusermount3 -u, or
-// setting `stop`). Then flushes all written data, and ends the MDS session.
+// setting `stop`). Then flushes all written data, and ends the MDS session. After a reload,
+// returns with the filesystem still mounted and the session alive (SuccessorHooks::keep).
 Task<Result<void>> runMount(Env& env, UringReactor& reactor, MountOptions options, Event& stop,
                             std::function<void()> onMounted);
 

@@ -32,13 +32,13 @@ Task<Result<void>> replyCreate(FuseEdge& edge, fuse_req_t request, InodeId dir, 
   auto opened = co_await std::move(task);
   CO_TRY(opened);
   auto file = std::make_shared<OpenFile>(*opened, info.flags);
-  info.fh = reinterpret_cast<uint64_t>(file.get());
+  info.fh = edge.newOpenId();
   info.direct_io = opened->direct || FuseEdge::bypassesPages(info.flags) ? 1 : 0;
   fuse_entry_param e = edge.entryOf(request, dir, name, opened->attr);
   if (fuse_reply_create(request, &e, &info) == -ENOENT) {
     co_await edge.fs.release(file->handle);  // the caller was interrupted: no release will come
   } else {
-    edge.handedOut(std::move(file));
+    edge.handedOut(info.fh, std::move(file));
     edge.entryGiven(e.ino);
   }
   co_return Result<void>{};

@@ -121,12 +121,12 @@ Task<Result<void>> tmpfile(FuseEdge& edge, uint64_t unique, InodeId parent, fuse
   out.entry.generation = e.generation;
   setTimeout(e.attr_timeout, out.entry.attr_valid, out.entry.attr_valid_nsec);
   out.entry.attr = attrOf(e.attr);
-  out.open.fh = reinterpret_cast<uint64_t>(file.get());
+  out.open.fh = edge.newOpenId();
   out.open.open_flags = FuseEdge::bypassesPages(flags) ? FOPEN_DIRECT_IO : 0;
   if (edge.answer(unique, 0, bytesOf(out)) == -ENOENT) {
     co_await edge.fs.release(file->handle);
   } else {
-    edge.handedOut(std::move(file));
+    edge.handedOut(out.open.fh, std::move(file));
     edge.entryGiven(e.ino);
   }
   co_return Result<void>{};

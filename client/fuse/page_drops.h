@@ -57,6 +57,7 @@ class PageDrops {
   // returned task starts. Stays true until that task and all its walks have ended. A walk may
   // outlast the task.
   [[nodiscard]] bool underWay(InodeId ino) const { return underWay_.contains(ino); }
+  [[nodiscard]] bool anyUnderWay() const { return !underWay_.empty(); }
   // Waits until no drop of the file is in progress.
   Task<void> ended(InodeId ino);
   // Call when a request with locked pages begins to wait (KernelFiles::onPageWait).

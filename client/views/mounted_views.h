@@ -6,12 +6,13 @@
 #include <unordered_set>
 
 #include "client/core/kernel_cache.h"
+#include "client/core/succession.h"
 #include "client/views/engine.h"
 #include "client/views/views.h"
 
 namespace cairn::client::views {
 
-class MountedViews final : public Filesystem, private KernelCache {
+class MountedViews final : public Filesystem, private KernelCache, private Succession {
  public:
   MountedViews(Env& env, std::unique_ptr<Filesystem> below, GroupsOf groupsOf);
 
@@ -89,6 +90,7 @@ class MountedViews final : public Filesystem, private KernelCache {
   Task<Result<LockPiece>> testLock(std::shared_ptr<Handle> h, LockRequest what) override;
   Task<void> unlockRanges(std::shared_ptr<Handle> h, uint64_t owner) override;
   KernelCache& kernelCache() override { return *this; }
+  Succession& succession() override { return *this; }
 
  private:
   KernelFiles& files() override { return cacheBelow_.files(); }
@@ -111,6 +113,7 @@ class MountedViews final : public Filesystem, private KernelCache {
     const InodeId directory;
     const std::string kind;
     InodeId state;  // the hidden directory
+    Maker owner;    // of the directory, when the view was loaded
     bool stateRemoved = false;
     uint64_t timeline = 0;               // Filesystem::timeline() when the view was loaded
     std::unique_ptr<Engine> engine;      // null if the kind or version is unknown to this program
@@ -175,6 +178,7 @@ class MountedViews final : public Filesystem, private KernelCache {
   //   - Otherwise, unloads any view that is still loaded for the directory (retire()).
   Task<Result<Attr>> noted(Task<Result<Attr>> task);
   Task<Result<void>> load(Attr directory);
+  void startEngine(View& view);
   // Call when the engine has failed with kStale. Another mount may have removed the view and made a
   // new view in the same directory. If so, loads the new view for the next request.
   Task<void> reloadIfReplaced(ViewPtr view);
@@ -185,6 +189,12 @@ class MountedViews final : public Filesystem, private KernelCache {
   Task<Result<Attr>> makeNested(ViewPtr parent, std::string name, uint32_t mode, Maker maker);
   Task<Result<void>> removeView(InodeId directory, Caller caller);
   Task<Result<void>> removeIfEmpty(InodeId parent, std::string name, Caller caller);
+
+  // view_succession.cc
+  Result<void> settle() override;
+  void save(schema::Handover::Builder out, const Handles& handles) const override;
+  void savePlace(InodeId ino, schema::Handover::View::Place::Builder out) const;
+  Handles restore(schema::Handover::Reader in) override;
 
   // mounted_views.cc
   // Returns the Place of `name` in `parent`, with `item` not filled in. Returns null if `parent` is

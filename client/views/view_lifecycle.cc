@@ -59,9 +59,8 @@ Task<Result<Attr>> MountedViews::noted(Task<Result<Attr>> task) {
 Task<Result<void>> MountedViews::load(Attr directory) {
   auto kind = co_await below_->getxattr(directory.ino, std::string(kViewMark));
   CO_TRY(kind);
-  const bool series = isTimeSeriesKind(*kind);
   Result<InodeId> state;
-  if (series || *kind == kDocumentsKind || *kind == kKeyValueKind)
+  if (isTimeSeriesKind(*kind) || *kind == kDocumentsKind || *kind == kKeyValueKind)
     state = co_await stateDirectory(*below_, directory);
   CO_TRY(state);
   if (isNoted(directory)) co_return {};  // another request was first
@@ -75,14 +74,19 @@ Task<Result<void>> MountedViews::load(Attr directory) {
   if (outdated && outdated->kind == *kind)
     for (auto& [ino, place] : places_)
       if (place.view == outdated && place.item.directory) place.view = view;
-  const Maker owner = ownerOf(directory);
-  if (series)
-    view->engine = makeTimeSeries(env_, *below_, directory.ino, *state, owner);
-  else if (*kind == kDocumentsKind)
-    view->engine = documents::makeEngine(env_, *below_, directory.ino, *state, owner, groupsOf_);
-  else if (*kind == kKeyValueKind)
-    view->engine = kv::makeEngine(env_, *below_, *state, owner);
+  view->owner = ownerOf(directory);
+  startEngine(*view);
   co_return {};
+}
+
+void MountedViews::startEngine(View& view) {
+  if (isTimeSeriesKind(view.kind))
+    view.engine = makeTimeSeries(env_, *below_, view.directory, view.state, view.owner);
+  else if (view.kind == kDocumentsKind)
+    view.engine =
+        documents::makeEngine(env_, *below_, view.directory, view.state, view.owner, groupsOf_);
+  else if (view.kind == kKeyValueKind)
+    view.engine = kv::makeEngine(env_, *below_, view.state, view.owner);
 }
 
 Task<void> MountedViews::reloadIfReplaced(ViewPtr view) {

@@ -1,7 +1,7 @@
 # Generated code includes "types.capnp.h" of its own folder and is included as "common/schema/NAME.capnp.h".
 capnp = find_program('capnp')
 schema_generated = []
-foreach name : ['types', 'rpc', 'osd', 'mds', 'tiering', 'group']
+foreach name : ['types', 'rpc', 'osd', 'mds', 'tiering', 'group', 'handover']
   schema_generated += custom_target('schema_' + name,
     input: name + '.capnp',
     output: [name + '.capnp.c++', name + '.capnp.h'],

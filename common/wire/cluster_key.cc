@@ -155,7 +155,7 @@ void ClusterKeys::refresh(Log& log) {
   const bool changed = std::exchange(version_, now) != now;
   // A failure may end without a change of the file, for example a lack of descriptors.
   if (!changed && whyOutdated_.empty()) return;
-  auto loaded = read(std::string(file_), file_ != options_.file);
+  auto loaded = read(std::string(file_), namedByServer());
   whyOutdated_ = loaded ? "" : loaded.error().message;
   if (loaded)
     log.info("key file reloaded", {{"file", file_}, {"keys", keys_.size()}});

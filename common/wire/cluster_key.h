@@ -89,6 +89,7 @@ class ClusterKeys {
   // the impostor uses.
   [[nodiscard]] bool hasMet() const { return met_; }
   [[nodiscard]] const std::string& file() const { return file_; }
+  [[nodiscard]] bool namedByServer() const { return file_ != options_.file; }  // see adopt()
 
   [[nodiscard]] Secret random() const;
   // Returns the proofs that `side` sends: one for each loaded key, concatenated.

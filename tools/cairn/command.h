@@ -3,6 +3,7 @@
 
 #include <functional>
 #include <nlohmann/json_fwd.hpp>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -109,6 +110,7 @@ void addDownCommand(CLI::App& app, int& exitCode);
 void addMountCommand(CLI::App& app, int& exitCode);
 void addCacheCommand(CLI::App& app, int& exitCode);
 void addSyncCommand(CLI::App& app, int& exitCode);
+void addReloadCommand(CLI::App& app, int& exitCode);
 void addStatusCommand(CLI::App& app, int& exitCode);
 void addTopCommand(CLI::App& app, int& exitCode);
 void addWebCommand(CLI::App& app, int& exitCode);
@@ -132,6 +134,8 @@ void addViewCommand(CLI::App& app, int& exitCode);
 // The main function of `mount.cairn SOURCE DIR [-sfnv] [-o OPTIONS] [-t TYPE]`. This is the form
 // in which mount(8) calls a helper program.
 int mountHelperMain(int argc, char** argv);
+// If a mount has started this program for a reload, does that job and returns the exit code.
+std::optional<int> successorMain(int argc, char** argv, const char* programName);
 // The main function of `umount.fuse.cairn DIR [OPTION...]`, which umount(8) calls.
 int unmountHelperMain(int argc, char** argv);
 

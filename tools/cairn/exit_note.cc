@@ -42,6 +42,11 @@ Result<void> ExitNote::create(const std::string& device) {
   return {};
 }
 
+void ExitNote::inherit(int fd) {
+  fd_ = fd;
+  ::fcntl(fd_, F_SETFD, FD_CLOEXEC);
+}
+
 void ExitNote::unmounted() {
   if (fd_ >= 0) setByteLock(fd_, kServingByte, F_UNLCK);
 }

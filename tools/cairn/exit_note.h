@@ -23,6 +23,9 @@ class ExitNote {
 
   // ---- for the mount's process, in this order ----
   Result<void> create(const std::string& device);
+  // In place of create(), after a reload: takes over the descriptor() of the old program.
+  void inherit(int fd);
+  [[nodiscard]] int descriptor() const { return fd_; }
   void unmounted();
   void finish(const Result<void>& outcome);
 

@@ -16,6 +16,7 @@
 #include "client/fuse/control.h"
 #include "common/base/text.h"
 #include "common/config/config.h"
+#include "tools/cairn/mount_control.h"
 #include "tools/cairn/output.h"
 
 namespace cairn::tools {
@@ -54,15 +55,6 @@ Result<uint64_t> parseRequestRate(const std::string& text) {
   if (error == std::errc() && end == text.data() + text.size()) return rate;
   return fail(Errc::kInvalid,
               "iops limit " + quotedName(text) + ": give a whole number, or 0 for none");
-}
-
-// Returns 0 or an errno. Safe to call after fork(2).
-int controlMount(const char* point, unsigned command, void* argument) {
-  const int fd = ::open(point, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-  if (fd < 0) return errno;
-  const int err = ::ioctl(fd, command, argument) == 0 ? 0 : errno;
-  ::close(fd);
-  return err;
 }
 
 Result<void> controlLimits(const std::string& point, unsigned command, void* argument) {

@@ -49,6 +49,7 @@ int main(int argc, char** argv) {
   using namespace cairn::tools;
   std::string_view name = argv[0];
   name = name.substr(name.rfind('/') + 1);
+  if (const auto code = successorMain(argc, argv, name.data())) return *code;
   // mount(8) derives the second name from the type of an existing mount.
   if (name == "mount.cairn" || name == "mount.fuse.cairn") return mountHelperMain(argc, argv);
   if (name == "umount.fuse.cairn") return unmountHelperMain(argc, argv);
@@ -62,6 +63,7 @@ int main(int argc, char** argv) {
   addDownCommand(app, exitCode);
   addMountCommand(app, exitCode);
   addSyncCommand(app, exitCode);
+  addReloadCommand(app, exitCode);
   addCacheCommand(app, exitCode);
   bulk::addCommands(app, exitCode);
   speed::addTraceCommand(app, exitCode);

@@ -14,6 +14,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <filesystem>
 #include <map>
 #include <memory>
 #include <optional>
@@ -30,7 +31,9 @@
 #include "common/metrics/metrics.h"
 #include "common/net/uring_network.h"
 #include "tools/cairn/command.h"
+#include "tools/cairn/embedded.h"
 #include "tools/cairn/exit_note.h"
+#include "tools/cairn/successor.h"
 #include "tools/cairn/utab.h"
 
 namespace cairn::tools {
@@ -39,14 +42,9 @@ namespace {
 
 constexpr const char* kDefaultConfig = "/etc/cairn/client.conf";
 
-struct MountArguments {
-  std::string source, directory;
-  std::vector<std::string> options;
-  std::string configFile;  // "" = kDefaultConfig if it exists
-  std::vector<std::string> settings;
+struct MountArguments : MountRecipe {
   std::string logFile;
   bool foreground = false;
-  bool tolerant = false;  // mount -s: ignore unknown options
   int readyFd = -1;
 };
 
@@ -109,12 +107,16 @@ struct Serving {
   std::string keyFile = {};  // "" = the one that the servers name
   Duration poll{};
   bool mounted = false;
+  int signal = 0;  // the last one that has arrived
+  MountRecipe recipe = {};
+  Predecessor* predecessor = nullptr;  // set after a reload
 };
 
-Task<void> stopOnSignal(UringReactor& reactor, Event& stop, const Serving& s) {
+Task<void> stopOnSignal(UringReactor& reactor, Event& stop, Serving& s) {
   while (int signal = co_await reactor.nextSignal()) {
     // Nothing is mounted yet, and the servers expire a silent client.
     if (!s.mounted) std::_Exit(128 + signal);
+    s.signal = signal;
     stop.set();
   }
 }
@@ -135,7 +137,8 @@ void detach(Env& env, Serving& s) {
 }
 
 Task<Result<void>> serveMount(Env& env, UringReactor& reactor, client::MountOptions options,
-                              Serving& serving) {
+                              Serving& serving, Successor& successor) {
+  if (serving.predecessor) CO_TRY(serving.predecessor->restoreKey(env));
   Event stop(reactor);
   TaskScope scope(reactor);
   scope.spawn(stopOnSignal(reactor, stop, serving));
@@ -145,30 +148,45 @@ Task<Result<void>> serveMount(Env& env, UringReactor& reactor, client::MountOpti
     note.unmounted();
     entry.reset();
   };
+  options.successor = {
+      .check = [&] { return successor.check(env); },
+      .keep = [&](capnp::MessageBuilder& state,
+                  int fuseFd) { return successor.keep(env, state, fuseFd, note.descriptor()); }};
   auto outcome = co_await client::runMount(env, reactor, options, stop, [&] {
+    if (serving.predecessor) {
+      note.inherit(options.predecessor->getProgram().getExitNoteFd());
+      entry.emplace(options.directory).inherit();
+      return;
+    }
     Result<void> made = note.create(client::deviceOf(options.directory));
     if (made) made = entry.emplace(options.directory).add();
     if (!made)
       env.log.warning("umount will not wait for this mount", {{"reason", made.error().text()}});
     detach(env, serving);
   });
-  note.finish(outcome);
+  if (!successor.kept()) note.finish(outcome);
   reactor.closeSignals();
   co_await scope.join();
   co_return outcome;
 }
 
+int takeOver(int stateFd);
+
 int serve(const client::MountOptions& options, Serving serving) {
   UringReactor::adoptSignals();
-  return runInWorld(
+  Successor successor(serving.recipe);
+  const int exitCode = runInWorld(
       [&](Env& env, UringReactor& reactor) {
         reactor.pollBeforeSleep(serving.poll);
         env.log.setComponent("client");
         // A mount in the background prints one line if it fails, and no log.
         env.log.setLevel(serving.logFd < 0 ? serving.level : LogLevel::kError);
-        return serveMount(env, reactor, options, serving);
+        return serveMount(env, reactor, options, serving, successor);
       },
       serving.keyFile);
+  if (!successor.kept()) return exitCode;
+  if (serving.signal != 0) ::kill(::getpid(), serving.signal);  // stays pending for the successor
+  return takeOver(successor.start());
 }
 
 bool isOwnNamespace(const char* path) {
@@ -210,7 +228,7 @@ int serveInBackground(const client::MountOptions& options, Serving serving) {
 }
 
 // Applies the [client] section of the configuration and the overrides from the command line.
-Result<Serving> applyConfig(const MountArguments& a, client::MountOptions& o) {
+Result<Serving> applyConfig(const MountRecipe& a, client::MountOptions& o) {
   std::map<std::string, std::string> overrides;
   for (const auto& word : a.settings) {
     size_t eq = word.find('=');
@@ -234,7 +252,8 @@ Result<Serving> applyConfig(const MountArguments& a, client::MountOptions& o) {
   o.filesystem.requestTimeout = config->duration("client.request_timeout");
   o.filesystem.limits = {config->bytes("client.read_limit"), config->bytes("client.write_limit"),
                          static_cast<uint64_t>(config->integer("client.iops_limit"))};
-  Serving serving{.readyFd = a.readyFd};
+  TRY(client::checkLimits(o.filesystem.limits));
+  Serving serving{.recipe = a};
   parseLogLevel(config->text("client.log_level"), serving.level);
   serving.keyFile = config->text("client.key");
   serving.poll = config->duration("client.poll");
@@ -260,36 +279,100 @@ Result<void> remount(const std::string& directory, unsigned long flags) {
   }
 }
 
-int mountIt(MountArguments a, const client::GivenOptions& given) {
-  client::MountOptions o;
+// Fills in `o`, for a new mount and for one that is taken over.
+Result<Serving> prepare(const MountRecipe& recipe, const client::GivenOptions& given,
+                        client::MountOptions& o) {
   o.given = given;
   if (given.views) o.inFront = client::withViews;
+  auto serving = applyConfig(recipe, o);
+  TRY(serving);
+  o.source = recipe.source;
+  o.subdirectory = client::takeSubdirectory(o.source);
+  auto servers = parseEndpoints(o.source);
+  if (!servers && o.source.contains('/'))
+    return fail(Errc::kInvalid,
+                quotedName(o.source) + ": to mount a directory, write HOST:PORT:/PATH");
+  TRY(servers);
+  o.filesystem.mds = *servers;
+  o.directory = recipe.directory;
+  return serving;
+}
+
+int mountIt(MountArguments a, const client::GivenOptions& given) {
   if (!given.configFile.empty()) a.configFile = given.configFile;
   a.settings.insert(a.settings.end(), given.settings.begin(), given.settings.end());
-  auto serving = applyConfig(a, o);
-  if (!serving) {
-    printError(serving.error());
-    return 1;
-  }
-  o.subdirectory = client::takeSubdirectory(a.source);
-  auto servers = parseEndpoints(a.source);
-  if (!servers && a.source.contains('/'))
-    servers = fail(Errc::kInvalid,
-                   quotedName(a.source) + ": to mount a directory, write HOST:PORT:/PATH");
-  if (!servers) {
-    printError(servers.error());
-    return 1;
-  }
-  o.filesystem.mds = *servers;
-  o.source = a.source;
-  o.directory = resolved(a.directory);
-  if (auto ok = client::checkMountPoint(o.directory); !ok) {
-    printError(ok.error());
-    return 1;
-  }
+  a.program = ownPath();
+  a.directory = resolved(a.directory);
+  client::MountOptions o;
+  auto serving = prepare(a, given, o);
+  if (!serving) return exitCodeOf(fail(serving.error()));
+  if (auto ok = client::checkMountPoint(o.directory); !ok) return exitCodeOf(ok);
+  // A successor has another working directory.
+  std::error_code ignored;
+  serving->recipe.configFile = std::filesystem::absolute(a.configFile, ignored);
+  constexpr std::string_view kDiskCache = "client.disk_cache=";
+  for (std::string& setting : serving->recipe.settings)
+    if (setting.starts_with(kDiskCache)) setting = std::string(kDiskCache) + o.filesystem.diskCache;
+  serving->readyFd = a.readyFd;
   if (!a.foreground && a.logFile.empty()) a.logFile = defaultLogFile(o.directory);
   if (!a.logFile.empty()) serving->logFd = openLog(a.logFile);
   return a.foreground ? serve(o, *serving) : serveInBackground(o, *serving);
+}
+
+Result<Serving> prepareTakeOver(Predecessor& predecessor, client::MountOptions& o,
+                                bool readsConfig = true) {
+  auto recipe = predecessor.recipe();
+  TRY(recipe);
+  if (!readsConfig) recipe->configFile = "/dev/null";
+  const auto given = client::parseMountOptions(recipe->options, recipe->tolerant);
+  TRY(given);
+  auto serving = prepare(*recipe, *given, o);
+  TRY(serving);
+  serving->mounted = true;
+  serving->keyFile = predecessor.configuredKey();
+  serving->predecessor = &predecessor;
+  o.predecessor = predecessor.state();
+  return serving;
+}
+
+int takeOver(int stateFd) {
+  Predecessor predecessor(stateFd);
+  client::MountOptions o;
+  auto serving = prepareTakeOver(predecessor, o);
+  if (!serving) {  // the file has changed since the trial
+    printError(Error(Errc::kInvalid, serving.error().message + "; the mount ignores this file"));
+    serving = prepareTakeOver(predecessor, o, false);
+  }
+  return serving ? serve(o, *serving) : exitCodeOf(fail(serving.error()));
+}
+
+// The new program opens these files before it serves, so it would wait for itself.
+Result<void> checkOutsideMount(const std::string& directory, std::vector<std::string> files) {
+  struct stat mount{}, file{};
+  if (::stat(directory.c_str(), &mount) != 0) return fail(errnoError(errno, quotedName(directory)));
+  for (const std::string& path : files)
+    if (::stat(path.c_str(), &file) == 0 && file.st_dev == mount.st_dev)
+      return fail(Errc::kInvalid,
+                  quotedName(path) + " lies in the mount itself; unmount it and mount it again");
+  return {};
+}
+
+// Does all the steps of takeOver() that could fail.
+int tryTakeOver() {
+  Predecessor predecessor(STDIN_FILENO);
+  client::MountOptions o;
+  const auto serving = prepareTakeOver(predecessor, o);
+  if (!serving) return exitCodeOf(fail(serving.error()));
+  const MountRecipe& r = serving->recipe;
+  const std::string key = nameText(predecessor.state().getProgram().getKeyFile());
+  const auto rest = [&](Env& env, UringReactor&) -> Task<Result<void>> {
+    CO_TRY(predecessor.restoreKey(env));
+    CO_TRY(checkOutsideMount(r.directory, {r.program, key, o.filesystem.diskCache,
+                                           r.configFile.empty() ? kDefaultConfig : r.configFile}));
+    std::fputs(Predecessor::kPassed, stdout);
+    co_return Result<void>{};
+  };
+  return runInWorld(rest, serving->keyFile);
 }
 
 int mountOrRemount(const MountArguments& a) {
@@ -328,6 +411,12 @@ void addMountCommand(CLI::App& app, int& exitCode) {
       ->required();
   c->add_option("DIR", a->directory, "Where to mount")->required();
   c->callback([a, &exitCode] { exitCode = mountOrRemount(*a); });
+}
+
+std::optional<int> successorMain(int argc, char** argv, const char* programName) {
+  if (const auto stateFd = Predecessor::inherited(programName)) return takeOver(*stateFd);
+  if (argc == 2 && std::string_view(argv[1]) == Predecessor::kTrial) return tryTakeOver();
+  return std::nullopt;
 }
 
 int mountHelperMain(int argc, char** argv) {

@@ -34,6 +34,10 @@ Result<void> UtabEntry::add() {
   return {};
 }
 
+void UtabEntry::inherit() {
+  added_ = ::geteuid() == 0;
+}
+
 UtabEntry::~UtabEntry() {
   if (added_ && client::deviceOf(directory_).empty()) updateUtab(nullptr, directory_.c_str());
 }

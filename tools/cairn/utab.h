@@ -19,6 +19,8 @@ class UtabEntry {
 
   // Call after mounting. Does nothing for users other than root, who cannot write the table.
   Result<void> add();
+  // In place of add(), after a reload: the old program has added the entry.
+  void inherit();
 
  private:
   const std::string directory_;

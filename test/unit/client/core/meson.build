@@ -22,6 +22,7 @@ client_tests += files(
   'read_test.cc',
   'session_test.cc',
   'space_test.cc',
+  'succession_test.cc',
   'throttle_test.cc',
   'walk_test.cc',
   'write_test.cc',

@@ -1,0 +1,306 @@
+// Saves and restores the state of all components of a Mount; see succession.h. Caches are left out,
+// unless they say what the kernel has cached.
+#include "client/core/succession.h"
+
+#include <algorithm>
+
+#include "client/core/decode.h"
+#include "client/core/mds_codec.h"
+#include "client/core/mount.h"
+#include "common/schema/uuid_codec.h"
+
+namespace cairn::client {
+
+namespace {
+
+using Saved = schema::Handover;
+
+uint32_t countOf(const auto& range) {
+  return static_cast<uint32_t>(std::size(range));
+}
+
+void writeInodes(const auto& inodes, capnp::List<uint64_t>::Builder out) {
+  for (uint32_t i = 0; InodeId ino : inodes) out.set(i++, ino.value);
+}
+
+}  // namespace
+
+// ---- The mount ----
+
+Result<void> Mount::settle() {
+  if (!leases_.standing()) return fail(Errc::kBusy, "no metadata server answers");
+  TRY(files_.settleAll());
+  if (!gate_.idle()) return fail(Errc::kBusyTryLater, "an operation is waiting for a server");
+  if (leases_.anyRecalledBy(TimePoint::max()))
+    return fail(Errc::kBusyTryLater, "another client is asking for a file");
+  return files_.pagesSettled();
+}
+
+void Mount::save(Saved::Builder out, const Handles& handles) const {
+  auto core = out.initCore();
+  session_.save(core.initSession());
+  maps_.map()->write(core.initMap());
+  core.setBarrier(io_.barrier().value);
+  leases_.save(core.initLeases());
+  files_.save(core, handles);
+  locks_.save(core, handles);
+  access_.save(core.initAccesses());
+  if (const RateLimits now = throttle_.limits(); now != options_.limits) {
+    auto limits = core.initLimits();
+    limits.setReadBytesPerSec(now.readBytesPerSec);
+    limits.setWriteBytesPerSec(now.writeBytesPerSec);
+    limits.setRequestsPerSec(now.requestsPerSec);
+  }
+}
+
+Handles Mount::restore(Saved::Reader in) {
+  const auto core = in.getCore();
+  session_.restore(core.getSession());
+  maps_.inherit(ClusterMap::read(core.getMap()), core.getLeases().getPeriodNs() * 1ns);
+  io_.raiseBarrier(MapEpoch{core.getBarrier()});
+  leases_.restore(core.getLeases());
+  const Handles handles = files_.restore(core);
+  locks_.restore(core, handles);
+  access_.restore(core.getAccesses());
+  if (const auto limits = core.getLimits(); core.hasLimits())
+    (void)throttle_.set(
+        {limits.getReadBytesPerSec(), limits.getWriteBytesPerSec(), limits.getRequestsPerSec()});
+  return handles;
+}
+
+// ---- Session and leases ----
+
+// A mutation that is still unanswered has no caller that needs the reply. The MDS completes it
+// before it accepts the successor's connection.
+void Session::save(Saved::Session::Builder out) const {
+  out.setId(id_.value);
+  out.setNextSeq(nextSeq_);
+  writeUuid(out.initCluster(), cluster_);
+  out.setTimeline(timeline_);
+  out.setRoot(root_.value);
+  const UserMap::Ids ids = users_.ids();
+  out.setSwappedIds(kj::arrayPtr(ids.data(), ids.size()));
+  passes_.save(out);
+}
+
+void Session::restore(Saved::Session::Reader in) {
+  cluster_ = readUuid(in.getCluster());
+  timeline_ = in.getTimeline();
+  root_ = InodeId{in.getRoot()};
+  const auto ids = in.getSwappedIds();
+  users_ = UserMap(UserMap::Ids{ids[0], ids[1], ids[2], ids[3]});
+  for (auto pass : in.getPasses()) passes_.learn(InodeId{pass.getIno()}, pass.getPass());
+  identify(SessionId{in.getId()});
+  nextSeq_ = in.getNextSeq();
+  hooks_.onOpened(id_);
+}
+
+// Also saves the passes of files that are not in use: the kernel may have just looked them up.
+void Passes::save(Saved::Session::Builder out) const {
+  auto list = out.initPasses(countOf(entries_));
+  for (uint32_t i = 0; const auto& [ino, entry] : entries_) {
+    list[i].setIno(ino.value);
+    list[i++].setPass(entry.pass);
+  }
+}
+
+void LeaseTable::save(Saved::Leases::Builder out) const {
+  const auto read = all(LeaseMode::kRead), write = all(LeaseMode::kWrite);
+  writeInodes(read, out.initRead(countOf(read)));
+  writeInodes(write, out.initWrite(countOf(write)));
+  out.setLastSerial(lastSerial_);
+  out.setValidUntilNs((validUntil_ - TimePoint{}) / 1ns);
+  out.setPeriodNs(lease_ / 1ns);
+}
+
+void LeaseTable::restore(Saved::Leases::Reader in) {
+  lastSerial_ = in.getLastSerial();
+  for (uint64_t ino : in.getRead()) granted(InodeId{ino}, LeaseMode::kRead, lastSerial_);
+  for (uint64_t ino : in.getWrite()) granted(InodeId{ino}, LeaseMode::kWrite, lastSerial_);
+  lease_ = in.getPeriodNs() * 1ns;
+  validUntil_ = TimePoint{} + in.getValidUntilNs() * 1ns;
+  lapsed_ = false;  // if the leases have run out meanwhile, watchTime() drops the kernel's pages
+}
+
+// ---- Files ----
+
+Result<void> FileTable::settleAll() {
+  size_t unsettled = 0;
+  for (const auto& [ino, file] : pending_) {
+    if (!file->pending() && !file->settling()) continue;
+    ++unsettled;
+    if (!file->settling()) core_.scope.spawn(settle(file));
+  }
+  if (unsettled == 0 && closing_.empty()) return {};
+  return fail(Errc::kBusyTryLater, "written data is not stored yet");
+}
+
+Result<void> FileTable::pagesSettled() const {
+  for (const auto& [ino, file] : files_)
+    if (const KernelState& kernel = file->kernel();
+        file->opens != 0 && (kernel.guardedAppend() || kernel.mayBeLost(kernel.losses())))
+      return fail(Errc::kBusy, "the kernel has stale pages of inode " + std::to_string(ino.value));
+  return {};
+}
+
+void FileTable::save(Saved::Core::Builder out, const Handles& handles) const {
+  std::set<InodeId> open;
+  auto savedHandles = out.initHandles(countOf(handles));
+  for (uint32_t i = 0; const auto& handle : handles) {
+    open.insert(handle->file->ino());
+    auto h = savedHandles[i++];
+    h.setIno(handle->file->ino().value);
+    h.setFlags(handle->flags);
+    writeCaller(handle->opener, h.initOpener());
+    h.setSeenByWrite(handle->seen.byWrite);
+    h.setSeenBySync(handle->seen.bySync);
+    h.setWrote(handle->wrote);
+    h.setFilledPages(handle->filledPages);
+    h.setBroken(handle->broken);
+  }
+  std::vector<const File*> wanted;
+  for (const auto& [ino, file] : files_)
+    if (open.contains(ino) || (file->loaded() && file->errors().any()))
+      wanted.push_back(file.get());
+  auto savedFiles = out.initFiles(countOf(wanted));
+  for (uint32_t i = 0; const File* file : wanted) file->save(savedFiles[i++]);
+
+  writeInodes(kept_, out.initKept(countOf(kept_)));
+  std::vector<InodeId> unused = openInodes();
+  unused.insert(unused.end(), toRelease_.begin(), toRelease_.end());
+  unused.insert(unused.end(), releasing_.begin(), releasing_.end());
+  std::erase_if(unused, [&](InodeId ino) { return open.contains(ino) || kept_.contains(ino); });
+  writeInodes(unused, out.initToRelease(countOf(unused)));
+}
+
+Handles FileTable::restore(Saved::Core::Reader in) {
+  // The pointers keep get() from evicting a file before its handles exist.
+  std::unordered_map<InodeId, std::shared_ptr<File>> restored;
+  for (auto saved : in.getFiles()) {
+    const InodeId ino{saved.getAttr().getIno()};
+    restored[ino] = get(ino);
+  }
+  Handles handles;
+  for (auto saved : in.getHandles()) {
+    const auto& file = restored.at(InodeId{saved.getIno()});
+    opening(file, saved.getFlags());
+    const auto handle = handles.emplace_back(handOut(file, saved.getFlags()).handle);
+    handle->opener = readCaller(saved.getOpener());
+    handle->seen = {saved.getSeenByWrite(), saved.getSeenBySync()};
+    handle->wrote = saved.getWrote();
+    handle->filledPages = saved.getFilledPages();
+    handle->broken = saved.getBroken();
+  }
+  for (auto saved : in.getFiles()) restored.at(InodeId{saved.getAttr().getIno()})->restore(saved);
+  for (uint64_t ino : in.getKept()) keep(InodeId{ino});
+  for (uint64_t ino : in.getToRelease()) queueRelease(InodeId{ino});
+  return handles;
+}
+
+void File::save(Saved::File::Builder out) const {
+  const uint64_t since = core_.leases.since(ino_);
+  ServerAttr attr = state_.server();
+  attr.dataFence = dataFence_;
+  writeAttr(attr, out.initAttr());
+  out.setLeased(since != 0 && since == learnedUnder_);
+  out.setDataStale(!state_.knows(attr));
+  out.setHoles(holes_);
+  out.setQuotaGranted(grantedSize_);
+  kernel_.save(out);
+  errors_.save(out);
+}
+
+// The attributes must be usable without a request, because a recall can begin before the first
+// operation, and then lets the kernel write back mapped pages.
+void File::restore(Saved::File::Reader in) {
+  const ServerAttr attr = readAttr(in.getAttr());
+  state_.learn(attr);
+  if (in.getDataStale()) state_.doubtData();
+  if (in.getLeased()) learnedUnder_ = core_.leases.since(ino_);
+  doubtAccess();  // this program may know attributes that its predecessor did not save
+  dataFence_ = attr.dataFence.value_or(MapEpoch{});
+  holes_ = in.getHoles();
+  readyToMap_ = mapped();
+  grantedSize_ = in.getQuotaGranted();
+  if (grantedSize_ != 0) core_.scope.spawn(returnQuota(shared_from_this()));
+  kernel_.restore(in);
+  if (opens == 0) kernel_.dropAtOpen();
+  errors_.restore(in);
+}
+
+void KernelState::save(Saved::File::Builder out) const {
+  out.setShownBytes(shown_);
+  out.setAttrsKept(attrsKept_);
+  out.setWritable(writable_);
+  out.setSizeInDoubt(unguardedAppend_ || sizeRaised_ != foreignGrowth_);
+  out.setCachedEnd(cachedEnd_ ? *cachedEnd_ + 1 : 0);
+}
+
+void KernelState::restore(Saved::File::Reader in) {
+  shown_ = in.getShownBytes();
+  attrsKept_ = in.getAttrsKept();
+  writable_ = in.getWritable();
+  if (in.getSizeInDoubt()) grewUnseen();
+  if (in.getCachedEnd() != 0) cachedEnd_ = in.getCachedEnd() - 1;
+}
+
+void ErrorSeq::save(Saved::File::Builder out) const {
+  out.setErrors(count_);
+  out.setErrorCode(static_cast<uint16_t>(error_.code));
+  out.setErrorMessage(bytes(error_.message));
+  out.setErrorUnseen(unseen_);
+  out.setErrorUnsynced(unsynced_);
+}
+
+void ErrorSeq::restore(Saved::File::Reader in) {
+  count_ = in.getErrors();
+  error_ = Error(static_cast<Errc>(in.getErrorCode()), text(in.getErrorMessage()));
+  unseen_ = in.getErrorUnseen();
+  unsynced_ = in.getErrorUnsynced();
+}
+
+// ---- Locks and access times ----
+
+void FileLocks::save(Saved::Core::Builder out, const Handles& handles) const {
+  std::unordered_map<const Handle*, uint32_t> positions;
+  for (uint32_t i = 0; const auto& handle : handles) positions[handle.get()] = i++;
+  std::map<Key, std::vector<uint32_t>> kept;
+  for (const auto& [key, owner] : held_)
+    for (const auto& weak : owner.through)
+      if (const auto at = positions.find(weak.lock().get()); at != positions.end())
+        kept[key].push_back(at->second);
+  auto owners = out.initLocks(countOf(kept));
+  for (uint32_t i = 0; const auto& [key, through] : kept) {
+    const auto& pieces = held_.at(key).ranges.all();
+    auto locks = owners[i].initLocks(countOf(pieces));
+    for (uint32_t k = 0; const LockPiece& piece : pieces)
+      writeLock({key.ino, key.space, key.owner, piece}, locks[k++]);
+    owners[i++].setThrough(kj::arrayPtr(through.data(), through.size()));
+  }
+}
+
+void FileLocks::restore(Saved::Core::Reader in, const Handles& handles) {
+  for (auto saved : in.getLocks()) {
+    const HeldLock first = readLock(saved.getLocks()[0]);
+    Owner& owner = held_[{first.ino, first.space, first.owner}];
+    for (auto lock : saved.getLocks()) owner.ranges.set(readLock(lock).piece);
+    for (uint32_t position : saved.getThrough()) owner.through.push_back(handles.at(position));
+  }
+}
+
+void AccessTimes::save(Saved::Accesses::Builder out) const {
+  out.setWhen(static_cast<uint8_t>(policy_.when));
+  out.setDirectories(policy_.directories);
+  auto unsent = out.initUnsent(countOf(noted_));
+  for (uint32_t i = 0; const auto& [ino, atNs] : noted_) {
+    unsent[i].setIno(ino.value);
+    unsent[i++].setAtNs(atNs);
+  }
+}
+
+void AccessTimes::restore(Saved::Accesses::Reader in) {
+  follow({static_cast<AccessPolicy::When>(in.getWhen()), in.getDirectories()});
+  for (auto access : in.getUnsent()) note(InodeId{access.getIno()}, access.getAtNs());
+}
+
+}  // namespace cairn::client

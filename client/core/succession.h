@@ -1,0 +1,36 @@
+// Passes the state of a Filesystem to its *successor*, a new Filesystem that continues the same
+// session. To the servers this looks like a reconnect, so open files, locks and leases stay.
+// client/fuse/README.md describes the whole reload. One reactor thread.
+#pragma once
+
+#include <memory>
+#include <vector>
+
+#include "common/base/result.h"
+#include "common/schema/handover.capnp.h"
+
+namespace cairn::client {
+
+class Handle;
+using Handles = std::vector<std::shared_ptr<Handle>>;
+
+class Succession {
+ public:
+  // Starts to store all buffered changes. Succeeds if nothing is buffered or in progress. The
+  // message of an error names the obstacle. Errors:
+  //   - kBusyTryLater: the obstacle ends by itself if no new operation begins.
+  //   - kBusy: refusing new operations would not help.
+  virtual Result<void> settle() = 0;
+  // `handles` are the open files that the successor gets. It releases all others, with their locks.
+  // Requires: settle() has just succeeded. To complete the handover, call Filesystem::abandon()
+  // before any other task runs.
+  virtual void save(schema::Handover::Builder out, const Handles& handles) const = 0;
+  // Returns the handles in the order in which save() got them. Requires: Options::resumes was set,
+  // and no other task has run since Filesystem::mount() returned.
+  virtual Handles restore(schema::Handover::Reader in) = 0;
+
+ protected:
+  ~Succession() = default;
+};
+
+}  // namespace cairn::client

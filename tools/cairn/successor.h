@@ -1,0 +1,78 @@
+// Replaces the program of a running mount, for `cairn reload` (client/fuse/README.md). The process
+// stays the same, so service managers and pid files notice nothing.
+//
+// The new program is always the file at the path from which the mount was started. A caller cannot
+// name another one, because root in a container can send the request too.
+#pragma once
+
+#include <capnp/serialize.h>
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "common/base/env.h"
+#include "common/base/owned_fd.h"
+#include "common/base/result.h"
+#include "common/reactor/task.h"
+#include "common/schema/handover.capnp.h"
+
+namespace cairn::tools {
+
+// The arguments of a mount that its successor needs too.
+struct MountRecipe {
+  std::string program, source, directory;
+  std::vector<std::string> options;
+  bool tolerant = false;   // mount -s: ignore unknown options
+  std::string configFile;  // "" = the default file, if it exists
+  std::vector<std::string> settings;
+};
+
+// The old program's side.
+class Successor {
+ public:
+  // Requires: all paths in `recipe` are absolute.
+  explicit Successor(MountRecipe recipe) : recipe_(std::move(recipe)) {}
+
+  // Runs the *trial*: a child process with the new program reads the options, the settings and the
+  // key, and changes nothing.
+  Task<Result<void>> check(Env& env);
+  // Stores the state for start(), and duplicates the two descriptors. `exitNoteFd` may be -1.
+  Result<void> keep(Env& env, capnp::MessageBuilder& state, int fuseFd, int exitNoteFd);
+  [[nodiscard]] bool kept() const { return stateFd_ >= 0; }
+  // Executes the program that check() has tried. Returns only if that fails. The result is then the
+  // descriptor for a Predecessor, so that this program can take its own mount over again.
+  int start();
+
+ private:
+  void describe(Env& env, schema::Handover::Builder out) const;
+
+  const MountRecipe recipe_;
+  std::optional<OwnedFd> program_;
+  int stateFd_ = -1;
+};
+
+// The new program's side: the state that the old program has left.
+class Predecessor {
+ public:
+  // In a trial, the program's only argument is kTrial, and the state is on standard input. The
+  // trial has passed if the program prints kPassed last. It gives reasons with the exit code 1.
+  static constexpr const char* kTrial = "--reload-trial";
+  static constexpr const char* kPassed = "can take over\n";
+  // If Successor::start() has started this program, returns the descriptor of the state.
+  static std::optional<int> inherited(const char* programName);
+
+  // Reads the state, and closes `fd`.
+  explicit Predecessor(int fd);
+  // Errors: kVersion if the state is too new for this program.
+  [[nodiscard]] Result<MountRecipe> recipe();
+  schema::Handover::Reader state() { return message_.getRoot<schema::Handover>(); }
+  // The key file for runInWorld(). Afterwards, call restoreKey().
+  [[nodiscard]] std::string configuredKey();
+  Result<void> restoreKey(Env& env);
+
+ private:
+  capnp::MallocMessageBuilder message_;
+};
+
+}  // namespace cairn::tools
