@@ -18,6 +18,8 @@ cairn_sources = files(
   'cairn/second_look.cc', 'cairn/snapshot_list.cc', 'cairn/fsck.cc', 'cairn/key.cc', 'cairn/mds.cc', 'cairn/view.cc')
 cairn_sources += files('cairn/quota.cc', 'cairn/quota_owners.cc', 'cairn/quota_report.cc')
 cairn_sources += files('cairn/volume.cc', 'cairn/volume_export.cc', 'cairn/volume_use.cc')
+mapping_lib = static_library('cairn_mapping', files('cairn/loop_device.cc', 'cairn/volume_holders.cc', 'cairn/volume_map.cc'),
+  include_directories: root_inc, dependencies: [dep_client_fuse, dep_nbd, dep_json], override_options: command_options)
 cairn_sources += files('cairn/tier.cc', 'cairn/tier_run.cc', 'cairn/tier_show.cc')
 cairn_sources += files('cairn/trash.cc', 'cairn/trash_files.cc', 'cairn/trash_tree.cc')
 cairn_sources += files('cairn/client.cc', 'cairn/osd_maintenance.cc', 'cairn/exit_note.cc', 'cairn/umount.cc', 'cairn/utab.cc')
@@ -69,6 +71,6 @@ speed_lib = static_library('cairn_speed',
 
 # One translation unit: nearly all of each file's compilation is CLI11 and JSON.
 cairn_sources += files('cairn/cache.cc', 'cairn/daemon_starts.cc', 'cairn/embedded_metrics.cc', 'cairn/mds_group.cc', 'cairn/sync.cc')
-cairn = executable('cairn', cairn_sources, include_directories: root_inc, link_with: [web_page_lib, transfer_lib, mirror_lib, bulk_lib, speed_lib],
+cairn = executable('cairn', cairn_sources, include_directories: root_inc, link_with: [web_page_lib, transfer_lib, mirror_lib, bulk_lib, speed_lib, mapping_lib],
   dependencies: [dep_audit, dep_client_fuse, dep_client_views, dep_http, dep_nbd, dep_proof, dep_tierd, dep_cli11, dep_json, dep_libmount, dep_xxhash], install: true,
   override_options: command_options + ['unity_size=100'])

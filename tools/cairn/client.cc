@@ -8,6 +8,7 @@
 #include "tools/cairn/command.h"
 #include "tools/cairn/output.h"
 #include "tools/cairn/path_walk.h"
+#include "tools/nbd/owner.h"
 
 namespace cairn::tools {
 namespace clients {
@@ -48,6 +49,9 @@ const char* typeName(schema::FileLock::Reader lock) {
 std::string lockText(schema::FileLock::Reader lock) {
   std::string text = typeName(lock);
   text += lock.getSpace() == schema::LockSpace::FLOCK ? " flock" : " lock";
+  // The process that took the lock of a mapped volume has ended.
+  if (const std::string device = nbd::mappedDevice(lock.getStart(), lock.getEnd()); !device.empty())
+    return text + " by " + device;
   if (lock.getStart() != 0 || lock.getEnd() != kLastLockByte)
     text += " " + std::to_string(lock.getStart()) + "-" +
             (lock.getEnd() == kLastLockByte ? "" : std::to_string(lock.getEnd()));
@@ -74,12 +78,15 @@ nlohmann::json fileJson(const Client& client, File file) {
             {"removed", file.getRemoved()}, {"path", nullptr},     {"writing", file.getWriting()},
             {"locks", json::array()}};
   if (file.getPath().size() != 0) setName(j, "path", nameText(file.getPath()));
-  for (auto lock : file.getLocks())
+  for (auto lock : file.getLocks()) {
+    const bool byProcess =
+        lock.getPid() != 0 && nbd::mappedDevice(lock.getStart(), lock.getEnd()).empty();
     j["locks"].push_back({{"kind", lock.getSpace() == schema::LockSpace::FLOCK ? "flock" : "range"},
                           {"type", typeName(lock)},
                           {"start", lock.getStart()},
                           {"end", lock.getEnd() == kLastLockByte ? json() : json(lock.getEnd())},
-                          {"process", lock.getPid() == 0 ? json() : json(lock.getPid())}});
+                          {"process", byProcess ? json(lock.getPid()) : json()}});
+  }
   return j;
 }
 

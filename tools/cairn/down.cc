@@ -13,6 +13,7 @@
 #include "tools/cairn/mds_group.h"
 #include "tools/cairn/spawn.h"
 #include "tools/cairn/volume.h"
+#include "tools/cairn/volume_map.h"
 
 namespace cairn::tools {
 
@@ -26,19 +27,21 @@ Result<void> unmountAt(const std::string& mount, const DaemonProcess& process) {
   step("unmounting " + mount);
   const std::string point = resolved(mount), device = client::deviceOf(point);
   if (client::isCairnMountedAt(point) && ::umount2(mount.c_str(), 0) != 0) {
-    if (errno == EBUSY)
+    const int why = errno;
+    if (why == EBUSY || why == EPERM) TRY(volume::checkNoneMapped(point));
+    if (why == EBUSY)
       return fail(Errc::kBusy,
                   quotedName(mount) + ": in use; close what uses it (fuser -vm " +
                       quotedName(mount) +
                       "), unexport volumes whose sockets lie in it, then run this again");
-    if (errno == EPERM) {
+    if (why == EPERM) {
       if (runAndWait({"fusermount3", "-u", "--", mount}) != 0)
         return fail(
             Errc::kBusy,
             quotedName(mount) +
                 ": fusermount3 could not unmount it; close what uses it, then run this again");
-    } else if (errno != EINVAL && errno != ENOENT) {  // both mean that it is not mounted
-      return fail(errnoError(errno, quotedName(mount)));
+    } else if (why != EINVAL && why != ENOENT) {  // both mean that it is not mounted
+      return fail(errnoError(why, quotedName(mount)));
     }
   }
   // A bind mount, or a copy in another namespace, keeps the mount's process running. If the process

@@ -11,6 +11,7 @@
 #include "tools/cairn/command.h"
 #include "tools/cairn/exit_note.h"
 #include "tools/cairn/spawn.h"
+#include "tools/cairn/volume_map.h"
 
 namespace cairn::tools {
 
@@ -72,6 +73,8 @@ int unmountHelperMain(int argc, char** argv) {
   ExitNote note;
   const bool waits = wanted && !device.empty() && note.open(device);
   const int code = runAndWait(command);
+  if (code != 0)
+    if (const auto idle = volume::checkNoneMapped(directory); !idle) printError(idle.error());
   return code == 0 && waits ? awaitMountProcess(note, directory, device) : code;
 }
 

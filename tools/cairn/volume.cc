@@ -1,4 +1,4 @@
-// `cairn volume create`, `clone`, `ls`, `resize`, `rm`: block volumes as files.
+// `cairn volume create`, `clone`, `ls`, `resize`, `rm`, `map`, `unmap`: block volumes as files.
 #include "tools/cairn/volume.h"
 #include "tools/cairn/output.h"
 
@@ -20,6 +20,8 @@
 #include "common/daemon/daemon.h"
 #include "common/wire/cluster_key.h"
 #include "tools/cairn/cluster_view.h"
+#include "tools/cairn/volume_holders.h"
+#include "tools/cairn/volume_map.h"
 #include "tools/nbd/owner.h"
 #include "tools/nbd/uri.h"
 
@@ -34,7 +36,7 @@ constexpr uint64_t kSizeUnit = 4 * kKiB;
 struct VolumeCommand {
   Target target;
   std::string name, size, pool, source;
-  bool json = false;
+  bool json = false, readOnly = false;
 };
 
 struct Session {
@@ -167,7 +169,8 @@ Task<Result<void>> makeVolume(Session s, std::string name, Fill fill) {
   co_await s.fs.release(file->handle);
   if (!named) co_return fail(named.error().code == Errc::kExists ? taken : named.error());
   std::cout << "volume " << name << " of " << formatBytes(named->size)
-            << "; attach it with: cairn volume export " << name << "\n";
+            << "; attach it with: cairn volume export " << name << ", or: cairn volume map " << name
+            << "\n";
   co_return Result<void>{};
 }
 
@@ -243,16 +246,60 @@ Task<Result<void>> clone(Session s, const VolumeCommand& o) {
   co_return made;
 }
 
-// Locks the volume for a change that would take data from a guest. Fails if it is attached.
-Task<Result<std::shared_ptr<client::Handle>>> takeAlone(Session s, const std::string& name,
-                                                        InodeId ino) {
-  auto opened = co_await s.fs.open(ino, O_WRONLY);
+// Locks the volume until the handle is released. Fails if it is attached; with `shared`, only if
+// it is attached for a single writer.
+Task<Result<std::shared_ptr<client::Handle>>> take(Session s, const std::string& name, InodeId ino,
+                                                   bool shared = false) {
+  auto opened = co_await s.fs.open(ino, shared ? O_RDONLY : O_WRONLY);
   if (!opened) co_return nbd::failFor(name, opened.error());
-  auto owned = co_await nbd::own(s.env, s.fs, s.mds, ino, opened->handle, false);
+  auto owned = co_await nbd::own(s.env, s.fs, s.mds, ino, opened->handle, shared);
   if (owned) co_return opened->handle;
   co_await s.fs.release(opened->handle);
-  co_return fail(owned.error().code, quotedName(name) + ": " + owned.error().message +
-                                         ", with: cairn volume unexport " + quotedName(name));
+  const std::string& why = owned.error().message;
+  co_return fail(owned.error().code,
+                 quotedName(name) + ": " + why + ", with: cairn volume " +
+                     (why.starts_with(nbd::kMappedAs) ? "unmap " : "unexport ") + quotedName(name));
+}
+
+// Calls on a mount run on another thread: the mount may recall a lease of this command's session.
+template <class Work>
+auto viaMount(Session s, Work work) -> Task<decltype(work())> {
+  decltype(work()) result;
+  co_await offloaded(s.env.reactor, [&] { result = work(); });
+  co_return result;
+}
+
+// The guest of an earlier export may still wait for its server. It must not resume on a disk that
+// a mapping has changed.
+Task<Result<void>> forbidResume(Filesystem& fs, InodeId ino) {
+  auto last = co_await fs.getxattr(ino, nbd::kAttachedBy);
+  if (!last && last.error().code == Errc::kNoAttribute) co_return {};
+  CO_TRY(last);
+  if (last->starts_with(nbd::kNoMachine)) co_return {};
+  const std::string reason =
+      "host " + Daemon::hostName() + " has mapped the volume since its last export";
+  co_return co_await fs.setxattr(ino, nbd::kAttachedBy, std::string(nbd::kNoMachine) + reason, 0,
+                                 false);
+}
+
+Task<Result<void>> mapVolume(Session s, const VolumeCommand& o) {
+  CO_TRY(checkName(o.name));
+  auto found = co_await find(s.fs, o.name);
+  CO_TRY(found);
+  const InodeId ino = found->file.ino;
+  // The mapping takes the lock through a mount. That refusal would not name the owner.
+  auto tried = co_await take(s, o.name, ino, o.readOnly);
+  CO_TRY(tried);
+  co_await s.fs.release(*tried);
+  auto device = co_await viaMount(s, [&] { return startMapping(s.mds, o.name, ino, o.readOnly); });
+  if (!device) co_return nbd::failFor(o.name, device.error());
+  if (!o.readOnly)
+    if (auto marked = co_await forbidResume(s.fs, ino); !marked) {
+      (void)co_await viaMount(s, [&] { return unmap(o.target, *device); });
+      co_return nbd::failFor(o.name, marked.error());
+    }
+  std::cout << *device << "\n";
+  co_return Result<void>{};
 }
 
 Task<Result<void>> resize(Session s, const VolumeCommand& o) {
@@ -262,7 +309,7 @@ Task<Result<void>> resize(Session s, const VolumeCommand& o) {
   CO_TRY(found);
   std::shared_ptr<client::Handle> alone;
   if (*size < found->file.size) {
-    auto taken = co_await takeAlone(s, o.name, found->file.ino);
+    auto taken = co_await take(s, o.name, found->file.ino);
     CO_TRY(taken);
     alone = *taken;
   }
@@ -272,15 +319,22 @@ Task<Result<void>> resize(Session s, const VolumeCommand& o) {
   auto done = co_await s.fs.setattr(found->file.ino, change);
   if (alone) co_await s.fs.release(alone);
   if (!done) co_return nbd::failFor(o.name, done.error());
-  std::cout << "volume " << o.name << " has " << formatBytes(*size)
-            << (alone ? "" : "; clients see the new size when they reconnect") << "\n";
+  auto grown = co_await viaMount(s, [&] { return growMapping(s.mds, o.name); });
+  if (!grown) co_return nbd::failFor(o.name, grown.error());
+  std::cout << "volume " << o.name << " has " << formatBytes(*size);
+  if (!grown->empty())
+    std::cout << ", and so has " << *grown;
+  else if (!alone)
+    std::cout << "; clients see the new size when they reconnect, and a mapping when this command "
+                 "runs on its host";
+  std::cout << "\n";
   co_return Result<void>{};
 }
 
 Task<Result<void>> remove(Session s, const VolumeCommand& o) {
   auto found = co_await find(s.fs, o.name);
   CO_TRY(found);
-  auto alone = co_await takeAlone(s, o.name, found->file.ino);
+  auto alone = co_await take(s, o.name, found->file.ino);
   CO_TRY(alone);
   auto done = co_await s.fs.unlink(found->directory, o.name, client::ownCaller());
   co_await s.fs.release(*alone);
@@ -327,6 +381,12 @@ Task<Result<void>> list(Session s, const VolumeCommand& o) {
   CO_TRY(view);
   auto found = co_await entries(s.fs);
   CO_TRY(found);
+  std::set<InodeId> inodes;
+  for (const client::DirEntry& e : *found) inodes.insert(e.ino);
+  Result<MappedVolumes> mapped;
+  if (!confined) mapped = co_await findMapped(s.env, s.fs, s.mds, *view, inodes);
+  CO_TRY(mapped);
+  const std::vector<Mapping> here = confined ? std::vector<Mapping>() : mappingsOf(s.mds);
   std::vector<std::vector<std::string>> rows = {{"NAME", "SIZE", "POOL", "ATTACHED"}};
   auto json = nlohmann::json::array();
   for (client::DirEntry& e : *found) {
@@ -345,15 +405,30 @@ Task<Result<void>> list(Session s, const VolumeCommand& o) {
       const bool hasUri = c.mount.starts_with(withUri + "nbds://");
       if (c.mount != mount && !hasUri) continue;
       attached += (attached.empty() ? "" : ", ") + c.host + " (" + std::to_string(c.pid) + ")";
-      owners.push_back({{"host", c.host}, {"pid", c.pid}, {"uri", nullptr}});
+      owners.push_back({{"host", c.host}, {"pid", c.pid}, {"uri", nullptr}, {"device", nullptr}});
       if (!hasUri) continue;
       const std::string uri = printable(c.mount.substr(withUri.size()));
       attached += " at " + uri;
       owners.back()["uri"] = uri;
     }
+    const std::vector<Mapped>& devices = (*mapped)[e.ino];
+    for (const Mapped& m : devices) {
+      attached += (attached.empty() ? "" : ", ") + m.text();
+      owners.push_back(m.json());
+    }
+    auto lost = nlohmann::json::array();
+    for (const Mapping& m : here) {
+      const auto holds = [&](const Mapped& known) { return known.mayBeLocal(m.device); };
+      if (m.volume != e.name || std::ranges::any_of(devices, holds)) continue;
+      attached += (attached.empty() ? "" : ", ") + m.device + " (lost its lock; unmap it)";
+      lost.push_back(m.device);
+    }
     rows.push_back({e.name, formatBytes(e.attr->size), poolName, attached});
-    json.push_back(
-        {{"name", e.name}, {"size", e.attr->size}, {"pool", poolName}, {"attached", owners}});
+    json.push_back({{"name", e.name},
+                    {"size", e.attr->size},
+                    {"pool", poolName},
+                    {"attached", owners},
+                    {"lost_devices", lost}});
   }
   if (o.json)
     printJson(json);
@@ -393,7 +468,7 @@ Result<void> checkName(const std::string& name) {
 namespace cairn::tools {
 
 void addVolumeCommand(CLI::App& app, int& exitCode) {
-  auto* v = app.add_subcommand("volume", "Block volumes for virtual machines, over NBD");
+  auto* v = app.add_subcommand("volume", "Block volumes, for virtual machines or as local devices");
   v->require_subcommand(1);
   auto sized = [&](const char* name, const char* description, volume::Body body) {
     auto o = volume::addCommand(*v, exitCode, name, description, std::move(body));
@@ -420,6 +495,19 @@ void addVolumeCommand(CLI::App& app, int& exitCode) {
   auto rm = volume::addCommand(*v, exitCode, "rm", "Remove a volume with its data", volume::remove);
   v->get_subcommand("rm")->add_option("NAME", rm->name, "The volume")->required();
   volume::addExportCommands(*v, exitCode);
+  auto map = volume::addCommand(*v, exitCode, "map",
+                                "Make a volume a block device of this machine; prints the device",
+                                volume::mapVolume);
+  v->get_subcommand("map")->add_option("NAME", map->name, "The volume")->required();
+  v->get_subcommand("map")->add_flag("--read-only", map->readOnly, "The device refuses writes");
+  // Opens no session, so that it also works while the cluster is down.
+  auto unmapped = std::make_shared<volume::VolumeCommand>();
+  auto* unmap = v->add_subcommand("unmap", "Remove the block device of a mapped volume");
+  addTargetOptions(*unmap, unmapped->target);
+  unmap->add_option("NAME", unmapped->name, "The volume, or its device")->required();
+  unmap->callback([unmapped, &exitCode] {
+    exitCode = exitCodeOf(volume::unmap(unmapped->target, unmapped->name));
+  });
 }
 
 }  // namespace cairn::tools

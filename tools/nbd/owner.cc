@@ -13,10 +13,15 @@ using client::LockWait;
 
 constexpr Duration kAskEvery = 100ms, kNameOwnerWithin = 5s;
 
-// Describes the client whose file lock blocks a request: "host H, process P (MOUNT)", or empty.
-Task<std::string> ownerOf(Env& env, const std::vector<Endpoint>& mds, InodeId ino) {
-  std::string owner;
-  if (mds.empty()) co_return owner;
+struct Holder {
+  std::string host, mount;
+  uint32_t pid = 0;
+};
+
+// The clients whose file locks block a request.
+Task<std::vector<Holder>> holdersOf(Env& env, const std::vector<Endpoint>& mds, InodeId ino) {
+  std::vector<Holder> holders;
+  if (mds.empty()) co_return holders;
   MdsClients clients(env, mds, {});
   const auto question = [ino] {
     OutMessage message;
@@ -25,12 +30,22 @@ Task<std::string> ownerOf(Env& env, const std::vector<Endpoint>& mds, InodeId in
   };
   auto reply = co_await clients.callAny(question, kNameOwnerWithin);
   co_await clients.close();
-  if (!reply) co_return owner;
+  if (!reply) co_return holders;
   for (auto b : reply->body<schema::MdsReply>().getBlockers())
-    if (b.getLock())
-      owner = "host " + std::string(b.getHost().cStr()) + ", process " +
-              std::to_string(b.getPid()) + " (" + b.getMount().cStr() + ")";
-  co_return owner;
+    if (b.getLock()) holders.push_back({b.getHost().cStr(), b.getMount().cStr(), b.getPid()});
+  co_return holders;
+}
+
+// `device` belongs to one of the holders, or is empty.
+std::string refusal(const std::vector<Holder>& holders, const std::string& device) {
+  if (holders.size() == 1 && !device.empty())
+    return std::string(kMappedAs) + device + " on host " + holders[0].host +
+           "; unmap it there first";
+  std::string names;
+  for (const Holder& h : holders)
+    names += (names.empty() ? "host " : " and host ") + h.host + ", process " +
+             std::to_string(h.pid) + " (" + h.mount + ")";
+  return "attached by " + (names.empty() ? "another process" : names) + "; detach it there first";
 }
 
 struct Waiting {
@@ -48,6 +63,12 @@ Task<void> waitFor(client::Filesystem& fs, std::shared_ptr<client::Handle> handl
 
 }  // namespace
 
+std::string mappedDevice(uint64_t start, uint64_t end) {
+  constexpr uint64_t kMinors = 1 << 20;
+  if (start != 0 || end < kMappingEnd || end >= kMappingEnd + kMinors) return "";
+  return "/dev/loop" + std::to_string(end - kMappingEnd);
+}
+
 // The MDS reports a lock's holder only while a request waits for it. After a refusal, a blocking
 // request therefore stays pending until the owner is known.
 Task<Result<void>> own(Env& env, client::Filesystem& fs, const std::vector<Endpoint>& mds,
@@ -62,15 +83,15 @@ Task<Result<void>> own(Env& env, client::Filesystem& fs, const std::vector<Endpo
   TaskScope scope(env.reactor);
   scope.spawn(waitFor(fs, handle, what, waiting));
   const TimePoint until = env.reactor.now() + kNameOwnerWithin;
-  std::string owner;
-  while (owner.empty() && env.reactor.now() < until && !co_await waiting.over.waitFor(kAskEvery))
-    owner = co_await ownerOf(env, mds, ino);
+  std::vector<Holder> holders;
+  while (holders.empty() && env.reactor.now() < until && !co_await waiting.over.waitFor(kAskEvery))
+    holders = co_await holdersOf(env, mds, ino);
   waiting.wait->interrupt();
   co_await scope.join();
   if (waiting.outcome) co_return Result<void>{};
   if (waiting.outcome.error().code != Errc::kInterrupted) co_return waiting.outcome;
-  co_return fail(Errc::kBusy, "attached by " + (owner.empty() ? "another process" : owner) +
-                                  "; detach it there first");
+  const auto held = co_await fs.testLock(handle, what);
+  co_return fail(Errc::kBusy, refusal(holders, held ? mappedDevice(held->start, held->end) : ""));
 }
 
 std::unexpected<Error> failFor(const std::string& name, const Error& error) {

@@ -9,11 +9,26 @@ namespace cairn::nbd {
 
 inline constexpr uint64_t kLockOwner = 1;  // LockRequest::owner of the lock
 
+// A *mapping* is a loop device on the volume's file in a mount (`cairn volume map`). It holds the
+// lock through that mount's session. The lock of /dev/loopN ends at byte kMappingEnd + N, far past
+// the end of any file. So other machines learn the device, and no record outlives the mapping.
+inline constexpr uint64_t kMappingEnd = uint64_t{1} << 62;
+// "/dev/loopN" if a lock with this first and last byte is that of a mapping; otherwise empty.
+std::string mappedDevice(uint64_t start, uint64_t end);
+// If a mapping holds the lock, the message of own() begins with this.
+inline constexpr std::string_view kMappedAs = "mapped as ";
+
+// This extended attribute of a volume names the last machine that exported it for writing:
+// "MACHINE-ID HOST", or kNoMachine followed by the reason why no guest may resume.
+inline constexpr const char* kAttachedBy = "trusted.cairn.attached";
+inline constexpr std::string_view kNoMachine = " ";
+
 // Locks the volume's file for the session of `fs`.
 //   - `shared` is false: takes a write lock on the whole file.
 //   - `shared` is true: takes a read lock on the first byte. Several callers can hold that lock.
 // If the previous owner has died, its lock remains for a few seconds, until its session expires.
-// Errors: kBusy if another session holds the lock; the message names the holder's host and process.
+// Errors: kBusy if another session holds the lock; the message names the holder's host, and its
+// process or device.
 Task<Result<void>> own(Env& env, client::Filesystem& fs, const std::vector<Endpoint>& mds,
                        InodeId ino, std::shared_ptr<client::Handle> handle, bool shared);
 

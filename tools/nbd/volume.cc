@@ -15,9 +15,6 @@
 namespace cairn::nbd {
 
 namespace {
-// "MACHINE-ID HOST", or kNoMachine followed by the reason why no guest may resume.
-constexpr const char* kAttachedBy = "trusted.cairn.attached";
-constexpr std::string_view kNoMachine = " ";
 constexpr Duration kEndWithin = 30s;
 
 // Does not follow symbolic links: a volume's path must keep referring to the same file.

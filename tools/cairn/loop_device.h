@@ -1,0 +1,34 @@
+// The kernel's loop devices, loop(4). All calls block, and those that change a device need root.
+#pragma once
+
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "common/base/result.h"
+
+namespace cairn::tools {
+
+struct LoopDevice {
+  std::string device;  // /dev/loopN
+  // The path of its file. If the file's mount was detached, the path begins at that mount.
+  std::string file;
+};
+
+// The loop devices that have a file. Reads only /sys, so it works while a mount hangs.
+std::vector<LoopDevice> loopDevices();
+
+// Makes a free loop device use the open file `fd` with direct I/O, and returns the device's path.
+// The device keeps the open file description, and so its locks. `prepare` gets the device's number
+// first; it is called again with another number if another process takes that device.
+Result<std::string> attachLoop(int fd, bool readOnly,
+                               const std::function<Result<void>(unsigned)>& prepare);
+
+// Gives the device the size that the kernel has cached for its file.
+Result<void> resizeLoop(const std::string& device);
+
+// Flushes the device and releases its file. Returns false if the flush failed; the file is released
+// all the same. Errors: kBusy if the device or a partition is mounted or open; the device stays.
+Result<bool> detachLoop(const std::string& device);
+
+}  // namespace cairn::tools

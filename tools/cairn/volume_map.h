@@ -1,0 +1,37 @@
+// The mappings of this machine (`cairn volume map`): loop devices on the files of volumes in a
+// mount. The kernel's list of loop devices is their only record. tools/nbd/owner.h describes their
+// locks. All calls block.
+#pragma once
+
+#include "client/fuse/mount_table.h"
+#include "tools/cairn/command.h"
+
+namespace cairn::tools::volume {
+
+struct Mapping {
+  std::string device, volume;
+  std::string mount;  // the mount point; empty if that mount was detached
+};
+
+// True if `mount` names one of these metadata servers, in the same spelling.
+bool isMountOf(const client::MountLine& mount, const std::vector<Endpoint>& mds);
+
+// These three send no request to a mount, so they work while it hangs.
+std::vector<Mapping> mappings();
+// Only those on mounts of the cluster with these metadata servers.
+std::vector<Mapping> mappingsOf(const std::vector<Endpoint>& mds);
+// Errors: kBusy, with advice, if mappings keep the mount at `directory` busy.
+Result<void> checkNoneMapped(const std::string& directory);
+
+// Maps the volume through one of the cluster's mounts, and returns the device.
+// Errors: kBusy if the volume is attached; kNotFound if no mount shows it.
+Result<std::string> startMapping(const std::vector<Endpoint>& mds, const std::string& name,
+                                 InodeId ino, bool readOnly);
+
+// Gives the volume's mapping the size of the volume. Returns the device; empty if there is none.
+Result<std::string> growMapping(const std::vector<Endpoint>& mds, const std::string& name);
+
+// `what` is a device, or the name of a volume of `target`. Errors: kBusy if the device is in use.
+Result<void> unmap(const Target& target, const std::string& what);
+
+}  // namespace cairn::tools::volume
