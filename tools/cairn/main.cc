@@ -15,6 +15,7 @@
 #include "tools/cairn/limit.h"
 #include "tools/cairn/mirror.h"
 #include "tools/cairn/proof.h"
+#include "tools/cairn/report.h"
 #include "tools/cairn/speed.h"
 #include "tools/cairn/tier.h"
 
@@ -79,6 +80,7 @@ int main(int argc, char** argv) {
   addLayoutCommand(app, exitCode);
   addStatCommand(app, exitCode);
   addWhyCommand(app, exitCode);
+  bugreport::addCommand(app, exitCode);
   addScrubCommand(app, exitCode);
   addVolumeCommand(app, exitCode);
   addFsckCommand(app, exitCode);

@@ -18,6 +18,8 @@ inline constexpr std::string_view kDirectory = ".volumes";
 Result<void> checkName(const std::string& name);
 
 void addExportCommands(CLI::App& volume, int& exitCode);
+// The directory with the settings and logs of exports whose cluster is not embedded.
+std::string machineBase();
 // Prints the URI of the export that has these settings, and how clients attach it.
 Result<void> printUse(const std::string& name, const Config& config);
 

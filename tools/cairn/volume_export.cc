@@ -50,12 +50,6 @@ struct Exported {
   [[nodiscard]] DaemonProcess process() const { return {Embedded::make(base), "nbd-" + name}; }
 };
 
-std::string machineBase() {
-  if (::geteuid() == 0) return "/var/lib/cairn/exports";
-  const char* home = std::getenv("HOME");
-  return normalPath(std::string(home != nullptr ? home : "/tmp") + "/.local/state/cairn/exports");
-}
-
 // The path within the cluster of a file on a mount, and the servers of that mount.
 struct OnMount {
   std::string file, servers;
@@ -329,6 +323,12 @@ Result<void> unexportIt(const ExportCommand& o) {
 }
 
 }  // namespace
+
+std::string machineBase() {
+  if (::geteuid() == 0) return "/var/lib/cairn/exports";
+  const char* home = std::getenv("HOME");
+  return normalPath(std::string(home != nullptr ? home : "/tmp") + "/.local/state/cairn/exports");
+}
 
 std::vector<std::string> startExports(const Embedded& cluster) {
   std::vector<std::string> problems;

@@ -1,0 +1,139 @@
+#include "tools/cairn/report/archive.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <chrono>
+#include <filesystem>
+#include <fstream>
+#include <iostream>
+
+#include "common/base/owned_fd.h"
+#include "common/base/text.h"
+#include "tools/cairn/path_walk.h"
+#include "tools/cairn/report/secrets.h"
+#include "tools/cairn/report/sources.h"
+#include "tools/cairn/spawn.h"
+
+namespace cairn::tools::bugreport {
+
+namespace {
+
+constexpr const char* kTop = "cairn-report";
+constexpr const char* kIndex = "INDEX.txt";
+
+struct Collected {
+  std::vector<std::pair<std::string, std::string>> files;  // name and text
+  std::string index, failures;
+
+  void add(const Part& part, const Outcome& outcome) {
+    const bool failed = !outcome.problem.empty();
+    if (!failed || !outcome.text.empty()) files.emplace_back(part.name, outcome.text);
+    note(part, outcome);
+  }
+
+  void note(const Part& part, const Outcome& outcome) {
+    index += part.name + ": " + part.source + "\n";
+    if (outcome.problem.empty()) return;
+    index += "  FAILED: " + printable(outcome.problem) + "\n";
+    failures += "  " + part.name + "\n";
+  }
+
+  [[nodiscard]] std::string count(std::string_view directory) const {
+    return std::to_string(std::ranges::count_if(
+        files, [&](const auto& file) { return file.first.starts_with(directory); }));
+  }
+};
+
+Collected collect(const Options& o) {
+  const Duration limit = std::chrono::seconds(o.timeoutSec);
+  const Part search = survey(o.target);
+  const Outcome found = runParts({search}, limit).front();
+  std::vector<Part> parts = fixedParts(o.target);
+  std::ranges::move(surveyedParts(found.text), std::back_inserter(parts));
+  std::ranges::sort(parts, {}, &Part::name);
+  const std::vector<Outcome> outcomes = runParts(parts, limit);
+  Collected collected;
+  if (!found.problem.empty()) collected.note(search, found);
+  for (size_t i = 0; i < parts.size(); ++i) collected.add(parts[i], outcomes[i]);
+  return collected;
+}
+
+// A report is most needed when the mount hangs, so it is never written there.
+Result<std::string> destination(const std::string& given, std::string time) {
+  std::erase(time, ':');
+  const std::string name = std::string(kTop) + "-" + time + ".tar.gz";
+  std::string path = given.empty() ? name : given;
+  if (enterMount(path)) {
+    if (!given.empty())
+      return fail(
+          Errc::kInvalid,
+          quotedName(given) + " is on a Cairn mount, which may hang; name a file on a local disk");
+    path = "/tmp/" + name;
+  }
+  if (struct stat st{}; ::lstat(path.c_str(), &st) == 0)
+    return fail(Errc::kExists, quotedName(path) + " exists already; choose another name");
+  std::error_code ec;
+  path = std::filesystem::absolute(path, ec);  // tar takes "a:b" for a file of the host a
+  if (ec) return fail(errnoError(ec.value(), "the working directory"));
+  const std::string directory = std::filesystem::path(path).parent_path();
+  if (::access(directory.c_str(), W_OK) != 0) return fail(errnoError(errno, quotedName(directory)));
+  return path;
+}
+
+Result<void> packVia(const std::string& stage, const Collected& collected,
+                     const std::string& path) {
+  for (const auto& [name, text] : collected.files) {
+    const std::filesystem::path file = std::filesystem::path(stage) / kTop / name;
+    std::error_code ec;
+    std::filesystem::create_directories(file.parent_path(), ec);
+    if (!(std::ofstream(file) << withoutSecrets(text) << std::flush))
+      return fail(errnoError(errno, quotedName(path)));
+  }
+  // tar keeps the mode of a file that exists.
+  if (OwnedFd(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600)).fd < 0)
+    return fail(errnoError(errno, quotedName(path)));
+  if (runAndWait({"tar", "-czf", path, "-C", stage, kTop}) == 0) return {};
+  ::unlink(path.c_str());
+  return fail(
+      Errc::kIo,
+      quotedName(path) + ": tar failed; check the free space, and that tar and gzip are installed");
+}
+
+// The parts are staged beside the archive, because /tmp may be full.
+Result<void> pack(const Collected& collected, const std::string& path) {
+  std::string stage = std::filesystem::path(path).parent_path() / ".cairn-report-XXXXXX";
+  if (::mkdtemp(stage.data()) == nullptr) return fail(errnoError(errno, quotedName(path)));
+  const auto packed = packVia(stage, collected, path);
+  std::error_code ec;
+  std::filesystem::remove_all(stage, ec);
+  return packed;
+}
+
+}  // namespace
+
+Result<void> writeArchive(const Options& options) {
+  const std::string time = timeText(std::chrono::system_clock::now().time_since_epoch() / 1ns);
+  const auto path = destination(options.file, time);
+  TRY(path);
+  Collected collected = collect(options);
+  collected.files.emplace_back(kIndex,
+                               "Made by `cairn report` at " + time + "\n\n" + collected.index);
+  ::umask(077);
+  TRY(pack(collected, *path));
+  std::cout
+      << quotedName(*path)
+      << "\nIt holds the version, the kernel and the Cairn mounts of this machine, and files with\n"
+      << "  the cluster's state: " << collected.count("cluster/") << "\n"
+      << "  metrics of daemons:  " << collected.count("metrics/") << "\n"
+      << "  settings:            " << collected.count("settings/") << "\n"
+      << "  the ends of logs:    " << collected.count("logs/") << "\n";
+  if (!collected.failures.empty())
+    std::cout << "These parts failed; its " << kIndex << " says why:\n" << collected.failures;
+  std::cout << "It holds no keys. Logs and state can name files, users and hosts; read them before "
+               "you publish it.\n";
+  return {};
+}
+
+}  // namespace cairn::tools::bugreport

@@ -1,0 +1,17 @@
+// Collects the parts of a report, and packs them with tar(1). Blocks.
+#pragma once
+
+#include "tools/cairn/command.h"
+
+namespace cairn::tools::bugreport {
+
+struct Options {
+  Target target;
+  std::string file;
+  int timeoutSec = 8;  // longer than a command waits for an MDS, so that its own error is recorded
+};
+
+// Prints what the archive holds. Fails only if the archive cannot be written.
+Result<void> writeArchive(const Options& options);
+
+}  // namespace cairn::tools::bugreport
