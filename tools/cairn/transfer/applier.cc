@@ -251,7 +251,8 @@ class Applier {
     CO_TRY(held);
     if (held->type == LockType::kNone) co_return co_await checkUnwritten(attr);
     co_return fail(Errc::kBusy,
-                   "the file is locked; stop the program or the volume export that uses it");
+                   "the file is locked by a program, or as a volume; `cairn client files` names "
+                   "the machine");
   }
 
   Task<Result<void>> remove(InodeId dir, std::string name) {
