@@ -167,6 +167,7 @@ Task<Result<void>> Mount::openDiskCache() {
 Task<void> Mount::reopenDiskCache() {
   if (const auto opened = co_await openDiskCache(); !opened)
     env_.log.error("the mount goes on without its disk cache", {{"reason", opened.error().text()}});
+  reopening_ = false;
 }
 
 Task<Result<void>> Mount::connect() {

@@ -158,7 +158,8 @@ class Mount final : public Filesystem, private Succession {
   WalkPattern walks_;
   uint64_t readBytes_ = 0, writtenBytes_ = 0;
   bool ending_ = false;
-  Result<void> lost_;  // an error if abandon() dropped unflushed changes
+  bool reopening_ = options_.resumes;  // until reopenDiskCache() has ended
+  Result<void> lost_;                  // an error if abandon() dropped unflushed changes
   Event ended_;
 };
 

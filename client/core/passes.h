@@ -23,7 +23,9 @@ class Passes {
   void learn(InodeId file, uint64_t pass);
   // If the request names a file with a pass, adds that pass.
   void addTo(schema::MdsRequest::Builder request) const;
-  void save(schema::Handover::Session::Builder out) const;  // see succession.h
+  // For a reload; see succession.h.
+  void save(schema::Handover::Session::Builder out) const;
+  void restore(schema::Handover::Session::Reader in);
 
  private:
   struct Entry {

@@ -3,6 +3,7 @@
 #include "client/core/succession.h"
 
 #include <algorithm>
+#include <array>
 
 #include "client/core/decode.h"
 #include "client/core/mds_codec.h"
@@ -14,6 +15,10 @@ namespace cairn::client {
 namespace {
 
 using Saved = schema::Handover;
+
+constexpr std::array kLimits = {&RateLimits::readBytesPerSec, &RateLimits::writeBytesPerSec,
+                                &RateLimits::requestsPerSec};
+constexpr uint64_t kUnchanged = UINT64_MAX;
 
 uint32_t countOf(const auto& range) {
   return static_cast<uint32_t>(std::size(range));
@@ -29,7 +34,10 @@ void writeInodes(const auto& inodes, capnp::List<uint64_t>::Builder out) {
 
 Result<void> Mount::settle() {
   if (!leases_.standing()) return fail(Errc::kBusy, "no metadata server answers");
-  TRY(files_.settleAll());
+  if (reopening_) return fail(Errc::kBusy, "the disk cache is being opened");
+  Result<void> stored = files_.settleAll();
+  TRY(diskCache_.idle());
+  TRY(stored);
   if (!gate_.idle()) return fail(Errc::kBusyTryLater, "an operation is waiting for a server");
   if (leases_.anyRecalledBy(TimePoint::max()))
     return fail(Errc::kBusyTryLater, "another client is asking for a file");
@@ -45,12 +53,10 @@ void Mount::save(Saved::Builder out, const Handles& handles) const {
   files_.save(core, handles);
   locks_.save(core, handles);
   access_.save(core.initAccesses());
-  if (const RateLimits now = throttle_.limits(); now != options_.limits) {
-    auto limits = core.initLimits();
-    limits.setReadBytesPerSec(now.readBytesPerSec);
-    limits.setWriteBytesPerSec(now.writeBytesPerSec);
-    limits.setRequestsPerSec(now.requestsPerSec);
-  }
+  const RateLimits now = throttle_.limits();
+  auto limits = core.initChangedLimits(countOf(kLimits));
+  for (uint32_t i = 0; const auto limit : kLimits)
+    limits.set(i++, now.*limit == options_.limits.*limit ? kUnchanged : now.*limit);
 }
 
 Handles Mount::restore(Saved::Reader in) {
@@ -62,9 +68,10 @@ Handles Mount::restore(Saved::Reader in) {
   const Handles handles = files_.restore(core);
   locks_.restore(core, handles);
   access_.restore(core.getAccesses());
-  if (const auto limits = core.getLimits(); core.hasLimits())
-    (void)throttle_.set(
-        {limits.getReadBytesPerSec(), limits.getWriteBytesPerSec(), limits.getRequestsPerSec()});
+  RateLimits limits = options_.limits;
+  for (uint32_t i = 0; uint64_t saved : core.getChangedLimits())
+    if (const auto limit = kLimits.at(i++); saved != kUnchanged) limits.*limit = saved;
+  (void)throttle_.set(limits);  // each of them has been checked
   return handles;
 }
 
@@ -89,7 +96,7 @@ void Session::restore(Saved::Session::Reader in) {
   root_ = InodeId{in.getRoot()};
   const auto ids = in.getSwappedIds();
   users_ = UserMap(UserMap::Ids{ids[0], ids[1], ids[2], ids[3]});
-  for (auto pass : in.getPasses()) passes_.learn(InodeId{pass.getIno()}, pass.getPass());
+  passes_.restore(in);
   identify(SessionId{in.getId()});
   nextSeq_ = in.getNextSeq();
   hooks_.onOpened(id_);
@@ -102,6 +109,12 @@ void Passes::save(Saved::Session::Builder out) const {
     list[i].setIno(ino.value);
     list[i++].setPass(entry.pass);
   }
+}
+
+// learn() would sweep, before the mount knows again which files are in use.
+void Passes::restore(Saved::Session::Reader in) {
+  for (auto saved : in.getPasses()) entries_[InodeId{saved.getIno()}] = {saved.getPass(), true};
+  sweepAt_ = entries_.size() + kRecent;
 }
 
 void LeaseTable::save(Saved::Leases::Builder out) const {
@@ -143,6 +156,8 @@ Result<void> FileTable::pagesSettled() const {
   return {};
 }
 
+// Handle::wrote is left out with File::writers_, so each writer is reported to the audit trail
+// again.
 void FileTable::save(Saved::Core::Builder out, const Handles& handles) const {
   std::set<InodeId> open;
   auto savedHandles = out.initHandles(countOf(handles));
@@ -154,7 +169,6 @@ void FileTable::save(Saved::Core::Builder out, const Handles& handles) const {
     writeCaller(handle->opener, h.initOpener());
     h.setSeenByWrite(handle->seen.byWrite);
     h.setSeenBySync(handle->seen.bySync);
-    h.setWrote(handle->wrote);
     h.setFilledPages(handle->filledPages);
     h.setBroken(handle->broken);
   }
@@ -187,7 +201,6 @@ Handles FileTable::restore(Saved::Core::Reader in) {
     const auto handle = handles.emplace_back(handOut(file, saved.getFlags()).handle);
     handle->opener = readCaller(saved.getOpener());
     handle->seen = {saved.getSeenByWrite(), saved.getSeenBySync()};
-    handle->wrote = saved.getWrote();
     handle->filledPages = saved.getFilledPages();
     handle->broken = saved.getBroken();
   }

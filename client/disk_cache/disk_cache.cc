@@ -58,6 +58,12 @@ Task<void> DiskCache::close() {
   file_.reset();
 }
 
+Result<void> DiskCache::idle() const {
+  if (overdueReads_ != 0) return fail(Errc::kBusy, "the disk of the disk cache does not answer");
+  if (saving_ || transfers_.size() != 0) return fail(Errc::kBusyTryLater, "the disk cache is busy");
+  return {};
+}
+
 // ---- Summaries ----
 
 Task<void> DiskCache::loadSummaries(uint32_t first, uint32_t step) {
@@ -84,6 +90,7 @@ Task<void> DiskCache::saveSummaries() {
   for (bool last = false; !last;) {
     last = co_await closing_.waitFor(kSummaryInterval);
     const std::set<uint32_t> due = std::exchange(unsaved_, {});
+    saving_ = true;
     for (const uint32_t i : due) {
       disk_cache::Summary summary;
       for (const Key& key : segments_[i].keys) summary.emplace_back(key, index_.at(key));
@@ -94,6 +101,7 @@ Task<void> DiskCache::saveSummaries() {
       const auto done = co_await file_->write(std::move(parts), i * kSegmentBytes, false);
       if (!done) noteError(done.error());
     }
+    saving_ = false;
   }
 }
 

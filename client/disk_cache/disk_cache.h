@@ -32,6 +32,9 @@ class DiskCache {
   Task<Result<void>> open(std::string directory, uint64_t sizeBytes);
   // Waits for the disk, and closes the file. Requires: no read() is in progress.
   Task<void> close();
+  // Fails while the disk has work, for which close() would wait. The errors are those of
+  // Succession::settle().
+  [[nodiscard]] Result<void> idle() const;
   // False until open() has completed.
   [[nodiscard]] bool isOpen() const { return file_ != nullptr && indexed_; }
 
@@ -77,6 +80,7 @@ class DiskCache {
   std::unique_ptr<cairn::File> file_;
   std::unordered_map<Key, disk_cache::Entry, KeyHash> index_;
   bool indexed_ = false;  // all summaries have been read
+  bool saving_ = false;   // summaries are being written
   std::vector<Segment> segments_;
   std::vector<uint32_t> unfilled_;  // segments that may have room; new pieces go to the last
   std::set<uint32_t> unsaved_;      // segments whose summary on disk is out of date

@@ -360,8 +360,9 @@ class FuseEdge {
   bool receiveTaken_ = false;
   uint64_t taking_ = 0;
   std::string_view takingBytes_;
-  std::string init_;    // the kernel's first request
-  size_t running_ = 0;  // tasks of run(), start() and forget()
+  std::string init_;        // the kernel's first request
+  size_t running_ = 0;      // tasks of run(), start() and forget()
+  size_t unforgotten_ = 0;  // waiting calls of attrForgotten(); they may need a FORGET
   bool reloading_ = false, handedOver_ = false;
   Event serving_{reactor};  // see hold()
   TimePoint heldAt_{};

@@ -211,7 +211,9 @@ bool FuseEdge::forgetAttr(InodeId ino) {
 
 Task<void> FuseEdge::attrForgotten(InodeId ino) {
   constexpr Duration kPause = 100us;  // the process only has to wake up
+  ++unforgotten_;
   while (!forgetAttr(ino) && known_.contains(ino)) co_await sleepFor(reactor, kPause);
+  --unforgotten_;
 }
 
 void FuseEdge::startDrop(InodeId ino) {

@@ -61,8 +61,8 @@ bool FuseEdge::interruptsParked(std::span<const uint8_t> request) {
 Result<void> FuseEdge::settle() {
   const TimePoint now = reactor.now();
   if (names_.any()) return fail(Errc::kBusy, "the kernel still has names cached");
-  if (notifying_ != 0 && now - notifiedAt_ > kLongestNotification)
-    return fail(Errc::kBusy, "the kernel is dropping pages");
+  if (unforgotten_ != 0 || (notifying_ != 0 && now - notifiedAt_ > kLongestNotification))
+    return fail(Errc::kBusy, "the kernel is dropping a file from its cache");
   TRY(fs.succession().settle());
   // The request for the reload is running too.
   if (running_ > 1 || notifying_ != 0 || forgettingAll_ || drops_.anyUnderWay())

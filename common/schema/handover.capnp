@@ -74,7 +74,7 @@ struct Handover {
     kept @7 :List(UInt64);        # FileTable::keep()
     toRelease @8 :List(UInt64);   # possibly open at the MDS, but not in the kernel
     accesses @9 :Accesses;
-    limits @10 :Limits;           # absent unless `cairn limit` has changed them
+    changedLimits @10 :List(UInt64);  # read, write, requests; all bits set: as in the settings
   }
 
   struct Session {
@@ -126,9 +126,8 @@ struct Handover {
     opener @2 :Mds.Caller;
     seenByWrite @3 :UInt64;
     seenBySync @4 :UInt64;
-    wrote @5 :Bool;
-    filledPages @6 :Bool;
-    broken @7 :Bool;
+    filledPages @5 :Bool;
+    broken @6 :Bool;
   }
 
   struct LockOwner {
@@ -145,12 +144,6 @@ struct Handover {
       ino @0 :UInt64;
       atNs @1 :Int64;
     }
-  }
-
-  struct Limits {
-    readBytesPerSec @0 :UInt64;
-    writeBytesPerSec @1 :UInt64;
-    requestsPerSec @2 :UInt64;
   }
 
   struct View {

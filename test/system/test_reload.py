@@ -12,6 +12,7 @@ import mmap
 import os
 import shutil
 import signal
+import statistics
 import subprocess
 import sys
 import threading
@@ -31,8 +32,8 @@ def reload(mount: str) -> None:
     check("paused for" in c.cairn("reload", mount), "the pause is reported")
 
 
-def refused(says: str) -> None:
-    run = subprocess.run([CAIRN, "reload", a], capture_output=True, text=True, timeout=60, check=False)
+def refused(says: str, mount: str = "") -> None:
+    run = subprocess.run([CAIRN, "reload", mount or a], capture_output=True, text=True, timeout=60, check=False)
     check(run.returncode == 1 and says in run.stderr and "goes on as before" in run.stderr, f"should say {says!r}: {run}")
     write(f"{a}/still", b"served")
 
@@ -153,6 +154,9 @@ def refusals() -> None:
     os.unlink(program)
     refused("No such file")
     install(CAIRN)
+    os.chown(program, 65534, -1)
+    refused("belongs to another user")
+    os.chown(program, 0, -1)
     write(config, b"[client]\ncache_bytes = 'much'\n")
     refused("cache_bytes")
     write(config, b"")
@@ -184,7 +188,8 @@ def settings() -> None:
     reload(a)
     equal(limits(), [500 * MIB, 0])
     eventually(lambda: read(f"{a}/warm") and cache()["hit_bytes"] >= 4 * MIB, "the disk cache is kept")
-    c.cairn("limit", a, "--read", "0", "--iops", "900000")
+    c.cairn("limit", a, "--iops", "900000")
+    write(config, b"")
     reload(a)
     equal(limits(), [0, 900000])
 
@@ -193,8 +198,12 @@ def user_key() -> None:
     sh(f"install -d -m 700 -o 4000 -g 4000 {b}/home {b}/home/work && install -m 600 -o 4000 /dev/null {b}/home/work/f")
     c.admin("key", "create", "user", f"{c.root}/user.key", "--user", "4000", "--groups", "4000", "--dir", "/home")
     os.mkdir(laptop := f"{c.root}/laptop")
-    sh([CAIRN, "mount", "--log", f"{c.data}/log/laptop.log", "-o", f"key={c.root}/user.key,local_user=1000:1000", f"{mds}:/work", laptop])
+    sh([CAIRN, "mount", "--log", f"{c.data}/log/laptop.log", "--config", config,
+        "-o", f"key={c.root}/user.key,local_user=1000:1000", f"{mds}:/work", laptop])
     process = client_at(laptop)[1]
+    write(config, f"[client]\ndisk_cache = '{laptop}/new/cache'\n".encode())
+    refused("lies below the mount point", laptop)
+    write(config, b"")
     with open(f"{laptop}/f", "r+b", buffering=0) as f:
         reload(laptop)
         f.write(b"mine")
@@ -259,7 +268,7 @@ def under_load() -> None:
             write(stop, b"")
         report = json.loads(slots.communicate(timeout=60)[0])
     equal((report["wrong"], report["errors"]), ([], []))
-    say(f"pauses in ms: {sorted(pauses)}; {report['operations']} operations on the shared file")
+    say(f"the median pause was {statistics.median(pauses)} ms, the longest {max(pauses)} ms; {report['operations']} operations on the shared file")
 
 
 def umount_waits() -> None:

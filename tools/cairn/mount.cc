@@ -346,18 +346,7 @@ int takeOver(int stateFd) {
   return serving ? serve(o, *serving) : exitCodeOf(fail(serving.error()));
 }
 
-// The new program opens these files before it serves, so it would wait for itself.
-Result<void> checkOutsideMount(const std::string& directory, std::vector<std::string> files) {
-  struct stat mount{}, file{};
-  if (::stat(directory.c_str(), &mount) != 0) return fail(errnoError(errno, quotedName(directory)));
-  for (const std::string& path : files)
-    if (::stat(path.c_str(), &file) == 0 && file.st_dev == mount.st_dev)
-      return fail(Errc::kInvalid,
-                  quotedName(path) + " lies in the mount itself; unmount it and mount it again");
-  return {};
-}
-
-// Does all the steps of takeOver() that could fail.
+// The trial: reads everything that takeOver() reads from outside the saved state.
 int tryTakeOver() {
   Predecessor predecessor(STDIN_FILENO);
   client::MountOptions o;
@@ -367,8 +356,9 @@ int tryTakeOver() {
   const std::string key = nameText(predecessor.state().getProgram().getKeyFile());
   const auto rest = [&](Env& env, UringReactor&) -> Task<Result<void>> {
     CO_TRY(predecessor.restoreKey(env));
-    CO_TRY(checkOutsideMount(r.directory, {r.program, key, o.filesystem.diskCache,
-                                           r.configFile.empty() ? kDefaultConfig : r.configFile}));
+    const std::string config = r.configFile.empty() ? kDefaultConfig : r.configFile;
+    for (const std::string& path : {key, config, o.filesystem.diskCache})
+      CO_TRY(checkOutsideMount(path, r.directory));
     std::fputs(Predecessor::kPassed, stdout);
     co_return Result<void>{};
   };

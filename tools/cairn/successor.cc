@@ -6,14 +6,18 @@
 #include <spawn.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <cerrno>
 #include <cstdlib>
 #include <cstring>
+#include <filesystem>
 #include <fstream>
 
+#include "client/fuse/mount_table.h"
 #include "common/base/text.h"
 #include "common/wire/cluster_key.h"
 #include "tools/cairn/command.h"
@@ -84,6 +88,16 @@ Result<void> runTrial(const std::string& path, int program, int state) {
                   "newer one, or unmount and mount again");
 }
 
+// Another user could have replaced a directory on the way to the program.
+Result<void> checkOwner(const std::string& path, int program) {
+  struct stat next{}, running{};
+  if (::fstat(program, &next) != 0 || ::stat("/proc/self/exe", &running) != 0)
+    return fail(errnoError(errno, quotedName(path)));
+  if (next.st_uid == 0 || next.st_uid == ::geteuid() || next.st_uid == running.st_uid) return {};
+  return fail(Errc::kPermission, quotedName(path) + " belongs to another user than the program " +
+                                     "that runs; check the file, then change its owner");
+}
+
 void writeWords(const std::vector<std::string>& words, capnp::List<capnp::Data>::Builder out) {
   for (uint32_t i = 0; const std::string& word : words) out.set(i++, nameData(word));
 }
@@ -95,6 +109,16 @@ std::vector<std::string> readWords(capnp::List<capnp::Data>::Reader in) {
 }
 
 }  // namespace
+
+Result<void> checkOutsideMount(const std::string& path, const std::string& directory) {
+  struct stat st{};
+  for (std::filesystem::path at = path; ::stat(at.c_str(), &st) != 0; at = at.parent_path())
+    if (!at.has_relative_path()) return {};
+  const std::string device =
+      std::to_string(major(st.st_dev)) + ":" + std::to_string(minor(st.st_dev));
+  if (device != client::deviceOf(directory)) return {};
+  return fail(Errc::kInvalid, quotedName(path) + " lies below the mount point; move it elsewhere");
+}
 
 // ---- The old program ----
 
@@ -122,20 +146,25 @@ Task<Result<void>> Successor::check(Env& env) {
   CO_TRY(fd);
   const OwnedFd state(*fd);
   Result<void> outcome;
-  co_await offloaded(env.reactor, [&] {
-    // With a descriptor, start() executes the same file even if a package replaces it meanwhile.
-    const int program = ::open(recipe_.program.c_str(), O_PATH | O_CLOEXEC);
-    if (program < 0) {
-      outcome = fail(errnoError(errno, "the mount's program " + quotedName(recipe_.program)));
-      return;
-    }
-    program_.emplace(program);
-    outcome = runTrial(recipe_.program, program, state.fd);
-  });
+  co_await offloaded(env.reactor, [&] { outcome = openAndTry(state.fd); });
+  if (!outcome) program_.reset();
   co_return outcome;
 }
 
+Result<void> Successor::openAndTry(int state) {
+  const std::string& path = recipe_.program;
+  TRY(checkOutsideMount(path, recipe_.directory));
+  // With a descriptor, start() executes the same file even if a package replaces it meanwhile.
+  const int program = ::open(path.c_str(), O_PATH | O_CLOEXEC);
+  if (program < 0) return fail(errnoError(errno, "the mount's program " + quotedName(path)));
+  program_.emplace(program);
+  TRY(checkOwner(path, program));
+  return runTrial(path, program, state);
+}
+
 Result<void> Successor::keep(Env& env, capnp::MessageBuilder& state, int fuseFd, int exitNoteFd) {
+  env.keys->refresh(env.log);  // the file may have changed since the trial
+  if (!env.keys->whyOutdated().empty()) return fail(Errc::kInvalid, env.keys->whyOutdated());
   auto root = state.getRoot<schema::Handover>();
   describe(env, root);
   const int fuse = ::dup(fuseFd), note = exitNoteFd < 0 ? -1 : ::dup(exitNoteFd);

@@ -28,6 +28,10 @@ struct MountRecipe {
   std::vector<std::string> settings;
 };
 
+// Fails if `path` lies in the mount at `directory`, or would be created there. A successor cannot
+// use such a file, because it would wait for itself.
+Result<void> checkOutsideMount(const std::string& path, const std::string& directory);
+
 // The old program's side.
 class Successor {
  public:
@@ -46,6 +50,7 @@ class Successor {
 
  private:
   void describe(Env& env, schema::Handover::Builder out) const;
+  Result<void> openAndTry(int state);  // blocks
 
   const MountRecipe recipe_;
   std::optional<OwnedFd> program_;

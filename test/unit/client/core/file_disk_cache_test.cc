@@ -121,8 +121,10 @@ TEST_CASE("disk cache: a disk that hangs is bypassed until it answers") {
   const TimePoint start = p.c.env.reactor.now();
   CHECK(p.pass(10) == 0);
   CHECK(p.c.env.reactor.now() - start < 6s);
+  CHECK(p.cache->idle().error().code == Errc::kBusy);
   p.disk.options = {};
   p.c.world.run(60s);
+  CHECK(p.cache->idle());
   CHECK(p.pass(10) == 9);
 }
 

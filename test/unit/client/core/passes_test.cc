@@ -1,5 +1,7 @@
 #include "client/core/passes.h"
 
+#include <capnp/message.h>
+
 #include <doctest/doctest.h>
 
 #include "common/wire/message.h"
@@ -19,4 +21,16 @@ TEST_CASE("passes: old ones are forgotten unless their files are in use") {
   for (uint64_t ino = 1; ino <= kLast; ++ino) passes.learn(InodeId{ino}, ~ino);
   CHECK(sent(1) == 0);
   for (uint64_t ino : {uint64_t{2}, kOldestRecent, kLast}) CHECK(sent(ino) == ~ino);
+}
+
+TEST_CASE("passes: a successor keeps all, although it knows no file in use yet") {
+  client::Passes before([](InodeId) { return true; }), after([](InodeId) { return false; });
+  constexpr uint64_t kLast = 3 * client::Passes::kRecent;
+  for (uint64_t ino = 1; ino <= kLast; ++ino) before.learn(InodeId{ino}, ~ino);
+  capnp::MallocMessageBuilder message;
+  const auto saved = message.initRoot<schema::Handover::Session>();
+  before.save(saved);
+  after.restore(saved.asReader());
+  after.save(saved);
+  CHECK(saved.asReader().getPasses().size() == kLast);
 }
