@@ -71,6 +71,38 @@ class TreeWalk {
   // Requires: the mutex is held.
   [[nodiscard]] bool over() const { return stack_.empty() && busy_ == 0; }
 
+  static Job takeLast(std::vector<Job>& jobs) {
+    Job job = std::move(jobs.back());
+    jobs.pop_back();
+    return job;
+  }
+
+  // Requires: the mutex is held, as in takeOffered().
+  Job takeFrom(std::vector<Job>& offer) {
+    if (offer.size() == 1) std::erase(offers_, &offer);
+    return takeLast(offer);
+  }
+
+  // The directory with the most files left would end last.
+  Job takeOffered() {
+    return takeFrom(**std::ranges::max_element(offers_, {}, &std::vector<Job>::size));
+  }
+
+  void visitWithHelp(TreeEntry& directory, std::vector<Job>& files) {
+    std::ranges::reverse(files);
+    directory.unfinished_ += files.size();
+    directory.users_ += files.size();
+    std::unique_lock lock(mutex_);
+    offers_.push_back(&files);
+    changed_.notify_all();
+    while (!files.empty()) {
+      Job job = takeFrom(files);
+      lock.unlock();
+      perform(std::move(job));
+      lock.lock();
+    }
+  }
+
   void showProgress() {
     std::unique_lock lock(mutex_);
     while (!changed_.wait_for(lock, 250ms, [this] { return over(); }))
@@ -81,10 +113,9 @@ class TreeWalk {
   void work() {
     std::unique_lock lock(mutex_);
     while (true) {
-      changed_.wait(lock, [this] { return over() || !stack_.empty(); });
+      changed_.wait(lock, [this] { return over() || !stack_.empty() || !offers_.empty(); });
       if (over()) return;
-      Job job = std::move(stack_.back());
-      stack_.pop_back();
+      Job job = stack_.empty() ? takeOffered() : takeLast(stack_);
       ++busy_;
       lock.unlock();
       perform(std::move(job));
@@ -140,7 +171,10 @@ class TreeWalk {
       std::ranges::move(shared, std::back_inserter(stack_));
       changed_.notify_all();
     }
-    for (const Job& file : own) visitor_.visit(*file);
+    if (options_.idleThreadsHelp && !own.empty())
+      visitWithHelp(*directory, own);
+    else
+      for (const Job& file : own) visitor_.visit(*file);
     return 0;
   }
 
@@ -172,6 +206,8 @@ class TreeWalk {
   std::mutex mutex_;  // guards the members below
   std::condition_variable changed_;
   std::vector<Job> stack_;  // depth first, so that few directories are open at a time
+  std::vector<std::vector<Job>*>
+      offers_;  // files that busy threads have yet to visit; none is empty
   int busy_ = 0;
 };
 
@@ -181,6 +217,12 @@ void walkTrees(const std::vector<std::string>& tops, TreeVisitor& visitor, WalkO
     ::setrlimit(RLIMIT_NOFILE, &files);
   }
   TreeWalk(visitor, options).run(tops);
+}
+
+void runInThreads(size_t count, const std::function<void()>& work) {
+  std::vector<std::jthread> others;
+  for (size_t i = 1; i < count; ++i) others.emplace_back(work);
+  work();
 }
 
 }  // namespace cairn::tools

@@ -6,6 +6,7 @@
 #include <dirent.h>
 
 #include <atomic>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -58,11 +59,16 @@ class TreeVisitor {
 struct WalkOptions {
   bool crossMounts = false;    // as in TreeEntry::open()
   bool filesTogether = false;  // one thread visits all files of a directory
+  // With `filesTogether`: a thread that finds no directory to enter helps with the files of another.
+  bool idleThreadsHelp = false;
   // Set if leave() uses TreeEntry::at(). Each thread then needs a descriptor for each level.
   bool keepsParentsOpen = false;
 };
 
 // Returns when all trees are done. Raises the process's limit of open files.
 void walkTrees(const std::vector<std::string>& tops, TreeVisitor& visitor, WalkOptions options);
+
+// Calls `work` in `count` threads, for a visitor that divides one entry. Returns when all are done.
+void runInThreads(size_t count, const std::function<void()>& work);
 
 }  // namespace cairn::tools
