@@ -8,6 +8,22 @@ namespace cairn::tools::bulk {
 
 namespace {
 
+void addCpCommand(CLI::App& app, int& exitCode) {
+  auto o = std::make_shared<CopyOptions>();
+  auto* c =
+      app.add_subcommand("cp", "Copy a tree into, out of or within Cairn, many files at once");
+  c->add_option("SOURCE", o->source, "A directory or a file, on any filesystem")->required();
+  c->add_option("TARGET", o->target, "The path of the copy itself, whether it exists or not")
+      ->required();
+  c->add_option("--exclude", o->excluded, "Leave out the entries that match; may be repeated")
+      ->type_name("PATTERN")
+      ->allow_extra_args(false);
+  c->add_flag("-n,--dry-run", o->dryRun, "List what would be copied, and change nothing");
+  c->add_flag("--verify", o->verify, "Compare the contents of all files, new and unchanged");
+  c->add_flag("--json", o->json, "Print JSON");
+  c->callback([o, &exitCode] { exitCode = copyTree(*o); });
+}
+
 void addDuCommand(CLI::App& app, int& exitCode) {
   auto o = std::make_shared<UsageOptions>();
   auto* c = app.add_subcommand("du", "Show the size of trees and their largest subdirectories");
@@ -32,6 +48,7 @@ void addRmCommand(CLI::App& app, int& exitCode) {
 }  // namespace
 
 void addCommands(CLI::App& app, int& exitCode) {
+  addCpCommand(app, exitCode);
   addDuCommand(app, exitCode);
   addRmCommand(app, exitCode);
 }

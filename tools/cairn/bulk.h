@@ -1,4 +1,4 @@
-// `cairn du` and `cairn rm`.
+// `cairn cp`, `cairn du` and `cairn rm`.
 #pragma once
 
 namespace CLI {
@@ -7,7 +7,7 @@ class App;
 
 namespace cairn::tools::bulk {
 
-// Adds both subcommands to `app`. When one of them runs, it sets `exitCode`.
+// Adds the subcommands to `app`. When one of them runs, it sets `exitCode`.
 void addCommands(CLI::App& app, int& exitCode);
 
 }  // namespace cairn::tools::bulk

@@ -21,6 +21,14 @@ struct RemovalOptions {
 };
 int removeTrees(const RemovalOptions& options);
 
+struct CopyOptions {
+  std::string source, target;
+  std::vector<std::string> excluded;  // patterns
+  bool dryRun = false, verify = false, json = false;
+};
+// Either side may be on any filesystem.
+int copyTree(const CopyOptions& options);
+
 struct WarmingOptions {
   std::vector<std::string> paths;
   std::string from;  // a file with more paths, one a line; "-" is standard input

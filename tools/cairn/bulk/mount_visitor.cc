@@ -1,6 +1,7 @@
 #include "tools/cairn/bulk/mount_visitor.h"
 
 #include <cstdio>
+#include <set>
 
 #include "client/fuse/mount_table.h"
 #include "common/base/text.h"
@@ -18,14 +19,19 @@ void warn(const std::string& text) {
                text.c_str());
 }
 
-MountVisitor::MountVisitor() {
-  for (const client::MountLine& m : client::mountTable())
-    if (m.isCairn()) cairnMounts_.insert(m.id);
+bool isOnCairn(const Status& status) {
+  static const std::set<std::string> ids = [] {
+    std::set<std::string> found;
+    for (const client::MountLine& m : client::mountTable())
+      if (m.isCairn()) found.insert(m.id);
+    return found;
+  }();
+  return ids.contains(std::to_string(status.stx_mnt_id));
 }
 
 bool MountVisitor::accept(TreeEntry& top, const Status& status) {
   top.type = IFTODT(status.stx_mode);
-  if (cairnMounts_.contains(std::to_string(status.stx_mnt_id))) return true;
+  if (isOnCairn(status)) return true;
   report(quotedName(top.name) + " is not on a mounted Cairn filesystem");
   return false;
 }

@@ -4,8 +4,6 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
-#include <set>
-
 #include "common/base/result.h"
 #include "tools/cairn/tree_walk.h"
 
@@ -18,6 +16,8 @@ int statusOf(const TreeEntry& entry, Status& status);
 inline bool isMountPoint(const Status& status) {
   return (status.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
 }
+// Uses the mounts that existed at the first call.
+bool isOnCairn(const Status& status);
 
 // Prints a line on standard error, in place of the line of progress.
 void warn(const std::string& text);
@@ -27,8 +27,6 @@ class MountVisitor : public TreeVisitor {
   [[nodiscard]] int exitCode() const { return failed_ ? 1 : 0; }
 
  protected:
-  MountVisitor();
-
   // Sets `top.type`. Reports an error and returns false if the top is not on a Cairn mount.
   bool accept(TreeEntry& top, const Status& status);
   // These print an error, and make the exit code 1.
@@ -36,7 +34,6 @@ class MountVisitor : public TreeVisitor {
   void report(const TreeEntry& entry, int error);
 
  private:
-  std::set<std::string> cairnMounts_;  // their ids
   std::atomic<bool> failed_ = false;
 };
 

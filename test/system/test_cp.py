@@ -1,0 +1,224 @@
+#!/usr/bin/env python3
+"""`cairn cp` keeps what `cp -a` keeps, copies only what differs, and never leaves a partial file. rsync is the judge."""
+import contextlib
+import json
+import os
+import shutil
+import signal
+import subprocess
+import tempfile
+from collections.abc import Iterator
+from typing import Any
+
+from harness import CAIRN, SHORT_LEASE, Cluster, check, eventually, fingerprint, need, same, say, sh, skip, write
+from view_tools import read
+
+MIB = 1 << 20
+USER = 5001
+
+
+def cp(*words: str, code: int = 0, user: int = 0) -> dict[str, Any]:
+    """The command's JSON, and its messages as "told"."""
+    done = subprocess.run([f"{public}/cairn", "cp", "--json", *words], cwd=public, user=user, group=user, extra_groups=(),
+                          capture_output=True, text=True, timeout=120, check=False)
+    check(done.returncode == code, f"{words}: exit {done.returncode}, {done.stderr}")
+    return dict(json.loads(done.stdout or "{}"), told=done.stderr)
+
+
+def here(command: str) -> str:
+    return str(sh(command, cwd=public))
+
+
+def equal(source: str, target: str) -> None:
+    differences = here(f"rsync -aHAXni --checksum --delete --modify-window=-1 {source}/ {target}")
+    check(not differences, f"rsync finds differences between {source} and {target}: {differences}")
+
+
+def names(path: str) -> list[str]:
+    return sorted(here(f"find {path} -mindepth 1 -printf '%P\\n'").split())
+
+
+def written_by(pid: int) -> int:
+    with open(f"/proc/{pid}/io", encoding="ascii") as f:
+        return int(dict(map(str.split, f))["wchar:"])
+
+
+@contextlib.contextmanager
+def mounted(name: str, *command: str) -> Iterator[str]:
+    point = f"{public}/{name}"
+    os.makedirs(point, exist_ok=True)
+    sh([*command, point])
+    try:
+        yield point
+    finally:
+        sh(["umount", point])
+
+
+def cairn_mount(name: str, *options: str) -> contextlib.AbstractContextManager[str]:
+    return mounted(name, CAIRN, "mount", "--log", f"{c.root}/{name}.log", *options, c.status()["mds"][0]["addr"])
+
+
+def keeps_everything() -> None:
+    here(f"""mkdir -p src/a/b src/fixed src/empty && cd src && echo one > a/one && ln a/one a/b/two && ln a/one three &&
+         : > a/nothing && echo x > $(printf 'odd\\377') && echo x > $(printf %0255d 0) && echo r > fixed/f &&
+         head -c 3000001 /dev/urandom > a/medium && truncate -s 200M holes && ln -s nowhere sym && ln sym a/sym &&
+         for at in 1 63 130; do head -c 2M /dev/urandom | dd of=holes bs=1M seek=$at conv=notrunc status=none; done &&
+         mkfifo pipe && mknod null c 1 3 && echo id > setid && chown -h {USER}:7 setid sym pipe a/b && chmod 6755 setid &&
+         setfattr -n security.capability -v 0sAQAAAgAgAAAAAAAAAAAAAAAAAAA= setid && setfattr -n user.k -v v a a/one &&
+         setfattr -h -n trusted.k -v v sym && setfacl -m u:{USER}:rw a/medium pipe && setfacl -dm g:7:rx a &&
+         chmod 444 fixed/f && chmod 555 fixed && chmod 3777 empty && touch -d '1969-01-02 03:04:05.123456789' a/one a/b""")
+    here(f"mkdir m/in && setfacl -dm u:{USER}:rwx m/in")  # the copy must not inherit this
+    entries = int(here("find src -printf . | wc -c"))
+    check(cp("--dry-run", "src", "m/in/t")["copied"] == entries and not names("m/in"), "a dry run changes nothing")
+    for source, target in (("src", "m/in/t"), ("m/in/t/", "back/")):
+        done = cp("--verify", source, target)
+        check(done["copied"] == entries and done["verified_bytes"] == done["copied_bytes"] < 10 * MIB, f"{done}")
+        check(os.stat(f"{public}/{target}/holes").st_blocks * 512 < 8 * MIB, "holes stay holes")
+    same(fingerprint(f"{public}/src"), fingerprint(f"{c.mount}/in/t"), "through another mount")
+    equal("src", "back")
+    check(cp("src/", "m/in/t")["unchanged"] == entries, "a second run finds nothing to do")
+
+
+def copies_what_differs() -> None:
+    here("cd src && echo more >> a/one && chmod 600 a/medium && setfattr -x user.k a && ln -sfn elsewhere sym && echo n > new")
+    changes = {(d["action"], d["path"].removeprefix("m/in/t")) for d in cp("-n", "src", "m/in/t")["changes"]}
+    check(changes == {("copy", p) for p in ("/a/one", "/a/b/two", "/three", "/sym", "/new")} |
+          {("update", p) for p in ("", "/a", "/a/medium")}, f"{changes}")
+    with open(f"{public}/m/in/t/a/one", "rb") as reader:
+        done = cp("src", "m/in/t")
+        check(reader.read() == b"one\n", "a reader keeps the old contents")
+    check((done["copied"], done["updated"], done["copied_bytes"]) == (5, 3, 11), f"{done}")
+    here("printf x | dd of=m/in/t/holes bs=1M seek=100 conv=notrunc status=none && touch -r src/holes m/in/t/holes")
+    check(cp("src", "m/in/t")["copied"] == 0, "size and mtime decide")
+    done = cp("--verify", "src", "m/in/t")
+    check(done["copied"] == done["mismatches"] == 1 and "t/holes" in done["told"], f"data in place of a hole: {done}")
+    equal("src", "m/in/t")
+
+    here("mkdir -p ex/build ex/in/build ex/in/tmp && touch ex/a ex/c ex/x.o ex/in/y.o ex/tmp ex/build/f")
+    cp("--exclude", "*.o", "--exclude", "[ab]", "--exclude", "/build", "--exclude", "tmp/", "ex", "m/ex")
+    here("rm ex/c")
+    cp("--exclude", "*", "ex", "m/ex")
+    check(names("m/ex") == ["c", "in", "in/build", "tmp"], f"patterns, and nothing is deleted: {names('m/ex')}")
+
+
+def shares_blocks() -> None:
+    here("mkdir m/big && head -c 12M /dev/urandom > m/big/f && mkdir m/big/.snap/s && rm m/big/f")
+    with cairn_mount("narrow", "-o", "write_limit=64KiB"):  # writing the data would take longer than cp() waits
+        cp("narrow/big/.snap/s", "narrow/big")
+    equal("m/big/.snap/s", "m/big")
+
+
+def refuses() -> None:
+    here(f"""mkdir -p m/r/in/in m/r/t local/.snap/x && touch m/r/f && ln -s r/t m/link && ln -s r m/theirs &&
+         chown -h {USER} m/theirs && {CAIRN} view create kv m/r/kv""")
+    before = names("m/r")
+    for source, target, text in [
+            ("m/r", "m/r/in/new", "inside the source"), ("m/r", "m/link/new", "inside the source"),
+            ("m/r", f"{c.mount}/r/in/new", "inside the source"), ("m/r", "m/r/", "source itself"),
+            ("m/r/in", "m/r", "source itself"), ("ex", "m/link", "symbolic link"), ("ex", "m/link/", "symbolic link"),
+            ("ex", "m/theirs/new", "link of another user"), ("m/r/f", "m/r/t", "m/r/t/f"), ("ex", "m/r/f", "another kind"),
+            ("missing", "m/r/new", "No such"), ("ex", "m/r/no/new", "No such"), ("ex", "", "empty"),
+            ("ex", "m/r/.snap/new", "read-only"), ("ex", "m/r/kv/new", "view"), ("m/r/kv", "m/r/new", "is a view"),
+            ("local", "m/r/t", "--exclude .snap")]:
+        told = cp(source, target, code=1)["told"]
+        check(text in told, f"{source} to {target}: {told}")
+    check(names("m/r") == before and not names("m/r/.snap") and not names("m/r/t/.snap"), "nothing was made")
+    with mounted("local/bound", "mount", "--bind", f"{public}/m/r/t"):
+        check("target itself" in cp("--exclude", ".snap", "local", "m/r/t", code=1)["told"], "a mount in the source")
+
+
+def stays_in_the_target() -> None:
+    here(f"""mkdir -p s/dir m/outside m/t/blocked && echo new | tee s/file s/dir/f s/blocked s/linked s/setid &&
+         echo old > m/outside/f && ln -s ../outside/f m/t/file && ln -s ../outside m/t/dir && chmod 4755 s/setid &&
+         cp -p s/linked m/outside && ln m/outside/linked m/t && chown {USER} s/linked &&
+         echo odd > m/t/setid && touch -r s/setid m/t/setid""")
+    before = fingerprint(f"{public}/m/outside")[0]
+    before["linked"][6] = 1  # its number of names
+    done = cp("s", "m/t", code=1)
+    check(done["errors"] == 2 and "m/t/dir is in the way" in done["told"] and "m/t/blocked is" in done["told"], f"{done}")
+    check(fingerprint(f"{public}/m/outside")[0] == before, "nothing outside has changed")
+    check(here("cat m/t/file m/t/setid") == "new\nnew\n", "a link is replaced, and so is a file that would get privileges")
+
+
+def as_a_user() -> None:
+    here(f"""mkdir -p u/fixed u/closed m/u && cd u && echo a | tee fixed/a secret setid && setfattr -n user.k -v v fixed/a &&
+         chmod 444 fixed/a && chmod 555 fixed && chmod 700 secret closed && chmod 6755 setid && chown {USER} ../m/u""")
+    done = cp("u", "m/u", user=USER, code=1)
+    check(sorted(line.split(": ")[1] for line in done["told"].splitlines()) == ["u/closed", "u/secret"], f"{done}")
+    check(here("stat -c '%u %a' m/u/setid") == f"{USER} 755\n", "set-id bits go with the owner")
+    here("rm -r u/secret u/closed && echo b > u/fixed/b && setfattr -n user.k -v w u/fixed/a")
+    cp("u", "m/u", user=USER)
+    check(here("cat m/u/fixed/b; stat -c %a m/u/fixed m/u/fixed/a; getfattr --only-values -n user.k m/u/fixed/a") ==
+          "b\n555\n444\nw", "read-only copies are brought up to date")
+    done = cp("u", "m/u", user=USER)
+    check(done["copied"] == done["updated"] == 0, f"other owners are no difference: {done}")
+
+
+@contextlib.contextmanager
+def under_way(source: str, target: str) -> Iterator[subprocess.Popen[str]]:
+    """A copy from the mount `slow` that has written a part of a file. The limit holds it there until the block ends."""
+    with cairn_mount("slow", "-o", "read_limit=2MiB") as slow, \
+            subprocess.Popen([CAIRN, "cp", f"{slow}/{source}", target], cwd=public, text=True, stdout=subprocess.DEVNULL,
+                             stderr=subprocess.PIPE) as process:
+        eventually(lambda: written_by(process.pid) >= MIB, "the copy begins", 60)
+        process.send_signal(signal.SIGSTOP)
+        try:
+            yield process
+        finally:
+            process.send_signal(signal.SIGCONT)
+
+
+def is_interrupted() -> None:
+    here("mkdir m/k m/kt && echo old > m/kt/replaced && head -c 32M /dev/urandom | tee m/k/new > m/k/replaced")
+    with under_way("k", "m/kt") as process:
+        process.kill()
+    check(names("m/kt") == ["replaced"] and read(f"{public}/m/kt/replaced") == b"old\n", "a killed run leaves no trace")
+    with under_way("k/replaced", "m/kt/replaced") as process:
+        here("printf x | dd of=m/k/replaced conv=notrunc status=none")
+        c.cairn("limit", f"{public}/slow", "--read", "0")
+        process.send_signal(signal.SIGCONT)
+        told = process.communicate()[1]
+        check(process.returncode == 1 and "changed while it was read" in told, f"a changing source: {told}")
+    check(read(f"{public}/m/kt/replaced") == b"old\n", "the old file stays")
+    cp("m/k", "m/kt")
+    equal("m/k", "m/kt")
+
+
+def runs_out_of_room() -> None:
+    here("mkdir full m/quota && echo small > full/small && head -c 8M /dev/urandom | tee full/new > full/replaced")
+    c.cairn("quota", "set", f"{public}/m/quota", "--size", "4MiB")
+    with mounted("tiny", "mount", "-t", "tmpfs", "-o", "size=4M", "none"):
+        for target, text in (("m/quota", "quota exceeded"), ("tiny", "No space")):
+            write(f"{public}/{target}/replaced", b"old")
+            cp("full/small", f"{target}/small")
+            told = cp("full", target, code=1)["told"]
+            check(told.count(text) == told.count("make room") == 2, told)
+            check(names(target) == ["replaced", "small"] and read(f"{public}/{target}/replaced") == b"old", "no partial file")
+
+
+def is_durable() -> None:
+    here("mkdir doomed small && for i in 1 2 3 4; do head -c 256K /dev/urandom > small/$i; done")
+    # The limit keeps the data in the mount's memory for a second.
+    with subprocess.Popen([CAIRN, "mount", "-f", "-o", "write_limit=1MiB", c.status()["mds"][0]["addr"], "doomed"], cwd=public,
+                          stderr=subprocess.DEVNULL) as mount:
+        try:
+            eventually(lambda: os.path.ismount(f"{public}/doomed"), "the mount starts")
+            cp("small", "doomed/small")
+        finally:
+            mount.kill()
+            here("umount -l doomed")
+    equal("small", "m/small")
+
+
+if os.geteuid() != 0:
+    skip("acting as another user needs root")
+need("rsync", "setfacl", "setfattr")
+# Other users may be unable to reach the build directory.
+with Cluster("cp", osds=1, replicas=1, osd_size="512MiB", settings=SHORT_LEASE) as c, tempfile.TemporaryDirectory() as public:
+    os.chmod(public, 0o755)
+    shutil.copy(CAIRN, public)
+    with cairn_mount("m"):
+        for part in (keeps_everything, copies_what_differs, shares_blocks, refuses, stays_in_the_target, as_a_user,
+                     is_interrupted, runs_out_of_room, is_durable):
+            say(part.__name__.replace("_", " "))
+            part()

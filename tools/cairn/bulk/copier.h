@@ -1,0 +1,93 @@
+// The visitor of `cairn cp`: makes each entry of the target equal to the one in the source.
+//
+// Invariants:
+//   - Below the target, each call names one entry of an open directory, or an open inode.
+//   - The data of an existing file is never changed. A new file replaces it when that is durable.
+//   - A new directory is private to this user until its entries are there.
+#pragma once
+
+#include <mutex>
+#include <set>
+
+#include "tools/cairn/bulk/commands.h"
+#include "tools/cairn/bulk/copy_ends.h"
+#include "tools/cairn/bulk/new_file.h"
+
+namespace cairn::tools::bulk {
+
+struct CopyCounts {
+  std::atomic<uint64_t> copied = 0, updated = 0, unchanged = 0;  // entries of all kinds
+  std::atomic<uint64_t> excluded = 0, errors = 0, mismatches = 0;
+  std::atomic<uint64_t> copiedBytes = 0, verifiedBytes = 0;
+};
+
+class Copier : public TreeVisitor {
+ public:
+  // In a dry run, gets "copy" or "update" and the target's path. The calls do not overlap.
+  using ChangeSink = std::function<void(const char* action, const std::string& path)>;
+
+  Copier(const CopyOptions& options, const CopyEnds& ends, ChangeSink onChange);
+
+  bool begin(TreeEntry& top) override;
+  bool listed(TreeEntry& entry) override;
+  void visit(TreeEntry& file) override;
+  bool enter(TreeEntry& directory) override;
+  void leave(TreeEntry& directory, int error) override;
+  [[nodiscard]] std::string progress() const override;
+
+  // Call after the walk. Makes all filesystems of the target durable.
+  void sync();
+
+  CopyCounts counts;
+
+ private:
+  enum class Outcome { kCopied, kUpdated, kUnchanged };
+
+  struct Directory {
+    explicit Directory(int opened) : source(opened) {}
+    Node source;
+    std::optional<Node> copy;  // none in a dry run, if it does not exist
+    Outcome outcome = Outcome::kCopied;
+  };
+
+  // The names of one inode of the source.
+  struct LinkGroup {
+    std::mutex mutex;  // held while one name is copied; taken before `mutex_`
+    std::string path;  // of the first copy, from `ends_.parent`; empty if there is none yet
+    std::pair<dev_t, uint64_t> copy;
+  };
+
+  [[nodiscard]] std::string below(const TreeEntry& entry) const;
+  [[nodiscard]] std::string targetPath(const TreeEntry& entry) const;
+  Directory& directoryOf(const TreeEntry& entry);
+  // Opens the entry's present counterpart in the target into `old`, if there is one.
+  Result<Place> findPlace(const TreeEntry& entry, std::optional<Node>& old);
+  Result<void> readXattrsOf(const TreeEntry& entry, Node& source);
+  Result<void> noteFilesystem(const Node& directory);
+
+  Result<void> openDirectory(const TreeEntry& entry, Directory& directory);
+  Result<Outcome> copyName(const TreeEntry& entry);
+  Result<Outcome> linkToFirst(const LinkGroup& group, const Place& place, const Node* old);
+  Result<Outcome> copyInode(const TreeEntry& entry, Node& source, const Place& place, Node* old);
+  Result<bool> hasContentOf(const TreeEntry& entry, const Node& old, const Node& source);
+  Result<void> copyFile(const TreeEntry& entry, const Node& found, const Place& place);
+  Result<void> copySpecial(const TreeEntry& entry, const Node& source, const Place& place);
+
+  void count(const TreeEntry& entry, Outcome outcome);
+  // Reports the error, if there is one. Returns true if there is none.
+  bool passed(const TreeEntry& entry, const Result<void>& result);
+
+  const CopyOptions& options_;
+  const CopyEnds& ends_;
+  const ChangeSink onChange_;
+  std::optional<Node> target_;  // set before any entry below the top is listed
+
+  std::mutex mutex_;                                                    // guards the members below
+  std::map<const TreeEntry*, std::unique_ptr<Directory>> directories_;  // from enter() to leave()
+  // The key has the mtime, because a new file can get the inode number of a removed one.
+  std::map<std::tuple<std::pair<dev_t, uint64_t>, int64_t, uint32_t>, LinkGroup> links_;
+  std::map<dev_t, std::unique_ptr<Node>> filesystems_;  // an open directory of each
+  std::set<std::string> foreignXattrs_;                 // those that a warning has named
+};
+
+}  // namespace cairn::tools::bulk

@@ -1,0 +1,64 @@
+// `cairn cp`: runs the walk, and prints its result.
+#include <cstdio>
+
+#include "common/config/config.h"
+#include "tools/cairn/bulk/copier.h"
+#include "tools/cairn/command.h"
+#include "tools/cairn/output.h"
+
+namespace cairn::tools::bulk {
+
+namespace {
+
+nlohmann::json copyAsJson(const CopyCounts& c, double seconds) {
+  return {{"copied", c.copied.load()},
+          {"updated", c.updated.load()},
+          {"unchanged", c.unchanged.load()},
+          {"excluded", c.excluded.load()},
+          {"errors", c.errors.load()},
+          {"mismatches", c.mismatches.load()},
+          {"copied_bytes", c.copiedBytes.load()},
+          {"verified_bytes", c.verifiedBytes.load()},
+          {"seconds", seconds}};
+}
+
+void printCopy(const CopyOptions& options, const CopyCounts& c, double seconds) {
+  std::string text = options.dryRun ? "dry run: " : "";
+  text += std::to_string(c.copied) + " copied (" + formatBytes(c.copiedBytes) + "), " +
+          std::to_string(c.updated) + " updated, " + std::to_string(c.unchanged) + " unchanged";
+  if (c.excluded != 0) text += ", " + std::to_string(c.excluded) + " excluded";
+  if (options.verify) text += ", " + formatBytes(c.verifiedBytes) + " verified";
+  if (c.errors != 0)
+    text += ", " + std::to_string(c.errors) + (c.errors == 1 ? " error" : " errors");
+  std::printf("%s in %.1f s\n", text.c_str(), seconds);
+}
+
+}  // namespace
+
+int copyTree(const CopyOptions& options) {
+  const auto start = std::chrono::steady_clock::now();
+  const auto ends = findEnds(options.source, options.target);
+  if (!ends) return exitCodeOf(fail(ends.error()));
+  ::umask(0);
+  auto changes = nlohmann::json::array();
+  Copier copier(options, *ends, [&](const char* action, const std::string& path) {
+    if (options.json) return setName(changes.emplace_back() = {{"action", action}}, "path", path);
+    if (::isatty(STDOUT_FILENO) == 1) std::fputs("\r\x1b[K", stdout);  // the line of progress
+    std::printf("%-6s %s\n", action, shownName(path).c_str());
+  });
+  // Linux locks a directory for each new name, so the threads gain most in different directories.
+  walkTrees({ends->source}, copier,
+            {.crossMounts = true, .filesTogether = true, .idleThreadsHelp = true});
+  copier.sync();
+  const std::chrono::duration<double> took = std::chrono::steady_clock::now() - start;
+  if (options.json) {
+    nlohmann::json j = copyAsJson(copier.counts, took.count());
+    if (options.dryRun) j["changes"] = std::move(changes);
+    printJson(j);
+  } else {
+    printCopy(options, copier.counts, took.count());
+  }
+  return copier.counts.errors == 0 ? 0 : 1;
+}
+
+}  // namespace cairn::tools::bulk

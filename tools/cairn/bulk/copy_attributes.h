@@ -1,0 +1,20 @@
+// Gives a copy the owner, mode, times and extended attributes (with ACLs) of its source, as far as
+// this user may. Both nodes must have read their status and their xattrs.
+#pragma once
+
+#include "tools/cairn/bulk/node.h"
+
+namespace cairn::tools::bulk {
+
+// True if setAttributes() has nothing to change. The time of last access does not count.
+bool hasAttributesOf(const Node& copy, const Node& source);
+// Continues after an error, and returns the first one. Call it after the last write.
+Result<void> setAttributes(const Node& copy, const Node& source);
+
+// True if the node has set-id bits or capabilities.
+bool grantsPrivileges(const Node& node);
+// True for an attribute that only its own kind of filesystem knows, such as system.nfs4_acl. It is
+// not copied.
+bool isForeignXattr(std::string_view name);
+
+}  // namespace cairn::tools::bulk

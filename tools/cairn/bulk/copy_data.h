@@ -1,0 +1,20 @@
+// Copies and compares the contents of regular files. Holes are skipped, and several threads work on
+// the parts of a large file. Any number of threads may call these functions at once.
+#pragma once
+
+#include "tools/cairn/bulk/node.h"
+
+namespace cairn::tools::bulk {
+
+// Requires: `source` is open for reading, and `copy` is empty and open for writing. Adds to `bytes`
+// as it goes. Nothing is durable when it returns.
+Result<void> copyData(const Node& source, const Node& copy, std::atomic<uint64_t>& bytes);
+
+// Requires: both files have the size in `source.status`. Reads the copy with direct I/O if its
+// filesystem allows that.
+Result<bool> sameData(const Node& source, const Node& copy, std::atomic<uint64_t>& bytes);
+
+// Fails if the file has changed since its status was read.
+Result<void> checkUnchanged(const Node& source);
+
+}  // namespace cairn::tools::bulk
