@@ -2,10 +2,14 @@
 """`cairn du` and `cairn rm -r` against du(1) and rm(1), in turn, each through a new mount. "library" is a removal that
 bypasses the kernel: libcairn with 64 requests in flight, and with the names known in advance.
 
-usage: test/bench/bulk.py BUILD-DIR [ROUNDS [TREE]]
+With `cp`: `cairn cp` against cp(1), rsync and rclone, from TREE into a new mount until the copy is durable, and then once
+more with nothing to copy. rclone keeps no owners, modes, links or extended attributes.
+
+usage: test/bench/bulk.py BUILD-DIR [ROUNDS [TREE [cp]]]
 """
 import ctypes
 import os
+import shutil
 import statistics
 import sys
 import time
@@ -19,6 +23,8 @@ ROUNDS = int(sys.argv[2]) if len(sys.argv) > 2 else 5
 TREE = sys.argv[3] if len(sys.argv) > 3 else "/usr/include"
 RIVALS = [{"du -s": ["du", "-s"], "cairn du": [CAIRN, "du"]},
           {"rm -rf": ["rm", "-rf"], "cairn rm": [CAIRN, "rm", "-rf"], "library": []}]
+COPIERS = {"cp -a": ["cp", "-aTu"], "rsync": ["rsync", "-aHAX"], "rclone": ["rclone", "copy", "--transfers", "16"],
+           "cairn cp": [CAIRN, "cp"]}
 
 
 def mount() -> None:
@@ -50,19 +56,47 @@ def through_library(copy: int) -> float:
     return took
 
 
-with Cluster("bench_bulk", replicas=2, mounted=False) as c:
+def await_freeing() -> None:
+    eventually(lambda: "being freed" not in c.admin("status"), "the chunks of the previous step are freed", 120)
+
+
+def removal_round(turn: int) -> dict[str, float]:
+    mount()
+    sh(f"seq 0 2 | xargs -P 3 -n 1 cp -r {TREE}", cwd=c.mount)
+    sh(["umount", c.mount])
+    times = {}
+    for rivals in RIVALS:
+        for copy, name in enumerate(sorted(rivals, reverse=turn % 2 == 0)):
+            await_freeing()
+            times[name] = through_mount(rivals[name], copy) if rivals[name] else through_library(copy)
+    return times
+
+
+def copy_round(turn: int) -> dict[str, float]:
+    times = {}
+    for name in sorted(RIVALS[0], reverse=turn % 2 == 0):
+        await_freeing()
+        for label in (name, f"{name} again"):
+            times[label] = through_mount(["sh", "-c", f'"$@" && {CAIRN} sync {c.mount}', "-", *COPIERS[name], f"{TREE}/"], 0)
+        mount()
+        if name == "cairn cp":
+            differences = sh(["rsync", "-aHAXni", "--checksum", "--delete", f"{TREE}/", f"{c.mount}/0"])
+            check(not differences, f"rsync finds differences: {differences}")
+        c.cairn("rm", "-rf", f"{c.mount}/0")
+        sh(["umount", c.mount])
+    return times
+
+
+one_round = removal_round
+if sys.argv[4:] == ["cp"]:
+    one_round = copy_round
+    RIVALS = [{name + again: command for name, command in COPIERS.items() if shutil.which(command[0])} for again in ("", " again")]
+with Cluster("bench_bulk", replicas=2, osd_size="2GiB", mounted=False) as c:
     mds = c.status()["mds"][0]["addr"]
     os.makedirs(c.mount, exist_ok=True)
     rounds = []
     for turn in range(ROUNDS):
-        mount()
-        sh(f"seq 0 2 | xargs -P 3 -n 1 cp -r {TREE}", cwd=c.mount)
-        sh(["umount", c.mount])
-        times = {}
-        for rivals in RIVALS:
-            for copy, name in enumerate(sorted(rivals, reverse=turn % 2 == 0)):
-                eventually(lambda: "being freed" not in c.admin("status"), "the chunks of the previous step are freed", 120)
-                times[name] = through_mount(rivals[name], copy) if rivals[name] else through_library(copy)
+        times = one_round(turn)
         print(", ".join(f"{name} {seconds:.2f}" for name, seconds in times.items()), f"(load {os.getloadavg()[0]:.1f})", flush=True)
         rounds.append(times)
     for rivals in RIVALS:
