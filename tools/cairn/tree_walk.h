@@ -59,7 +59,7 @@ class TreeVisitor {
 struct WalkOptions {
   bool crossMounts = false;    // as in TreeEntry::open()
   bool filesTogether = false;  // one thread visits all files of a directory
-  // With `filesTogether`: a thread that finds no directory to enter helps with the files of another.
+  // With `filesTogether`: a thread that finds no directory to enter helps other threads.
   bool idleThreadsHelp = false;
   // Set if leave() uses TreeEntry::at(). Each thread then needs a descriptor for each level.
   bool keepsParentsOpen = false;

@@ -1,5 +1,6 @@
 #include "tools/cairn/bulk/copy_data.h"
 
+#include <algorithm>
 #include <cstring>
 #include <mutex>
 #include <semaphore>
