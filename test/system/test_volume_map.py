@@ -10,6 +10,7 @@ import signal
 import socket
 import subprocess
 import threading
+import time
 
 from harness import BUILD, CAIRN, SHORT_LEASE, Cluster, check, eventually, fingerprint, same, say, sh, skip, write
 
@@ -57,6 +58,22 @@ def directly(call, device, data=bytes(4096)):
         return error.errno
     finally:
         os.close(fd)
+
+
+def unmap_under_writer(device, data):
+    """A program writes to the device's cache after unmap's first flush, and ends while unmap waits for it."""
+    with open(device, "r+b", buffering=0) as f:
+        writes = about(device, "stat").split()[4]
+        os.pwrite(f.fileno(), bytes(len(data)), len(data))
+        unmap = subprocess.Popen([CAIRN, "volume", "unmap", device], text=True, stderr=subprocess.PIPE)
+        while unmap.poll() is None and about(device, "stat").split()[4] == writes:
+            time.sleep(0.005)
+        f.write(data)
+    message = unmap.communicate(timeout=60)[1]
+    if "in use" in message:  # a slow machine has missed the second that unmap waits
+        sh([CAIRN, "volume", "unmap", device])
+    else:
+        check(unmap.returncode == 0, message)
 
 
 with Cluster("volume_map", osds=3, replicas=2, settings=SHORT_LEASE) as c, contextlib.ExitStack() as cleanup:
@@ -124,6 +141,11 @@ with Cluster("volume_map", osds=3, replicas=2, settings=SHORT_LEASE) as c, conte
     told = refused(f"{BUILD}/tools/nbd/cairn-nbd", "--config", f"{c.data}/nbd/db.conf", code=3)
     check("has mapped the volume" in told, f"the export does not restart by itself: {told}")
     c.admin("volume", "unexport", "db")
+
+    say("unmap stores the writes of a program that ends while it waits")
+    unmap_under_writer(mapped("db"), b"0" * 4096)
+    with open(f"{directory}/db", "rb") as volume:
+        check(volume.read(4096) == b"0" * 4096, "the volume has the write")
 
     say("several hosts map it read-only")
     readers = [mapped("db", "--read-only"), mapped("db", "--read-only", target=there)]
@@ -216,5 +238,5 @@ with Cluster("volume_map", osds=3, replicas=2, settings=SHORT_LEASE) as c, conte
 
     say("a mapping is removed after its mount has died")
     c.kill("mount")
-    c.admin("volume", "unmap", "db")
+    check("flush failed" in refused(CAIRN, "volume", "unmap", "db", *here), "the failed flush is reported")
     check(not about(device, "loop/backing_file").startswith(os.path.realpath(c.root) + "/"), "the device has let go of the file")

@@ -5,6 +5,7 @@
 #include <sys/ioctl.h>
 
 #include <algorithm>
+#include <chrono>
 #include <filesystem>
 #include <fstream>
 #include <sstream>
@@ -33,20 +34,23 @@ Error inUse(const std::string& device) {
                                 device + "; fuser -v " + device + "*), then run this again"};
 }
 
-// While another process has the device open, LOOP_CLR_FD only sets LO_FLAGS_AUTOCLEAR. udev opens
-// a device for a moment after each change, so this waits a little.
-Result<void> clearNow(int fd, const std::string& device) {
-  constexpr Duration kPatience = 1s, kInterval = 20ms;
-  for (Duration waited = 0s; waited < kPatience; waited += kInterval) {
-    if (::ioctl(fd, LOOP_CLR_FD) != 0)
-      return errno == ENXIO ? Result<void>() : fail(loopError(errno, device));
-    if (waited != 0s) std::this_thread::sleep_for(kInterval);
-  }
+// The text of /sys/block/loopN/NAME; empty if there is none.
+std::string loopAttribute(const std::filesystem::path& device, const char* name) {
+  std::ostringstream text;
+  text << std::ifstream("/sys/block" / device.filename() / name).rdbuf();
+  std::string value = text.str();
+  if (value.ends_with('\n')) value.pop_back();
+  return value;
+}
+
+// Does not use LOOP_GET_STATUS64, which fails if the file's mount has died.
+Result<void> setAutoclear(int fd, const std::string& device, bool on) {
   loop_info64 info{};
-  if (::ioctl(fd, LOOP_GET_STATUS64, &info) != 0 && errno == ENXIO) return {};
-  info.lo_flags &= ~uint32_t{LO_FLAGS_AUTOCLEAR};
+  std::istringstream(loopAttribute(device, "loop/offset")) >> info.lo_offset;
+  std::istringstream(loopAttribute(device, "loop/sizelimit")) >> info.lo_sizelimit;
+  if (on) info.lo_flags = LO_FLAGS_AUTOCLEAR;
   if (::ioctl(fd, LOOP_SET_STATUS64, &info) != 0) return fail(loopError(errno, device));
-  return fail(inUse(device));
+  return {};
 }
 
 }  // namespace
@@ -57,11 +61,8 @@ std::vector<LoopDevice> loopDevices() {
   std::vector<LoopDevice> devices;
   std::error_code ec;
   for (const auto& entry : std::filesystem::directory_iterator("/sys/block", ec)) {
-    std::ostringstream text;
-    text << std::ifstream(entry.path() / "loop/backing_file").rdbuf();
-    std::string file = text.str();
+    std::string file = loopAttribute(entry.path(), "loop/backing_file");
     if (file.empty()) continue;
-    file.pop_back();  // the line feed
     if (file.ends_with(kDeleted)) file.resize(file.size() - kDeleted.size());
     devices.push_back({"/dev/" + entry.path().filename().string(), std::move(file)});
   }
@@ -100,12 +101,40 @@ Result<void> resizeLoop(const std::string& device) {
   return {};
 }
 
+// The last close of a device with LO_FLAGS_AUTOCLEAR first writes the cache back, and then releases
+// the file. LOOP_CLR_FD would make those writes fail, and they can be newer than any fsync here.
+// The release also erases the record of failed writes, so each attempt has its own fsync.
 Result<bool> detachLoop(const std::string& device) {
-  const OwnedFd loop(::open(device.c_str(), O_RDONLY | O_EXCL | O_CLOEXEC));
-  if (loop.fd < 0) return fail(errno == EBUSY ? inUse(device) : loopError(errno, device));
-  const bool flushed = ::fsync(loop.fd) == 0;
-  TRY(clearNow(loop.fd, device));
-  return flushed;
+  // udev opens a device for a moment after each change.
+  constexpr Duration kPatience = 1s, kInterval = 20ms;
+  const std::string sequence = loopAttribute(device, "diskseq");  // changes with the device's file
+  const auto released = [&] {
+    return loopAttribute(device, "loop/backing_file").empty() ||
+           loopAttribute(device, "diskseq") != sequence;
+  };
+  bool flushed = true;
+  // Opens the device, sets or clears the flag, and closes it. Does nothing after the release.
+  const auto visit = [&](bool release) -> Result<void> {
+    const OwnedFd loop(::open(device.c_str(), O_RDONLY | O_CLOEXEC | (release ? O_EXCL : 0)));
+    const int err = errno;
+    if (released()) return {};
+    if (loop.fd < 0) return fail(err == EBUSY ? inUse(device) : loopError(err, device));
+    TRY(setAutoclear(loop.fd, device, release));
+    if (release && ::fsync(loop.fd) != 0) flushed = false;
+    return {};
+  };
+  for (std::optional<std::chrono::steady_clock::time_point> deadline;;) {
+    TRY(visit(true));
+    TRY(visit(false));
+    if (released()) return flushed;
+    const auto now = std::chrono::steady_clock::now();
+    if (!deadline) deadline = now + kPatience;  // the first flush can take long
+    if (now >= *deadline) break;
+    std::this_thread::sleep_for(kInterval);
+  }
+  Error error = inUse(device);
+  if (!flushed) error.message += "; also, a flush failed, so recent writes may be lost";
+  return fail(error);
 }
 
 }  // namespace cairn::tools

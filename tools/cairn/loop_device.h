@@ -27,7 +27,7 @@ Result<std::string> attachLoop(int fd, bool readOnly,
 // Gives the device the size that the kernel has cached for its file.
 Result<void> resizeLoop(const std::string& device);
 
-// Flushes the device and releases its file. Returns false if the flush failed; the file is released
+// Flushes the device and releases its file. Returns false if a flush failed; the file is released
 // all the same. Errors: kBusy if the device or a partition is mounted or open; the device stays.
 Result<bool> detachLoop(const std::string& device);
 

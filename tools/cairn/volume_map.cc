@@ -4,7 +4,6 @@
 #include <sys/stat.h>
 
 #include <algorithm>
-#include <cstdio>
 #include <filesystem>
 
 #include "client/fuse/mount_table.h"
@@ -164,11 +163,10 @@ Result<void> unmap(const Target& target, const std::string& what) {
   TRY(device);
   const auto flushed = detachLoop(*device);
   TRY(flushed);
-  if (!*flushed)
-    std::fprintf(stderr,
-                 "warning: %s is unmapped, but its last flush failed; recent writes may be lost\n",
-                 device->c_str());
-  return {};
+  if (*flushed) return {};
+  return fail(Errc::kIo, *device +
+                             " is unmapped, but its last flush failed; recent writes may be " +
+                             "lost, so check the volume's data before you use it");
 }
 
 }  // namespace cairn::tools::volume

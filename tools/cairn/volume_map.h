@@ -31,7 +31,8 @@ Result<std::string> startMapping(const std::vector<Endpoint>& mds, const std::st
 // Gives the volume's mapping the size of the volume. Returns the device; empty if there is none.
 Result<std::string> growMapping(const std::vector<Endpoint>& mds, const std::string& name);
 
-// `what` is a device, or the name of a volume of `target`. Errors: kBusy if the device is in use.
+// `what` is a device, or the name of a volume of `target`. Errors: kBusy if the device is in use;
+// kIo if the device is removed, but its last flush has failed.
 Result<void> unmap(const Target& target, const std::string& what);
 
 }  // namespace cairn::tools::volume
