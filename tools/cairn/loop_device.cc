@@ -70,22 +70,27 @@ std::vector<LoopDevice> loopDevices() {
   return devices;
 }
 
+Result<unsigned> freeLoopNumber() {
+  const std::string controlPath = "/dev/loop-control";
+  const OwnedFd control(::open(controlPath.c_str(), O_RDWR | O_CLOEXEC));
+  const int number = control.fd < 0 ? -1 : ::ioctl(control.fd, LOOP_CTL_GET_FREE);
+  if (number < 0) return fail(loopError(errno, controlPath));
+  return static_cast<unsigned>(number);
+}
+
 Result<std::string> attachLoop(int fd, bool readOnly,
                                const std::function<Result<void>(unsigned)>& prepare) {
   constexpr int kTries = 64;
-  const std::string controlPath = "/dev/loop-control";
-  const OwnedFd control(::open(controlPath.c_str(), O_RDWR | O_CLOEXEC));
-  if (control.fd < 0) return fail(loopError(errno, controlPath));
   loop_config config{};
   config.fd = static_cast<uint32_t>(fd);
   config.block_size = kSectorBytes;
   config.info.lo_flags = LO_FLAGS_DIRECT_IO | LO_FLAGS_PARTSCAN;
   if (readOnly) config.info.lo_flags |= LO_FLAGS_READ_ONLY;
   for (int tries = 1;; ++tries) {
-    const int number = ::ioctl(control.fd, LOOP_CTL_GET_FREE);
-    if (number < 0) return fail(loopError(errno, controlPath));
-    TRY(prepare(static_cast<unsigned>(number)));
-    std::string device = "/dev/loop" + std::to_string(number);
+    const auto number = freeLoopNumber();
+    TRY(number);
+    TRY(prepare(*number));
+    std::string device = "/dev/loop" + std::to_string(*number);
     const OwnedFd loop(::open(device.c_str(), O_RDWR | O_CLOEXEC));
     if (loop.fd >= 0 && ::ioctl(loop.fd, LOOP_CONFIGURE, &config) == 0) return device;
     // Another process has taken the device, or is releasing it again.

@@ -18,6 +18,9 @@ struct LoopDevice {
 // The loop devices that have a file. Reads only /sys, so it works while a mount hangs.
 std::vector<LoopDevice> loopDevices();
 
+// Does not reserve the device.
+Result<unsigned> freeLoopNumber();
+
 // Makes a free loop device use the open file `fd` with direct I/O, and returns the device's path.
 // The device keeps the open file description, and so its locks. `prepare` gets the device's number
 // first; it is called again with another number if another process takes that device.

@@ -291,13 +291,16 @@ Task<Result<void>> mapVolume(Session s, const VolumeCommand& o) {
   auto tried = co_await take(s, o.name, ino, o.readOnly);
   CO_TRY(tried);
   co_await s.fs.release(*tried);
-  auto device = co_await viaMount(s, [&] { return startMapping(s.mds, o.name, ino, o.readOnly); });
+  auto file = co_await viaMount(s, [&] { return lockForMapping(s.mds, o.name, ino, o.readOnly); });
+  if (!file) co_return nbd::failFor(o.name, file.error());
+  Result<void> marked;  // before the device exists, because this command can be killed
+  if (!o.readOnly) marked = co_await forbidResume(s.fs, ino);
+  auto device = co_await viaMount(s, [&]() -> Result<std::string> {
+    const auto locked = std::move(*file);  // closing it is a call on the mount too
+    TRY(marked);
+    return startMapping(*locked, o.readOnly);
+  });
   if (!device) co_return nbd::failFor(o.name, device.error());
-  if (!o.readOnly)
-    if (auto marked = co_await forbidResume(s.fs, ino); !marked) {
-      (void)co_await viaMount(s, [&] { return unmap(o.target, *device); });
-      co_return nbd::failFor(o.name, marked.error());
-    }
   std::cout << *device << "\n";
   co_return Result<void>{};
 }

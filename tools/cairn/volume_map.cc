@@ -7,7 +7,6 @@
 #include <filesystem>
 
 #include "client/fuse/mount_table.h"
-#include "common/base/owned_fd.h"
 #include "common/base/text.h"
 #include "tools/cairn/loop_device.h"
 #include "tools/cairn/volume.h"
@@ -116,8 +115,9 @@ Result<void> checkNoneMapped(const std::string& directory) {
           "); unmount their filesystems, run cairn volume unmap DEVICE, then run this again");
 }
 
-Result<std::string> startMapping(const std::vector<Endpoint>& mds, const std::string& name,
-                                 InodeId ino, bool readOnly) {
+Result<std::unique_ptr<OwnedFd>> lockForMapping(const std::vector<Endpoint>& mds,
+                                                const std::string& name, InodeId ino,
+                                                bool readOnly) {
   for (const Mapping& m : mappingsOf(mds))
     if (m.volume == name)
       return fail(Errc::kBusy,
@@ -129,19 +129,26 @@ Result<std::string> startMapping(const std::vector<Endpoint>& mds, const std::st
                                      "; run: cairn mount " + servers + " DIR");
   for (const std::string& mount : mountsOf(mds)) {
     const std::string path = fileOnMount(mount, name);
-    const OwnedFd file(
+    auto file = std::make_unique<OwnedFd>(
         ::open(path.c_str(), (readOnly ? O_RDONLY : O_RDWR) | O_DIRECT | O_NOFOLLOW | O_CLOEXEC));
     struct stat st{};
-    if (file.fd < 0 || ::fstat(file.fd, &st) != 0) {
+    if (file->fd < 0 || ::fstat(file->fd, &st) != 0) {
       if (errno != ENOENT) problem = cannotOpen(errno, path);
       continue;
     }
     if (st.st_ino != ino.value) continue;  // the mount's key is confined to another directory
     if (!S_ISREG(st.st_mode))
       return fail(Errc::kInvalid, quotedName(path) + ": not a regular file");
-    return attachLoop(file.fd, readOnly, std::bind_front(lockFor, file.fd, readOnly));
+    const auto number = freeLoopNumber();
+    TRY(number);
+    TRY(lockFor(file->fd, readOnly, *number));
+    return file;
   }
   return fail(problem);
+}
+
+Result<std::string> startMapping(const OwnedFd& file, bool readOnly) {
+  return attachLoop(file.fd, readOnly, std::bind_front(lockFor, file.fd, readOnly));
 }
 
 Result<std::string> growMapping(const std::vector<Endpoint>& mds, const std::string& name) {

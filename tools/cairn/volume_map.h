@@ -3,7 +3,10 @@
 // locks. All calls block.
 #pragma once
 
+#include <memory>
+
 #include "client/fuse/mount_table.h"
+#include "common/base/owned_fd.h"
 #include "tools/cairn/command.h"
 
 namespace cairn::tools::volume {
@@ -23,10 +26,13 @@ std::vector<Mapping> mappingsOf(const std::vector<Endpoint>& mds);
 // Errors: kBusy, with advice, if mappings keep the mount at `directory` busy.
 Result<void> checkNoneMapped(const std::string& directory);
 
-// Maps the volume through one of the cluster's mounts, and returns the device.
+// Opens and locks the volume through one of the cluster's mounts.
 // Errors: kBusy if the volume is attached; kNotFound if no mount shows it.
-Result<std::string> startMapping(const std::vector<Endpoint>& mds, const std::string& name,
-                                 InodeId ino, bool readOnly);
+Result<std::unique_ptr<OwnedFd>> lockForMapping(const std::vector<Endpoint>& mds,
+                                                const std::string& name, InodeId ino,
+                                                bool readOnly);
+// Maps a file from lockForMapping(), and returns the device. The device keeps the lock.
+Result<std::string> startMapping(const OwnedFd& file, bool readOnly);
 
 // Gives the volume's mapping the size of the volume. Returns the device; empty if there is none.
 Result<std::string> growMapping(const std::vector<Endpoint>& mds, const std::string& name);
