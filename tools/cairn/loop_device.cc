@@ -99,6 +99,13 @@ Result<std::string> attachLoop(int fd, bool readOnly,
   }
 }
 
+std::optional<uint64_t> loopInode(const std::string& device) {
+  const OwnedFd loop(::open(device.c_str(), O_RDONLY | O_CLOEXEC));
+  loop_info64 info{};
+  if (loop.fd < 0 || ::ioctl(loop.fd, LOOP_GET_STATUS64, &info) != 0) return std::nullopt;
+  return info.lo_inode;
+}
+
 Result<void> resizeLoop(const std::string& device) {
   const OwnedFd loop(::open(device.c_str(), O_RDONLY | O_CLOEXEC));
   if (loop.fd < 0 || ::ioctl(loop.fd, LOOP_SET_CAPACITY) != 0)

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -26,6 +27,10 @@ Result<unsigned> freeLoopNumber();
 // first; it is called again with another number if another process takes that device.
 Result<std::string> attachLoop(int fd, bool readOnly,
                                const std::function<Result<void>(unsigned)>& prepare);
+
+// The inode number of the device's file. Asks the file's mount. Empty if that mount has died, or if
+// the caller may not open the device.
+std::optional<uint64_t> loopInode(const std::string& device);
 
 // Gives the device the size that the kernel has cached for its file.
 Result<void> resizeLoop(const std::string& device);

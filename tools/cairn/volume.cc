@@ -322,7 +322,7 @@ Task<Result<void>> resize(Session s, const VolumeCommand& o) {
   auto done = co_await s.fs.setattr(found->file.ino, change);
   if (alone) co_await s.fs.release(alone);
   if (!done) co_return nbd::failFor(o.name, done.error());
-  auto grown = co_await viaMount(s, [&] { return growMapping(s.mds, o.name); });
+  auto grown = co_await viaMount(s, [&] { return growMapping(s.mds, o.name, found->file.ino); });
   if (!grown) co_return nbd::failFor(o.name, grown.error());
   std::cout << "volume " << o.name << " has " << formatBytes(*size);
   if (!grown->empty())

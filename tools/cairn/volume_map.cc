@@ -53,6 +53,19 @@ Error cannotOpen(int err, const std::string& file) {
   return error;
 }
 
+// A device keeps its path when another host renames the volume. So the name decides only if an
+// inode is unknown.
+bool isMappingOf(const Mapping& m, const std::string& name, std::optional<uint64_t> ino) {
+  const auto mapped = ino ? loopInode(m.device) : std::nullopt;
+  return mapped ? mapped == ino : m.volume == name;
+}
+
+std::optional<uint64_t> inodeOnMount(const std::string& mount, const std::string& name) {
+  struct stat st{};
+  if (::lstat(fileOnMount(mount, name).c_str(), &st) != 0) return std::nullopt;
+  return st.st_ino;
+}
+
 Result<std::string> deviceNamed(const Target& target, const std::string& what) {
   if (what.contains('/')) {
     const std::string device = resolved(what);
@@ -66,12 +79,14 @@ Result<std::string> deviceNamed(const Target& target, const std::string& what) {
   const auto mds = target.endpoints();
   if (mds)
     for (const Mapping& m : mappingsOf(*mds))
-      if (m.volume == what) return m.device;
+      if (isMappingOf(m, what, inodeOnMount(m.mount, what))) return m.device;
   for (const Mapping& m : mappings())
     if (m.volume == what)
-      return fail(Errc::kNotFound,
-                  what + ": not mapped through a present mount of this cluster, but " + m.device +
-                      " maps a volume of that name; to remove it: cairn volume unmap " + m.device);
+      return fail(
+          Errc::kNotFound,
+          what + ": not mapped through a present mount of this cluster, but " + m.device +
+              " maps a volume that has or had that name; to remove it: cairn volume unmap " +
+              m.device);
   return fail(
       Errc::kNotFound,
       what + ": not mapped on this machine; cairn volume ls shows where volumes are attached");
@@ -119,7 +134,7 @@ Result<std::unique_ptr<OwnedFd>> lockForMapping(const std::vector<Endpoint>& mds
                                                 const std::string& name, InodeId ino,
                                                 bool readOnly) {
   for (const Mapping& m : mappingsOf(mds))
-    if (m.volume == name)
+    if (isMappingOf(m, name, ino.value))
       return fail(Errc::kBusy,
                   "mapped as " + m.device +
                       " on this machine already; to map it anew, first run: cairn volume unmap " +
@@ -151,9 +166,10 @@ Result<std::string> startMapping(const OwnedFd& file, bool readOnly) {
   return attachLoop(file.fd, readOnly, std::bind_front(lockFor, file.fd, readOnly));
 }
 
-Result<std::string> growMapping(const std::vector<Endpoint>& mds, const std::string& name) {
+Result<std::string> growMapping(const std::vector<Endpoint>& mds, const std::string& name,
+                                InodeId ino) {
   for (const Mapping& m : mappingsOf(mds)) {
-    if (m.volume != name) continue;
+    if (!isMappingOf(m, name, ino.value)) continue;
     const std::string path = fileOnMount(m.mount, name);
     struct stat st{};  // makes the kernel fetch the new size
     const Result<void> grown =

@@ -35,7 +35,8 @@ Result<std::unique_ptr<OwnedFd>> lockForMapping(const std::vector<Endpoint>& mds
 Result<std::string> startMapping(const OwnedFd& file, bool readOnly);
 
 // Gives the volume's mapping the size of the volume. Returns the device; empty if there is none.
-Result<std::string> growMapping(const std::vector<Endpoint>& mds, const std::string& name);
+Result<std::string> growMapping(const std::vector<Endpoint>& mds, const std::string& name,
+                                InodeId ino);
 
 // `what` is a device, or the name of a volume of `target`. Errors: kBusy if the device is in use;
 // kIo if the device is removed, but its last flush has failed.
