@@ -414,15 +414,13 @@ Task<Result<void>> list(Session s, const VolumeCommand& o) {
       attached += " at " + uri;
       owners.back()["uri"] = uri;
     }
-    const std::vector<Mapped>& devices = (*mapped)[e.ino];
-    for (const Mapped& m : devices) {
+    for (const Mapped& m : mapped->found[e.ino]) {
       attached += (attached.empty() ? "" : ", ") + m.text();
       owners.push_back(m.json());
     }
     auto lost = nlohmann::json::array();
     for (const Mapping& m : here) {
-      const auto holds = [&](const Mapped& known) { return known.mayBeLocal(m.device); };
-      if (m.volume != e.name || std::ranges::any_of(devices, holds)) continue;
+      if (m.volume != e.name || !mapped->isLost(m.device, e.ino)) continue;
       attached += (attached.empty() ? "" : ", ") + m.device + " (lost its lock; unmap it)";
       lost.push_back(m.device);
     }

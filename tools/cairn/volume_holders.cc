@@ -2,7 +2,8 @@
 
 #include <fcntl.h>
 
-#include "common/daemon/daemon.h"
+#include <algorithm>
+
 #include "tools/nbd/owner.h"
 
 namespace cairn::tools::volume {
@@ -23,7 +24,8 @@ Task<Result<void>> addMappingsOf(MdsConnection& connection, const ClusterView::C
     for (auto file : page.getFiles())
       for (auto lock : file.getLocks())
         if (auto device = nbd::mappedDevice(lock.getStart(), lock.getEnd()); !device.empty())
-          mapped[InodeId(file.getIno())].push_back({device, client.host, client.pid});
+          mapped.found[InodeId(file.getIno())].push_back(
+              {device, client.host, client.pid, nbd::isMappedHere(lock.getEnd())});
     next = page.getLast() == 0 ? volumes.end() : volumes.upper_bound(InodeId(page.getLast()));
   }
   co_return {};
@@ -35,20 +37,27 @@ Task<Result<MappedVolumes>> testLocks(client::Filesystem& fs, const std::set<Ino
   MappedVolumes mapped;
   for (InodeId ino : volumes) {
     auto file = co_await fs.open(ino, O_RDONLY, false, client::ownCaller());
-    if (!file) continue;  // removed meanwhile, or closed to a user key
+    if (!file) {  // removed meanwhile, or closed to a user key
+      mapped.uncertain.insert(ino);
+      continue;
+    }
     auto held = co_await fs.testLock(file->handle, pastAnyData);
     co_await fs.release(file->handle);
     CO_TRY(held);
     if (auto device = nbd::mappedDevice(held->start, held->end); !device.empty())
-      mapped[ino].push_back({device, "", 0});
+      mapped.found[ino].push_back({device, "", 0, nbd::isMappedHere(held->end)});
+    if (held->type == LockType::kRead) mapped.uncertain.insert(ino);  // one of several, perhaps
   }
   co_return mapped;
 }
 
 }  // namespace
 
-bool Mapped::mayBeLocal(const std::string& localDevice) const {
-  return host.empty() || (host == Daemon::hostName() && device == localDevice);
+bool MappedVolumes::isLost(const std::string& device, InodeId volume) const {
+  const auto isIt = [&](const Mapped& m) { return m.here && m.device == device; };
+  for (const auto& [ino, devices] : found)  // of all volumes, because its own may have been renamed
+    if (std::ranges::any_of(devices, isIt)) return false;
+  return !uncertain.contains(volume);
 }
 
 std::string Mapped::text() const {

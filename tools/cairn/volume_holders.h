@@ -11,15 +11,21 @@ namespace cairn::tools::volume {
 
 struct Mapped {
   std::string device;
-  std::string host;  // empty if this command's key may not ask for it
-  uint32_t pid = 0;  // of the mount; 0 if `host` is empty
+  std::string host;   // empty if this command's key may not ask for it
+  uint32_t pid = 0;   // of the mount; 0 if `host` is empty
+  bool here = false;  // the device is one of this machine
 
-  // True unless this is known to be something else than `localDevice` of this machine.
-  [[nodiscard]] bool mayBeLocal(const std::string& localDevice) const;
   [[nodiscard]] std::string text() const;
   [[nodiscard]] nlohmann::json json() const;
 };
-using MappedVolumes = std::map<InodeId, std::vector<Mapped>>;
+
+struct MappedVolumes {
+  std::map<InodeId, std::vector<Mapped>> found;
+  std::set<InodeId> uncertain;  // volumes that may have more mappings than those found
+
+  // True if a device of this machine, whose path names `volume`, is known to hold no lock.
+  [[nodiscard]] bool isLost(const std::string& device, InodeId volume) const;
+};
 
 // Without an administrator's key, finds at most one mapping of each volume, and not its host.
 Task<Result<MappedVolumes>> findMapped(Env& env, client::Filesystem& fs,

@@ -34,7 +34,7 @@ std::vector<std::string> mountsOf(const std::vector<Endpoint>& mds) {
 // An open file description lock, which stays when this process closes the file. If the mount loses
 // its session, all reads and writes through the description fail (common/schema/LOCKS.md).
 Result<void> lockFor(int fd, bool readOnly, unsigned loopNumber) {
-  const auto length = static_cast<off_t>(nbd::kMappingEnd + loopNumber + 1);
+  const auto length = static_cast<off_t>(nbd::mappingEnd(loopNumber) + 1);
   struct flock lock{}, rest{};
   lock.l_type = readOnly ? F_RDLCK : F_WRLCK;
   lock.l_len = length;

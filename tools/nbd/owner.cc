@@ -1,5 +1,8 @@
 #include "tools/nbd/owner.h"
 
+#include <algorithm>
+#include <fstream>
+
 #include "common/base/text.h"
 #include "common/cluster/mds_clients.h"
 #include "common/schema/mds.capnp.h"
@@ -12,6 +15,7 @@ using client::LockRequest;
 using client::LockWait;
 
 constexpr Duration kAskEvery = 100ms, kNameOwnerWithin = 5s;
+constexpr uint64_t kLoopNumbers = 1 << 20, kBootTags = uint64_t{1} << 32;
 
 struct Holder {
   std::string host, mount;
@@ -63,10 +67,19 @@ Task<void> waitFor(client::Filesystem& fs, std::shared_ptr<client::Handle> handl
 
 }  // namespace
 
+uint64_t mappingEnd(unsigned loopNumber) {
+  uint32_t tag = 0;
+  std::ifstream("/proc/sys/kernel/random/boot_id") >> std::hex >> tag;
+  return kMappingEnd + tag * kLoopNumbers + loopNumber;
+}
+
 std::string mappedDevice(uint64_t start, uint64_t end) {
-  constexpr uint64_t kMinors = 1 << 20;
-  if (start != 0 || end < kMappingEnd || end >= kMappingEnd + kMinors) return "";
-  return "/dev/loop" + std::to_string(end - kMappingEnd);
+  if (start != 0 || end < kMappingEnd || end >= kMappingEnd + kBootTags * kLoopNumbers) return "";
+  return "/dev/loop" + std::to_string(end % kLoopNumbers);
+}
+
+bool isMappedHere(uint64_t end) {
+  return end - end % kLoopNumbers == mappingEnd(0);
 }
 
 // The MDS reports a lock's holder only while a request waits for it. After a refusal, a blocking
