@@ -152,7 +152,7 @@ with Cluster("volume_map", osds=3, replicas=2, settings=SHORT_LEASE) as c, conte
     check(directly(os.pwritev, readers[0]) == errno.EPERM, "the device refuses writes")
     check("on this machine already" in refused(CAIRN, "volume", "map", "db", "--read-only", *here), "once on each")
     told = refused(CAIRN, "volume", "rm", "db", *here)
-    check(f"host {HOST}" in told and "host elsewhere" in told, f"both are named: {told}")
+    check(f"host {HOST}" in told and "host elsewhere" in told and "volume unmap db" in told, f"both are named: {told}")
     for device in readers:
         c.cairn("volume", "unmap", device)
 

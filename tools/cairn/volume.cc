@@ -256,9 +256,9 @@ Task<Result<std::shared_ptr<client::Handle>>> take(Session s, const std::string&
   if (owned) co_return opened->handle;
   co_await s.fs.release(opened->handle);
   const std::string& why = owned.error().message;
-  co_return fail(owned.error().code,
-                 quotedName(name) + ": " + why + ", with: cairn volume " +
-                     (why.starts_with(nbd::kMappedAs) ? "unmap " : "unexport ") + quotedName(name));
+  co_return fail(owned.error().code, quotedName(name) + ": " + why + ", with: cairn volume " +
+                                         (why.starts_with(nbd::kMapped) ? "unmap " : "unexport ") +
+                                         quotedName(name));
 }
 
 // Calls on a mount run on another thread: the mount may recall a lease of this command's session.

@@ -42,10 +42,13 @@ Task<std::vector<Holder>> holdersOf(Env& env, const std::vector<Endpoint>& mds, 
 
 // `device` belongs to one of the holders, or is empty.
 std::string refusal(const std::vector<Holder>& holders, const std::string& device) {
-  if (holders.size() == 1 && !device.empty())
-    return std::string(kMappedAs) + device + " on host " + holders[0].host +
-           "; unmap it there first";
+  const auto exports = [](const Holder& h) { return h.mount.starts_with("nbd:"); };
   std::string names;
+  if (!device.empty() && std::ranges::none_of(holders, exports)) {
+    for (const Holder& h : holders) names += (names.empty() ? "on host " : " and host ") + h.host;
+    return std::string(kMapped) + (holders.size() > 1 ? "" : "as " + device + " ") +
+           (names.empty() ? "on some host" : names) + "; unmap it there first";
+  }
   for (const Holder& h : holders)
     names += (names.empty() ? "host " : " and host ") + h.host + ", process " +
              std::to_string(h.pid) + " (" + h.mount + ")";

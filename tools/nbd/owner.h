@@ -20,8 +20,8 @@ uint64_t mappingEnd(unsigned loopNumber);
 std::string mappedDevice(uint64_t start, uint64_t end);
 // True if the lock of a mapping with this last byte belongs to this machine.
 bool isMappedHere(uint64_t end);
-// If a mapping holds the lock, the message of own() begins with this.
-inline constexpr std::string_view kMappedAs = "mapped as ";
+// If only mappings hold the lock, the message of own() begins with this.
+inline constexpr std::string_view kMapped = "mapped ";
 
 // This extended attribute of a volume names the last machine that exported it for writing:
 // "MACHINE-ID HOST", or kNoMachine followed by the reason why no guest may resume.
