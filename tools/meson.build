@@ -73,7 +73,8 @@ speed_lib = static_library('cairn_speed',
 
 cairn_sources += files('cairn/report.cc')
 report_lib = static_library('cairn_report',
-  files('cairn/report/archive.cc', 'cairn/report/parts.cc', 'cairn/report/secrets.cc', 'cairn/report/sources.cc'),
+  files('cairn/report/archive.cc', 'cairn/report/parts.cc', 'cairn/report/secrets.cc', 'cairn/report/sources.cc',
+    'cairn/report/tar.cc'),
   include_directories: root_inc, link_with: mapping_lib, dependencies: [dep_client_fuse, dep_json], override_options: command_options)
 
 # One translation unit: nearly all of each file's compilation is CLI11 and JSON.

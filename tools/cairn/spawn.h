@@ -1,10 +1,16 @@
-// Running another program and waiting for it.
+// Running another program.
 #pragma once
 
 #include <string>
 #include <vector>
 
+#include "common/base/result.h"
+
 namespace cairn::tools {
 // Returns the exit code, or 127 if the program could not be started or was killed by a signal.
-int runAndWait(const std::vector<std::string>& argv);
+// `input` and `output`, unless negative, become its standard input and output.
+int runAndWait(const std::vector<std::string>& argv, int input = -1, int output = -1);
+
+// Replaces this process with the program. Returns only if that fails.
+Result<void> become(const std::vector<std::string>& argv);
 }  // namespace cairn::tools

@@ -1,12 +1,12 @@
 #include "tools/cairn/report/archive.h"
 
 #include <fcntl.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 
 #include <algorithm>
 #include <chrono>
 #include <filesystem>
-#include <fstream>
 #include <iostream>
 
 #include "common/base/owned_fd.h"
@@ -14,6 +14,7 @@
 #include "tools/cairn/path_walk.h"
 #include "tools/cairn/report/secrets.h"
 #include "tools/cairn/report/sources.h"
+#include "tools/cairn/report/tar.h"
 #include "tools/cairn/spawn.h"
 
 namespace cairn::tools::bugreport {
@@ -24,12 +25,12 @@ constexpr const char* kTop = "cairn-report";
 constexpr const char* kIndex = "INDEX.txt";
 
 struct Collected {
-  std::vector<std::pair<std::string, std::string>> files;  // name and text
+  std::vector<TarFile> files;
   std::string index, failures;
 
   void add(const Part& part, const Outcome& outcome) {
     const bool failed = !outcome.problem.empty();
-    if (!failed || !outcome.text.empty()) files.emplace_back(part.name, outcome.text);
+    if (!failed || !outcome.text.empty()) files.push_back({part.name, outcome.text});
     note(part, outcome);
   }
 
@@ -42,7 +43,7 @@ struct Collected {
 
   [[nodiscard]] std::string count(std::string_view directory) const {
     return std::to_string(std::ranges::count_if(
-        files, [&](const auto& file) { return file.first.starts_with(directory); }));
+        files, [&](const auto& file) { return file.path.starts_with(directory); }));
   }
 };
 
@@ -52,6 +53,7 @@ Collected collect(const Options& o) {
   const Outcome found = runParts({search}, limit).front();
   std::vector<Part> parts = fixedParts(o.target);
   std::ranges::move(surveyedParts(found.text), std::back_inserter(parts));
+  for (Part& part : parts) part.name = fittingTar(part.name);
   std::ranges::sort(parts, {}, &Part::name);
   const std::vector<Outcome> outcomes = runParts(parts, limit);
   Collected collected;
@@ -75,53 +77,42 @@ Result<std::string> destination(const std::string& given, std::string time) {
   if (struct stat st{}; ::lstat(path.c_str(), &st) == 0)
     return fail(Errc::kExists, quotedName(path) + " exists already; choose another name");
   std::error_code ec;
-  path = std::filesystem::absolute(path, ec);  // tar takes "a:b" for a file of the host a
+  path = std::filesystem::absolute(path, ec);
   if (ec) return fail(errnoError(ec.value(), "the working directory"));
   const std::string directory = std::filesystem::path(path).parent_path();
   if (::access(directory.c_str(), W_OK) != 0) return fail(errnoError(errno, quotedName(directory)));
   return path;
 }
 
-Result<void> packVia(const std::string& stage, const Collected& collected,
-                     const std::string& path) {
-  for (const auto& [name, text] : collected.files) {
-    const std::filesystem::path file = std::filesystem::path(stage) / kTop / name;
-    std::error_code ec;
-    std::filesystem::create_directories(file.parent_path(), ec);
-    if (!(std::ofstream(file) << withoutSecrets(text) << std::flush))
-      return fail(errnoError(errno, quotedName(path)));
-  }
-  // tar keeps the mode of a file that exists.
-  if (OwnedFd(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600)).fd < 0)
-    return fail(errnoError(errno, quotedName(path)));
-  if (runAndWait({"tar", "-czf", path, "-C", stage, kTop}) == 0) return {};
-  ::unlink(path.c_str());
-  return fail(
-      Errc::kIo,
-      quotedName(path) + ": tar failed; check the free space, and that tar and gzip are installed");
-}
-
-// The parts are staged beside the archive, because /tmp may be full.
-Result<void> pack(const Collected& collected, const std::string& path) {
-  std::string stage = std::filesystem::path(path).parent_path() / ".cairn-report-XXXXXX";
-  if (::mkdtemp(stage.data()) == nullptr) return fail(errnoError(errno, quotedName(path)));
-  const auto packed = packVia(stage, collected, path);
-  std::error_code ec;
-  std::filesystem::remove_all(stage, ec);
-  return packed;
+// Uses the path only to create the file. Its directory may belong to another user, who could put a
+// link in the place of any name there.
+Result<void> writeCompressed(const std::string& tar, const std::filesystem::path& path) {
+  const OwnedFd input(::memfd_create("tar", MFD_CLOEXEC));
+  if (input.fd < 0 || ::pwrite(input.fd, tar.data(), tar.size(), 0) != std::ssize(tar))
+    return fail(errnoError(errno, "cannot hold the report in memory"));
+  const std::string name = path.filename(), shown = quotedName(path.string());
+  const OwnedFd directory(::open(path.parent_path().c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
+  if (directory.fd < 0) return fail(errnoError(errno, shown));
+  const OwnedFd file(
+      ::openat(directory.fd, name.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  if (file.fd < 0) return fail(errnoError(errno, shown));
+  if (runAndWait({"gzip"}, input.fd, file.fd) == 0) return {};
+  ::unlinkat(directory.fd, name.c_str(), 0);
+  return fail(Errc::kIo, shown + ": gzip failed; check the free space, and that gzip is installed");
 }
 
 }  // namespace
 
 Result<void> writeArchive(const Options& options) {
-  const std::string time = timeText(std::chrono::system_clock::now().time_since_epoch() / 1ns);
+  const auto now = std::chrono::system_clock::now().time_since_epoch();
+  const std::string time = timeText(now / 1ns);
   const auto path = destination(options.file, time);
   TRY(path);
   Collected collected = collect(options);
-  collected.files.emplace_back(kIndex,
-                               "Made by `cairn report` at " + time + "\n\n" + collected.index);
-  ::umask(077);
-  TRY(pack(collected, *path));
+  collected.files.push_back(
+      {kIndex, "Made by `cairn report` at " + time + "\n\n" + collected.index});
+  for (TarFile& file : collected.files) file.text = withoutSecrets(file.text);
+  TRY(writeCompressed(tarOf(kTop, collected.files, now / 1s), *path));
   std::cout
       << quotedName(*path)
       << "\nIt holds the version, the kernel and the Cairn mounts of this machine, and files with\n"

@@ -1,4 +1,4 @@
-// Collects the parts of a report, and packs them with tar(1). Blocks.
+// Collects the parts of a report, and packs them with gzip(1). Blocks.
 #pragma once
 
 #include "tools/cairn/command.h"

@@ -90,12 +90,4 @@ std::vector<Outcome> runParts(const std::vector<Part>& parts, Duration limit) {
   return outcomes;
 }
 
-Result<void> become(std::vector<std::string> argv) {
-  std::vector<char*> pointers;
-  for (std::string& word : argv) pointers.push_back(word.data());
-  pointers.push_back(nullptr);
-  ::execvp(pointers[0], pointers.data());
-  return fail(errnoError(errno, argv[0]));
-}
-
 }  // namespace cairn::tools::bugreport

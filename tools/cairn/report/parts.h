@@ -27,7 +27,4 @@ struct Outcome {
 // the same order. Requires: this process has only one thread.
 std::vector<Outcome> runParts(const std::vector<Part>& parts, Duration limit);
 
-// For Part::print: replaces the process with a program. Returns only if that fails.
-Result<void> become(std::vector<std::string> argv);
-
 }  // namespace cairn::tools::bugreport

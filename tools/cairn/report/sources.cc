@@ -16,6 +16,7 @@
 #include "common/config/config.h"
 #include "tools/cairn/embedded.h"
 #include "tools/cairn/embedded_metrics.h"
+#include "tools/cairn/spawn.h"
 #include "tools/cairn/volume.h"
 #include "tools/cairn/volume_map.h"
 

@@ -1,0 +1,21 @@
+// Makes a tar archive in memory, in the ustar format of pax(1).
+#pragma once
+
+#include <ctime>
+#include <string>
+#include <vector>
+
+namespace cairn::tools::bugreport {
+
+struct TarFile {
+  std::string path, text;
+};
+
+// Shortens the last name of `path` if the format cannot hold it. Different names stay different.
+std::string fittingTar(const std::string& path);
+
+// All files get the mode 0600, and lie below the directory `top`.
+// Requires: each path is a result of fittingTar(); with `top`, its directory has at most 155 bytes.
+std::string tarOf(const std::string& top, const std::vector<TarFile>& files, std::time_t modified);
+
+}  // namespace cairn::tools::bugreport
