@@ -49,15 +49,17 @@ struct Collected {
 
 Collected collect(const Options& o) {
   const Duration limit = std::chrono::seconds(o.timeoutSec);
-  const Part search = survey(o.target);
-  const Outcome found = runParts({search}, limit).front();
+  const std::vector<Part> searches = survey(o.target);
+  const std::vector<Outcome> found = runParts(searches, limit);
+  Collected collected;
   std::vector<Part> parts = fixedParts(o.target);
-  std::ranges::move(surveyedParts(found.text), std::back_inserter(parts));
+  for (size_t i = 0; i < searches.size(); ++i) {
+    std::ranges::move(surveyedParts(found[i].text), std::back_inserter(parts));
+    if (!found[i].problem.empty()) collected.note(searches[i], found[i]);
+  }
   for (Part& part : parts) part.name = fittingTar(part.name);
   std::ranges::sort(parts, {}, &Part::name);
   const std::vector<Outcome> outcomes = runParts(parts, limit);
-  Collected collected;
-  if (!found.problem.empty()) collected.note(search, found);
   for (size_t i = 0; i < parts.size(); ++i) collected.add(parts[i], outcomes[i]);
   return collected;
 }

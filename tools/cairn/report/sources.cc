@@ -25,6 +25,7 @@ namespace cairn::tools::bugreport {
 namespace {
 
 constexpr const char* kMachineSettings = "/etc/cairn";
+constexpr const char* kSearch = "the search for other parts";
 constexpr off_t kLogBytes = 512 * kKiB;
 constexpr size_t kLogsPerDirectory = 40;
 
@@ -204,23 +205,27 @@ Result<void> findEmbedded(const std::string& directory) {
   return {};
 }
 
-Result<void> printSurvey(const Target& target) {
-  findSettings("machine", kMachineSettings);
-  findLogs("machine", "/var/log/cairn");
-  if (const char* home = std::getenv("HOME"))
-    findLogs("user", std::string(home) + "/.local/state/cairn");
-  findSettings("exports", volume::machineBase() + "/nbd");
-  findLogs("exports", volume::machineBase() + "/log");
-  if (const auto mds = target.endpoints()) {
-    std::set<std::string> seen;  // a bind mount has the same device
-    for (const client::MountLine& m : client::mountTable())
-      if (volume::isMountOf(m, *mds) && seen.insert(m.device).second)
-        announce("mounts", std::to_string(seen.size()), m.directory);
-  }
+void findMounts(const Target& target) {
+  const auto mds = target.endpoints();
+  if (!mds) return;
+  std::set<std::string> seen;  // a bind mount has the same device
+  for (const client::MountLine& m : client::mountTable())
+    if (volume::isMountOf(m, *mds) && seen.insert(m.device).second)
+      announce("mounts", std::to_string(seen.size()), m.directory);
+}
+
+Result<void> findDaemons(const Target& target) {
   if (const std::string directory = target.embedded(); !directory.empty())
     return findEmbedded(directory);
   findMachineMetrics();
   return {};
+}
+
+Part searchPart(const std::string& what, std::function<void()> find) {
+  return {"survey/" + what, kSearch, [find] {
+            find();
+            return Result<void>{};
+          }};
 }
 
 }  // namespace
@@ -255,9 +260,19 @@ std::vector<Part> fixedParts(const Target& target) {
   return parts;
 }
 
-Part survey(const Target& target) {
-  return {"survey", "the search for settings, logs, mounts and metrics",
-          std::bind_front(printSurvey, target)};
+std::vector<Part> survey(const Target& target) {
+  const std::string exports = volume::machineBase();
+  std::vector<Part> parts = {
+      searchPart("machine-settings", [] { findSettings("machine", kMachineSettings); }),
+      searchPart("machine-logs", [] { findLogs("machine", "/var/log/cairn"); }),
+      searchPart("export-settings", [=] { findSettings("exports", exports + "/nbd"); }),
+      searchPart("export-logs", [=] { findLogs("exports", exports + "/log"); }),
+      searchPart("mounts", [=] { findMounts(target); }),
+      {"survey/daemons", kSearch, std::bind_front(findDaemons, target)}};
+  if (const char* home = std::getenv("HOME"))
+    parts.push_back(searchPart(
+        "user-logs", [=] { findLogs("user", std::string(home) + "/.local/state/cairn"); }));
+  return parts;
 }
 
 std::vector<Part> surveyedParts(const std::string& surveyText) {
