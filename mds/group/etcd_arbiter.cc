@@ -44,6 +44,11 @@ class EtcdArbiter final : public Arbiter {
 
   [[nodiscard]] json key() const { return {{"key", toBase64(options_.key)}}; }
 
+  static std::string withoutLogin(std::string url) {
+    const size_t start = url.find("://") + 3, at = url.rfind('@');
+    return at == url.npos ? url : url.erase(start, at + 1 - start);
+  }
+
   // Tries each URL once, beginning with the one that answered last.
   Task<Result<std::string>> ask(std::string method, std::string request, std::string wanted) {
     Result<std::string> value;
@@ -54,7 +59,7 @@ class EtcdArbiter final : public Arbiter {
           Blocks::kElsewhere);
       if (value) value = valueIn(*value, wanted);
       if (value) break;
-      value.error().message = "etcd at " + url + ": " + value.error().message;
+      value.error().message = "etcd at " + withoutLogin(url) + ": " + value.error().message;
       current_ = (current_ + 1) % urls_.size();
     }
     co_return value;
@@ -124,9 +129,9 @@ Result<std::unique_ptr<Arbiter>> makeEtcdArbiter(Env& env, EtcdOptions options) 
   for (std::string url; std::getline(list >> std::ws, url, ',');) {
     url.erase(url.find_last_not_of("/ ") + 1);
     if (!url.starts_with("http://") && !url.starts_with("https://"))
-      return fail(Errc::kInvalid, "mds.etcd: \"" + url +
-                                      "\" is not a URL; write http://HOST:PORT or "
-                                      "https://HOST:PORT");
+      return fail(Errc::kInvalid,  // without the text, which can hold a password
+                  "mds.etcd: entry " + std::to_string(urls.size() + 1) +
+                      " is not a URL; write http://HOST:PORT or https://HOST:PORT");
     urls.push_back(std::move(url));
   }
   return std::make_unique<EtcdArbiter>(env, std::move(options), std::move(urls));

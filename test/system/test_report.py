@@ -4,6 +4,7 @@ import base64
 import json
 import os
 import re
+import shutil
 import signal
 import socket
 import stat
@@ -55,8 +56,11 @@ with c:
         secrets += [key, key.hex()[:16].encode(), key.hex()[-16:].encode(), key.hex().upper().encode(), base64.b64encode(key)[:20]]
     write(f"{c.data}/pasted.conf", f'[mds]\nkey = "{lines[0]}"\ndisk_key_command = "fetch --password {PASSWORD}"\n'
                                    f'etcd = "https://cairn:{PASSWORD}@etcd.invalid:2379"\n'.encode())
+    write(f"{c.data}/bare.conf", f'[mds]\netcd = "cairn:{PASSWORD}@etcd.invalid:2379"\n'.encode())
     write(f"{c.data}/invalid.conf", f'[osd]\ndisk_key_command = """fetch\n{PASSWORD}"""\n'.encode())
     write(f"{c.data}/log/long.log", b"first\n" + f"pasted {' '.join(lines).upper()} {lines[0]}\n".encode() * 5000 + b"last\n")
+    for number in "12":
+        write(f"{c.data}/log/{'ü' * 120}{number}.log", f"umlauts {number}".encode())
     os.symlink(f"{c.data}/cairn.conf", f"{c.data}/log/link.log")
 
     say("a healthy cluster")
@@ -70,6 +74,8 @@ with c:
     check(os.path.realpath(c.mount).encode() in files["machine/mounts.txt"] and json.loads(files["mounts/1.json"]), "the mount")
     check(all(b"\ncairn_" in files[f"metrics/{name}.prom"] for name in ("mds", "osd1", "osd2")), "the metrics")
     check(b'osd.poll = "0s"' in files["settings/cluster/cairn.conf"] and b"@etcd.invalid" in files["settings/cluster/pasted.conf"], "the settings")
+    check(b'"[hidden]@etcd.invalid:2379"' in files["settings/cluster/bare.conf"], "an address without its password")
+    check({b"umlauts 1", b"umlauts 2"} <= set(files.values()), "logs with long names")
     log = files["logs/cluster/long.log"]
     check(files["logs/cluster/mds.log"] and log.startswith(b"pasted") and log.endswith(b"last\n"), "the ends of the logs, in whole lines")
     failed = {name for name in failures(files) if not re.match(r"logs/(kernel|journal)|\w+/(machine|exports|user)/", name)}
@@ -92,11 +98,20 @@ with c:
     say("the archive replaces nothing")
     check("exists already" in refused(f"{c.data}/key"), "an existing file is named")
     check("No such file" in refused(f"{c.root}/none/report.tar.gz"), "so is a missing directory")
+    os.mkdir(f"{c.root}/bin")
+    write(f"{c.root}/precious", b"precious")
+    for packer in ("tar", "gzip"):
+        write(f"{c.root}/bin/{packer}", f'#!/bin/sh\nln -sf precious {c.root}/swapped.tgz && exec {shutil.which(packer)} "$@"\n'.encode())
+        os.chmod(f"{c.root}/bin/{packer}", 0o755)
+    sh(["env", f"PATH={c.root}/bin:{os.environ['PATH']}", CAIRN, "report", f"{c.root}/swapped.tgz", "--data", c.data])
+    with open(f"{c.root}/swapped.tgz", "rb") as linked:
+        check(linked.read() == b"precious", "a link that takes the archive's name meanwhile is not followed")
     c.admin("volume", "unexport", "vm")
 
-    say("the mount and the MDS hang, and an OSD is dead")
-    inside = subprocess.Popen(["sh", "-c", 'read -r _ && exec "$@"', "sh", CAIRN, "report", "--timeout", "3", "--data", c.data],
-                              cwd=c.mount, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+    say("the mount with the home directory and the MDS hang, and an OSD is dead")
+    inside = subprocess.Popen(["sh", "-c", 'echo && read -r _ && exec "$@"', "sh", CAIRN, "report", "--timeout", "3", "--data", c.data],
+                              cwd=c.mount, env={**os.environ, "HOME": c.mount}, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+    inside.stdout.readline()  # the shell has looked at its working directory
     c.kill("osd2")
     for name in ("mount", "mds"):
         c.kill(name, signal.SIGSTOP)
@@ -109,6 +124,6 @@ with c:
     check(inside.returncode == 0 and told.startswith("/tmp/cairn-report-"), f"also not from a working directory there: {told}")
     files = unpacked(told)
     failed = failures(files)
-    check(failed["mounts/1.json"] == failed["metrics/mds.prom"] == "no answer within 3s", f"what hangs is recorded: {failed}")
+    check(failed["survey/user-logs"] == failed["mounts/1.json"] == failed["metrics/mds.prom"] == "no answer within 3s", f"what hangs is recorded: {failed}")
     check("refused" in failed["metrics/osd2.prom"] and "cluster/status.json" in failed and "cluster/status.json" in told, f"so is what fails: {failed}")
     check(files["metrics/osd1.prom"] and files["logs/cluster/osd2.log"] and files["machine/mounts.txt"], "the rest is there")
