@@ -10,9 +10,9 @@ namespace cairn::nbd {
 inline constexpr uint64_t kLockOwner = 1;  // LockRequest::owner of the lock
 
 // A *mapping* is a loop device on the volume's file in a mount (`cairn volume map`). It holds the
-// lock through that mount's session. The lock of /dev/loopN ends at byte kMappingEnd + TAG * 2^20 +
-// N, far past the end of any file. TAG is the first 32 bits of the kernel's boot id. So other machines
-// learn the device, a machine knows its own locks, and no record outlives the mapping.
+// lock through that mount's session. The lock of /dev/loopN ends far past the end of any file, at
+// byte kMappingEnd + TAG * 2^20 + N. TAG is the first 32 bits of the kernel's boot id. So other
+// machines learn the device, a machine knows its own locks, and no record outlives the mapping.
 inline constexpr uint64_t kMappingEnd = uint64_t{1} << 62;
 // The last byte of the lock for a loop device of this machine.
 uint64_t mappingEnd(unsigned loopNumber);
