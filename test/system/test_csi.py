@@ -141,6 +141,23 @@ def deletion_stays_in_the_volume() -> None:
     check(os.listdir(outside) == ["precious"], "the deletion has left the volume")
 
 
+def a_protected_volume_stays_whole() -> None:
+    volume = d.create("a")
+    top, deep = data(volume), "/d" * 20
+    os.makedirs(top + deep)
+    sh(f"mkdir a z; touch f a/f z/f .{deep}/log; mkfifo pipe; ln -s {outside}/precious link; chattr +i {outside}/precious", cwd=top)
+    before = fingerprint(top)
+    for name, flag, word in ((deep + "/log", "a", "append-only"), ("/z", "i", "immutable"), ("", "i", "immutable")):
+        sh(["chattr", "+" + flag, top + name])
+        fails(f"FAILED_PRECONDITION: '{top}{name}' is {word}", lambda: d.DeleteVolume(m.Id(volume)))
+        same(before, fingerprint(publish(volume, "pod")), "the volume after a refused deletion")
+        unpublish(volume, pods + "/pod")
+        d.DeleteVolume(m.Id(d.create("clone", source=m.Source(volume=m.Id(volume)))))
+        sh(["chattr", "-" + flag, top + name])
+    d.DeleteVolume(m.Id(volume))
+    sh(["chattr", "-i", outside + "/precious"])
+
+
 def interrupt(command: str, call: Callable[[Driver], object]) -> None:
     """Kills a second driver after its `cairn COMMAND`, and repeats the call on the first."""
     wrapper = Path(c.root, "killer")
@@ -257,6 +274,7 @@ with c:
     d = Driver(c.mount)
     for case in (volumes_are_limited_and_grow, bad_requests_change_nothing, snapshots_outlive_their_volume,
                  static_volumes_are_only_mounted, deletion_stays_in_the_volume, interrupted_calls_can_be_repeated,
+                 a_protected_volume_stays_whole,
                  nomksnap_leaves_snapshots_to_the_driver, a_controller_without_its_lock_changes_no_record,
                  pods_survive_the_driver, a_driver_starts_while_the_mount_waits, a_lost_mount_is_reported,
                  options_are_documented):

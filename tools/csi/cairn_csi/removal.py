@@ -30,7 +30,8 @@ def empty_tree(tree: int, remove_snapshots: Callable[[str], None]) -> None:
 
 def _clear(tree: int, directory: int, depth: int) -> None:
     """Moves directories with snapshots to `tree`. Also moves deep ones, to bound the stack and the open descriptors."""
-    _delete_view(directory)
+    if is_view(directory):
+        os.setxattr(directory, _VIEW_MARK, _DELETE_VIEW)
     with os.scandir(directory) as entries:
         for entry in entries:
             if not entry.is_dir(follow_symlinks=False):
@@ -44,14 +45,14 @@ def _clear(tree: int, directory: int, depth: int) -> None:
             os.rename(entry.name, uuid.uuid4().hex, src_dir_fd=directory, dst_dir_fd=tree)
 
 
-def _delete_view(directory: int) -> None:
+def is_view(directory: int) -> bool:
     try:
         os.getxattr(directory, _VIEW_MARK)
     except OSError as error:
         if error.errno != errno.ENODATA:
             raise
-    else:
-        os.setxattr(directory, _VIEW_MARK, _DELETE_VIEW)
+        return False
+    return True
 
 
 def _remove_if_empty(parent: int, name: str) -> bool:

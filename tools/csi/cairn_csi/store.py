@@ -18,6 +18,7 @@ from collections.abc import Callable, Iterator
 
 from .errors import Code, Failure
 from .mounts import closing, open_below, open_filesystem
+from .protection import check_unprotected
 from .records import Record, Records
 from .removal import empty_tree
 from .site import Site
@@ -82,20 +83,13 @@ class Store:
         self.volumes.write(volume)
 
     def remove_volume(self, volume: Record) -> None:
-        volume.ready = False
-        self.volumes.write(volume)
-        if volume.from_volume:
-            self._drop_snapshot(volume.from_volume, _FOR_CLONE + volume.id)
-        with contextlib.ExitStack() as stack:
-            try:
-                tree = stack.enter_context(open_below(self._trees, volume.id))
-            except FileNotFoundError:
-                pass
-            else:
-                self._remove_snapshots(volume.id, lambda name: name.startswith(_FOR_CLONE))
-                empty_tree(tree, lambda name: self._remove_snapshots(f"{volume.id}/{name}", lambda _: True))
-        self._remove_if_unused(volume.id)
-        self.volumes.remove(volume)
+        """If chattr(1) protects a file, fails and leaves the volume whole."""
+        self._check_unprotected(volume)
+        try:
+            self._remove_volume(volume)
+        except PermissionError:
+            self._check_unprotected(volume)  # names a flag that was set meanwhile
+            raise
 
     def make_snapshot(self, snapshot: Record) -> None:
         self.snapshots.write(snapshot)
@@ -112,6 +106,26 @@ class Store:
         self.snapshots.write(snapshot)
         self._drop_snapshot(snapshot.from_volume, snapshot.id)
         self.snapshots.remove(snapshot)
+
+    def _check_unprotected(self, volume: Record) -> None:
+        with contextlib.suppress(FileNotFoundError), open_below(self._trees, volume.id) as tree:
+            check_unprotected(tree, f"{self._path}/{volume.id}")
+
+    def _remove_volume(self, volume: Record) -> None:
+        volume.ready = False
+        self.volumes.write(volume)
+        if volume.from_volume:
+            self._drop_snapshot(volume.from_volume, _FOR_CLONE + volume.id)
+        with contextlib.ExitStack() as stack:
+            try:
+                tree = stack.enter_context(open_below(self._trees, volume.id))
+            except FileNotFoundError:
+                pass
+            else:
+                self._remove_snapshots(volume.id, lambda name: name.startswith(_FOR_CLONE))
+                empty_tree(tree, lambda name: self._remove_snapshots(f"{volume.id}/{name}", lambda _: True))
+        self._remove_if_unused(volume.id)
+        self.volumes.remove(volume)
 
     def _fill(self, volume: Record) -> None:
         if volume.from_snapshot:
