@@ -168,6 +168,7 @@ class TreeComparison {
       CO_TRY(differs);
       if (*differs) fields.emplace_back("data");
     }
+    if (!stored_ && a.protection.flags != b.protection.flags) fields.emplace_back("flags");
     if (a.mode != b.mode) fields.emplace_back("mode");
     if (a.mtimeNs != b.mtimeNs && !S_ISDIR(a.mode)) fields.emplace_back("mtime");
     if (a.owner != b.owner) fields.emplace_back("owner");
@@ -294,6 +295,7 @@ DiffEntry::DiffEntry(Place at, std::string shown, schema::Attr::Reader attr)
       size(attr.getSize()),
       rdev(attr.getRdev()),
       dataVersion(attr.getDataVersion()),
+      protection{attr.getProtection()},
       hasXattrs(!attr.getBare()),
       isView(attr.getView()),
       isRealmTop(attr.getRealmTop()) {}

@@ -3,6 +3,7 @@
 // identify a file across renames.
 #pragma once
 
+#include "common/base/protection.h"
 #include "tools/cairn/command.h"
 
 namespace cairn::tools {
@@ -38,13 +39,15 @@ struct DiffEntry {
   int64_t atimeNs, mtimeNs, ctimeNs;
   uint64_t size;  // of a directory: its number of entries
   uint64_t rdev, dataVersion;
+  Protection protection;
   bool hasXattrs, isView, isRealmTop, belowView = false;
 };
 
 // A name of one inode in both states. An added name has no `before`. A removed name has no `after`.
 struct EntryPair {
   std::optional<DiffEntry> before, after;
-  bool differs = true;  // in its place, its data, or an attribute other than atime, ctime and nlink
+  // In its place, its data, or an attribute other than atime, ctime, nlink and protection.
+  bool differs = true;
 
   [[nodiscard]] bool touched() const {
     return differs || before->ctimeNs != after->ctimeNs ||
