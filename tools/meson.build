@@ -28,6 +28,7 @@ cairn_sources += files('cairn/snapshot_transfer.cc')
 # A library without CLI11, so that a change here does not recompile the commands.
 transfer_lib = static_library('cairn_transfer',
   files('cairn/transfer/applier.cc', 'cairn/transfer/commands.cc', 'cairn/transfer/file_changes.cc',
+    'cairn/transfer/flag_changes.cc',
     'cairn/transfer/ledger.cc', 'cairn/transfer/new_tree.cc', 'cairn/transfer/site.cc', 'cairn/transfer/stream.cc',
     'cairn/transfer/stream_io.cc', 'cairn/transfer/tree_changes.cc', 'cairn/transfer/tree_update.cc'),
   include_directories: root_inc, dependencies: [dep_client_views, dep_json, dep_xxhash], override_options: command_options)

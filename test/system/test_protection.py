@@ -145,10 +145,10 @@ def snapshots_views_and_rights() -> None:
           and sorted(os.listdir(f"{other}/logs")) == ["new", "old"], "a refused clone leaves nothing behind")
 
     sh(f"{CAIRN} snapshot send s@one | {CAIRN} snapshot receive copy", cwd=c.mount)
-    sh(f"echo 3 >> s/log && rm s/plain && {CAIRN} snapshot create s two && chattr +a copy/log", cwd=c.mount)
+    sh(f"echo 3 >> s/log && rm s/plain && {CAIRN} snapshot create s two && chattr +a copy/plain", cwd=c.mount)
     receive = f"{CAIRN} snapshot send s@two --since one | {CAIRN} snapshot receive copy"
     check("chattr -a" in complaint(["sh", "-c", receive]) and os.path.exists(f"{other}/copy/plain"), "nothing is received")
-    sh(f"chattr -a copy/log && {receive} && touch s/plain", cwd=c.mount)
+    sh(f"chattr -a copy/plain && {receive} && touch s/plain", cwd=c.mount)
 
     c.admin("volume", "create", "golden", "1MiB")
     sh(["chattr", "+i", f"{c.mount}/.volumes/golden"])

@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """`cairn snapshot send`, `receive`, `clone` and `rollback` on two clusters, checked by walks of whole trees."""
 import contextlib
-import ctypes
 import fcntl
 import glob
 import itertools
@@ -14,16 +13,11 @@ import time
 from pathlib import Path
 
 from harness import CAIRN, SHORT_LEASE, Cluster, check, eventually, fingerprint, need, same, say, sh, write
+from stream_tools import handmade, snapshot
 
 SEED = int(os.environ.get("CAIRN_SEED", str(random.randrange(1 << 32))))
 ROUNDS = int(os.environ.get("CAIRN_ROUNDS", "4"))
 MIB = 1 << 20
-
-
-def snapshot(words: str, stream: bytes = b"", fails: str = "") -> bytes:
-    done = subprocess.run([CAIRN, "snapshot", *words.split()], input=stream, capture_output=True, timeout=120, check=False)
-    check(done.returncode == bool(fails) and fails.encode() in done.stderr, f"{words}: {done.returncode} {done.stderr}")
-    return done.stdout
 
 
 def contents(top: str) -> tuple:
@@ -197,17 +191,6 @@ def full_quota() -> None:
     eventually(lambda: os.statvfs("src").f_ffree == 0, "the quota is used up")
     snapshot("rollback src a")
     equal("src", "src/.snap/a")
-
-
-def handmade(*steps: bytes) -> bytes:
-    """A stream as FORMAT.md describes it."""
-    xxh3 = ctypes.CDLL("libxxhash.so.0").XXH3_64bits_withSeed
-    xxh3.argtypes, xxh3.restype = [ctypes.c_char_p, ctypes.c_size_t, ctypes.c_uint64], ctypes.c_uint64
-    stream, checksum = b"CAIRNSND" + struct.pack("<Q", 1), 0
-    for step in (b"\1\1a\1i", *steps, b"\x0d"):
-        checksum = xxh3(step, len(step), checksum)
-        stream += struct.pack("<QQ", len(step), checksum) + step
-    return stream
 
 
 def ill_formed() -> None:

@@ -17,8 +17,8 @@ const std::vector<Step> kSampleSteps = {
     {.kind = Step::kFinish, .node = 7, .stat = {0104755, 1, 2, 3, -4}, .atimeNs = 5},
     {.kind = Step::kEnd}};
 
-std::string streamOf(const std::vector<Step>& steps) {
-  StreamEncoder encoder;
+std::string streamOf(const std::vector<Step>& steps, bool withFlags = false) {
+  StreamEncoder encoder(withFlags);
   std::string bytes;
   for (const Step& step : steps) bytes += encoder.add(step);
   return bytes;
@@ -55,6 +55,18 @@ TEST_CASE("a snapshot stream that lacks a whole step fails") {
   encoder.add(kSampleSteps[1]);
   CHECK(stepsOf(start + encoder.add({})).error().code == Errc::kCorrupt);
   CHECK(stepsOf(streamOf({Step()})).error().code == Errc::kBadMessage);
+}
+
+TEST_CASE("flags are declared only in version 2, and only before the steps") {
+  std::vector<Step> steps = kSampleSteps;
+  steps.insert(steps.begin() + 2, {{.kind = Step::kKeep},
+                                   {.kind = Step::kLift, .node = 3, .flags = 2},
+                                   {.kind = Step::kProtect, .node = 7, .flags = 3}});
+  CHECK(stepsOf(streamOf(steps, true)).value() == steps);
+  CHECK(stepsOf(streamOf(steps, false)).error().code == Errc::kBadMessage);
+  std::swap(steps[4], steps[5]);
+  CHECK(stepsOf(streamOf(steps, true)).error().code == Errc::kBadMessage);
+  CHECK(!decodeStep(encodeStep({.kind = Step::kProtect, .flags = 4})));
 }
 
 TEST_CASE("a step cannot refer to anything outside of its tree or file") {

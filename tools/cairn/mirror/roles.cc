@@ -98,7 +98,8 @@ Task<Result<void>> becomeSource(bool asIs, Ledger& ledger) {
     state = "it equals the snapshot " + quotedName(*name);
   }
   if (member->id.empty()) member->id = randomId(ledger.site);
-  CO_TRY(co_await clearNotes(ledger, {Ledger::kUnfinished, kResyncNote, Progress::kNote}));
+  CO_TRY(co_await ledger.markFinished());
+  CO_TRY(co_await clearNotes(ledger, {kResyncNote, Progress::kNote}));
   CO_TRY(co_await store(ledger, Membership{Role::kSource, member->id}));
   CO_TRY(co_await ledger.set(kFenceNote, ""));
   std::cout << quotedName(ledger.dir.path) << " is now a source; " << state << "\n";

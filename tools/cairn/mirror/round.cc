@@ -83,7 +83,7 @@ class SourceRound {
     CO_TRY(base);
     auto change = co_await transfer::findChange(ledger_, *base);
     CO_TRY(change);
-    co_return change->empty();
+    co_return change->path.empty();
   }
 
   Task<Result<void>> sendNew(std::string name, std::string base) {

@@ -126,7 +126,10 @@ class TargetRound {
     CO_TRY(co_await agree(ledger, base->name));
     auto next = co_await link_.receive();
     CO_TRY(next);
-    if (next->kind == Link::kIdle) co_return co_await complete(ledger, base->name);
+    if (next->kind == Link::kIdle) {
+      if (flagsLifted_) CO_TRY(co_await transfer::restoreFlags(ledger, *base));
+      co_return co_await complete(ledger, base->name);
+    }
     if (next->kind != Link::kStream) co_return unexpectedMessage();
     transfer::StreamInput input(ledger.site, streamBytes());
     CO_TRY(co_await input.start());
@@ -152,7 +155,7 @@ class TargetRound {
         "copy");
   }
 
-  // Makes sure that the directory equals `base`.
+  // Makes sure that the directory equals `base`, except for lifted flags.
   Task<Result<void>> returnTo(Ledger& ledger, Snapshot base) {
     auto unfinished = co_await ledger.get(Ledger::kUnfinished);
     CO_TRY(unfinished);
@@ -162,10 +165,12 @@ class TargetRound {
     CO_TRY(resync);
     auto change = co_await transfer::findChange(ledger, base);
     CO_TRY(change);
-    if (!change->empty() && resync->empty())
+    CO_TRY(change->noNewFlag);  // a resync would refuse too
+    flagsLifted_ = change->onlyLifted;
+    if (!change->allowsReceive() && resync->empty())
       co_return refuse(
           "has changed since the snapshot " + quotedName(base.name) + " (at " +
-          quotedName(*change) +
+          quotedName(change->path) +
           "); to move the changes into a snapshot and go on, run there: cairn mirror resync " +
           quotedName(to_.path));
     CO_TRY(co_await store(ledger, Membership{Role::kTarget, offer_.id}));
@@ -200,6 +205,7 @@ class TargetRound {
   Offer offer_;
   Agreement agreement_;
   WallNs startNs_ = 0;
+  bool flagsLifted_ = false;
 };
 
 }  // namespace

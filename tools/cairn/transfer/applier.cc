@@ -10,6 +10,7 @@
 #include "common/base/snapshot_inodes.h"
 #include "tools/cairn/cluster_view.h"
 #include "tools/cairn/snapshot_list.h"
+#include "tools/cairn/transfer/flag_changes.h"
 
 namespace cairn::tools::transfer {
 
@@ -45,14 +46,16 @@ Task<Result<void>> checkSameAttributes(Site& site, InodeId original, InodeId liv
 
 class Applier {
  public:
-  Applier(Site& site, Directory top, Applied& applied, InodeId before)
-      : site_(site), top_(std::move(top)), before_(before), applied_(applied) {}
+  Applier(Site& site, Directory top, Applied& applied, FlagRules rules, InodeId before)
+      : site_(site),
+        top_(std::move(top)),
+        before_(before),
+        applied_(applied),
+        flags_(site, std::move(rules), applied) {}
 
   Task<Result<void>> run(StepSource source) {
     auto top = co_await fs_.getattr(top_.ino);
     CO_TRY(top);
-    if (auto allowed = top->protection.allowsChanging(); !allowed)
-      co_return fail(errorAt(top_.path, allowed.error()));
     nodes_[kTopNode] = {
         .name = top_.path, .type = S_IFDIR, .attr = *top, .original = before_, .unfinished = true};
     auto done = co_await source(std::bind_front(&Applier::put, this));
@@ -68,7 +71,7 @@ class Applier {
     if (error_) co_return fail(*error_);
     CO_TRY(done);
     if (unfinished) co_return illFormed("it leaves a file unfinished");
-    co_return {};
+    co_return co_await protectNodes();
   }
 
  private:
@@ -92,9 +95,29 @@ class Applier {
     return nodes_.contains(node) ? nodes_.at(node).type : 0;
   }
 
+  // This comes last, because a protected inode can get no further name.
+  Task<Result<void>> protectNodes() {
+    for (const auto& [node, flags] : flags_.protects()) {
+      if ((!S_ISREG(typeOf(node)) && !S_ISDIR(typeOf(node))) ||
+          !applied_.finished.contains(nodes_.at(node).attr.ino))
+        co_return illFormed("it protects a node that is no finished file or directory");
+      flags_.want(nodes_.at(node).attr.ino, flags, pathOf(&nodes_.at(node)));
+    }
+    co_return co_await flags_.set(top_.path);
+  }
+
   // Checks all removals before it starts the first, so that a refusal leaves the tree unchanged.
   Task<Result<void>> put(Step step) {
     auto turn = co_await admitting_.lock();
+    if (step.declaresFlags()) {
+      flags_.declare(step);
+      if (before_ && flags_.keeps(kTopNode)) nodes_.at(kTopNode).unfinished = false;
+      co_return {};
+    }
+    if (!std::exchange(topAdmitted_, true)) {
+      auto allowed = co_await flags_.admit(kTopNode, nodes_.at(kTopNode).attr, before_, top_.path);
+      if (!allowed) co_return fail(errorAt(top_.path, allowed.error()));
+    }
     if (step.kind != Step::kDetach && step.kind != Step::kRemove) {
       for (Step& earlier : std::exchange(postponed_, {}))
         CO_TRY(co_await start(std::move(earlier)));
@@ -113,7 +136,10 @@ class Applier {
 
   // Steps for different files run at once, so that they share the servers' disk flushes.
   Task<Result<void>> start(Step step) {
-    applied_.began |= step.kind != Step::kFind;
+    if (step.kind != Step::kFind) {
+      applied_.began = true;
+      CO_TRY(co_await flags_.lift());
+    }
     const bool alone = (hasPlace(step) && step.kind != Step::kMake) || S_ISDIR(typeOf(step.node));
     if (alone) co_await running_.join();
     co_await room_.acquire();
@@ -171,16 +197,20 @@ class Applier {
   }
 
   [[nodiscard]] std::string pathOf(const Step& step) const {
-    std::string path = hasPlace(step) ? "/" + step.name : "";
-    for (auto* at = &nodes_.at(hasPlace(step) ? step.parent : step.node); at; at = at->parent)
-      path.insert(0, "/" + at->name);
+    if (hasPlace(step)) return pathOf(&nodes_.at(step.parent)) + "/" + step.name;
+    return pathOf(&nodes_.at(step.node));
+  }
+
+  static std::string pathOf(const Node* node) {
+    std::string path;
+    for (; node; node = node->parent) path.insert(0, "/" + node->name);
     return path.substr(1);
   }
 
   Task<Result<void>> changeName(const Step& step, const client::Attr& dir) {
     switch (step.kind) {
       case Step::kFind:
-        return find(nodes_.at(step.node), dir.ino);
+        return find(step.node, dir.ino);
       case Step::kDetach:
         return detach(step, dir.ino);
       case Step::kRemove:
@@ -194,12 +224,10 @@ class Applier {
     }
   }
 
-  Task<Result<void>> find(Node& node, InodeId dir) {
+  Task<Result<void>> find(uint64_t number, InodeId dir) {
+    Node& node = nodes_.at(number);
     auto attr = co_await fs_.lookup(dir, node.name);
     CO_TRY(attr);
-    // All finds come first, so this leaves the tree unchanged. Later steps are still unknown, so
-    // a directory is refused even if they would only pass through it.
-    CO_TRY(attr->protection.allowsChanging());
     node.attr = *attr;
     node.type = attr->mode & S_IFMT;
     if (node.parent->original) {
@@ -207,13 +235,15 @@ class Applier {
       CO_TRY(original);
       node.original = original->ino;
     }
+    // All finds come first, so a refusal leaves the tree unchanged.
+    CO_TRY(co_await flags_.admit(number, *attr, node.original, pathOf(&node)));
     co_return co_await checkUnused(*attr);
   }
 
   Task<Result<void>> checkRemovable(InodeId dir, std::string name) {
     auto attr = co_await fs_.lookup(dir, name);
     CO_TRY(attr);
-    CO_TRY(attr->protection.allowsChanging());
+    CO_TRY(flags_.allowsChanging(*attr));
     if (!S_ISDIR(attr->mode)) co_return co_await checkUnused(*attr);
     auto snapshots = co_await fetchSnapshots(site_.mds, attr->ino);
     CO_TRY(snapshots);
@@ -257,6 +287,11 @@ class Applier {
 
   Task<Result<void>> remove(InodeId dir, std::string name) {
     CO_TRY(co_await checkRemovable(dir, name));  // the check in put() may be minutes old
+    if (!applied_.flags.empty()) {
+      auto attr = co_await fs_.lookup(dir, name);
+      CO_TRY(attr);
+      if (S_ISDIR(attr->mode) || attr->nlink == 1) applied_.flags.erase(attr->ino);
+    }
     co_return co_await removeEntry(site_, dir, name);
   }
 
@@ -397,6 +432,7 @@ class Applier {
       co_await fs_.release(std::exchange(node.file, {}));
     }
     applied_.finished[ino] = step.stat;
+    applied_.flags.erase(ino);
     co_return {};
   }
 
@@ -411,6 +447,8 @@ class Applier {
   const Directory top_;
   const InodeId before_;
   Applied& applied_;
+  FlagChanges flags_;
+  bool topAdmitted_ = false;
   client::Filesystem& fs_ = site_.fs;
   const client::Caller& caller_ = client::ownCaller();
   std::map<uint64_t, Node> nodes_;
@@ -430,8 +468,9 @@ class Applier {
 }  // namespace
 
 Task<Result<void>> applySteps(Site& site, Directory top, StepSource source, Applied& applied,
-                              InodeId before) {
-  co_return co_await Applier(site, std::move(top), applied, before).run(std::move(source));
+                              FlagRules rules, InodeId before) {
+  co_return co_await Applier(site, std::move(top), applied, std::move(rules), before)
+      .run(std::move(source));
 }
 
 Task<Result<void>> choosePool(Site& site, InodeId ino, PoolId pool) {

@@ -19,14 +19,27 @@ struct Applied {
   std::map<InodeId, int64_t> ctimesNs;
   // After an error: the inodes that the steps have made or begun to change, but not finished.
   std::set<InodeId> begun;
+  // The flags that inodes get after the last step. The caller may add inodes. A step that finishes
+  // or removes an inode replaces its entry.
+  FlagMap flags;
+};
+
+// What applySteps() may do to the flags of chattr(1).
+struct FlagRules {
+  bool sets = true;        // if false, kProtect is ignored
+  bool liftsBase = false;  // kLift may lift the flags that `before` shows
+  FlagMap own = {};        // kLift may lift these flags
+  // Called before the first flag is set, with all that will be set.
+  std::function<Task<Result<void>>(FlagMap)> note = {};
 };
 
 // Applies the steps of `source` to `top`. The changes are durable when the call returns. After an
 // error, the tree may be partly changed.
 // `before` is a snapshot that shows `top` before the first step. Leave it unset for a new tree.
-// Errors: kBusy if a step affects a file that another program has locked or changed.
+// Errors: kBusy if a step affects a file that another program has locked or changed;
+// kPermission if it affects a protected file, and `rules` do not allow lifting the flag.
 Task<Result<void>> applySteps(Site& site, Directory top, StepSource source, Applied& applied,
-                              InodeId before = {});
+                              FlagRules rules = {}, InodeId before = {});
 
 // Sets the pool of a directory or of an empty file. Does nothing if the pool no longer exists.
 Task<Result<void>> choosePool(Site& site, InodeId ino, PoolId pool);

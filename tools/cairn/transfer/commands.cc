@@ -4,6 +4,7 @@
 
 #include "common/base/text.h"
 #include "tools/cairn/output.h"
+#include "tools/cairn/snapshot_list.h"
 #include "tools/cairn/transfer/applier.h"
 #include "tools/cairn/transfer/tree_changes.h"
 #include "tools/cairn/transfer/tree_update.h"
@@ -48,7 +49,18 @@ Task<Result<void>> fillFromSnapshot(Site& site, InodeId top, Directory tree) {
   CO_TRY(co_await choosePool(site, tree.ino, attr->pool));
   Applied applied;
   co_return co_await applySteps(site, tree, treeChanges(site, {}, top, Reach::kSameCluster),
-                                applied);
+                                applied, {.sets = false});
+}
+
+// A full receive that is killed just after its rename leaves the top without its flags.
+Task<Result<void>> completeTop(Site& site, client::Attr top, InodeId received) {
+  auto wanted = co_await site.fs.getattr(received);
+  CO_TRY(wanted);
+  if (top.protection.any() || !wanted->protection.any()) co_return {};
+  auto snapshots = co_await fetchSnapshots(site.mds, top.ino);
+  CO_TRY(snapshots);
+  if (snapshots->entries.size() != 1) co_return {};  // a later stream may have lifted them
+  co_return co_await setFlags(site, top.ino, wanted->protection);
 }
 
 Task<Result<void>> receiveFull(Site& site, Destination to, StreamInput& input) {
@@ -56,11 +68,13 @@ Task<Result<void>> receiveFull(Site& site, Destination to, StreamInput& input) {
   if (!dir)
     co_return co_await makeTree(site, to,
                                 [&](Directory tree) { return fillFromStream(site, input, tree); });
-  if (!co_await findAnnounced(site, {to.path, dir->ino}, input.snapshot))
+  auto received = co_await findAnnounced(site, {to.path, dir->ino}, input.snapshot);
+  if (!received)
     co_return fail(Errc::kExists, quotedName(to.path) +
                                       " exists already, and the stream is a full one; name a new "
                                       "directory, or send with --since");
   CO_TRY(co_await input.verify());
+  CO_TRY(co_await completeTop(site, *dir, received->top));
   co_return co_await makeTree(site, to, {});
 }
 

@@ -1,5 +1,7 @@
 #include "tools/cairn/transfer/ledger.h"
 
+#include <fcntl.h>
+
 #include <set>
 
 #include "client/views/state_directory.h"
@@ -13,6 +15,8 @@ namespace cairn::tools::transfer {
 namespace {
 
 constexpr const char* kTaking = "taking";
+constexpr const char* kProtecting = "protecting";
+constexpr uint64_t kNotedFlagBytes = 9;  // an inode number and its flags
 
 std::string idNote(uint64_t snapshot) {
   return "id." + std::to_string(snapshot);
@@ -87,6 +91,58 @@ Task<Result<void>> Ledger::set(std::string note, std::string value) {
   co_return removed;
 }
 
+Task<Result<uint64_t>> Ledger::notedBytes(uint64_t snapshot) {
+  auto note = co_await get(kProtecting);
+  CO_TRY(note);
+  codec::Decoder in(*note);
+  const uint64_t number = in.varint(), bytes = in.varint();
+  co_return in.done() && number == snapshot ? bytes : 0;
+}
+
+Task<Result<void>> Ledger::noteFlags(uint64_t snapshot, FlagMap flags) {
+  if (flags.empty()) co_return {};
+  auto end = co_await notedBytes(snapshot);
+  CO_TRY(end);
+  if (*end == 0) CO_TRY(co_await set(kProtecting, ""));  // it may describe another list
+  codec::Encoder out;
+  for (const auto& [ino, protection] : flags) out.fixed64(ino.value).u8(protection.flags);
+  const std::string list = out.take();
+  auto file = co_await site.fs.open(file_, O_WRONLY, false, client::ownCaller());
+  CO_TRY(file);
+  Result<void> done;
+  for (uint64_t at = 0; done && at < list.size(); at += kMiB)
+    done =
+        co_await writeBytes(site, file->handle, *end + at, std::string_view(list).substr(at, kMiB));
+  if (done) done = co_await site.fs.fsync(file->handle);
+  co_await site.fs.release(file->handle);
+  CO_TRY(done);
+  co_return co_await set(kProtecting,
+                         codec::Encoder().varint(snapshot).varint(*end + list.size()).take());
+}
+
+Task<Result<FlagMap>> Ledger::notedFlags(uint64_t snapshot) {
+  auto bytes = co_await notedBytes(snapshot);
+  CO_TRY(bytes);
+  FlagMap flags;
+  if (*bytes == 0) co_return flags;
+  auto file = co_await site.fs.open(file_, O_RDONLY, false, client::ownCaller());
+  CO_TRY(file);
+  auto list = co_await readBytes(site, file->handle, 0, *bytes);
+  co_await site.fs.release(file->handle);
+  CO_TRY(list);
+  codec::Decoder in(*list);
+  for (uint64_t left = list->size() / kNotedFlagBytes; left > 0; --left) {
+    const InodeId ino(in.fixed64());
+    flags[ino].flags |= in.u8();
+  }
+  co_return flags;
+}
+
+Task<Result<void>> Ledger::markFinished() {
+  CO_TRY(co_await set(kUnfinished, ""));
+  co_return co_await set(kProtecting, "");
+}
+
 Task<Result<Snapshot>> Ledger::takeReceived(Step sent) {
   CO_TRY(co_await set(kTaking, encodeStep(sent)));
   auto taken = co_await takeSnapshot(site, dir, sent.name);
@@ -124,7 +180,7 @@ Task<Result<void>> Ledger::settle() {
       noted.error().message =
           quotedName(dir.path) + " has no room to note another received snapshot; remove old ones";
     CO_TRY(noted);
-    CO_TRY(co_await set(kUnfinished, ""));
+    CO_TRY(co_await markFinished());
   }
   co_return co_await set(kTaking, "");
 }

@@ -26,6 +26,14 @@ class Ledger {
   // An empty `value` removes the note. The change is durable when the call returns.
   Task<Result<void>> set(std::string note, std::string value);
 
+  // Notes flags that a command has set or is about to set, so that a rollback to the snapshot with
+  // the number `snapshot` may lift them. Adds to the earlier notes for that snapshot. Durable when
+  // it returns.
+  Task<Result<void>> noteFlags(uint64_t snapshot, FlagMap flags);
+  Task<Result<FlagMap>> notedFlags(uint64_t snapshot);
+  // Removes kUnfinished and the noted flags.
+  Task<Result<void>> markFinished();
+
   // Takes a snapshot of the directory. The snapshot's name and id come from `sent`, a kSnapshot
   // step.
   Task<Result<Snapshot>> takeReceived(Step sent);
@@ -39,6 +47,7 @@ class Ledger {
  private:
   Ledger(Site& at, Directory of, InodeId file) : site(at), dir(std::move(of)), file_(file) {}
   Task<Result<void>> settle();
+  Task<Result<uint64_t>> notedBytes(uint64_t snapshot);
 
   const InodeId file_;
 };

@@ -14,18 +14,32 @@ namespace {
 constexpr const char* kStagedTree = "tree";
 constexpr const char* kStageLock = "lock";
 
+// Returns the flags that the inode had. All flags in a stage come from an unfinished command.
+Task<Result<Protection>> liftStaged(Site& site, InodeId ino) {
+  auto attr = co_await site.fs.getattr(ino);
+  CO_TRY(attr);
+  if (attr->protection.any()) CO_TRY(co_await setFlags(site, ino, {}));
+  co_return attr->protection;
+}
+
+Task<Result<void>> removeStaged(Site& site, InodeId dir, client::DirEntry file) {
+  CO_TRY(co_await liftStaged(site, file.ino));
+  co_return co_await removeEntry(site, dir, file.name);
+}
+
 Task<Result<void>> removeAll(Site& site, InodeId parent, std::string name, InodeId dir) {
+  CO_TRY(co_await liftStaged(site, dir));
   auto entries = co_await client::views::namesIn(site.fs, dir);
   CO_TRY(entries);
-  std::vector<std::string> files;
+  std::vector<client::DirEntry> files;
   for (const client::DirEntry& entry : *entries) {
     if (entry.type == S_IFDIR >> 12)
       CO_TRY(co_await removeAll(site, dir, entry.name, entry.ino));
     else
-      files.push_back(entry.name);
+      files.push_back(entry);
   }
   CO_TRY(co_await client::views::documents::forEach(
-      site.env.reactor, files.size(), [&](size_t i) { return removeEntry(site, dir, files[i]); }));
+      site.env.reactor, files.size(), [&](size_t i) { return removeStaged(site, dir, files[i]); }));
   co_return co_await removeEntry(site, parent, name);
 }
 
@@ -47,6 +61,18 @@ Task<Result<void>> fillStage(Site& site, InodeId stage, Destination to, FillTree
   auto tree = co_await site.fs.mkdir(stage, kStagedTree, 0700, ownMaker());
   if (!tree) co_return fail(errorAt(to.path, tree.error()));
   co_return co_await fill({to.path, tree->ino});
+}
+
+// A protected directory cannot be renamed, so the top is without its flags for that moment.
+Task<Result<void>> nameTree(Site& site, InodeId stage, Destination to, OpenFile lock) {
+  auto tree = co_await site.fs.lookup(stage, kStagedTree);
+  CO_TRY(tree);
+  auto flags = co_await liftStaged(site, tree->ino);
+  CO_TRY(flags);
+  CO_TRY(co_await site.fs.rename(stage, kStagedTree, to.parent, to.name, RENAME_NOREPLACE,
+                                 client::ownCaller(), lock));
+  if (!flags->any()) co_return {};
+  co_return co_await setFlags(site, tree->ino, *flags);
 }
 
 }  // namespace
@@ -74,8 +100,7 @@ Task<Result<void>> makeTree(Site& site, Destination to, FillTree fill) {
   Result<void> done;
   if (fill) done = co_await fillStage(site, stage->ino, to, fill);
   if (fill && done) {
-    done = co_await site.fs.rename(stage->ino, kStagedTree, to.parent, to.name, RENAME_NOREPLACE,
-                                   client::ownCaller(), lock->handle);
+    done = co_await nameTree(site, stage->ino, to, lock->handle);
     if (!done) done = fail(errorAt(to.path, done.error()));
   }
   // Without the lock, the stage may belong to another command.

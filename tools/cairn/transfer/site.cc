@@ -145,6 +145,12 @@ Task<Result<void>> removeEntry(Site& site, InodeId dir, std::string name) {
   co_return {};
 }
 
+Task<Result<void>> setFlags(Site& site, InodeId ino, Protection flags) {
+  if (site.expired)
+    co_return fail(Errc::kSessionExpired, "this command was silent for too long; run it again");
+  co_return co_await site.fs.protect(ino, flags, client::ownCaller());
+}
+
 std::string viewRecord(InodeId view) {
   return std::string(client::kViewRecord) + std::to_string(view.value);
 }

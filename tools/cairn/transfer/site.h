@@ -4,6 +4,8 @@
 // must outlive the coroutine.
 #pragma once
 
+#include <map>
+
 #include "client/core/filesystem.h"
 #include "tools/cairn/command.h"
 #include "tools/cairn/transfer/stream.h"
@@ -26,6 +28,16 @@ using OpenFile = std::shared_ptr<client::Handle>;
 using StepSink = std::function<Task<Result<void>>(Step)>;
 // Produces steps, and passes each one to the sink.
 using StepSource = std::function<Task<Result<void>>(StepSink)>;
+
+using FlagMap = std::map<InodeId, Protection>;
+
+inline Protection flagsIn(const FlagMap& map, InodeId ino) {
+  return map.contains(ino) ? map.at(ino) : Protection();
+}
+// The flags of `a` that `b` lacks.
+inline Protection flagsBeyond(Protection a, Protection b) {
+  return {static_cast<uint8_t>(a.flags & ~b.flags)};
+}
 
 struct Directory {
   std::string path;  // for messages
@@ -59,6 +71,8 @@ Task<Result<std::string>> readBytes(Site& site, OpenFile file, uint64_t offset, 
 Task<Result<void>> writeBytes(Site& site, OpenFile file, uint64_t offset, std::string_view bytes);
 // Removes a file or an empty directory.
 Task<Result<void>> removeEntry(Site& site, InodeId dir, std::string name);
+// Replaces the flags of chattr(1).
+Task<Result<void>> setFlags(Site& site, InodeId ino, Protection flags);
 // The root of the filesystem has one extended attribute for each view. Returns the name of the
 // attribute for `view`.
 std::string viewRecord(InodeId view);

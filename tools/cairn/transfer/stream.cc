@@ -4,6 +4,7 @@
 #include <xxhash.h>
 
 #include "common/base/codec.h"
+#include "common/base/protection.h"
 #include "common/base/text.h"
 
 namespace cairn::tools::transfer {
@@ -11,7 +12,7 @@ namespace cairn::tools::transfer {
 namespace {
 
 constexpr std::string_view kStreamMagic = "CAIRNSND";
-constexpr uint64_t kStreamVersion = 1;
+constexpr uint64_t kPlainVersion = 1, kFlagsVersion = 2;
 constexpr size_t kWord = 8;  // the size of the magic, the version, a length and a checksum
 constexpr uint64_t kMaxStepBytes = kMaxStepData + kKiB;
 
@@ -23,7 +24,8 @@ enum Field {
   kLength = 16,
   kType = 32,
   kStat = 64,
-  kData = 128
+  kData = 128,
+  kFlags = 256
 };
 
 int fieldsOf(Step::Kind kind) {
@@ -48,6 +50,11 @@ int fieldsOf(Step::Kind kind) {
       return kNode | kName | kData;
     case Step::kFinish:
       return kNode | kStat;
+    case Step::kKeep:
+      return kNode;
+    case Step::kLift:
+    case Step::kProtect:
+      return kNode | kFlags;
     default:
       return 0;
   }
@@ -95,13 +102,14 @@ std::string encodeStep(const Step& step) {
     out.delta(step.stat.mtimeNs, 0).delta(step.atimeNs, 0);
   }
   if (fields & kData) out.bytes(step.data);
+  if (fields & kFlags) out.u8(step.flags);
   return out.take();
 }
 
 Result<Step> decodeStep(std::string_view body) {
   codec::Decoder in(body);
   Step step{.kind = static_cast<Step::Kind>(in.u8())};
-  if (step.kind < Step::kSnapshot || step.kind > Step::kEnd)
+  if (step.kind < Step::kSnapshot || step.kind > Step::kProtect)
     return illFormed("a step has an unknown kind");
   const int fields = fieldsOf(step.kind);
   if (fields & kNode) step.node = in.varint();
@@ -118,7 +126,9 @@ Result<Step> decodeStep(std::string_view body) {
     step.atimeNs = in.delta(0);
   }
   if (fields & kData) step.data = in.bytes();
+  if (fields & kFlags) step.flags = in.u8();
   if (!in.done()) return illFormed("a step has the wrong length");
+  if ((step.flags & ~Protection::kAll) != 0) return illFormed("a step has an unknown flag");
   if ((fields & kName) && !hasValidName(step))
     return illFormed(quotedName(step.name.substr(0, kMaxNameBytes)) + " is not a valid name");
   if (std::max({step.offset, step.length, step.stat.size,
@@ -130,7 +140,8 @@ Result<Step> decodeStep(std::string_view body) {
 }
 
 std::string StreamEncoder::add(const Step& step) {
-  const std::string opening = checksum_ ? "" : std::string(kStreamMagic) + asWord(kStreamVersion);
+  const uint64_t version = withFlags_ ? kFlagsVersion : kPlainVersion;
+  const std::string opening = checksum_ ? "" : std::string(kStreamMagic) + asWord(version);
   const std::string body = encodeStep(step);
   checksum_ = checksumOf(body, checksum_.value_or(0));
   return opening + asWord(body.size()) + asWord(*checksum_) + body;
@@ -145,9 +156,11 @@ Result<void> StreamDecoder::takeOpening() {
   if (!rest().starts_with(kStreamMagic))
     return fail(Errc::kBadMessage,
                 "the input is not a snapshot stream; make one with: cairn snapshot send");
-  if (const uint64_t version = wordAt(rest(), kWord); version != kStreamVersion)
+  const uint64_t version = wordAt(rest(), kWord);
+  if (version != kPlainVersion && version != kFlagsVersion)
     return fail(Errc::kVersion, "the stream has the unknown version " + std::to_string(version) +
                                     "; update cairn on this machine");
+  mayDeclare_ = version == kFlagsVersion;
   used_ = 2 * kWord;
   return {};
 }
@@ -167,6 +180,8 @@ Result<std::optional<Step>> StreamDecoder::next() {
   if ((step->kind == Step::kSnapshot) != (steps_ == 0) ||
       (step->kind == Step::kBase && steps_ != 1))
     return illFormed("its snapshots are not named at its start");
+  if (step->declaresFlags() && !mayDeclare_) return illFormed("it declares flags in a wrong place");
+  mayDeclare_ &= step->namesSnapshot() || step->declaresFlags();
   ++steps_;
   used_ += 2 * kWord + length;
   checksum_ = checksum;

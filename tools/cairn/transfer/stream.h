@@ -36,6 +36,9 @@ struct Step {
     kXattr,
     kFinish,
     kEnd,
+    kKeep,
+    kLift,
+    kProtect,
     kShare,  // shares a range of blocks with the file `source`; never encoded
   };
   Kind kind = kEnd;
@@ -44,9 +47,13 @@ struct Step {
   uint64_t offset = 0, length = 0, rdev = 0;
   Stat stat = {};
   int64_t atimeNs = 0;
+  uint8_t flags = 0;    // as in Protection
   InodeId source = {};  // for kShare; never encoded
   PoolId pool = {};     // for kMake; never encoded
   bool operator==(const Step&) const = default;
+
+  [[nodiscard]] bool namesSnapshot() const { return kind == kSnapshot || kind == kBase; }
+  [[nodiscard]] bool declaresFlags() const { return kind >= kKeep && kind <= kProtect; }
 };
 
 std::string encodeStep(const Step& step);
@@ -57,10 +64,13 @@ std::unexpected<Error> illFormed(const std::string& reason);
 
 class StreamEncoder {
  public:
+  // Only a stream `withFlags` may declare flags. Older receivers refuse such a stream.
+  explicit StreamEncoder(bool withFlags = false) : withFlags_(withFlags) {}
   // Encodes `step`, and returns the bytes to append to the stream.
   std::string add(const Step& step);
 
  private:
+  const bool withFlags_;
   std::optional<uint64_t> checksum_;
 };
 
@@ -81,7 +91,7 @@ class StreamDecoder {
   uint64_t used_ = 0;     // decoded bytes that are still in `buffer_`
   uint64_t dropped_ = 0;  // decoded bytes that were removed from `buffer_`
   uint64_t checksum_ = 0, steps_ = 0;
-  bool ended_ = false;
+  bool mayDeclare_ = false, ended_ = false;
 };
 
 }  // namespace cairn::tools::transfer

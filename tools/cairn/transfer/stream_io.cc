@@ -50,7 +50,15 @@ ByteSource standardInput(Reactor& reactor) {
 
 Task<Result<void>> StreamOutput::put(Step step) {
   auto lock = co_await writing_.lock();
-  buffer_ += encoder_.add(step);
+  if (step.namesSnapshot()) {
+    names_.push_back(std::move(step));
+    co_return {};
+  }
+  if (!encoder_) {
+    encoder_.emplace(step.declaresFlags());
+    for (const Step& name : names_) buffer_ += encoder_->add(name);
+  }
+  buffer_ += encoder_->add(step);
   if (buffer_.size() < 64 * kKiB && step.kind != Step::kEnd) co_return {};
   auto written = co_await sink_(buffer_);
   buffer_.clear();

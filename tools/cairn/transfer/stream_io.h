@@ -22,7 +22,8 @@ class StreamOutput {
  private:
   ByteSink sink_;
   AsyncMutex writing_;
-  StreamEncoder encoder_;
+  std::vector<Step> names_;  // they wait for the next step, which decides the version
+  std::optional<StreamEncoder> encoder_;
   std::string buffer_;
 };
 

@@ -18,8 +18,11 @@ class TreeEmitter {
       : site_(site), top_(liveOf(top)), reach_(reach), sink_(std::move(sink)) {}
 
   Task<Result<void>> run(const std::vector<EntryPair>& pairs) {
+    if (reach_ == Reach::kSameCluster) spareProtected(pairs);
     plan(pairs);
-    CO_TRY(co_await findNodes());
+    const std::vector<const DiffEntry*> found = entriesToFind();
+    CO_TRY(co_await declareFlags(found));
+    for (const DiffEntry* entry : found) CO_TRY(co_await emit(named(Step::kFind, *entry)));
     CO_TRY(co_await takeNames());
     CO_TRY(co_await placeNames());
     CO_TRY(co_await client::views::documents::forEach(
@@ -44,17 +47,44 @@ class TreeEmitter {
     co_return taken;
   }
 
+  // A rollback cannot write a protected inode, and need not if only its ctime differs. A stream
+  // includes such an inode, because the copy may lack the flags.
+  void spareProtected(const std::vector<EntryPair>& pairs) {
+    for (const EntryPair& pair : pairs)
+      if (pair.before && pair.before->protection.any()) spared_.insert(liveOf(pair.before->ino));
+    for (const auto& [before, after, differs] : pairs) {
+      if (!differs && before->dataVersion == after->dataVersion &&
+          before->protection.flags == after->protection.flags)
+        continue;
+      const bool sameName = before && after && before->place == after->place;
+      for (const auto* entry : {&before, &after}) {
+        if (*entry) spared_.erase(liveOf((*entry)->ino));
+        if (*entry && !sameName) spared_.erase((*entry)->place.first);
+      }
+    }
+  }
+
+  [[nodiscard]] bool isTouched(const EntryPair& pair) const {
+    return pair.touched() && !(pair.before && spared_.contains(liveOf(pair.before->ino)));
+  }
+
   void plan(const std::vector<EntryPair>& pairs) {
     std::map<InodeId, const EntryPair*> kept;
     for (const EntryPair& pair : pairs) {
       if (pair.before && pair.after) kept.emplace(pair.after->ino, &pair);
+      if (pair.before && isTouched(pair)) changed_.insert(nodeOf(pair.before->ino));
+      // The applier keeps detached entries in the top.
+      if (pair.before && pair.after && pair.before->place != pair.after->place)
+        changed_.insert(kTopNode);
       if (pair.after && nodeOf(pair.after->ino) == kTopNode) {
-        directories_.push_back(&*pair.after);
+        topPair_ = &pair;
         continue;
       }
       if (pair.before) old_.push_back(&pair);
-      if (pair.after && pair.touched()) new_.push_back(&pair);
+      if (pair.after && isTouched(pair)) new_.push_back(&pair);
     }
+    if (!topPair_->before || !topPair_->before->protection.any() || changed_.contains(kTopNode))
+      directories_.push_back(&*topPair_->after);
     std::ranges::sort(old_, std::greater(), [](auto* p) -> auto& { return p->before->path; });
     std::ranges::sort(new_, {}, [](auto* p) -> auto& { return p->after->path; });
     std::set<InodeId> seen;
@@ -70,19 +100,37 @@ class TreeEmitter {
     }
   }
 
-  Task<Result<void>> findNodes() {
+  // Returns them from the top down.
+  [[nodiscard]] std::vector<const DiffEntry*> entriesToFind() const {
     std::set<uint64_t> needed;
     for (const EntryPair* pair : new_)
       needed.insert({nodeOf(pair->after->ino), nodeOf(pair->after->place.first)});
-    std::vector<Step> finds;
+    for (const EntryPair* pair : old_)
+      if (!pair->after && pair->before->protection.any()) needed.insert(nodeOf(pair->before->ino));
+    std::vector<const DiffEntry*> found;
     for (const EntryPair* pair : old_) {
-      Step find = named(Step::kFind, *pair->before);
-      const bool used = needed.erase(find.node) != 0;
-      if (used || pair->touched()) needed.insert(find.parent);
-      if (used) finds.push_back(std::move(find));
+      const bool used = needed.erase(nodeOf(pair->before->ino)) != 0;
+      if (used || isTouched(*pair)) needed.insert(nodeOf(pair->before->place.first));
+      if (used) found.push_back(&*pair->before);
     }
-    for (; !finds.empty(); finds.pop_back()) CO_TRY(co_await emit(std::move(finds.back())));
+    std::ranges::reverse(found);
+    return found;
+  }
+
+  Task<Result<void>> declareFlags(std::vector<const DiffEntry*> found) {
+    if (topPair_->before) found.push_back(&*topPair_->before);
+    for (const DiffEntry* entry : found)
+      CO_TRY(co_await declare(changed_.contains(nodeOf(entry->ino)) ? Step::kLift : Step::kKeep,
+                              *entry));
+    for (const EntryPair* file : files_) CO_TRY(co_await declare(Step::kProtect, *file->after));
+    for (const DiffEntry* dir : directories_) CO_TRY(co_await declare(Step::kProtect, *dir));
     co_return {};
+  }
+
+  Task<Result<void>> declare(Step::Kind kind, const DiffEntry& entry) {
+    if (!entry.protection.any()) co_return {};
+    co_return co_await emit(
+        {.kind = kind, .node = nodeOf(entry.ino), .flags = entry.protection.flags});
   }
 
   Task<Result<void>> takeNames() {
@@ -153,6 +201,9 @@ class TreeEmitter {
   const Reach reach_;
   const StepSink sink_;
   bool sinkFailed_ = false;
+  const EntryPair* topPair_ = nullptr;
+  std::set<InodeId> spared_;
+  std::set<uint64_t> changed_;           // the existing nodes that steps change or remove
   std::vector<const EntryPair*> old_;    // names of the first state, entries before their directory
   std::vector<const EntryPair*> new_;    // touched names of the second, directories before entries
   std::vector<const EntryPair*> files_;  // one name of each touched inode that is no directory

@@ -10,6 +10,7 @@
 #include "common/base/text.h"
 #include "common/config/config.h"
 #include "tools/cairn/transfer/applier.h"
+#include "tools/cairn/transfer/ledger_names.h"
 #include "tools/cairn/transfer/tree_changes.h"
 
 namespace cairn::tools::transfer {
@@ -19,10 +20,36 @@ namespace {
 // The names that were added or changed since a snapshot. A removal counts as a changed directory.
 using Drift = std::vector<EntryPair>;
 
-Task<Result<Drift>> driftOf(Site& site, const Snapshot& since, InodeId state) {
+// The drift, and the names of which only the ctime has changed.
+using Touched = std::vector<EntryPair>;
+
+Task<Result<Touched>> touchedSince(Site& site, const Snapshot& since, InodeId state) {
   auto pairs = co_await pairEntries(site.mds, since.top, state);
-  if (pairs) std::erase_if(*pairs, [](const EntryPair& p) { return !p.differs || !p.after; });
+  if (pairs) std::erase_if(*pairs, [](const EntryPair& p) { return !p.after || !p.touched(); });
   co_return pairs;
+}
+
+Drift driftIn(Touched pairs) {
+  std::erase_if(pairs, [](const EntryPair& p) {
+    return !p.differs && p.before->protection.flags == p.after->protection.flags;
+  });
+  return pairs;
+}
+
+Task<Result<Drift>> driftOf(Site& site, const Snapshot& since, InodeId state) {
+  auto touched = co_await touchedSince(site, since, state);
+  CO_TRY(touched);
+  co_return driftIn(std::move(*touched));
+}
+
+Protection newFlagsOf(const EntryPair& pair) {
+  return pair.before ? flagsBeyond(pair.after->protection, pair.before->protection) : Protection();
+}
+
+// True if the entry has lost a flag, and has no other change.
+bool isOnlyLifted(const EntryPair& pair) {
+  return !pair.differs && !newFlagsOf(pair).any() &&
+         flagsBeyond(pair.before->protection, pair.after->protection).any();
 }
 
 // A rollback restores a removed file as a new inode, so its result still differs from the snapshot.
@@ -43,6 +70,27 @@ Task<Result<bool>> isUnchanged(Ledger& ledger, const Snapshot& since, const Drif
   co_return drift.empty() || *restored == digestOf(since, drift);
 }
 
+Task<Result<Change>> changeIn(Ledger& ledger, const Snapshot& since, Drift drift) {
+  auto unchanged = co_await isUnchanged(ledger, since, drift);
+  CO_TRY(unchanged);
+  if (*unchanged) co_return Change();
+  Change change{drift.back().after->path};
+  if (std::erase_if(drift, isOnlyLifted) != 0) {
+    unchanged = co_await isUnchanged(ledger, since, drift);
+    CO_TRY(unchanged);
+    change.onlyLifted = *unchanged;
+  }
+  for (const EntryPair& pair : drift) {
+    change.path = pair.after->path;
+    if (auto allowed = newFlagsOf(pair).allowsChanging(); !allowed)
+      change.noNewFlag =
+          fail(Errc::kPermission, quotedName(ledger.dir.path + "/" + change.path) +
+                                      " got a flag after the snapshot " + quotedName(since.name) +
+                                      ": " + allowed.error().message);
+  }
+  co_return change;
+}
+
 // Fails if `state` differs from `since` by a change that the steps did not make.
 Task<Result<void>> checkResult(Ledger& ledger, const Snapshot& since, InodeId state,
                                const Applied& applied) {
@@ -52,6 +100,7 @@ Task<Result<void>> checkResult(Ledger& ledger, const Snapshot& since, InodeId st
     const auto wanted = applied.finished.find(liveOf(pair.after->ino));
     const auto ctime = applied.ctimesNs.find(liveOf(pair.after->ino));
     if (wanted == applied.finished.end() || wanted->second != statOf(*pair.after) ||
+        flagsIn(applied.flags, liveOf(pair.after->ino)).flags != pair.after->protection.flags ||
         (ctime != applied.ctimesNs.end() && ctime->second != pair.after->ctimeNs))
       co_return fail(Errc::kBusy,
                      quotedName(ledger.dir.path + "/" + pair.after->path) +
@@ -65,7 +114,7 @@ bool isOwnChange(const EntryPair& pair, const Applied& applied) {
   const DiffEntry& now = *pair.after;
   if (applied.ctimesNs.contains(now.ino)) return applied.ctimesNs.at(now.ino) == now.ctimeNs;
   // The entries of a directory are judged one by one.
-  if (applied.begun.contains(now.ino) || S_ISDIR(now.mode)) return true;
+  if (applied.begun.contains(now.ino) || S_ISDIR(now.mode) || isOnlyLifted(pair)) return true;
   if (applied.finished.contains(now.ino)) return applied.finished.at(now.ino) == statOf(now);
   return pair.before && pair.before->place != now.place && statOf(*pair.before) == statOf(now);
 }
@@ -110,48 +159,55 @@ Task<Result<Snapshot>> keepPresent(Site& site, const Directory& dir) {
   co_return kept;
 }
 
-// Returns the drift of the result.
-Task<Result<Drift>> restoreTree(Ledger& ledger, const Snapshot& snapshot) {
+// Returns how the result differs from `snapshot`.
+Task<Result<Touched>> restoreTree(Ledger& ledger, const Snapshot& snapshot) {
   Site& site = ledger.site;
+  auto own = co_await ledger.notedFlags(snapshot.number);
+  CO_TRY(own);
+  FlagRules rules{.own = std::move(*own),
+                  .note = std::bind_front(&Ledger::noteFlags, &ledger, snapshot.number)};
   auto present = co_await keepPresent(site, ledger.dir);
   CO_TRY(present);
   Applied applied;
   auto done = co_await applySteps(
       site, ledger.dir, treeChanges(site, present->top, snapshot.top, Reach::kSameCluster), applied,
-      present->top);
+      std::move(rules), present->top);
   if (!done && !applied.began) {
     if (co_await dropSnapshot(site, ledger.dir.ino, present->name))
       std::cerr << "cairn: nothing was rolled back, so that snapshot is removed again\n";
     co_return fail(done.error());
   }
   if (!done) co_return fail(halfDone(ledger.dir, done.error()));
-  auto drift = co_await driftOf(site, snapshot, ledger.dir.ino);
-  CO_TRY(drift);
+  auto touched = co_await touchedSince(site, snapshot, ledger.dir.ino);
+  CO_TRY(touched);
   done = co_await checkResult(ledger, *present, ledger.dir.ino, applied);
   if (!done) co_return fail(halfDone(ledger.dir, done.error()));
-  CO_TRY(co_await ledger.set(Ledger::kRestored, digestOf(snapshot, *drift)));
-  CO_TRY(co_await ledger.set(Ledger::kUnfinished, ""));
+  CO_TRY(co_await ledger.set(Ledger::kRestored, digestOf(snapshot, driftIn(*touched))));
+  CO_TRY(co_await ledger.markFinished());
   CO_TRY(co_await dropIfPartial(ledger, snapshot, *present));
-  co_return drift;
+  co_return touched;
 }
 
 // Fails if the directory has changed since `base`, but rolls an interrupted receive back. Returns
-// the drift that a rollback has left.
-Task<Result<Drift>> startFrom(Ledger& ledger, const Snapshot& base) {
-  auto drift = co_await driftOf(ledger.site, base, ledger.dir.ino);
-  CO_TRY(drift);
-  auto unchanged = co_await isUnchanged(ledger, base, *drift);
-  CO_TRY(unchanged);
-  if (*unchanged) co_return drift;
+// the differences that a receive accepts: those that a rollback has left, and lifted flags.
+Task<Result<Touched>> startFrom(Ledger& ledger, const Snapshot& base) {
+  auto touched = co_await touchedSince(ledger.site, base, ledger.dir.ino);
+  CO_TRY(touched);
+  auto change = co_await changeIn(ledger, base, driftIn(*touched));
+  CO_TRY(change);
+  if (change->path.empty()) co_return touched;
   auto unfinished = co_await ledger.get(Ledger::kUnfinished);
   CO_TRY(unfinished);
   const std::string dir = quotedName(ledger.dir.path), name = quotedName(base.name);
-  if (*unfinished != std::to_string(base.number))
+  if (*unfinished != std::to_string(base.number)) {
+    if (change->allowsReceive()) co_return touched;
+    CO_TRY(change->noNewFlag);
     co_return fail(Errc::kBusy, dir + " has changed since the stream's base " + name + " (at " +
-                                    quotedName(drift->back().after->path) +
+                                    quotedName(change->path) +
                                     "); send --since its newest snapshot, or undo the changes "
                                     "with: cairn snapshot rollback " +
                                     dir + " " + name);
+  }
   std::cerr << "cairn: an earlier receive was interrupted; rolling back to " << name << "\n";
   co_return co_await restoreTree(ledger, base);
 }
@@ -169,15 +225,23 @@ Task<Result<void>> applySaved(Ledger& ledger, const Snapshot& base, OpenFile fil
   Site& site = ledger.site;
   StreamInput input(site, file);
   CO_TRY(co_await input.start());
-  auto drift = co_await startFrom(ledger, base);
-  CO_TRY(drift);
+  auto touched = co_await startFrom(ledger, base);
+  CO_TRY(touched);
   Applied applied;
-  for (const EntryPair& pair : *drift) applied.finished[pair.after->ino] = statOf(*pair.after);
+  for (const EntryPair& pair : *touched) {
+    if (pair.differs) applied.finished[pair.after->ino] = statOf(*pair.after);
+    const Protection flags = (isOnlyLifted(pair) ? pair.before : pair.after)->protection;
+    if (flags.any()) applied.flags[pair.after->ino] = flags;
+  }
+  const FlagRules rules{.liftsBase = true,
+                        .note = std::bind_front(&Ledger::noteFlags, &ledger, base.number)};
+  // If this receive is interrupted, its rollback writes all touched inodes again.
+  CO_TRY(co_await rules.note(applied.flags));
   CO_TRY(co_await ledger.set(Ledger::kUnfinished, std::to_string(base.number)));
   auto done = co_await applySteps(site, ledger.dir, std::bind_front(&StreamInput::drain, &input),
-                                  applied, base.top);
+                                  applied, rules, base.top);
   if (!done && !applied.began) {
-    CO_TRY(co_await ledger.set(Ledger::kUnfinished, ""));
+    CO_TRY(co_await ledger.markFinished());
     co_return done;
   }
   if (!done && done.error().outOfSpace()) (void)co_await notePartial(ledger, base, applied);
@@ -190,23 +254,33 @@ Task<Result<void>> applySaved(Ledger& ledger, const Snapshot& base, OpenFile fil
   done = co_await checkResult(ledger, base, taken->top, applied);
   if (!failedWith(done, Errc::kBusy)) co_return done;
   CO_TRY(co_await dropSnapshot(site, ledger.dir.ino, taken->name));
+  CO_TRY(co_await rules.note(applied.flags));
   CO_TRY(co_await ledger.set(Ledger::kUnfinished, std::to_string(base.number)));
   co_return fail(halfDone(ledger.dir, done.error()));
 }
 
 }  // namespace
 
-Task<Result<std::string>> findChange(Ledger& ledger, Snapshot snapshot) {
+Task<Result<Change>> findChange(Ledger& ledger, Snapshot snapshot) {
   auto drift = co_await driftOf(ledger.site, snapshot, ledger.dir.ino);
   CO_TRY(drift);
-  auto unchanged = co_await isUnchanged(ledger, snapshot, *drift);
-  CO_TRY(unchanged);
-  co_return *unchanged ? "" : drift->back().after->path;
+  co_return co_await changeIn(ledger, snapshot, std::move(*drift));
+}
+
+Task<Result<void>> restoreFlags(Ledger& ledger, Snapshot snapshot) {
+  auto drift = co_await driftOf(ledger.site, snapshot, ledger.dir.ino);
+  CO_TRY(drift);
+  for (const EntryPair& pair : *drift) {
+    if (!isOnlyLifted(pair)) continue;
+    auto set = co_await setFlags(ledger.site, pair.after->ino, pair.before->protection);
+    if (!set) co_return fail(errorAt(ledger.dir.path + "/" + pair.after->path, set.error()));
+  }
+  co_return {};
 }
 
 Task<Result<void>> undoUnfinished(Ledger& ledger, Snapshot base) {
   CO_TRY(co_await startFrom(ledger, base));
-  co_return co_await ledger.set(Ledger::kUnfinished, "");
+  co_return co_await ledger.markFinished();
 }
 
 Task<Result<void>> rollBackTree(Ledger& ledger, Snapshot snapshot) {
@@ -214,7 +288,7 @@ Task<Result<void>> rollBackTree(Ledger& ledger, Snapshot snapshot) {
   CO_TRY(drift);
   auto unchanged = co_await isUnchanged(ledger, snapshot, *drift);
   CO_TRY(unchanged);
-  if (*unchanged) co_return co_await ledger.set(Ledger::kUnfinished, "");
+  if (*unchanged) co_return co_await ledger.markFinished();
   // Mounts cache the state of a view, and rely on its log never going back.
   for (const EntryPair& pair : *drift)
     if (pair.before && pair.after->belowView)
@@ -236,7 +310,10 @@ Task<Result<void>> rollBackTree(Ledger& ledger, Snapshot snapshot) {
 Task<Result<void>> updateTree(Ledger& ledger, Snapshot base, StreamInput& input) {
   Site& site = ledger.site;
   CO_TRY(co_await startFrom(ledger, base));  // a refusal should come before a long transfer
-  auto file = co_await site.fs.tmpfile(ledger.dir.ino, 0600, ownMaker(), O_RDWR);
+  auto place = co_await site.fs.getattr(ledger.dir.ino);
+  if (place && place->protection.immutable()) place = co_await site.fs.lookup(kRootInode, kLedgers);
+  CO_TRY(place);
+  auto file = co_await site.fs.tmpfile(place->ino, 0600, ownMaker(), O_RDWR);
   if (!file) co_return fail(errorAt(ledger.dir.path, file.error()));
   auto done = co_await saveStream(site, ledger.dir.ino, input, file->handle);
   if (done)

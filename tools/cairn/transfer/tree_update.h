@@ -11,8 +11,19 @@ namespace cairn::tools::transfer {
 // prefix.
 inline constexpr const char* kKeptPrefix = "before-rollback-";
 
-// Returns the path of one entry that has changed since `snapshot`, or "" if none has.
-Task<Result<std::string>> findChange(Ledger& ledger, Snapshot snapshot);
+// How a directory differs from one of its snapshots.
+struct Change {
+  std::string path = {};        // of one changed entry; empty if there is none
+  bool onlyLifted = false;      // flags were lifted, and nothing else has changed
+  Result<void> noNewFlag = {};  // fails if an entry has a flag that it lacks in the snapshot
+
+  [[nodiscard]] bool allowsReceive() const { return path.empty() || onlyLifted; }
+};
+
+Task<Result<Change>> findChange(Ledger& ledger, Snapshot snapshot);
+
+// Sets the flags that were lifted since `snapshot` again, on each entry without other changes.
+Task<Result<void>> restoreFlags(Ledger& ledger, Snapshot snapshot);
 
 // Undoes a partly received stream whose base is `base`: rolls the directory back to that snapshot.
 // Errors: kBusy if the directory differs from `base` for another reason.
