@@ -87,7 +87,10 @@ with desktop():
     say("a second mount finds the key, and fusermount3 ends it")
     address = user("findmnt -no SOURCE cairn").strip()
     user(f"mkdir second; cairn mount {address} second; cmp original second/file; fusermount3 -u second")
-    user(f"cairn mount --set client.key=/dev/fd/9 {address} second 9<{DATA}/key; fusermount3 -u second")
+
+    say("the user may reload a mount, also one whose key came through a descriptor")
+    user(f"cairn mount --set client.key=/dev/fd/9 {address} second 9<{DATA}/key")
+    user("{ cairn reload second; cmp original -; } < second/file; fusermount3 -u second")
 
     say("a killed mount is cleared away and replaced")
     killed = pids()["mount"]
