@@ -208,11 +208,14 @@ def is_durable() -> None:
             mount.kill()
             here("umount -l doomed")
     equal("small", "m/small")
+    # After a crash, ext4 can show a file with its whole size and without its data.
+    calls = here("strace -f -o /dev/stdout -e trace=fsync,linkat,renameat ./cairn cp small/1 local1")
+    check("fsync(" in calls and "at(" not in calls.split("fsync(")[0], f"a local file is synced before it has a name: {calls}")
 
 
 if os.geteuid() != 0:
     skip("acting as another user needs root")
-need("rsync", "setfacl", "setfattr")
+need("rsync", "setfacl", "setfattr", "strace")
 # Other users may be unable to reach the build directory.
 with Cluster("cp", osds=1, replicas=1, osd_size="512MiB", settings=SHORT_LEASE) as c, tempfile.TemporaryDirectory() as public:
     os.chmod(public, 0o755)

@@ -1,8 +1,6 @@
 #include "tools/cairn/bulk/copier.h"
 
 #include <fnmatch.h>
-#include <linux/magic.h>
-#include <sys/statfs.h>
 #include <sys/sysmacros.h>
 
 #include <algorithm>
@@ -33,16 +31,11 @@ dev_t specialDevice(const Node& node) {
   return makedev(node.status.stx_rdev_major, node.status.stx_rdev_minor);
 }
 
-// A sync of each small file would cost a quarter more time. Such a file may get a new name without
-// one if a crash then leaves it too short, so that the next run copies it again.
+// A sync of each small file would cost a quarter more time. On Cairn, a crash leaves such a file too
+// short, so the next run copies it again. Others, such as ext4, can store the size before the data.
 bool mayBeNamedUnsynced(const Node& source, const Node& copy) {
   const Status& status = source.status;
-  if (status.stx_size > kMiB || status.stx_blocks * 512 < status.stx_size) return false;
-  if (isOnCairn(copy)) return true;
-  struct statfs fs{};
-  return ::fstatfs(copy.fd(), &fs) == 0 &&
-         (fs.f_type == EXT4_SUPER_MAGIC || fs.f_type == XFS_SUPER_MAGIC ||
-          fs.f_type == BTRFS_SUPER_MAGIC);
+  return isOnCairn(copy) && status.stx_size <= kMiB && status.stx_blocks * 512 >= status.stx_size;
 }
 
 }  // namespace
