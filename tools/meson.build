@@ -45,7 +45,7 @@ cairn_sources += files('cairn/bulk.cc')
 bulk_lib = static_library('cairn_bulk',
   files('cairn/bulk/mount_visitor.cc', 'cairn/bulk/removal.cc', 'cairn/bulk/usage.cc', 'cairn/bulk/warming.cc',
     'cairn/bulk/copier.cc', 'cairn/bulk/copy.cc', 'cairn/bulk/copy_attributes.cc', 'cairn/bulk/copy_data.cc',
-    'cairn/bulk/copy_ends.cc', 'cairn/bulk/new_file.cc', 'cairn/bulk/node.cc'),
+    'cairn/bulk/copy_ends.cc', 'cairn/bulk/new_file.cc', 'cairn/bulk/node.cc', 'cairn/bulk/unsynced_files.cc'),
   include_directories: root_inc, link_with: walk_lib, dependencies: [dep_client_fuse, dep_json], override_options: command_options)
 
 cairn_sources += files('cairn/proof.cc', 'cairn/proof_verify.cc', 'cairn/proof/snapshot_plan.cc')

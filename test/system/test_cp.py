@@ -208,6 +208,9 @@ def is_durable() -> None:
             mount.kill()
             here("umount -l doomed")
     equal("small", "m/small")
+    # Another process can take the error that a sync of the whole mount reports, so each file must be asked.
+    told = here("! strace -f -o /dev/null -e trace=fsync -e inject=fsync:error=EIO ./cairn cp small m/lost 2>&1")
+    check(all(f"m/lost/{name}: not everything" in told for name in "1234"), f"late errors name their files: {told}")
     # After a crash, ext4 can show a file with its whole size and without its data.
     calls = here("strace -f -o /dev/stdout -e trace=fsync,linkat,renameat ./cairn cp small/1 local1")
     check("fsync(" in calls and "at(" not in calls.split("fsync(")[0], f"a local file is synced before it has a name: {calls}")

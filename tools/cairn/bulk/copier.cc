@@ -41,7 +41,10 @@ bool mayBeNamedUnsynced(const Node& source, const Node& copy) {
 }  // namespace
 
 Copier::Copier(const CopyOptions& options, const CopyEnds& ends, ChangeSink onChange)
-    : options_(options), ends_(ends), onChange_(std::move(onChange)) {}
+    : options_(options),
+      ends_(ends),
+      onChange_(std::move(onChange)),
+      unsynced_(std::bind_front(&Copier::notDurable, this)) {}
 
 // ---- Paths and reports ----
 
@@ -69,6 +72,13 @@ bool Copier::passed(const TreeEntry& entry, const Result<void>& result) {
   warn(quotedName(entry.path()) + ": " + result.error().message +
        (result.error().outOfSpace() ? "; make room, and run the command again" : ""));
   return false;
+}
+
+void Copier::notDurable(const std::string& path, int error) {
+  ++counts.errors;
+  warn(
+      errnoError(error, quotedName(path) + ": not everything that was written is durable").message +
+      "; run the command again with --verify");
 }
 
 std::string Copier::progress() const {
@@ -146,12 +156,11 @@ Result<void> Copier::noteFilesystem(const Node& directory) {
 
 // Also if nothing was copied, because an earlier run may have been killed before this step.
 void Copier::sync() {
+  unsynced_.syncAll();
   for (const auto& [device, directory] : filesystems_) {
     const int fd = directory->fd();
-    if ((isOnCairn(*directory) ? ::ioctl(fd, client::kSyncMount) : ::syncfs(fd)) == 0) continue;
-    const Error error = callFailed("not everything that was written is durable").error();
-    ++counts.errors;
-    warn(quotedName(ends_.target) + ": " + error.message + "; run the command again with --verify");
+    if ((isOnCairn(*directory) ? ::ioctl(fd, client::kSyncMount) : ::syncfs(fd)) != 0)
+      notDurable(ends_.target, errno);
   }
 }
 
@@ -322,7 +331,9 @@ Result<void> Copier::copyFile(const TreeEntry& entry, const Node& found, const P
   const auto attributes = setAttributes(copy, source);
   // A file must not avoid its group's quota by staying in another group.
   if (!attributes && attributes.error().code == Errc::kQuota) return attributes;
-  const bool syncs = place.taken || options_.verify || !mayBeNamedUnsynced(source, copy);
+  const bool mayWait = !place.taken && !options_.verify && mayBeNamedUnsynced(source, copy);
+  auto kept = std::make_unique<OwnedFd>(mayWait ? ::dup(copy.fd()) : -1);
+  const bool syncs = kept->fd < 0;
   if (syncs && ::fsync(copy.fd()) != 0) return callFailed("cannot write the copy");
   const auto same = options_.verify ? sameData(source, copy, counts.verifiedBytes) : true;
   TRY(checkUnchanged(source));
@@ -331,6 +342,7 @@ Result<void> Copier::copyFile(const TreeEntry& entry, const Node& found, const P
     return fail(Errc::kCorrupt,
                 "the new copy differs from it, and was dropped; check both filesystems");
   TRY(file.publish());
+  if (!syncs) unsynced_.add(std::move(kept), targetPath(entry));
   passed(entry, attributes);
   return {};
 }

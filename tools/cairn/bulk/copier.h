@@ -12,6 +12,7 @@
 #include "tools/cairn/bulk/commands.h"
 #include "tools/cairn/bulk/copy_ends.h"
 #include "tools/cairn/bulk/new_file.h"
+#include "tools/cairn/bulk/unsynced_files.h"
 
 namespace cairn::tools::bulk {
 
@@ -73,6 +74,7 @@ class Copier : public TreeVisitor {
   Result<void> copyFile(const TreeEntry& entry, const Node& found, const Place& place);
   Result<void> copySpecial(const TreeEntry& entry, const Node& source, const Place& place);
 
+  void notDurable(const std::string& path, int error);
   void count(const TreeEntry& entry, Outcome outcome);
   // Reports the error, if there is one. Returns true if there is none.
   bool passed(const TreeEntry& entry, const Result<void>& result);
@@ -80,6 +82,7 @@ class Copier : public TreeVisitor {
   const CopyOptions& options_;
   const CopyEnds& ends_;
   const ChangeSink onChange_;
+  UnsyncedFiles unsynced_;
   std::optional<Node> target_;  // set before any entry below the top is listed
 
   std::mutex mutex_;                                                    // guards the members below

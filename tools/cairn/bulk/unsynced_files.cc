@@ -1,0 +1,24 @@
+#include "tools/cairn/bulk/unsynced_files.h"
+
+namespace cairn::tools::bulk {
+
+void UnsyncedFiles::add(std::unique_ptr<OwnedFd> file, std::string path) {
+  constexpr size_t kMostOpen = 128;  // twice as many as a mount stores in the background
+  std::unique_lock lock(mutex_);
+  files_.emplace_back(std::move(file), std::move(path));
+  lock.unlock();
+  syncUntil(kMostOpen);
+}
+
+void UnsyncedFiles::syncUntil(size_t left) {
+  while (true) {
+    std::unique_lock lock(mutex_);
+    if (files_.size() <= left) return;
+    const auto [file, path] = std::move(files_.front());
+    files_.pop_front();
+    lock.unlock();
+    if (::fsync(file->fd) != 0) onError_(path, errno);
+  }
+}
+
+}  // namespace cairn::tools::bulk
