@@ -127,6 +127,22 @@ def refuses() -> None:
         check("target itself" in cp("--exclude", ".snap", "local", "m/r/t", code=1)["told"], "a mount in the source")
 
 
+def sees_through_mounts() -> None:
+    here("mkdir -p m/o/sub m/o/other m/ot/sub && echo top > m/o/f && echo sub > m/o/sub/f && echo other > m/o/other/f")
+    for shown, point, target, text in [("m/o/sub", "bound", "bound", "inside the source"),
+                                       ("m/o/sub", "m/ot/sub", "m/ot", "part of the source"),
+                                       ("m/o/other", "m/ot/sub", "m/ot", "part of the source"),
+                                       ("m/ot/sub", "m/o/other", "m/ot", "part of the target")]:
+        with mounted(point, "mount", "--bind", f"{public}/{shown}"):
+            told = cp("m/o", target, code=1)["told"]
+            check(text in told, f"{shown} at {point}: {told}")
+    with mounted("part", CAIRN, "mount", "--log", f"{c.root}/part.log", c.status()["mds"][0]["addr"] + ":/o/sub"):
+        check("inside the source" in cp("m/o", "part", code=1)["told"], "a mounted subdirectory")
+    check(here("cat m/o/f m/o/sub/f m/o/other/f") == "top\nsub\nother\n", "the source is intact")
+    here("touch m/o/sub/sub")
+    check("source itself" in cp("m/o/sub", "m/o", code=1)["told"], "the advice is not to remove the source")
+
+
 def stays_in_the_target() -> None:
     here(f"""mkdir -p s/dir m/outside m/t/blocked && echo new | tee s/file s/dir/f s/blocked s/linked s/setid &&
          echo old > m/outside/f && ln -s ../outside/f m/t/file && ln -s ../outside m/t/dir && chmod 4755 s/setid &&
@@ -224,7 +240,7 @@ with Cluster("cp", osds=1, replicas=1, osd_size="512MiB", settings=SHORT_LEASE) 
     os.chmod(public, 0o755)
     shutil.copy(CAIRN, public)
     with cairn_mount("m"):
-        for part in (keeps_everything, copies_what_differs, shares_blocks, refuses, stays_in_the_target, as_a_user,
-                     is_interrupted, runs_out_of_room, is_durable):
+        for part in (keeps_everything, copies_what_differs, shares_blocks, refuses, sees_through_mounts, stays_in_the_target,
+                     as_a_user, is_interrupted, runs_out_of_room, is_durable):
             say(part.__name__.replace("_", " "))
             part()

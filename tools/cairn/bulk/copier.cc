@@ -122,6 +122,8 @@ Result<Place> Copier::findPlace(const TreeEntry& entry, std::optional<Node>& old
   if (error != 0) old.reset();
   if (error != 0 && error != ENOENT) return fail(errnoError(error, "cannot look for the copy"));
   place.taken = old.has_value();
+  if (old && entry.parent && old->type() == S_IFDIR && isSameInode(*old, *ends_.top))
+    return fail(Errc::kInvalid, "its copy would be the source itself; use --exclude");
   if (old && (old->type() == S_IFDIR) != (entry.type == DT_DIR))
     return fail(Errc::kExists, quotedName(targetPath(entry)) + " is in the way, and is " +
                                    (entry.type == DT_DIR ? "no" : "a") + " directory; remove it");
@@ -182,6 +184,8 @@ Result<void> Copier::openDirectory(const TreeEntry& entry, Directory& directory)
   // A mount can put the target into the source where findEnds() does not see it.
   if (target_ && isSameInode(source, *target_))
     return fail(Errc::kInvalid, "is the target itself; use --exclude");
+  if (target_ && isMountedFrom(source, *target_))
+    return fail(Errc::kInvalid, "is a mount of a part of the target; unmount it, or use --exclude");
   if (isView(source))
     return fail(Errc::kNotSupported,
                 "is a view; use --exclude, and copy it with cairn snapshot send");
@@ -189,8 +193,9 @@ Result<void> Copier::openDirectory(const TreeEntry& entry, Directory& directory)
   auto place = findPlace(entry, copy);
   TRY(place);
   if (copy) {
-    if (isSameInode(*copy, *ends_.top))
-      return fail(Errc::kInvalid, "its copy would be the source itself; use --exclude");
+    if (isSameInode(*copy, source) || isMountedFrom(*copy, *ends_.top))
+      return fail(Errc::kInvalid, quotedName(targetPath(entry)) +
+                                      " is a part of the source; unmount it, or use --exclude");
     TRY(checkTakesCopies(*copy, targetPath(entry)));
     copy->readXattrs();
     directory.outcome = hasAttributesOf(*copy, source) ? Outcome::kUnchanged : Outcome::kUpdated;
@@ -261,9 +266,7 @@ Result<Copier::Outcome> Copier::linkToFirst(const LinkGroup& group, const Place&
                                             const Node* old) {
   if (old != nullptr && old->id() == group.copy) return Outcome::kUnchanged;
   if (options_.dryRun) return Outcome::kCopied;
-  auto first = std::make_unique<Node>(ends_.parent->fd(), ".");
-  for (const auto& part : std::filesystem::path(group.path))
-    if (first->error == 0) first = std::make_unique<Node>(first->fd(), part);
+  const auto first = openBelow(*ends_.parent, group.path);
   if (first->error != 0 || first->id() != group.copy)
     return fail(errnoError(first->error != 0 ? first->error : ESTALE,
                            "cannot link to " + quotedName(group.path)));

@@ -4,6 +4,7 @@
 
 #include <filesystem>
 
+#include "client/fuse/mount_table.h"
 #include "client/views/views.h"
 #include "common/base/snapshot_inodes.h"
 #include "common/base/text.h"
@@ -45,7 +46,8 @@ Result<std::unique_ptr<Node>> openTrusted(int from, const std::filesystem::path&
 // Checks `directory` and the directories above it.
 Result<void> checkAbove(const Node& directory, const CopyEnds& ends) {
   for (auto at = std::make_unique<Node>(directory.fd(), "."); at->error == 0;) {
-    if (isSameInode(*at, *ends.top))
+    const bool ownMount = at->status.stx_mnt_id == directory.status.stx_mnt_id;
+    if (isSameInode(*at, *ends.top) || (ownMount && isMountedFrom(*at, *ends.top)))
       return fail(Errc::kInvalid, quotedName(ends.target) + " is inside the source " +
                                       quotedName(ends.source) + "; choose a target outside it");
     TRY(checkTakesCopies(*at, ends.target));
@@ -82,6 +84,22 @@ bool isSameInode(const Node& a, const Node& b) {
       return false;
   return (x.stx_mask & y.stx_mask & STATX_BTIME) != 0 ? sameTime(x.stx_btime, y.stx_btime)
                                                       : sameTime(x.stx_ctime, y.stx_ctime);
+}
+
+// The table has the mount's path in its filesystem. If `tree` is on that path, the rest of the path
+// leads from `tree` to the same inode.
+bool isMountedFrom(const Node& directory, const Node& tree) {
+  if (!isMountPoint(directory.status)) return false;
+  for (const client::MountLine& m : client::mountTable()) {
+    if (m.id != std::to_string(directory.status.stx_mnt_id)) continue;
+    const std::string path = m.subdirectory + m.root;
+    for (size_t at = path.find('/'); at != std::string::npos; at = path.find('/', at + 1)) {
+      const auto found = openBelow(tree, path.substr(at + 1));
+      if (found->status.stx_mnt_id != directory.status.stx_mnt_id && isSameInode(*found, directory))
+        return true;
+    }
+  }
+  return false;
 }
 
 Result<void> checkTakesCopies(const Node& directory, const std::string& path) {

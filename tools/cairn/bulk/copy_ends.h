@@ -18,6 +18,8 @@ bool isOnCairn(const Node& node);
 bool isView(const Node& directory);
 // Also true if two mounts of one cluster show the same inode.
 bool isSameInode(const Node& a, const Node& b);
+// True if `directory` is a mount that shows a part of `tree` for a second time.
+bool isMountedFrom(const Node& directory, const Node& tree);
 // Fails for a directory of Cairn in which a new name is not an ordinary entry.
 Result<void> checkTakesCopies(const Node& directory, const std::string& path);
 

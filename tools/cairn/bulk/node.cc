@@ -5,6 +5,7 @@
 #include <sys/xattr.h>
 
 #include <cstring>
+#include <filesystem>
 #include <utility>
 
 namespace cairn::tools::bulk {
@@ -80,6 +81,13 @@ void Node::readXattrs() {
     else if (errno != ENODATA)
       xattrError = errno;
   }
+}
+
+std::unique_ptr<Node> openBelow(const Node& directory, const std::string& path) {
+  auto at = std::make_unique<Node>(directory.fd(), ".");
+  for (const auto& part : std::filesystem::path(path).relative_path())
+    if (at->error == 0 && !part.empty()) at = std::make_unique<Node>(at->fd(), part);
+  return at;
 }
 
 std::unexpected<Error> callFailed(const char* what) {

@@ -44,6 +44,9 @@ class Node {
   int fd_;
 };
 
+// Opens a relative path with O_PATH, and follows no symbolic link. Check `error` afterwards.
+std::unique_ptr<Node> openBelow(const Node& directory, const std::string& path);
+
 inline bool sameTime(const statx_timestamp& a, const statx_timestamp& b) {
   return a.tv_sec == b.tv_sec && a.tv_nsec == b.tv_nsec;
 }
