@@ -156,6 +156,18 @@ def stays_in_the_target() -> None:
     check(here("cat m/t/file m/t/setid") == "new\nnew\n", "a link is replaced, and so is a file that would get privileges")
 
 
+def trusts_no_old_link() -> None:
+    here(f"""mkdir m/l m/lt && cd m && echo a | tee l/a l/pair l/own l/theirs && ln l/a l/b && ln l/pair l/pair2 &&
+         cp -p l/a lt/a && ln lt/a lt/b && ln lt/a kept && ln l/a kept_too && chmod 600 l/a && ln l/own lt/own &&
+         cp -a l/pair l/pair2 lt && cp -p --remove-destination lt/pair l/pair2 &&
+         echo b > lt/theirs && touch -r l/theirs lt/theirs && chown {USER} lt/theirs""")
+    before = here("stat -c %a m/kept")
+    cp("m/l", "m/lt")
+    check(here("stat -c %a m/kept") == before, "a name outside the target keeps its mode")
+    check(here("stat -c %h m/lt/a m/lt/pair m/lt/pair2 m/lt/own").split() == ["2", "1", "1", "1"], "links are as in the source")
+    equal("m/l", "m/lt")
+
+
 def as_a_user() -> None:
     here(f"""mkdir -p u/fixed u/closed m/u && cd u && echo a | tee fixed/a secret setid && setfattr -n user.k -v v fixed/a &&
          chmod 444 fixed/a && chmod 555 fixed && chmod 700 secret closed && chmod 6755 setid && chown {USER} ../m/u""")
@@ -241,6 +253,6 @@ with Cluster("cp", osds=1, replicas=1, osd_size="512MiB", settings=SHORT_LEASE) 
     shutil.copy(CAIRN, public)
     with cairn_mount("m"):
         for part in (keeps_everything, copies_what_differs, shares_blocks, refuses, sees_through_mounts, stays_in_the_target,
-                     as_a_user, is_interrupted, runs_out_of_room, is_durable):
+                     trusts_no_old_link, as_a_user, is_interrupted, runs_out_of_room, is_durable):
             say(part.__name__.replace("_", " "))
             part()

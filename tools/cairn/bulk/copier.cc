@@ -281,14 +281,17 @@ Result<Copier::Outcome> Copier::linkToFirst(const LinkGroup& group, const Place&
 Result<Copier::Outcome> Copier::copyInode(const TreeEntry& entry, Node& source, const Place& place,
                                           Node* old) {
   TRY(readXattrsOf(entry, source));
-  const auto same = old != nullptr ? hasContentOf(entry, *old, source) : false;
+  const auto same =
+      old != nullptr && claim(*old, source) ? hasContentOf(entry, *old, source) : false;
   if (!same) return fail(same.error());
   if (*same) {
     old->readXattrs();
     if (hasAttributesOf(*old, source)) return Outcome::kUnchanged;
-    // Another user may have put that file there. So it gets no privileges, and it is not changed
-    // if it may have names outside the target.
-    if (!grantsPrivileges(source) && old->status.stx_nlink <= source.status.stx_nlink) {
+    // Another user may have put that file there. So it gets no privileges, it is not taken from
+    // that user, and it is not changed if it may have names outside the target.
+    const uid_t owner = old->status.stx_uid;
+    if (!grantsPrivileges(source) && old->status.stx_nlink == 1 &&
+        (owner == source.status.stx_uid || owner == ::geteuid())) {
       if (!options_.dryRun) passed(entry, setAttributes(*old, source));
       return Outcome::kUpdated;
     }
@@ -299,6 +302,13 @@ Result<Copier::Outcome> Copier::copyInode(const TreeEntry& entry, Node& source, 
   else if (regular)
     counts.copiedBytes += std::min(source.status.stx_size, source.status.stx_blocks * 512);
   return Outcome::kCopied;
+}
+
+bool Copier::claim(const Node& old, const Node& source) {
+  if (isSameInode(old, source)) return false;
+  if (old.status.stx_nlink < 2) return true;
+  const std::lock_guard lock(mutex_);
+  return claimed_.try_emplace(old.id(), source.id()).first->second == source.id();
 }
 
 Result<bool> Copier::hasContentOf(const TreeEntry& entry, const Node& old, const Node& source) {

@@ -55,7 +55,7 @@ class Copier : public TreeVisitor {
   struct LinkGroup {
     std::mutex mutex;  // held while one name is copied; taken before `mutex_`
     std::string path;  // of the first copy, from `ends_.parent`; empty if there is none yet
-    std::pair<dev_t, uint64_t> copy;
+    InodeKey copy;
   };
 
   [[nodiscard]] std::string below(const TreeEntry& entry) const;
@@ -70,6 +70,8 @@ class Copier : public TreeVisitor {
   Result<Outcome> copyName(const TreeEntry& entry);
   Result<Outcome> linkToFirst(const LinkGroup& group, const Place& place, const Node* old);
   Result<Outcome> copyInode(const TreeEntry& entry, Node& source, const Place& place, Node* old);
+  // False if `old` is the source itself, or the copy of another inode.
+  bool claim(const Node& old, const Node& source);
   Result<bool> hasContentOf(const TreeEntry& entry, const Node& old, const Node& source);
   Result<void> copyFile(const TreeEntry& entry, const Node& found, const Place& place);
   Result<void> copySpecial(const TreeEntry& entry, const Node& source, const Place& place);
@@ -88,7 +90,8 @@ class Copier : public TreeVisitor {
   std::mutex mutex_;                                                    // guards the members below
   std::map<const TreeEntry*, std::unique_ptr<Directory>> directories_;  // from enter() to leave()
   // The key has the mtime, because a new file can get the inode number of a removed one.
-  std::map<std::tuple<std::pair<dev_t, uint64_t>, int64_t, uint32_t>, LinkGroup> links_;
+  std::map<std::tuple<InodeKey, int64_t, uint32_t>, LinkGroup> links_;
+  std::map<InodeKey, InodeKey> claimed_;  // the source of each old file with several names
   std::map<dev_t, std::unique_ptr<Node>> filesystems_;  // an open directory of each
   std::set<std::string> foreignXattrs_;                 // those that a warning has named
 };

@@ -8,6 +8,8 @@
 
 namespace cairn::tools::bulk {
 
+using InodeKey = std::pair<dev_t, uint64_t>;
+
 class Node {
  public:
   // Takes the result of open(2), which may have used O_PATH. If that is -1, `error` gets errno.
@@ -25,7 +27,7 @@ class Node {
   [[nodiscard]] int reopen(int flags = 0) const;
   [[nodiscard]] mode_t type() const { return status.stx_mode & S_IFMT; }
   [[nodiscard]] dev_t device() const;
-  [[nodiscard]] std::pair<dev_t, uint64_t> id() const { return {device(), status.stx_ino}; }
+  [[nodiscard]] InodeKey id() const { return {device(), status.stx_ino}; }
   // The text of a symbolic link. Empty after an error, with errno set.
   [[nodiscard]] std::string linkText() const;
 
