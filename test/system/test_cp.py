@@ -119,7 +119,8 @@ def refuses() -> None:
             ("ex", "m/theirs/new", "link of another user"), ("m/r/f", "m/r/t", "m/r/t/f"), ("ex", "m/r/f", "another kind"),
             ("missing", "m/r/new", "No such"), ("ex", "m/r/no/new", "No such"), ("ex", "", "empty"),
             ("ex", "m/r/.snap/new", "read-only"), ("ex", "m/r/kv/new", "view"), ("m/r/kv", "m/r/new", "is a view"),
-            ("local", "m/r/t", "--exclude .snap")]:
+            ("/proc/version", "m/r/new", "its size says"), ("/sys/class/net/lo/mtu", "m/r/new", "its size says"),
+            ("/proc/self/mem", "m/r/new", "cannot read"), ("local", "m/r/t", "--exclude .snap")]:
         told = cp(source, target, code=1)["told"]
         check(text in told, f"{source} to {target}: {told}")
     check(names("m/r") == before and not names("m/r/.snap") and not names("m/r/t/.snap"), "nothing was made")

@@ -17,10 +17,19 @@ constexpr uint64_t kPartsAtOnce = 4;  // of one file
 constexpr uint64_t kLargeCopyBytes = 8 * kMiB;
 constexpr uint64_t kStepBytes = kMiB;
 
-std::unexpected<Error> sourceChanged() {
-  return fail(Errc::kBusy,
-              "changed while it was read, and was not copied; run the command again, or copy from "
-              "a snapshot");
+// Files in /proc and /sys have sizes that say nothing about their data.
+Result<void> sizeIsWrong(const Node& source) {
+  TRY(checkUnchanged(source));
+  return fail(Errc::kNotSupported, "has more or less data than its size says; copy it with cp(1)");
+}
+
+Result<void> checkEndsAtSize(const Node& source) {
+  const auto size = static_cast<off_t>(source.status.stx_size);
+  if (size == 0) ::fcntl(source.fd(), F_SETFL, O_NONBLOCK);  // some files in /proc wait for data
+  char byte = 0;
+  const ssize_t n = ::pread(source.fd(), &byte, 1, size);
+  if (n < 0) return callFailed("cannot read");
+  return n == 0 ? Result<void>() : sizeIsWrong(source);
 }
 
 struct FilePart {
@@ -116,7 +125,7 @@ Result<bool> readStep(const Node& file, char* to, uint64_t at, uint64_t length, 
 Result<void> readSource(const Node& source, uint64_t at, uint64_t length) {
   const auto whole = readStep(source, stepBuffers().source, at, length, "cannot read");
   if (!whole) return fail(whole.error());
-  if (!*whole) return sourceChanged();
+  if (!*whole) return sizeIsWrong(source);
   return {};
 }
 
@@ -156,10 +165,6 @@ Result<FilePart> sharePart(const Node& source, const Node& copy, FilePart part,
 
 Result<void> copyData(const Node& source, const Node& copy, std::atomic<uint64_t>& bytes) {
   const uint64_t size = source.status.stx_size;
-  if (char byte; size == 0 && ::pread(source.fd(), &byte, 1, 0) > 0) {
-    TRY(checkUnchanged(source));
-    return fail(Errc::kNotSupported, "has data although its size is 0; copy it with cp(1)");
-  }
   FileParts parts(size, {&source});
   const bool shares = source.device() == copy.device();
   std::atomic<bool> endsInHole = size != 0;
@@ -177,7 +182,7 @@ Result<void> copyData(const Node& source, const Node& copy, std::atomic<uint64_t
   TRY(shares ? work(source) : workOnParts(source, parts, work));
   if (endsInHole && ::ftruncate(copy.fd(), static_cast<off_t>(size)) != 0)
     return callFailed("cannot set the copy's size");
-  return {};
+  return checkEndsAtSize(source);
 }
 
 Result<bool> sameData(const Node& source, const Node& copy, std::atomic<uint64_t>& bytes) {
@@ -212,7 +217,10 @@ Result<void> checkUnchanged(const Node& source) {
   const Status& before = source.status;
   if (now.stx_size != before.stx_size || !sameTime(now.stx_mtime, before.stx_mtime) ||
       !sameTime(now.stx_ctime, before.stx_ctime))
-    return sourceChanged();
+    return fail(
+        Errc::kBusy,
+        "changed while it was read, and was not copied; run the command again, or copy from "
+        "a snapshot");
   return {};
 }
 
