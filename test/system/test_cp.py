@@ -211,6 +211,16 @@ def is_interrupted() -> None:
     check(read(f"{public}/m/kt/replaced") == b"old\n", "the old file stays")
     cp("m/k", "m/kt")
     equal("m/k", "m/kt")
+    here("rm m/k/replaced")
+    with under_way("k", "kt") as process:
+        here("touch m/k/late")
+        c.cairn("limit", f"{public}/slow", "--read", "0")
+        process.send_signal(signal.SIGCONT)
+        told = process.communicate()[1]
+        check(process.returncode == 1 and "entries changed" in told, f"a new name: {told}")
+    # As if the target had changed the name: strace makes the link succeed without being made.
+    told = here("mkdir one && touch one/f && ! strace -f -o /dev/null -e inject=linkat,renameat:retval=0 ./cairn cp one two 2>&1")
+    check("lacks the name f" in told, told)
 
 
 def runs_out_of_room() -> None:

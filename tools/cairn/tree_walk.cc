@@ -44,6 +44,21 @@ int TreeEntry::open(int flags, bool crossMounts) const {
   return fd < 0 && errno == EPERM ? attempt(0) : fd;
 }
 
+int listNames(int directory, const std::function<int(const dirent64&)>& each) {
+  alignas(dirent64) char buffer[32 * kKiB];
+  while (const ssize_t n = ::getdents64(directory, buffer, sizeof buffer)) {
+    if (n < 0) return errno;
+    for (ssize_t at = 0; at < n;) {
+      const auto* found = reinterpret_cast<const dirent64*>(buffer + at);
+      at += found->d_reclen;
+      const std::string_view name = found->d_name;
+      if (name == "." || name == "..") continue;
+      if (const int error = each(*found)) return error;
+    }
+  }
+  return 0;
+}
+
 class TreeWalk {
  public:
   TreeWalk(TreeVisitor& visitor, WalkOptions options) : visitor_(visitor), options_(options) {}
@@ -179,25 +194,17 @@ class TreeWalk {
   }
 
   int list(const Job& directory, std::vector<Job>& shared, std::vector<Job>& own) {
-    alignas(dirent64) char buffer[32 * kKiB];
-    while (const ssize_t n = ::getdents64(directory->directory_->fd, buffer, sizeof buffer)) {
-      if (n < 0) return errno;
-      for (ssize_t at = 0; at < n;) {
-        const auto* found = reinterpret_cast<const dirent64*>(buffer + at);
-        at += found->d_reclen;
-        const std::string name = found->d_name;
-        if (name == "." || name == "..") continue;
-        Job entry = makeEntry(directory, name, found->d_type);
-        if (struct stat st{}; entry->type == DT_UNKNOWN) {
-          if (::fstatat(entry->at(), name.c_str(), &st, AT_SYMLINK_NOFOLLOW) != 0) return errno;
-          entry->type = IFTODT(st.st_mode);
-        }
-        if (!visitor_.listed(*entry)) continue;
-        auto& jobs = options_.filesTogether && entry->type != DT_DIR ? own : shared;
-        jobs.push_back(std::move(entry));
+    return listNames(directory->directory_->fd, [&](const dirent64& found) {
+      Job entry = makeEntry(directory, found.d_name, found.d_type);
+      if (struct stat st{}; entry->type == DT_UNKNOWN) {
+        if (::fstatat(entry->at(), found.d_name, &st, AT_SYMLINK_NOFOLLOW) != 0) return errno;
+        entry->type = IFTODT(st.st_mode);
       }
-    }
-    return 0;
+      if (!visitor_.listed(*entry)) return 0;
+      auto& jobs = options_.filesTogether && entry->type != DT_DIR ? own : shared;
+      jobs.push_back(std::move(entry));
+      return 0;
+    });
   }
 
   TreeVisitor& visitor_;

@@ -61,9 +61,13 @@ std::string Copier::targetPath(const TreeEntry& entry) const {
 void Copier::count(const TreeEntry& entry, Outcome outcome) {
   const bool copied = outcome == Outcome::kCopied;
   ++(copied ? counts.copied : outcome == Outcome::kUpdated ? counts.updated : counts.unchanged);
-  if (!options_.dryRun || outcome == Outcome::kUnchanged) return;
   const std::lock_guard lock(mutex_);
-  onChange_(copied ? "copy" : "update", targetPath(entry));
+  if (options_.dryRun) {
+    if (outcome != Outcome::kUnchanged) onChange_(copied ? "copy" : "update", targetPath(entry));
+  } else if (entry.parent) {
+    Directory& in = *directories_.at(entry.parent.get());
+    if (!isOnCairn(*in.copy)) in.names.insert(entry.name);
+  }
 }
 
 bool Copier::passed(const TreeEntry& entry, const Result<void>& result) {
@@ -218,8 +222,10 @@ void Copier::leave(TreeEntry& entry, int listingError) {
   const auto directory = std::move(directories_.extract(&entry).mapped());
   lock.unlock();
   if (listingError != 0) passed(entry, fail(errnoError(listingError, "cannot list")));
+  passed(entry, checkUnchanged(directory->source));
   if (options_.dryRun) return;
   Node& copy = *directory->copy;
+  passed(entry, checkHasNames(copy, std::move(directory->names)));
   copy.readXattrs();
   if (const int error = copy.readStatus())
     passed(entry, fail(errnoError(error, "cannot read the copy's attributes")));

@@ -49,6 +49,7 @@ class Copier : public TreeVisitor {
     Node source;
     std::optional<Node> copy;  // none in a dry run, if it does not exist
     Outcome outcome = Outcome::kCopied;
+    std::set<std::string> names;  // for checkHasNames(); guarded by `mutex_` until leave()
   };
 
   // The names of one inode of the source.

@@ -215,6 +215,12 @@ Result<void> checkUnchanged(const Node& source) {
   if (::statx(source.fd(), "", AT_EMPTY_PATH | AT_STATX_FORCE_SYNC, STATX_BASIC_STATS, &now) != 0)
     return callFailed("cannot read");
   const Status& before = source.status;
+  if (source.type() == S_IFDIR) {
+    if (sameTime(now.stx_mtime, before.stx_mtime)) return {};
+    return fail(Errc::kBusy,
+                "its entries changed during the run, so the copy may lack some; run the command "
+                "again, or copy from a snapshot");
+  }
   if (now.stx_size != before.stx_size || !sameTime(now.stx_mtime, before.stx_mtime) ||
       !sameTime(now.stx_ctime, before.stx_ctime))
     return fail(

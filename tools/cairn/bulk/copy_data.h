@@ -14,7 +14,7 @@ Result<void> copyData(const Node& source, const Node& copy, std::atomic<uint64_t
 // filesystem allows that.
 Result<bool> sameData(const Node& source, const Node& copy, std::atomic<uint64_t>& bytes);
 
-// Fails if the file has changed since its status was read.
+// Fails if the file, or the directory's list of names, has changed since its status was read.
 Result<void> checkUnchanged(const Node& source);
 
 }  // namespace cairn::tools::bulk

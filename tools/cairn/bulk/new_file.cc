@@ -1,5 +1,7 @@
 #include "tools/cairn/bulk/new_file.h"
 
+#include "common/base/text.h"
+
 namespace cairn::tools::bulk {
 
 namespace {
@@ -37,6 +39,22 @@ Result<void> linkAt(const Place& place, const Node& file) {
   return makeAt(place, [&](const char* name) {
     return ::linkat(AT_FDCWD, path.c_str(), place.directory, name, AT_SYMLINK_FOLLOW);
   });
+}
+
+Result<void> checkHasNames(const Node& directory, std::set<std::string> names) {
+  if (names.empty()) return {};
+  const OwnedFd opened(directory.reopen());
+  if (opened.fd < 0) return callFailed("cannot list the copy");
+  const int error = listNames(opened.fd, [&](const dirent64& found) {
+    names.erase(found.d_name);
+    return 0;
+  });
+  if (error != 0) return fail(errnoError(error, "cannot list the copy"));
+  if (names.empty()) return {};
+  const std::string more =
+      names.size() == 1 ? "" : " and " + std::to_string(names.size() - 1) + " more";
+  return fail(Errc::kNotSupported, "the copy lacks the name " + quotedName(*names.begin()) + more +
+                                       "; if the target ignores case, rename them in the source");
 }
 
 NewFile::NewFile(Place place, mode_t mode) : place_(std::move(place)), node(create(mode)) {}

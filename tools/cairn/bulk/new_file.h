@@ -3,6 +3,7 @@
 #pragma once
 
 #include <functional>
+#include <set>
 
 #include "tools/cairn/bulk/node.h"
 
@@ -19,6 +20,10 @@ struct Place {
 Result<void> makeAt(const Place& place, const std::function<int(const char* name)>& make);
 // Makes a hard link.
 Result<void> linkAt(const Place& place, const Node& file);
+
+// Fails unless the directory lists all these names. On a filesystem that ignores case, the copy of
+// "a" replaces the copy of "A" without an error.
+Result<void> checkHasNames(const Node& directory, std::set<std::string> names);
 
 // A regular file that gets its name last. Until then it has no name (O_TMPFILE), so the end of the
 // process removes it. On a filesystem without that feature it has the temporary name.
