@@ -90,9 +90,11 @@ def copies_what_differs() -> None:
     check((done["copied"], done["updated"], done["copied_bytes"]) == (5, 3, 11), f"{done}")
     here("printf x | dd of=m/in/t/holes bs=1M seek=100 conv=notrunc status=none && touch -r src/holes m/in/t/holes")
     check(cp("src", "m/in/t")["copied"] == 0, "size and mtime decide")
+    check(cp("-n", "--verify", "src", "m/in/t", code=1)["mismatches"] == 1, "a comparison fails on a difference")
     done = cp("--verify", "src", "m/in/t")
     check(done["copied"] == done["mismatches"] == 1 and "t/holes" in done["told"], f"data in place of a hole: {done}")
     equal("src", "m/in/t")
+    cp("-n", "--verify", "src", "m/in/t")
 
     here("mkdir -p ex/build ex/in/build ex/in/tmp && touch ex/a ex/c ex/x.o ex/in/y.o ex/tmp ex/build/f")
     cp("--exclude", "*.o", "--exclude", "[ab]", "--exclude", "/build", "--exclude", "tmp/", "ex", "m/ex")

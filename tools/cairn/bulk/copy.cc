@@ -58,7 +58,9 @@ int copyTree(const CopyOptions& options) {
   } else {
     printCopy(options, copier.counts, took.count());
   }
-  return copier.counts.errors == 0 ? 0 : 1;
+  const CopyCounts& counts = copier.counts;
+  const bool differs = options.dryRun && options.verify && counts.copied + counts.updated != 0;
+  return counts.errors == 0 && !differs ? 0 : 1;
 }
 
 }  // namespace cairn::tools::bulk
