@@ -287,10 +287,9 @@ Result<Copier::Outcome> Copier::linkToFirst(const LinkGroup& group, const Place&
 Result<Copier::Outcome> Copier::copyInode(const TreeEntry& entry, Node& source, const Place& place,
                                           Node* old) {
   TRY(readXattrsOf(entry, source));
-  const auto same =
-      old != nullptr && claim(*old, source) ? hasContentOf(entry, *old, source) : false;
+  const auto same = old != nullptr ? hasContentOf(entry, *old, source) : false;
   if (!same) return fail(same.error());
-  if (*same) {
+  if (*same && claim(*old, source)) {
     old->readXattrs();
     if (hasAttributesOf(*old, source)) return Outcome::kUnchanged;
     // Another user may have put that file there. So it gets no privileges, it is not taken from
