@@ -1,5 +1,7 @@
 #include "tools/cairn/bulk/unsynced_files.h"
 
+#include <algorithm>
+
 namespace cairn::tools::bulk {
 
 void UnsyncedFiles::add(std::unique_ptr<OwnedFd> file, std::string path) {
@@ -7,7 +9,7 @@ void UnsyncedFiles::add(std::unique_ptr<OwnedFd> file, std::string path) {
   std::unique_lock lock(mutex_);
   files_.emplace_back(std::move(file), std::move(path));
   lock.unlock();
-  syncUntil(kMostOpen);
+  syncUntil(std::min(kMostOpen, static_cast<size_t>(::sysconf(_SC_OPEN_MAX)) / 8));
 }
 
 void UnsyncedFiles::syncUntil(size_t left) {
