@@ -29,6 +29,12 @@ def here(command: str) -> str:
     return str(sh(command, cwd=public))
 
 
+def traced(option: str, words: str, code: int) -> str:
+    """The messages of `cairn cp` and strace. LeakSanitizer cannot work in a traced process."""
+    return here(f"LSAN_OPTIONS=detect_leaks=0 strace -f -e trace=fsync,linkat,renameat {option} ./cairn cp {words} 2>&1; "
+                f"[ $? = {code} ]")
+
+
 def equal(source: str, target: str) -> None:
     differences = here(f"rsync -aHAXni --checksum --delete --modify-window=-1 {source}/ {target}")
     check(not differences, f"rsync finds differences between {source} and {target}: {differences}")
@@ -221,7 +227,8 @@ def is_interrupted() -> None:
         told = process.communicate()[1]
         check(process.returncode == 1 and "entries changed" in told, f"a new name: {told}")
     # As if the target had changed the name: strace makes the link succeed without being made.
-    told = here("mkdir one && touch one/f && ! strace -f -o /dev/null -e inject=linkat,renameat:retval=0 ./cairn cp one two 2>&1")
+    here("mkdir one && touch one/f")
+    told = traced("-o /dev/null -e inject=linkat,renameat:retval=0", "one two", 1)
     check("lacks the name f" in told, told)
 
 
@@ -250,10 +257,10 @@ def is_durable() -> None:
             here("umount -l doomed")
     equal("small", "m/small")
     # Another process can take the error that a sync of the whole mount reports, so each file must be asked.
-    told = here("! strace -f -o /dev/null -e trace=fsync -e inject=fsync:error=EIO ./cairn cp small m/lost 2>&1")
+    told = traced("-o /dev/null -e inject=fsync:error=EIO", "small m/lost", 1)
     check(all(f"m/lost/{name}: not everything" in told for name in "1234"), f"late errors name their files: {told}")
     # After a crash, ext4 can show a file with its whole size and without its data.
-    calls = here("strace -f -o /dev/stdout -e trace=fsync,linkat,renameat ./cairn cp small/1 local1")
+    calls = traced("", "small/1 local1", 0)
     check("fsync(" in calls and "at(" not in calls.split("fsync(")[0], f"a local file is synced before it has a name: {calls}")
 
 
