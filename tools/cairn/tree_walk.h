@@ -68,8 +68,8 @@ struct WalkOptions {
 // Returns when all trees are done. Raises the process's limit of open files.
 void walkTrees(const std::vector<std::string>& tops, TreeVisitor& visitor, WalkOptions options);
 
-// Calls `each` for the entries of an open directory, except "." and "..". Both return 0 or an errno,
-// and the first error ends the listing.
+// Calls `each` for the entries of an open directory, except "." and "..". Both return 0 or an
+// errno, and the first error ends the listing.
 int listNames(int directory, const std::function<int(const dirent64&)>& each);
 
 // Calls `work` in `count` threads, for a visitor that divides one entry. Returns when all are done.

@@ -31,8 +31,8 @@ dev_t specialDevice(const Node& node) {
   return makedev(node.status.stx_rdev_major, node.status.stx_rdev_minor);
 }
 
-// A sync of each small file would cost a quarter more time. On Cairn, a crash leaves such a file too
-// short, so the next run copies it again. Others, such as ext4, can store the size before the data.
+// A sync of each small file would cost a quarter more time. On Cairn, a crash leaves such a file
+// too short, so the next run copies it again. ext4 and others can store the size before the data.
 bool mayBeNamedUnsynced(const Node& source, const Node& copy) {
   const Status& status = source.status;
   return isOnCairn(copy) && status.stx_size <= kMiB && status.stx_blocks * 512 >= status.stx_size;
