@@ -184,12 +184,16 @@ Result<void> FuseEdge::takeOver(schema::Handover::Reader in,
   answer.pausedMs =
       static_cast<uint32_t>((reactor.now() - TimePoint{} - edge.getPausedAtNs() * 1ns) / 1ms);
   versionText().copy(answer.version, sizeof answer.version - 1);
+  text(in.getFailure()).copy(answer.refusal, sizeof answer.refusal - 1);
   const fuse_ioctl_out result{};
   std::string payload(reinterpret_cast<const char*>(&result), sizeof result);
   payload.append(reinterpret_cast<const char*>(&answer), sizeof answer);
   (void)tell(edge.getRequest(), 0, payload);
-  env.log.info("reloaded",
-               {{"version", std::string(versionText())}, {"pause_ms", answer.pausedMs}});
+  if (in.hasFailure())
+    env.log.error("the mount was not reloaded", {{"reason", text(in.getFailure())}});
+  else
+    env.log.info("reloaded",
+                 {{"version", std::string(versionText())}, {"pause_ms", answer.pausedMs}});
   return {};
 }
 

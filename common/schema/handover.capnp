@@ -15,6 +15,7 @@ struct Handover {
   edge @2 :Edge;            # absent in the trial, like the next two
   core @3 :Core;
   views @4 :List(View);
+  failure @5 :Data;         # why the old program takes its own mount over again; empty after a successful start
 
   struct Program {
     # How the mount was started. All paths are absolute.

@@ -174,6 +174,18 @@ def refusals() -> None:
         os.close(top)
 
 
+def failed_start() -> None:
+    with subprocess.Popen(["strace", "-p", str(pid), "-e", "trace=execveat", "-e", "inject=execveat:error=ENOMEM"],
+                          stderr=subprocess.PIPE, text=True) as strace, open(f"{a}/through", "wb", buffering=0) as f:
+        try:
+            check(strace.stderr is not None and "attached" in strace.stderr.readline(), "strace is attached")
+            refused("Cannot allocate memory")
+        finally:
+            strace.terminate()
+        f.write(b"open")
+    equal(read(f"{b}/through"), b"open")
+
+
 def settings() -> None:
     def limits() -> list[int]:
         shown = json.loads(c.cairn("limit", a, "--json"))
@@ -279,7 +291,7 @@ def umount_waits() -> None:
     check(a not in read("/run/mount/utab").decode(), "the entry for the umount helper is removed")
 
 
-need("umount")
+need("strace")
 with Cluster("reload", replicas=2, osd_size="512MiB") as c:
     b, mds = c.mount, c.status()["mds"][0]["addr"]
     a, program, config, key, stop = (f"{c.root}/{name}" for name in ("a", "cairn", "client.conf", "a.key", "stop"))
@@ -290,7 +302,8 @@ with Cluster("reload", replicas=2, osd_size="512MiB") as c:
     sh([program, "mount", "--log", f"{c.data}/log/a.log", "--config", "client.conf", "--set", "client.poll=0s",
         "-o", "key=a.key,disk_cache=cache", "--set", "client.disk_cache_bytes=256MiB", mds, "a"], cwd=c.root)
     session, pid = client_at(a)
-    for step in (files_stay_open, closed_files_are_not_stale, locks_stay, views_stay, refusals, settings, user_key, under_load):
+    for step in (files_stay_open, closed_files_are_not_stale, locks_stay, views_stay, refusals, failed_start, settings, user_key,
+                 under_load):
         say(step.__name__)
         step()
     equal(client_at(a), (session, pid))

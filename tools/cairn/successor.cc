@@ -180,7 +180,7 @@ Result<void> Successor::keep(Env& env, capnp::MessageBuilder& state, int fuseFd,
   return {};
 }
 
-int Successor::start() {
+Error Successor::start() {
   // The command line stays, for ps(1). The new program does not parse it.
   std::vector<std::string> words;
   std::ifstream commandLine("/proc/self/cmdline");
@@ -192,9 +192,10 @@ int Successor::start() {
   argv.push_back(nullptr);
   ::setenv(kStateVariable, std::to_string(stateFd_).c_str(), 1);
   ::fexecve(program_->fd, argv.data(), environ);
-  printError(errnoError(errno, "the old program goes on, because the new one cannot be started"));
+  Error failure = errnoError(errno, quotedName(recipe_.program) + " cannot be started");
   ::unsetenv(kStateVariable);
-  return std::exchange(stateFd_, -1);
+  program_.reset();
+  return failure;
 }
 
 // ---- The new program ----
@@ -208,12 +209,13 @@ std::optional<int> Predecessor::inherited(const char* programName) {
   return fd;
 }
 
-Predecessor::Predecessor(int fd) {
+Predecessor::Predecessor(int fd, const std::string& failure) {
   const OwnedFd file(fd);
   try {
     capnp::readMessageCopyFromFd(fd, message_, {.traversalLimitInWords = UINT32_MAX});
   } catch (const kj::Exception&) {  // recipe() finds no version
   }
+  if (!failure.empty()) message_.getRoot<schema::Handover>().setFailure(nameData(failure));
 }
 
 Result<MountRecipe> Predecessor::recipe() {

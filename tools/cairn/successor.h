@@ -44,9 +44,10 @@ class Successor {
   // Stores the state for start(), and duplicates the two descriptors. `exitNoteFd` may be -1.
   Result<void> keep(Env& env, capnp::MessageBuilder& state, int fuseFd, int exitNoteFd);
   [[nodiscard]] bool kept() const { return stateFd_ >= 0; }
-  // Executes the program that check() has tried. Returns only if that fails. The result is then the
-  // descriptor for a Predecessor, so that this program can take its own mount over again.
-  int start();
+  [[nodiscard]] int stateFd() const { return stateFd_; }
+  // Executes the program that check() has tried. Returns only if that fails. This program must then
+  // take its own mount over again, with stateFd().
+  Error start();
 
  private:
   void describe(Env& env, schema::Handover::Builder out) const;
@@ -67,8 +68,8 @@ class Predecessor {
   // If Successor::start() has started this program, returns the descriptor of the state.
   static std::optional<int> inherited(const char* programName);
 
-  // Reads the state, and closes `fd`.
-  explicit Predecessor(int fd);
+  // Reads the state, and closes `fd`. `failure` is the result of Successor::start(), if any.
+  explicit Predecessor(int fd, const std::string& failure = {});
   // Errors: kVersion if the state is too new for this program.
   [[nodiscard]] Result<MountRecipe> recipe();
   schema::Handover::Reader state() { return message_.getRoot<schema::Handover>(); }

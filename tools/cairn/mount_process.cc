@@ -1,0 +1,265 @@
+#include "tools/cairn/mount_process.h"
+
+#include <fcntl.h>
+#include <signal.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <charconv>
+#include <cstdio>
+#include <cstdlib>
+#include <map>
+#include <optional>
+#include <set>
+
+#include "client/fuse/mount_table.h"
+#include "client/views/views.h"
+#include "common/base/text.h"
+#include "common/config/config.h"
+#include "tools/cairn/command.h"
+#include "tools/cairn/exit_note.h"
+#include "tools/cairn/utab.h"
+
+namespace cairn::tools {
+
+namespace {
+
+constexpr const char* kDefaultConfig = "/etc/cairn/client.conf";
+
+// The caller's descriptors would keep its locks and pipes for as long as the mount lives.
+void closeAllBut(const std::set<int>& kept) {
+  int next = STDERR_FILENO + 1;
+  for (const int fd : kept) {
+    if (fd > next) ::close_range(next, fd - 1, 0);
+    next = std::max(next, fd + 1);
+  }
+  ::close_range(next, ~0U, 0);
+}
+
+// Returns N for the path /dev/fd/N, and -1 for any other path.
+int descriptorNamed(std::string_view path) {
+  constexpr std::string_view kPrefix = "/dev/fd/";
+  int fd = -1;
+  if (path.starts_with(kPrefix)) std::from_chars(path.begin() + kPrefix.size(), path.end(), fd);
+  return fd;
+}
+
+void announceReady(int fd) {
+  if (fd < 0) return;
+  [[maybe_unused]] ssize_t n = ::write(fd, "ready\n", 6);
+  ::close(fd);
+}
+
+Task<void> stopOnSignal(UringReactor& reactor, Event& stop, Serving& s) {
+  while (int signal = co_await reactor.nextSignal()) {
+    // Nothing is mounted yet, and the servers expire a silent client.
+    if (!s.mounted) std::_Exit(128 + signal);
+    s.signal = signal;
+    stop.set();
+  }
+}
+
+// Called once mounted: detaches from the terminal and notifies the waiting process.
+void detach(Env& env, Serving& s) {
+  s.mounted = true;
+  env.log.setLevel(s.level);
+  if (s.logFd >= 0) {
+    ::setsid();
+    [[maybe_unused]] int root = ::chdir("/");
+    int null = ::open("/dev/null", O_RDWR | O_CLOEXEC);
+    ::dup2(null, STDIN_FILENO);
+    ::dup2(null, STDOUT_FILENO);
+    ::dup2(s.logFd, STDERR_FILENO);
+  }
+  announceReady(s.readyFd);
+}
+
+Task<Result<void>> serveMount(Env& env, UringReactor& reactor, client::MountOptions options,
+                              Serving& serving, Successor& successor) {
+  if (serving.predecessor) CO_TRY(serving.predecessor->restoreKey(env));
+  Event stop(reactor);
+  TaskScope scope(reactor);
+  scope.spawn(stopOnSignal(reactor, stop, serving));
+  ExitNote note;
+  std::optional<UtabEntry> entry;
+  options.onUnmounted = [&] {
+    note.unmounted();
+    entry.reset();
+  };
+  options.successor = {
+      .check = [&] { return successor.check(env); },
+      .keep = [&](capnp::MessageBuilder& state,
+                  int fuseFd) { return successor.keep(env, state, fuseFd, note.descriptor()); }};
+  auto outcome = co_await client::runMount(env, reactor, options, stop, [&] {
+    if (serving.predecessor) {
+      note.inherit(options.predecessor->getProgram().getExitNoteFd());
+      entry.emplace(options.directory).inherit();
+      return;
+    }
+    Result<void> made = note.create(client::deviceOf(options.directory));
+    if (made) made = entry.emplace(options.directory).add();
+    if (!made)
+      env.log.warning("umount will not wait for this mount", {{"reason", made.error().text()}});
+    detach(env, serving);
+  });
+  if (!successor.kept()) note.finish(outcome);
+  reactor.closeSignals();
+  co_await scope.join();
+  co_return outcome;
+}
+
+// Applies the [client] section of the configuration and the overrides from the command line.
+Result<Serving> applyConfig(const MountRecipe& a, client::MountOptions& o) {
+  std::map<std::string, std::string> overrides;
+  for (const auto& word : a.settings) {
+    size_t eq = word.find('=');
+    if (eq == std::string::npos)
+      return fail(Errc::kInvalid, "--set " + word + ": write section.key=value");
+    overrides[word.substr(0, eq)] = word.substr(eq + 1);
+  }
+  std::optional<std::string> file;
+  if (!a.configFile.empty())
+    file = a.configFile;
+  else if (::access(kDefaultConfig, F_OK) == 0)
+    file = kDefaultConfig;
+  auto config = Config::load(clientSettings(), file, overrides);
+  TRY(config);
+  o.filesystem.cacheBytes = config->bytes("client.cache_bytes");
+  o.filesystem.diskCache = config->text("client.disk_cache");
+  o.filesystem.diskCacheBytes = config->bytes("client.disk_cache_bytes");
+  o.filesystem.writeBufferBytes = config->bytes("client.write_buffer_bytes");
+  o.filesystem.flushAge = config->duration("client.flush_age");
+  o.filesystem.readaheadBytes = config->bytes("client.readahead_bytes");
+  o.filesystem.requestTimeout = config->duration("client.request_timeout");
+  o.filesystem.limits = {config->bytes("client.read_limit"), config->bytes("client.write_limit"),
+                         static_cast<uint64_t>(config->integer("client.iops_limit"))};
+  TRY(client::checkLimits(o.filesystem.limits));
+  Serving serving{.recipe = a};
+  parseLogLevel(config->text("client.log_level"), serving.level);
+  serving.keyFile = config->text("client.key");
+  serving.poll = config->duration("client.poll");
+  return serving;
+}
+
+Result<Serving> prepareTakeOver(Predecessor& predecessor, client::MountOptions& o,
+                                bool readsConfig = true) {
+  auto recipe = predecessor.recipe();
+  TRY(recipe);
+  if (!readsConfig) recipe->configFile = "/dev/null";
+  const auto given = client::parseMountOptions(recipe->options, recipe->tolerant);
+  TRY(given);
+  auto serving = prepareMount(*recipe, *given, o);
+  TRY(serving);
+  serving->mounted = true;
+  serving->keyFile = predecessor.configuredKey();
+  serving->predecessor = &predecessor;
+  o.predecessor = predecessor.state();
+  return serving;
+}
+
+int takeOver(int stateFd, const std::string& failure = {}) {
+  Predecessor predecessor(stateFd, failure);
+  client::MountOptions o;
+  auto serving = prepareTakeOver(predecessor, o);
+  if (!serving) {  // the file has changed since the trial
+    printError(Error(Errc::kInvalid, serving.error().message + "; the mount ignores this file"));
+    serving = prepareTakeOver(predecessor, o, false);
+  }
+  return serving ? serveMountHere(o, *serving) : exitCodeOf(fail(serving.error()));
+}
+
+// The trial: reads everything that takeOver() reads from outside the saved state.
+int tryTakeOver() {
+  Predecessor predecessor(STDIN_FILENO);
+  client::MountOptions o;
+  const auto serving = prepareTakeOver(predecessor, o);
+  if (!serving) return exitCodeOf(fail(serving.error()));
+  const MountRecipe& r = serving->recipe;
+  const std::string key = nameText(predecessor.state().getProgram().getKeyFile());
+  const auto rest = [&](Env& env, UringReactor&) -> Task<Result<void>> {
+    CO_TRY(predecessor.restoreKey(env));
+    const std::string config = r.configFile.empty() ? kDefaultConfig : r.configFile;
+    for (const std::string& path : {key, config, o.filesystem.diskCache})
+      CO_TRY(checkOutsideMount(path, r.directory));
+    std::fputs(Predecessor::kPassed, stdout);
+    co_return Result<void>{};
+  };
+  return runInWorld(rest, serving->keyFile);
+}
+
+}  // namespace
+
+Result<Serving> prepareMount(const MountRecipe& recipe, const client::GivenOptions& given,
+                             client::MountOptions& o) {
+  o.given = given;
+  if (given.views) o.inFront = client::withViews;
+  auto serving = applyConfig(recipe, o);
+  TRY(serving);
+  o.source = recipe.source;
+  o.subdirectory = client::takeSubdirectory(o.source);
+  auto servers = parseEndpoints(o.source);
+  if (!servers && o.source.contains('/'))
+    return fail(Errc::kInvalid,
+                quotedName(o.source) + ": to mount a directory, write HOST:PORT:/PATH");
+  TRY(servers);
+  o.filesystem.mds = *servers;
+  o.directory = recipe.directory;
+  return serving;
+}
+
+int serveMountHere(const client::MountOptions& options, Serving serving) {
+  UringReactor::adoptSignals();
+  Successor successor(serving.recipe);
+  const int exitCode = runInWorld(
+      [&](Env& env, UringReactor& reactor) {
+        reactor.pollBeforeSleep(serving.poll);
+        env.log.setComponent("client");
+        // A mount in the background prints one line if it fails, and no log.
+        env.log.setLevel(serving.logFd < 0 ? serving.level : LogLevel::kError);
+        return serveMount(env, reactor, options, serving, successor);
+      },
+      serving.keyFile);
+  if (!successor.kept()) return exitCode;
+  if (serving.signal != 0) ::kill(::getpid(), serving.signal);  // stays pending for the successor
+  return takeOver(successor.stateFd(), successor.start().message);
+}
+
+int serveMountInBackground(const client::MountOptions& options, Serving serving) {
+  int ready[2];
+  if (::pipe2(ready, O_CLOEXEC) != 0) {
+    printError(errnoError(errno, "pipe"));
+    return 1;
+  }
+  pid_t pid = ::fork();
+  if (pid < 0) {
+    printError(errnoError(errno, "fork"));
+    return 1;
+  }
+  if (pid == 0) {
+    serving.readyFd = ready[1];
+    closeAllBut({serving.readyFd, serving.logFd, descriptorNamed(serving.keyFile)});
+    _exit(serveMountHere(options, std::move(serving)));
+  }
+  ::close(ready[1]);
+  char c = 0;
+  ssize_t n;
+  while ((n = ::read(ready[0], &c, 1)) < 0 && errno == EINTR) {
+  }
+  if (n == 1) {
+    announceReady(serving.readyFd);
+    return 0;
+  }
+  int status = 0;
+  ::waitpid(pid, &status, 0);  // the child has printed the reason to our standard error
+  return 1;
+}
+
+std::optional<int> successorMain(int argc, char** argv, const char* programName) {
+  if (const auto stateFd = Predecessor::inherited(programName)) return takeOver(*stateFd);
+  if (argc == 2 && std::string_view(argv[1]) == Predecessor::kTrial) return tryTakeOver();
+  return std::nullopt;
+}
+
+}  // namespace cairn::tools

@@ -1,0 +1,35 @@
+// The process that serves a mount: its settings, its log, its signals, and both ends of a reload.
+#pragma once
+
+#include <string>
+
+#include "client/fuse/mount.h"
+#include "common/logging/log.h"
+#include "tools/cairn/successor.h"
+
+namespace cairn::tools {
+
+// How the process that serves a mount logs, and reports to the process that started it.
+struct Serving {
+  LogLevel level = LogLevel::kInfo;
+  int readyFd = -1;          // -1 = no process waits for a line
+  int logFd = -1;            // -1 = stay in the foreground, and log to standard error
+  std::string keyFile = {};  // "" = the one that the servers name
+  Duration poll{};
+  bool mounted = false;
+  int signal = 0;  // the last one that has arrived
+  MountRecipe recipe = {};
+  Predecessor* predecessor = nullptr;  // set after a reload
+};
+
+// Reads the settings and fills in `o`, for a new mount and for one that is taken over.
+Result<Serving> prepareMount(const MountRecipe& recipe, const client::GivenOptions& given,
+                             client::MountOptions& o);
+
+// Serves until the mount ends, and returns the exit code. Does not return after a reload.
+int serveMountHere(const client::MountOptions& options, Serving serving);
+// Forks before any other setup, because an io_uring belongs to the thread that created it. Returns
+// in the parent when the filesystem is mounted.
+int serveMountInBackground(const client::MountOptions& options, Serving serving);
+
+}  // namespace cairn::tools
