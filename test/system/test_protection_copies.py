@@ -6,9 +6,10 @@ import os
 import subprocess
 
 from harness import CAIRN, Cluster, check, eventually, fingerprint, need, same, say, sh, skip, write
-from stream_tools import handmade, snapshot
+from stream_tools import bodies_of, handmade, snapshot, without_flags
 
 MIB = 1 << 20
+FINISH_TOP = bytes.fromhex("0c 00 ed 83 01 00 00 00 00 00")
 
 
 def run(script: str, top: str = "src") -> None:
@@ -53,6 +54,8 @@ def incremental_streams() -> None:
     stream = send("0")
     snapshot("receive copy", stream[:-1], "cut off")
     receive("0", stream)
+    base = b"\2" + bodies_of(stream)[0][1:]
+    refused("receive copy", handmade(base, FINISH_TOP, name=b"old"), "chattr -i")  # as an older sender writes it
     run("chattr -i .", "copy")  # as a kill just after the rename leaves it
     receive("0", stream)
     for number, script in enumerate((
@@ -84,7 +87,7 @@ def flags_of_the_copy() -> None:
 
 
 def undeclared_and_invented_flags() -> None:
-    top = bytes.fromhex("0c 00 ed 83 01 00 00 00 00 00")
+    top = FINISH_TOP
     make = [b"\7\1\0\1f\x80\x80\2\0\0", bytes.fromhex("0c 01 a4 83 02 00 00 00 00 00")]
     snapshot("receive copy", handmade(b"\x10\1\1", b"\x10\2\1", *make, top, version=2), "no finished file")
     snapshot("receive copy", handmade(b"\x10\1\1", *make, top[:7] + b"\1\0\0", version=2))
@@ -155,14 +158,16 @@ def rollback_clone_and_diff() -> None:
     check(not flags("clone"), "a clone is protected")
 
 
+def mirror_round(source: str, target: str) -> None:
+    c.cairn("mirror", "run", "--once", os.path.abspath(source), os.path.abspath(target))
+    equal(source, target)
+
+
+def mirror(*words: str) -> None:
+    sh([CAIRN, "mirror", *words])
+
+
 def mirror_and_failback() -> None:
-    def mirror_round(source: str, target: str) -> None:
-        c.cairn("mirror", "run", "--once", os.path.abspath(source), os.path.abspath(target))
-        equal(source, target)
-
-    def mirror(*words: str) -> None:
-        sh([CAIRN, "mirror", *words])
-
     populate()
     mirror("set", "src", os.path.abspath("copy"))
     for script, top in (("true", "src"), ("chattr +i plain", "src"), ("chattr -R -i fixed", "copy")):
@@ -177,12 +182,26 @@ def mirror_and_failback() -> None:
     mirror_round("copy", "src")
 
 
+def failback_from_a_copy_without_flags() -> None:
+    populate()
+    snapshot("receive copy", without_flags(send("a")))
+    run("echo near >>logs/log")
+    run("echo far >>logs/log; rm -r fixed link", "copy")
+    mirror("demote", "src")
+    mirror("set", "copy", os.path.abspath("src"))
+    mirror("resync", "src")
+    run("chattr -R -i -a .")
+    for _ in range(2):  # the second round needs no handwork
+        mirror_round("copy", "src")
+        run("echo more >>logs/log", "copy")
+
+
 if os.geteuid() != 0:
     skip("chattr needs root")
 need("chattr")
 with Cluster("protection_copies", osds=1, replicas=1, osd_size="512MiB") as c:
-    for part in (incremental_streams, flags_of_the_copy, undeclared_and_invented_flags, interrupted_receives,
-                 rollback_clone_and_diff, mirror_and_failback):
+    for part in (incremental_streams, flags_of_the_copy, undeclared_and_invented_flags,
+                 interrupted_receives, rollback_clone_and_diff, mirror_and_failback, failback_from_a_copy_without_flags):
         say(part.__name__.replace("_", " "))
         os.makedirs(f"{c.mount}/{part.__name__}/src")
         with contextlib.chdir(f"{c.mount}/{part.__name__}"):

@@ -243,7 +243,7 @@ class Applier {
   Task<Result<void>> checkRemovable(InodeId dir, std::string name) {
     auto attr = co_await fs_.lookup(dir, name);
     CO_TRY(attr);
-    CO_TRY(flags_.allowsChanging(*attr));
+    CO_TRY(flags_.admitRemoval(*attr));
     if (!S_ISDIR(attr->mode)) co_return co_await checkUnused(*attr);
     auto snapshots = co_await fetchSnapshots(site_.mds, attr->ino);
     CO_TRY(snapshots);

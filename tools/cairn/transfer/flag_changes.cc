@@ -21,7 +21,11 @@ void FlagChanges::declare(const Step& step) {
 
 Task<Result<void>> FlagChanges::admit(uint64_t node, client::Attr attr, InodeId original,
                                       std::string path) {
-  if (!attr.protection.any() || keeps(node)) co_return {};
+  if (keeps(node)) co_return {};
+  // The sender lacks this flag. If it returned, it would stop the next stream too.
+  const bool drops = !lifts_.contains(node) && rules_.released.contains(attr.ino);
+  if (drops) want(attr.ino, {}, path);
+  if (!attr.protection.any()) co_return {};
   Protection allowed = flagsIn(rules_.own, attr.ino);
   if (rules_.liftsBase && original) {
     auto base = co_await site_.fs.getattr(original);
@@ -29,14 +33,17 @@ Task<Result<void>> FlagChanges::admit(uint64_t node, client::Attr attr, InodeId 
     allowed.flags |= base->protection.flags;
   }
   allowed.flags &= lifts_.contains(node) ? lifts_.at(node).flags : uint8_t{0};
+  allowed.flags |= flagsIn(rules_.released, attr.ino).flags;
   CO_TRY(checkNoOtherFlag(attr, allowed));
   admitted_[attr.ino] = attr.protection;
   // An inode that only loses a name gets no kFinish, and must stay protected under its other names.
-  want(attr.ino, attr.protection, std::move(path));
+  if (!drops) want(attr.ino, attr.protection, std::move(path));
   co_return {};
 }
 
-Result<void> FlagChanges::allowsChanging(const client::Attr& attr) const {
+Result<void> FlagChanges::admitRemoval(const client::Attr& attr) {
+  if (attr.protection.any() && rules_.released.contains(attr.ino))
+    admitted_.emplace(attr.ino, rules_.released.at(attr.ino));
   return checkNoOtherFlag(attr, flagsIn(admitted_, attr.ino));
 }
 

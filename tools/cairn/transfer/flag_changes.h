@@ -20,9 +20,10 @@ class FlagChanges {
   // the state before the first step. Changes nothing.
   // Errors: kPermission if the inode has a flag that the steps neither keep nor may lift.
   Task<Result<void>> admit(uint64_t node, client::Attr attr, InodeId original, std::string path);
+  // Call for each inode that loses a name. A sender that lacks its flags gives it no node.
   // Errors: kPermission if the inode has a flag that lift() will not lift.
-  [[nodiscard]] Result<void> allowsChanging(const client::Attr& attr) const;
-  // Lifts the flags that admit() has accepted since the last call.
+  Result<void> admitRemoval(const client::Attr& attr);
+  // Lifts the flags that were admitted since the last call.
   Task<Result<void>> lift();
 
   // Makes set() give `flags` to the inode.

@@ -97,10 +97,13 @@ Task<Result<void>> checkResult(Ledger& ledger, const Snapshot& since, InodeId st
   auto drift = co_await driftOf(ledger.site, since, state);
   CO_TRY(drift);
   for (const EntryPair& pair : *drift) {
-    const auto wanted = applied.finished.find(liveOf(pair.after->ino));
-    const auto ctime = applied.ctimesNs.find(liveOf(pair.after->ino));
-    if (wanted == applied.finished.end() || wanted->second != statOf(*pair.after) ||
-        flagsIn(applied.flags, liveOf(pair.after->ino)).flags != pair.after->protection.flags ||
+    const InodeId ino = liveOf(pair.after->ino);
+    const auto wanted = applied.finished.find(ino);
+    const auto ctime = applied.ctimesNs.find(ino);
+    const bool explained = wanted == applied.finished.end()
+                               ? isOnlyLifted(pair) && applied.flags.contains(ino)
+                               : wanted->second == statOf(*pair.after);
+    if (!explained || flagsIn(applied.flags, ino).flags != pair.after->protection.flags ||
         (ctime != applied.ctimesNs.end() && ctime->second != pair.after->ctimeNs))
       co_return fail(Errc::kBusy,
                      quotedName(ledger.dir.path + "/" + pair.after->path) +
@@ -227,14 +230,20 @@ Task<Result<void>> applySaved(Ledger& ledger, const Snapshot& base, OpenFile fil
   CO_TRY(co_await input.start());
   auto touched = co_await startFrom(ledger, base);
   CO_TRY(touched);
+  auto restored = co_await ledger.get(Ledger::kRestored);
+  CO_TRY(restored);
+  const bool rolledBack = codec::Decoder(*restored).varint() == base.number;
   Applied applied;
+  FlagRules rules{.liftsBase = true,
+                  .note = std::bind_front(&Ledger::noteFlags, &ledger, base.number)};
   for (const EntryPair& pair : *touched) {
     if (pair.differs) applied.finished[pair.after->ino] = statOf(*pair.after);
     const Protection flags = (isOnlyLifted(pair) ? pair.before : pair.after)->protection;
-    if (flags.any()) applied.flags[pair.after->ino] = flags;
+    if (!flags.any()) continue;
+    applied.flags[pair.after->ino] = flags;
+    // A rollback touches a protected inode only after its flags were lifted.
+    if (rolledBack || isOnlyLifted(pair)) rules.released[pair.after->ino] = flags;
   }
-  const FlagRules rules{.liftsBase = true,
-                        .note = std::bind_front(&Ledger::noteFlags, &ledger, base.number)};
   // If this receive is interrupted, its rollback writes all touched inodes again.
   CO_TRY(co_await rules.note(applied.flags));
   CO_TRY(co_await ledger.set(Ledger::kUnfinished, std::to_string(base.number)));
