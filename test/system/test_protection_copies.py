@@ -6,7 +6,7 @@ import os
 import subprocess
 
 from harness import CAIRN, Cluster, check, eventually, fingerprint, need, same, say, sh, skip, write
-from stream_tools import bodies_of, handmade, snapshot, without_flags
+from stream_tools import bodies_of, handmade, snapshot, without_flags, xxh3
 
 MIB = 1 << 20
 FINISH_TOP = bytes.fromhex("0c 00 ed 83 01 00 00 00 00 00")
@@ -86,6 +86,18 @@ def flags_of_the_copy() -> None:
     receive("b", stream)
 
 
+def links_to_the_outside() -> None:
+    run("echo 1 >f; mkdir ../outside; ln f ../outside/g; chattr +i f")
+    snapshot("receive copy", send("a"))
+    run("mv ../outside inside")  # this does not touch the file
+    receive("b", send("b", "a"))
+
+    stage = f".cairn-partial.{xxh3(b'other')}"  # as a killed receive leaves it
+    run(f"mkdir -m 700 {stage} {stage}/tree; touch {stage}/tree/f; ln {stage}/tree/f saved; chattr +i saved", ".")
+    snapshot("receive other", snapshot("send src@b"))
+    check(not os.path.exists(stage) and flags(".").get("./saved") == "i", "removing a stage lifts a flag outside of it")
+
+
 def undeclared_and_invented_flags() -> None:
     top = FINISH_TOP
     make = [b"\7\1\0\1f\x80\x80\2\0\0", bytes.fromhex("0c 01 a4 83 02 00 00 00 00 00")]
@@ -157,6 +169,14 @@ def rollback_clone_and_diff() -> None:
     same(fingerprint("src/.snap/a"), fingerprint("clone"), "the clone")
     check(not flags("clone"), "a clone is protected")
 
+    run("chattr -a logs/log; truncate -s 9M logs/log; chattr +a logs/log")
+    with open("src/logs/log", "ab", buffering=0) as log:  # the close counts the blocks of a sparse file
+        log.write(b"3")
+        os.mkdir("src/.snap/c")
+    run("echo 3 >>plain")
+    snapshot("rollback src c")
+    equal("src/.snap/c", "src")
+
 
 def mirror_round(source: str, target: str) -> None:
     c.cairn("mirror", "run", "--once", os.path.abspath(source), os.path.abspath(target))
@@ -200,7 +220,7 @@ if os.geteuid() != 0:
     skip("chattr needs root")
 need("chattr")
 with Cluster("protection_copies", osds=1, replicas=1, osd_size="512MiB") as c:
-    for part in (incremental_streams, flags_of_the_copy, undeclared_and_invented_flags,
+    for part in (incremental_streams, flags_of_the_copy, links_to_the_outside, undeclared_and_invented_flags,
                  interrupted_receives, rollback_clone_and_diff, mirror_and_failback, failback_from_a_copy_without_flags):
         say(part.__name__.replace("_", " "))
         os.makedirs(f"{c.mount}/{part.__name__}/src")

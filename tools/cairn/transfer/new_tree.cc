@@ -14,32 +14,37 @@ namespace {
 constexpr const char* kStagedTree = "tree";
 constexpr const char* kStageLock = "lock";
 
-// Returns the flags that the inode had. All flags in a stage come from an unfinished command.
-Task<Result<Protection>> liftStaged(Site& site, InodeId ino) {
+// Returns the attributes from before the change.
+Task<Result<client::Attr>> liftStaged(Site& site, InodeId ino) {
   auto attr = co_await site.fs.getattr(ino);
   CO_TRY(attr);
   if (attr->protection.any()) CO_TRY(co_await setFlags(site, ino, {}));
-  co_return attr->protection;
+  co_return attr;
 }
 
-Task<Result<void>> removeStaged(Site& site, InodeId dir, client::DirEntry file) {
-  CO_TRY(co_await liftStaged(site, file.ino));
+Task<Result<void>> removeStaged(Site& site, InodeId dir, client::DirEntry file, FlagMap& linked) {
+  auto attr = co_await liftStaged(site, file.ino);
+  CO_TRY(attr);
+  if (attr->protection.any() && attr->nlink > 1) linked[file.ino] = attr->protection;
   co_return co_await removeEntry(site, dir, file.name);
 }
 
-Task<Result<void>> removeAll(Site& site, InodeId parent, std::string name, InodeId dir) {
+// Adds the lifted flags of files with several names to `linked`.
+Task<Result<void>> removeAll(Site& site, InodeId parent, std::string name, InodeId dir,
+                             FlagMap& linked) {
   CO_TRY(co_await liftStaged(site, dir));
   auto entries = co_await client::views::namesIn(site.fs, dir);
   CO_TRY(entries);
   std::vector<client::DirEntry> files;
   for (const client::DirEntry& entry : *entries) {
     if (entry.type == S_IFDIR >> 12)
-      CO_TRY(co_await removeAll(site, dir, entry.name, entry.ino));
+      CO_TRY(co_await removeAll(site, dir, entry.name, entry.ino, linked));
     else
       files.push_back(entry);
   }
-  CO_TRY(co_await client::views::documents::forEach(
-      site.env.reactor, files.size(), [&](size_t i) { return removeStaged(site, dir, files[i]); }));
+  CO_TRY(co_await client::views::documents::forEach(site.env.reactor, files.size(), [&](size_t i) {
+    return removeStaged(site, dir, files[i], linked);
+  }));
   co_return co_await removeEntry(site, parent, name);
 }
 
@@ -51,7 +56,14 @@ Task<Result<void>> clearStage(Site& site, InodeId stage) {
   CO_TRY(snapshots);
   for (auto s : snapshots->entries)
     if (!s.getRemoved()) CO_TRY(co_await dropSnapshot(site, tree->ino, nameText(s.getName())));
-  co_return co_await removeAll(site, stage, kStagedTree, tree->ino);
+  FlagMap linked;
+  auto done = co_await removeAll(site, stage, kStagedTree, tree->ino, linked);
+  // A file that still exists has a name outside of the stage, and stays protected there.
+  for (const auto& [ino, flags] : linked) {
+    auto set = co_await setFlags(site, ino, flags);
+    if (done && !failedWith(set, Errc::kStale) && !failedWith(set, Errc::kNotFound)) done = set;
+  }
+  co_return done;
 }
 
 Task<Result<void>> fillStage(Site& site, InodeId stage, Destination to, FillTree fill) {
@@ -67,12 +79,12 @@ Task<Result<void>> fillStage(Site& site, InodeId stage, Destination to, FillTree
 Task<Result<void>> nameTree(Site& site, InodeId stage, Destination to, OpenFile lock) {
   auto tree = co_await site.fs.lookup(stage, kStagedTree);
   CO_TRY(tree);
-  auto flags = co_await liftStaged(site, tree->ino);
-  CO_TRY(flags);
+  auto top = co_await liftStaged(site, tree->ino);
+  CO_TRY(top);
   CO_TRY(co_await site.fs.rename(stage, kStagedTree, to.parent, to.name, RENAME_NOREPLACE,
                                  client::ownCaller(), lock));
-  if (!flags->any()) co_return {};
-  co_return co_await setFlags(site, tree->ino, *flags);
+  if (!top->protection.any()) co_return {};
+  co_return co_await setFlags(site, tree->ino, top->protection);
 }
 
 }  // namespace

@@ -47,15 +47,13 @@ class TreeEmitter {
     co_return taken;
   }
 
-  // A rollback cannot write a protected inode, and need not if only its ctime differs. A stream
-  // includes such an inode, because the copy may lack the flags.
+  // A rollback cannot write a protected inode, and need not if only its ctime or its block count
+  // differs. A stream includes such an inode, because the copy may lack the flags.
   void spareProtected(const std::vector<EntryPair>& pairs) {
     for (const EntryPair& pair : pairs)
       if (pair.before && pair.before->protection.any()) spared_.insert(liveOf(pair.before->ino));
     for (const auto& [before, after, differs] : pairs) {
-      if (!differs && before->dataVersion == after->dataVersion &&
-          before->protection.flags == after->protection.flags)
-        continue;
+      if (!differs && before->protection.flags == after->protection.flags) continue;
       const bool sameName = before && after && before->place == after->place;
       for (const auto* entry : {&before, &after}) {
         if (*entry) spared_.erase(liveOf((*entry)->ino));
@@ -97,6 +95,8 @@ class TreeEmitter {
       const bool first = seen.insert(entry.ino).second, exists = kept.contains(entry.ino);
       if (first) files_.push_back(exists ? kept[entry.ino] : pair);
       if (!pair->before && (exists || !first)) links_.push_back(&entry);
+      // A directory that moves into the tree can bring a further name of an untouched file.
+      if (exists) changed_.insert(nodeOf(entry.ino));
     }
   }
 
