@@ -8,11 +8,10 @@ import shutil
 import signal
 import subprocess
 import tempfile
-from collections.abc import Iterator
 from typing import Any
 
 from harness import CAIRN, Cluster, check, eventually, say, sh, skip, write
-from view_tools import read
+from view_tools import mounted, read
 
 MIB = 1 << 20
 USER = 5001
@@ -34,17 +33,7 @@ def names(path: str) -> list[str]:
     return sorted(here(f"find {path} -printf '%P\\n'").split())
 
 
-@contextlib.contextmanager
-def mounted(point: str, *command: str) -> Iterator[str]:
-    sh([*command, point])
-    try:
-        yield point
-    finally:
-        sh(["umount", point])
-
-
 def cairn_mount(name: str, *options: str) -> contextlib.AbstractContextManager[str]:
-    os.makedirs(f"{public}/{name}", exist_ok=True)
     return mounted(f"{public}/{name}", CAIRN, "mount", "--log", f"{c.root}/{name}.log", *options, c.status()["mds"][0]["addr"])
 
 

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from harness import CAIRN, SHORT_LEASE, Cluster, check, eventually, fingerprint, need, same, say, sh, skip, write
-from view_tools import read
+from view_tools import mounted, read
 
 MIB = 1 << 20
 USER = 5001
@@ -49,19 +49,8 @@ def written_by(pid: int) -> int:
         return int(dict(map(str.split, f))["wchar:"])
 
 
-@contextlib.contextmanager
-def mounted(name: str, *command: str) -> Iterator[str]:
-    point = f"{public}/{name}"
-    os.makedirs(point, exist_ok=True)
-    sh([*command, point])
-    try:
-        yield point
-    finally:
-        sh(["umount", point])
-
-
 def cairn_mount(name: str, *options: str) -> contextlib.AbstractContextManager[str]:
-    return mounted(name, CAIRN, "mount", "--log", f"{c.root}/{name}.log", *options, c.status()["mds"][0]["addr"])
+    return mounted(f"{public}/{name}", CAIRN, "mount", "--log", f"{c.root}/{name}.log", *options, c.status()["mds"][0]["addr"])
 
 
 def keeps_everything() -> None:
@@ -132,7 +121,7 @@ def refuses() -> None:
         told = cp(source, target, code=1)["told"]
         check(text in told, f"{source} to {target}: {told}")
     check(names("m/r") == before and not names("m/r/.snap") and not names("m/r/t/.snap"), "nothing was made")
-    with mounted("local/bound", "mount", "--bind", f"{public}/m/r/t"):
+    with mounted(f"{public}/local/bound", "mount", "--bind", f"{public}/m/r/t"):
         check("target itself" in cp("--exclude", ".snap", "local", "m/r/t", code=1)["told"], "a mount in the source")
 
 
@@ -142,10 +131,10 @@ def sees_through_mounts() -> None:
                                        ("m/o/sub", "m/ot/sub", "m/ot", "part of the source"),
                                        ("m/o/other", "m/ot/sub", "m/ot", "part of the source"),
                                        ("m/ot/sub", "m/o/other", "m/ot", "part of the target")]:
-        with mounted(point, "mount", "--bind", f"{public}/{shown}"):
+        with mounted(f"{public}/{point}", "mount", "--bind", f"{public}/{shown}"):
             told = cp("m/o", target, code=1)["told"]
             check(text in told, f"{shown} at {point}: {told}")
-    with mounted("part", CAIRN, "mount", "--log", f"{c.root}/part.log", c.status()["mds"][0]["addr"] + ":/o/sub"):
+    with mounted(f"{public}/part", CAIRN, "mount", "--log", f"{c.root}/part.log", c.status()["mds"][0]["addr"] + ":/o/sub"):
         check("inside the source" in cp("m/o", "part", code=1)["told"], "a mounted subdirectory")
     check(here("cat m/o/f m/o/sub/f m/o/other/f") == "top\nsub\nother\n", "the source is intact")
     here("touch m/o/sub/sub")
@@ -235,7 +224,7 @@ def is_interrupted() -> None:
 def runs_out_of_room() -> None:
     here("mkdir full m/quota && echo small > full/small && head -c 8M /dev/urandom | tee full/new > full/replaced")
     c.cairn("quota", "set", f"{public}/m/quota", "--size", "4MiB")
-    with mounted("tiny", "mount", "-t", "tmpfs", "-o", "size=4M", "none"):
+    with mounted(f"{public}/tiny", "mount", "-t", "tmpfs", "-o", "size=4M", "none"):
         for target, text in (("m/quota", "quota exceeded"), ("tiny", "No space")):
             write(f"{public}/{target}/replaced", b"old")
             cp("full/small", f"{target}/small")

@@ -10,7 +10,6 @@ import signal
 import socket
 import subprocess
 import threading
-import time
 
 from harness import BUILD, CAIRN, SHORT_LEASE, Cluster, check, eventually, fingerprint, same, say, sh, skip, write
 
@@ -66,8 +65,7 @@ def unmap_under_writer(device, data):
         writes = about(device, "stat").split()[4]
         os.pwrite(f.fileno(), bytes(len(data)), len(data))
         unmap = subprocess.Popen([CAIRN, "volume", "unmap", device], text=True, stderr=subprocess.PIPE)
-        while unmap.poll() is None and about(device, "stat").split()[4] == writes:
-            time.sleep(0.005)
+        eventually(lambda: unmap.poll() is not None or about(device, "stat").split()[4] != writes, "unmap flushes")
         f.write(data)
     message = unmap.communicate(timeout=60)[1]
     if "in use" in message:  # a slow machine has missed the second that unmap waits

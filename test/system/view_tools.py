@@ -55,6 +55,17 @@ def last_refusal(view, words):
 
 
 @contextlib.contextmanager
+def mounted(point, *command):
+    """Runs the mount command with `point` as its last word. Unlike another_mount(), fails if the mount is left busy."""
+    os.makedirs(point, exist_ok=True)
+    sh([*command, point])
+    try:
+        yield point
+    finally:
+        sh(["umount", point])
+
+
+@contextlib.contextmanager
 def another_mount(cluster, name, *options):
     path = os.path.join(cluster.root, name)
     os.makedirs(path, exist_ok=True)
