@@ -204,8 +204,8 @@ Task<Result<InMessage>> RpcClient::greet(std::shared_ptr<Connection> conn,
   if (auto found = keys->adopt(file); !found) {
     const std::string why = found.error().message +
                             ". Run this as a user that may read it, or name a copy of it: "
-                            "client.key or osd.key in the configuration, mount -o key=FILE, "
-                            "cairn --key FILE";
+                            "cairn --key FILE for a command, mount -o key=FILE or client.key for a "
+                            "mount, osd.key for an OSD";
     if (challenge.getKeyRequired() || keys->required() || keys->hasMet())
       co_return distrust("the cluster requires its key. " + why);
     if (!std::exchange(keys->warnedOfNoKey, true))

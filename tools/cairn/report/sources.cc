@@ -240,8 +240,10 @@ std::vector<Part> fixedParts(const Target& target) {
       programPart("logs/kernel.txt",
                   {"dmesg", "--level=emerg,alert,crit,err,warn", "--time-format=iso"})};
   if (::access("/run/systemd/system", F_OK) == 0)
-    parts.push_back(programPart("logs/journal.txt", {"journalctl", "--unit=cairn*", "--lines=5000",
-                                                     "--output=short-iso-precise", "--no-pager"}));
+    for (const auto& [name, units] : {std::pair("logs/journal.txt", "--unit=cairn*"),
+                                      std::pair("logs/journal-mounts.txt", "--unit=*.mount")})
+      parts.push_back(programPart(
+          name, {"journalctl", units, "--lines=5000", "--output=short-iso-precise", "--no-pager"}));
   for (Words argv : {Words{"status"},
                      {"df"},
                      Words{"osd", "ls"},
