@@ -194,27 +194,27 @@ def under_way(source: str, target: str) -> Iterator[subprocess.Popen[str]]:
             process.send_signal(signal.SIGCONT)
 
 
+def refuses_change(source: str, target: str, change: str, says: str) -> None:
+    """Runs the shell command `change` in the middle of a copy."""
+    with under_way(source, target) as process:
+        here(change)
+        c.cairn("limit", f"{public}/slow", "--read", "0")
+        process.send_signal(signal.SIGCONT)
+        told = process.communicate()[1]
+        check(process.returncode == 1 and says in told, f"after {change}: {told}")
+
+
 def is_interrupted() -> None:
     here("mkdir m/k m/kt && echo old > m/kt/replaced && head -c 32M /dev/urandom | tee m/k/new > m/k/replaced")
     with under_way("k", "m/kt") as process:
         process.kill()
     check(names("m/kt") == ["replaced"] and read(f"{public}/m/kt/replaced") == b"old\n", "a killed run leaves no trace")
-    with under_way("k/replaced", "m/kt/replaced") as process:
-        here("printf x | dd of=m/k/replaced conv=notrunc status=none")
-        c.cairn("limit", f"{public}/slow", "--read", "0")
-        process.send_signal(signal.SIGCONT)
-        told = process.communicate()[1]
-        check(process.returncode == 1 and "changed while it was read" in told, f"a changing source: {told}")
+    refuses_change("k/replaced", "m/kt/replaced", "printf x | dd of=m/k/replaced conv=notrunc status=none", "changed while it was read")
     check(read(f"{public}/m/kt/replaced") == b"old\n", "the old file stays")
     cp("m/k", "m/kt")
     equal("m/k", "m/kt")
     here("rm m/k/replaced")
-    with under_way("k", "kt") as process:
-        here("touch m/k/late")
-        c.cairn("limit", f"{public}/slow", "--read", "0")
-        process.send_signal(signal.SIGCONT)
-        told = process.communicate()[1]
-        check(process.returncode == 1 and "entries changed" in told, f"a new name: {told}")
+    refuses_change("k", "kt", "touch m/k/late", "entries changed")
     # As if the target had changed the name: strace makes the link succeed without being made.
     here("mkdir one && touch one/f")
     told = traced("-o /dev/null -e inject=linkat,renameat:retval=0", "one two", 1)

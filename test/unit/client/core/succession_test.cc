@@ -14,23 +14,30 @@ using namespace cairn::client::test;
 
 namespace {
 
-Task<Handles> succeed(FakeCluster& c, Handles handles, Duration gap) {
-  capnp::MallocMessageBuilder message;
-  const auto state = message.initRoot<schema::Handover>();
-  c.fs->succession().save(state, handles);
+Task<void> handOver(FakeCluster& c, capnp::MessageBuilder& state, Handles handles) {
+  c.fs->succession().save(state.initRoot<schema::Handover>(), handles);
   co_await c.fs->abandon();
-  handles.clear();
-  co_await sleepFor(c.env.reactor, gap);
+}
+
+// Inodes that the successor makes the kernel forget are added to `forgotten`, if that is given.
+Task<Handles> takeOver(FakeCluster& c, capnp::MessageBuilder& state,
+                       std::vector<InodeId>* forgotten = nullptr) {
   Options options = c.options;
   options.resumes = true;
   c.fs = *co_await Filesystem::mount(c.env, options, {"/mnt", "client", 1});
-  co_return c.fs->succession().restore(state.asReader());
+  if (forgotten != nullptr)
+    c.kernelCache().onForget = [forgotten](InodeId ino, KernelCache::Cached) -> Task<void> {
+      forgotten->push_back(ino);
+      co_return;
+    };
+  co_return c.fs->succession().restore(state.getRoot<schema::Handover>().asReader());
 }
 
-// `gap`: the time in which neither filesystem runs.
-Handles reloaded(FakeCluster& c, Handles handles, Duration gap = 30ms) {
+Handles reloaded(FakeCluster& c, Handles handles) {
   REQUIRE(c.world.runUntil([&] { return c.fs->succession().settle().has_value(); }, 5s));
-  return c.run(succeed(c, std::move(handles), gap));
+  capnp::MallocMessageBuilder state;
+  c.run(handOver(c, state, std::move(handles)));
+  return c.run(takeOver(c, state));
 }
 
 }  // namespace
@@ -76,14 +83,11 @@ TEST_CASE("succession: leases that run out in the gap make the kernel drop its p
   auto h = c.create("f");
   const InodeId ino = inoOf(c, "f");
   std::vector<InodeId> forgotten;
-  c.run([](FakeCluster& c, Handles handles, std::vector<InodeId>& to) -> Task<void> {
-    handles = co_await succeed(c, std::move(handles), 60s);
-    c.kernelCache().onForget = [&to](InodeId i, KernelCache::Cached) -> Task<void> {
-      to.push_back(i);
-      co_return;
-    };
-  }(c, {std::move(h)}, forgotten));
-  c.world.run(10ms);
+  capnp::MallocMessageBuilder state;
+  c.run(handOver(c, state, {std::move(h)}));
+  c.world.run(60s);
+  c.run(takeOver(c, state, &forgotten));
+  c.world.runUntil([&] { return !forgotten.empty(); }, 10ms);
   CHECK(forgotten == std::vector{ino});
   c.kernelCache().onForget = {};
 }
