@@ -307,7 +307,7 @@ struct Mutation {
     trashRestore @46 :TrashRestore;
     trashPurge @47 :TrashPurge;     # -> purged
     trashExpire @48 :List(TrashRef);  # from the leader -> purged
-    keyCreate @49 :KeyCreate;       # from administrators with the cluster's key
+    keyCreate @49 :KeyCreate;       # from administrators with the cluster's key. Answered once the OSDs have stored it.
     keyRevoke @50 :Text;            # from administrators: by name. Answered once no server accepts the key.
     newTimeline @51 :Void;          # from the leader: the metadata went back to an earlier state
     snapshotRevived @52 :UInt64;    # from the leader: a restore has brought back the removed snapshot with this number

@@ -112,6 +112,11 @@ std::vector<SessionId> Server::revokedSessions() const {
 // That map must also have their fence: only the fence stops a write that waits inside an OSD.
 Task<Result<void>> Server::awaitRevocation(Caller& caller) {
   CO_TRY(co_await waiters_.until(caller, [this] { return revokedSessions().empty(); }));
+  co_return co_await awaitMapAtOsds(caller);
+}
+
+// An OSD stores a map before it reports its epoch, and a restore takes the keys from these copies.
+Task<Result<void>> Server::awaitMapAtOsds(Caller& caller) {
   const MapEpoch epoch = state_.map().epoch;
   co_return co_await waiters_.until(caller, [&] { return osds_.adopted() >= epoch; });
 }

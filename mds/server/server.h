@@ -150,6 +150,7 @@ class Server final : public RpcHandler {
   // key_checks.cc
   [[nodiscard]] std::vector<SessionId> revokedSessions() const;
   Task<Result<void>> awaitRevocation(Caller& caller);
+  Task<Result<void>> awaitMapAtOsds(Caller& caller);
   // clients.cc
   Answer filesInUse(schema::FilesInUseList::Reader args);
   Task<Answer> evict(SessionId session, Caller& caller);
@@ -305,8 +306,8 @@ class Server final : public RpcHandler {
   MapEpoch pushed_;                                           // the last epoch announced to peers
   std::set<PoolId> placed_;           // pools in which every group has at least one in-sync member
   std::map<SessionId, KeyId> keyOf_;  // the live sessions that a client key has opened
-  // Revocations, evictions and roll calls. The end of a session, a heartbeat and a returned lease
-  // wake them. So does tick(), for their deadlines.
+  // Changes of keys, evictions and roll calls. The end of a session, a heartbeat and a returned
+  // lease wake them. So does tick(), for their deadlines.
   Waiters waiters_{env_.reactor};
   std::multiset<SessionId> drained_;  // the sessions for which drain() is running
   bool serving_ = false;

@@ -129,7 +129,7 @@ Task<Result<void>> createClientKey(const KeyCommand& c) {
   }
   const Secret permits = c.secrets.random();
   CO_TRY(writeClientKey(c, key));
-  auto made = co_await c.mds.ask([&](schema::MdsRequest::Builder request) {
+  const auto fill = [&](schema::MdsRequest::Builder request) {
     auto create = request.initMutate().initKeyCreate();
     create.setName(a.name);
     create.setRole(key.role);
@@ -137,7 +137,8 @@ Task<Result<void>> createClientKey(const KeyCommand& c) {
     create.setRealm(realm->value);
     if (key.confined()) create.setPermitSecret({permits.data(), permits.size()});
     if (key.isOfUser()) user->write(create.initUser());
-  });
+  };
+  auto made = co_await c.mds.ask(fill, kRecallPatience);
   if (!made) {
     ::unlink(a.file.c_str());
     Error why = made.error();

@@ -79,3 +79,22 @@ TEST_CASE_FIXTURE(KeyedRig, "client keys: a revocation is answered once the OSDs
   CHECK((*answer)->code() == Errc::kOk);
   CHECK(create("laptop", tool.env.keys->own()) == Errc::kExists);
 }
+
+TEST_CASE_FIXTURE(KeyedRig, "client keys: a creation is answered once the OSDs have stored it") {
+  REQUIRE(rig.osds[0]->beat().code() == Errc::kOk);
+  rig.osds[0]->takesMaps = false;
+  auto answer = std::make_shared<std::optional<Got>>();
+  const auto fill = [](auto r) {
+    auto key = r.initMutate().initKeyCreate();
+    key.setName("laptop");
+    key.setId(1);
+    key.setRole(KeyRole::MOUNT);
+  };
+  root.start(fill, answer);
+  rig.world.run(1s);
+  REQUIRE(rig.state().map().keys.validNamed("laptop") != nullptr);
+  CHECK_FALSE(answer->has_value());
+  rig.osds[0]->takesMaps = true;
+  REQUIRE(rig.until([&] { return answer->has_value(); }));
+  CHECK((*answer)->code() == Errc::kOk);
+}
