@@ -478,6 +478,7 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
   }
   if (m.isOsdRegister()) peerAt_.at(&peer)->osd = OsdId{static_cast<uint32_t>(idOf(*reply))};
   if (victim) forgetIfGone(victim);
+  if (m.isSnapshotRemove()) (void)co_await removedSnapshots_.journal();
   if (m.isKeyCreate()) CO_TRY(co_await awaitMapAtOsds(callerOf(peer)));
   if (m.isKeyRevoke()) CO_TRY(co_await awaitRevocation(callerOf(peer)));
   if (m.isClientEvict()) co_return co_await evict(SessionId{m.getClientEvict()}, callerOf(peer));

@@ -14,9 +14,7 @@ Task<void> RemovedSnapshots::run(const Event& stopped) {
     leases_.recallAll([this](InodeId ino) {
       return viewOf(ino) != 0 && viewOf(ino) != kListView && !state_.inode(ino);
     });
-    auto removed = state_.snapshots();
-    std::erase_if(removed, [](const Snapshot& s) { return !s.removed; });
-    co_await journal(removed);
+    const auto removed = co_await journal();
     // A further removal interrupts the purge, because it must reach the journal soon.
     for (auto next = removed.begin(); next != removed.end() && !stopped.isSet();) {
       Draft draft;
@@ -37,9 +35,12 @@ Task<void> RemovedSnapshots::run(const Event& stopped) {
 }
 
 // A failure does not hold up the purge, because the cluster may need the space urgently.
-Task<void> RemovedSnapshots::journal(const std::vector<Snapshot>& removed) {
+Task<std::vector<Snapshot>> RemovedSnapshots::journal() {
+  const auto turn = co_await journaling_.lock();
+  auto removed = state_.snapshots();
+  std::erase_if(removed, [](const Snapshot& s) { return !s.removed; });
   const std::set<uint64_t> before = std::exchange(journaled_, {});
-  if (removed.empty() && !unwritten_) co_return;
+  if (removed.empty() && !unwritten_) co_return removed;
   for (const Snapshot& s : removed) {
     journaled_.insert(s.number);
     if (!before.contains(s.number)) journal_.add(RestoreJournal::Removal{s.number, s.timeNs});
@@ -50,6 +51,7 @@ Task<void> RemovedSnapshots::journal(const std::vector<Snapshot>& removed) {
   if (!done)
     env_.log.warning("the removal of a snapshot is not in the journal yet",
                      {{"reason", done.error().text()}});
+  co_return removed;
 }
 
 Task<Result<void>> RemovedSnapshots::renameRevived() {

@@ -27,13 +27,14 @@ class RemovedSnapshots {
   Task<void> run(const Event& stopped);
   // Call after each removal, and after `stopped` is set.
   void kick() { work_.set(); }
+  // Writes all removals to the journal. Call before a removal is acknowledged. If the write fails,
+  // run() repeats it. Returns the removed snapshots that are not completely purged.
+  Task<std::vector<Snapshot>> journal();
   // Renames the removed snapshots that have come back. Call when the metadata has gone back to an
   // earlier state. Once a call has succeeded, the new names are durable and later calls do nothing.
   Task<Result<void>> renameRevived();
 
  private:
-  Task<void> journal(const std::vector<Snapshot>& removed);
-
   Env& env_;
   StateMachine& state_;
   Proposer& proposer_;
@@ -42,6 +43,7 @@ class RemovedSnapshots {
   std::set<uint64_t> journaled_;  // the numbers of snapshots that are not completely purged yet
   bool unwritten_ = false;        // the last write of the journal has failed
   bool renamed_ = false;
+  AsyncMutex journaling_{env_.reactor};
   Event work_{env_.reactor};
 };
 

@@ -194,6 +194,7 @@ Task<Result<OutMessage>> Server::changeSnapshots(schema::MdsRequest::Reader requ
   remove.setDir(dir.value);
   remove.setName(m.getRemove().getName());
   CO_TRY(co_await proposer_.propose(std::move(draft)));
+  (void)co_await removedSnapshots_.journal();
   co_return answerOf({});
 }
 
