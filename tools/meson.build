@@ -24,7 +24,7 @@ cairn_sources += files('cairn/tier.cc', 'cairn/tier_run.cc', 'cairn/tier_show.cc
 cairn_sources += files('cairn/trash.cc', 'cairn/trash_files.cc', 'cairn/trash_tree.cc')
 cairn_sources += files('cairn/client.cc', 'cairn/osd_maintenance.cc', 'cairn/exit_note.cc', 'cairn/umount.cc', 'cairn/utab.cc')
 cairn_sources += files('cairn/limit.cc', 'cairn/mount_control.cc', 'cairn/mount_process.cc', 'cairn/reload.cc', 'cairn/successor.cc')
-cairn_sources += files('cairn/snapshot_transfer.cc')
+cairn_sources += files('cairn/snapshot_schedule.cc', 'cairn/snapshot_transfer.cc')
 # A library without CLI11, so that a change here does not recompile the commands.
 transfer_lib = static_library('cairn_transfer',
   files('cairn/transfer/applier.cc', 'cairn/transfer/commands.cc', 'cairn/transfer/file_changes.cc',

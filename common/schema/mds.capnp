@@ -315,6 +315,8 @@ struct Mutation {
     clientEvict @54 :UInt64;        # from administrators: a session -> id, the number of files that it may not have
                                     # stored. Answered once that session has ended.
     protect @55 :Protect;
+    snapshotLock @56 :SnapshotLock;      # from administrators
+    snapshotUnlock @57 :SnapshotCreate;  # from administrators with the cluster's key
   }
 }
 
@@ -489,6 +491,15 @@ struct SnapshotSchedule {
   everySec @1 :UInt32;      # 0: removes the schedule
   keep @2 :Text;            # like 24h7d4w (mds/server/retention.h)
   path @3 :Data;            # answers only: of the directory
+  lockSec @4 :UInt32;       # each new snapshot is locked for this time. An older MDS ignores the field.
+  setLock @5 :Bool;         # false: the stored `lockSec` stays
+}
+
+struct SnapshotLock {
+  dir @0 :UInt64;           # these three as in SnapshotCreate
+  name @1 :Data;
+  file @2 :Data;
+  forSec @3 :UInt32;        # 0: for ever. A lock that ends later stays as it is.
 }
 
 struct FillParents {
@@ -709,6 +720,7 @@ struct SnapshotInfo {
   versionsLeft @7 :UInt64;    # of a removed one: old records that are not freed yet
   moreLeft @8 :Bool;          # versionsLeft is a lower bound
   expired @9 :List(Text);     # answer to snapshotCreate: mounts that expired while the snapshot waited for them
+  lockedUntilNs @10 :Int64;   # 0: not locked now; 2^63-1: locked for ever
 }
 
 struct Blocker {

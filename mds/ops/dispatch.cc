@@ -100,6 +100,10 @@ Result<void> dispatch(OpContext& ctx) {
       return snapshotCreate(ctx, m.getSnapshotCreate());
     case Kind::SNAPSHOT_REMOVE:
       return snapshotRemove(ctx, m.getSnapshotRemove());
+    case Kind::SNAPSHOT_LOCK:
+      return snapshotLock(ctx, m.getSnapshotLock());
+    case Kind::SNAPSHOT_UNLOCK:
+      return snapshotUnlock(ctx, m.getSnapshotUnlock());
     case Kind::SNAPSHOT_SCHEDULE:
       return snapshotSchedule(ctx, m.getSnapshotSchedule());
     case Kind::FILL_PARENTS:

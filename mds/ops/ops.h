@@ -51,6 +51,8 @@ Result<void> mapFound(OpContext& ctx, schema::ClusterMap::Reader args);
 Result<void> snapshotCreate(OpContext& ctx, schema::SnapshotCreate::Reader args);
 Result<void> snapshotRevived(OpContext& ctx, uint64_t number);
 Result<void> snapshotRemove(OpContext& ctx, schema::SnapshotCreate::Reader args);
+Result<void> snapshotLock(OpContext& ctx, schema::SnapshotLock::Reader args);
+Result<void> snapshotUnlock(OpContext& ctx, schema::SnapshotCreate::Reader args);
 Result<void> snapshotSchedule(OpContext& ctx, schema::SnapshotSchedule::Reader args);
 Result<void> fillParents(OpContext& ctx, schema::FillParents::Reader args);
 Result<void> snapshotPurge(OpContext& ctx, schema::SnapshotPurge::Reader args);

@@ -10,6 +10,7 @@
 
 #include "mds/ops/limits.h"
 #include "mds/ops/ops.h"
+#include "mds/ops/snapshot_lock.h"
 #include "mds/state/versions.h"
 
 namespace cairn::mds::ops {
@@ -61,6 +62,7 @@ Result<void> snapshotCreate(OpContext& ctx, schema::SnapshotCreate::Reader args)
     if (schedule == ctx.state().schedules.end()) return fail(Errc::kNotFound);
     Schedule done = schedule->second;
     done.lastNs = ctx.timeNs();
+    if (done.lockSec != 0) made.lockedUntilNs = lockEndNs(ctx, done.lockSec);
     ctx.putSchedule(dir, done);
   }
   ctx.putSnapshot(made);

@@ -1,25 +1,24 @@
 // Marks a snapshot as removed, which hides it. snapshotPurge then frees the data that only it
 // holds, in steps. Without `file`, removes all of DIR/.snap/NAME, including single-file snapshots.
 //
-// Errors: kNotFound.
+// Errors: kNotFound, kPermission (one of the snapshots is locked).
 #include "mds/ops/ops.h"
+#include "mds/ops/snapshot_lock.h"
 
 namespace cairn::mds::ops {
 
 Result<void> snapshotRemove(OpContext& ctx, schema::SnapshotCreate::Reader args) {
-  const auto name = nameOf(args.getName()), file = nameOf(args.getFile());
-  bool found = false;
-  for (const auto& [number, snapshot] : ctx.state().snapshots.all) {
-    if (!snapshot.isAt(InodeId(args.getDir()), name) || (!file.empty() && snapshot.file != file))
-      continue;
-    Snapshot gone = snapshot;
-    gone.removed = true;
-    ctx.putSnapshot(gone);
-    found = true;
+  auto named =
+      snapshotsNamed(ctx, InodeId(args.getDir()), nameOf(args.getName()), nameOf(args.getFile()));
+  TRY(named);
+  for (Snapshot& snapshot : *named) {
+    if (snapshot.lockedAt(ctx.timeNs()))
+      return fail(Errc::kPermission,
+                  "the snapshot '" + snapshot.name + "' is locked; see: cairn snapshot ls");
+    snapshot.removed = true;
+    ctx.putSnapshot(snapshot);
   }
-  if (found) return {};
-  return fail(Errc::kNotFound, "there is no snapshot '" + std::string(name) + "' of this " +
-                                   (file.empty() ? "directory" : "file"));
+  return {};
 }
 
 }  // namespace cairn::mds::ops

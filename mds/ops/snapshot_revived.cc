@@ -16,6 +16,7 @@ Result<void> snapshotRevived(OpContext& ctx, uint64_t number) {
   if (found == all.end() || found->second.name.starts_with(prefix)) return {};
   Snapshot renamed = found->second;
   renamed.scheduled = false;
+  renamed.lockedUntilNs = 0;
   const auto clashes = [&](const auto& other) {
     return other.second.isAt(renamed.home(), renamed.name);
   };

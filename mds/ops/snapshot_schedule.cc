@@ -1,7 +1,8 @@
 // Sets when snapshots of a directory are taken and how long they are kept, or (everySec 0) ends it.
 //
 // Errors: kStale, kNotDirectory, kNotFound (the directory was removed; there is no schedule to
-// end).
+// end), kInvalid (too many snapshots would be locked).
+#include "mds/ops/limits.h"
 #include "mds/ops/ops.h"
 
 namespace cairn::mds::ops {
@@ -13,9 +14,16 @@ Result<void> snapshotSchedule(OpContext& ctx, schema::SnapshotSchedule::Reader a
   if (args.getEverySec() == 0 && old == all.end())
     return fail(Errc::kNotFound, "the directory has no schedule");
   if (args.getEverySec() != 0) TRY(ctx.directory(dir));
-  ctx.putSchedule(dir, {.everySec = args.getEverySec(),
-                        .keep = std::string(textOf(args.getKeep())),
-                        .lastNs = old == all.end() ? 0 : old->second.lastNs});
+  Schedule schedule = old == all.end() ? Schedule() : old->second;
+  schedule.everySec = args.getEverySec();
+  schedule.keep = textOf(args.getKeep());
+  if (args.getSetLock()) schedule.lockSec = args.getLockSec();
+  constexpr size_t kMostLocked = kMaxSnapshots / 4;
+  if (schedule.everySec != 0 && schedule.lockSec / schedule.everySec > kMostLocked)
+    return fail(Errc::kInvalid, "this schedule would keep more than " +
+                                    std::to_string(kMostLocked) +
+                                    " snapshots locked; shorten --lock, or lengthen --every");
+  ctx.putSchedule(dir, schedule);
   return {};
 }
 

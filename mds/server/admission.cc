@@ -78,6 +78,11 @@ Result<void> checkLock(schema::FileLock::Reader lock, bool unlocks) {
   return {};
 }
 
+Result<void> checkSnapshotName(auto snapshot) {
+  (void)snapshot.getFile();
+  return checkName(snapshot.getName());
+}
+
 Result<void> checkMake(schema::Make::Reader m) {
   if (!m.getUnnamed()) TRY(checkName(m.getName()));
   if (m.getUnnamed() && m.getName().size() != 0)
@@ -256,8 +261,12 @@ Result<void> admitMutation(MdsRequest::Reader request, Role role) {
       break;
     }
     case Mutation::SNAPSHOT_REMOVE:
+    case Mutation::SNAPSHOT_LOCK:
+    case Mutation::SNAPSHOT_UNLOCK:
       TRY(only(role, Role::ADMIN, "administrators"));
-      TRY(checkName(m.getSnapshotRemove().getName()));
+      TRY(m.isSnapshotLock() ? checkSnapshotName(m.getSnapshotLock())
+                             : checkSnapshotName(m.isSnapshotRemove() ? m.getSnapshotRemove()
+                                                                      : m.getSnapshotUnlock()));
       needsSession = false;
       break;
     case Mutation::KEY_CREATE:
@@ -389,6 +398,10 @@ std::string_view mutationName(Mutation::Which which) {
       return "snapshot_create";
     case Mutation::SNAPSHOT_REMOVE:
       return "snapshot_remove";
+    case Mutation::SNAPSHOT_LOCK:
+      return "snapshot_lock";
+    case Mutation::SNAPSHOT_UNLOCK:
+      return "snapshot_unlock";
     case Mutation::SNAPSHOT_SCHEDULE:
       return "snapshot_schedule";
     case Mutation::AUDIT:

@@ -144,7 +144,8 @@ bool isOutsideSessions(Mutation::Which which) {
          which == Mutation::QUOTA_SET || which == Mutation::QUOTA_REMOVE ||
          which == Mutation::TRASH_SET || which == Mutation::KEY_CREATE ||
          which == Mutation::KEY_REVOKE || which == Mutation::OSD_MAINTENANCE ||
-         which == Mutation::CLIENT_EVICT;
+         which == Mutation::CLIENT_EVICT || which == Mutation::SNAPSHOT_LOCK ||
+         which == Mutation::SNAPSHOT_UNLOCK;
 }
 
 // Limit on the map's estimated message size. The whole map must fit in one message.

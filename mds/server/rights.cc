@@ -87,6 +87,7 @@ KeyRole roleForMutation(schema::Mutation::Reader m) {
     case Kind::TAIL_DOUBTED:
     case Kind::SNAPSHOT_CREATE:
     case Kind::SNAPSHOT_REMOVE:
+    case Kind::SNAPSHOT_LOCK:
     case Kind::SNAPSHOT_SCHEDULE:
     case Kind::QUOTA_SET:
     case Kind::QUOTA_REMOVE:
@@ -94,6 +95,7 @@ KeyRole roleForMutation(schema::Mutation::Reader m) {
     case Kind::KEY_REVOKE:
       return KeyRole::ADMIN;
     case Kind::KEY_CREATE:
+    case Kind::SNAPSHOT_UNLOCK:
     case Kind::OSD_REGISTER:
     case Kind::GROUP_REPORT:
     case Kind::OSD_STATE:

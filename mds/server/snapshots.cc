@@ -273,6 +273,7 @@ Result<OutMessage> Server::snapshots(std::vector<Snapshot> all, uint64_t pageFro
     list[i].setName(bytesOf(s.name));
     list[i].setTimeNs(s.timeNs);
     list[i].setRemoved(s.removed);
+    if (s.lockedAt(env_.reactor.wallNow())) list[i].setLockedUntilNs(s.lockedUntilNs);
     list[i].setPath(bytesOf(paths.at(s.home())));
     if (s.isOfFile()) list[i].setFile(bytesOf(s.file));
     if (!s.removed) continue;
@@ -311,6 +312,7 @@ Result<OutMessage> Server::schedules() {
     list[i].setDir(dir.value);
     list[i].setEverySec(schedule.everySec);
     list[i].setKeep(schedule.keep);
+    list[i].setLockSec(schedule.lockSec);
     list[i].setPath(bytesOf(*path));
     ++i;
   }
@@ -411,13 +413,16 @@ Task<Result<void>> Server::pruneSnapshots(InodeId dir) {
   std::erase_if(taken,
                 [dir](const Snapshot& s) { return s.source != dir || !s.scheduled || s.removed; });
   for (const Snapshot& s : notKept(*retention, std::move(taken))) {
+    if (s.lockedAt(env_.reactor.wallNow())) continue;
     Draft draft(64 + s.name.size() / 8);
     auto remove = draft.mutation().initSnapshotRemove();
     remove.setDir(dir.value);
     remove.setName(bytesOf(s.name));
     auto removed = co_await proposer_.propose(std::move(draft));
-    // A user may have removed it meanwhile.
-    if (!removed && removed.error().code != Errc::kNotFound) co_return fail(removed.error());
+    // A user may have removed or locked it meanwhile.
+    if (!removed && removed.error().code != Errc::kNotFound &&
+        removed.error().code != Errc::kPermission)
+      co_return fail(removed.error());
   }
   co_return Result<void>{};
 }

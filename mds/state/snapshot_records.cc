@@ -4,19 +4,29 @@
 
 namespace cairn::mds {
 namespace {
-constexpr uint8_t kSnapshotOfFile = 2;  // record version
+constexpr uint8_t kSnapshotOfFile = 2, kLockedSnapshot = 3, kLockingSchedule = 2;  // versions
+
+// The oldest version that can hold the snapshot.
+uint8_t versionFor(const Snapshot& s) {
+  return s.lockedUntilNs != 0 ? kLockedSnapshot : s.isOfFile() ? kSnapshotOfFile : kRecordVersion;
+}
+
+uint8_t versionFor(const Schedule& s) {
+  return s.lockSec != 0 ? kLockingSchedule : kRecordVersion;
+}
 }  // namespace
 
 std::string encodeSnapshot(const Snapshot& s) {
   Encoder out;
-  out.u8(s.isOfFile() ? kSnapshotOfFile : kRecordVersion)
+  out.u8(versionFor(s))
       .u8((s.removed ? 1 : 0) | (s.scheduled ? 2 : 0))
       .varint(s.view)
       .varint(s.source.value)
       .fixed64(static_cast<uint64_t>(s.timeNs))
       .varint(s.bound)
       .bytes(s.name);
-  if (s.isOfFile()) out.varint(s.fileDir.value).bytes(s.file);
+  if (versionFor(s) >= kSnapshotOfFile) out.varint(s.fileDir.value).bytes(s.file);
+  if (versionFor(s) >= kLockedSnapshot) out.fixed64(static_cast<uint64_t>(s.lockedUntilNs));
   return out.take();
 }
 
@@ -33,12 +43,13 @@ Result<Snapshot> decodeSnapshot(std::string_view key, std::string_view value) {
   s.timeNs = static_cast<int64_t>(in.fixed64());
   s.bound = in.varint();
   s.name = in.bytes();
-  if (version == kSnapshotOfFile) {
+  if (version >= kSnapshotOfFile) {
     s.fileDir = InodeId(in.varint());
     s.file = in.bytes();
   }
-  if (version != (s.isOfFile() ? kSnapshotOfFile : kRecordVersion) || flags > 3 || !in.done())
-    return fail(damaged(key, version, kSnapshotOfFile));
+  if (version >= kLockedSnapshot) s.lockedUntilNs = static_cast<int64_t>(in.fixed64());
+  if (version != versionFor(s) || flags > 3 || !in.done())
+    return fail(damaged(key, version, kLockedSnapshot));
   return s;
 }
 
@@ -47,12 +58,10 @@ std::string encodeMark() {
 }
 
 std::string encodeSchedule(const Schedule& s) {
-  return Encoder()
-      .u8(kRecordVersion)
-      .varint(s.everySec)
-      .bytes(s.keep)
-      .fixed64(static_cast<uint64_t>(s.lastNs))
-      .take();
+  Encoder out;
+  out.u8(versionFor(s)).varint(s.everySec).bytes(s.keep).fixed64(static_cast<uint64_t>(s.lastNs));
+  if (versionFor(s) >= kLockingSchedule) out.varint(s.lockSec);
+  return out.take();
 }
 
 Result<Schedule> decodeSchedule(std::string_view key, std::string_view value) {
@@ -62,7 +71,8 @@ Result<Schedule> decodeSchedule(std::string_view key, std::string_view value) {
   s.everySec = in.varint32();
   s.keep = in.bytes();
   s.lastNs = static_cast<int64_t>(in.fixed64());
-  if (version != kRecordVersion || !in.done()) return fail(damaged(key, version));
+  if (version >= kLockingSchedule) s.lockSec = in.varint32();
+  if (version != versionFor(s) || !in.done()) return fail(damaged(key, version, kLockingSchedule));
   return s;
 }
 

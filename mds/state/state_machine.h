@@ -52,7 +52,7 @@ class AuditTrail;
 // change the result of an existing command. Otherwise the members' states could differ: one member
 // may apply a command under the old release, and another member may catch up later under the new
 // release.
-inline constexpr uint32_t kCommandRules = 10;
+inline constexpr uint32_t kCommandRules = 11;
 
 struct Dentry {
   std::string name;
@@ -106,7 +106,9 @@ struct Snapshot {
   // For a snapshot of one file: the file's directory and name when the snapshot was taken.
   InodeId fileDir = {};
   std::string file = {};
+  int64_t lockedUntilNs = 0;  // it cannot be removed before this time; 0: no lock
 
+  [[nodiscard]] bool lockedAt(int64_t ns) const { return lockedUntilNs != 0 && ns < lockedUntilNs; }
   [[nodiscard]] bool isOfFile() const { return !file.empty(); }
   // The directory in whose `.snap` the snapshot is created and removed.
   [[nodiscard]] InodeId home() const { return isOfFile() ? fileDir : source; }
@@ -120,8 +122,9 @@ struct Snapshot {
 // Automatic snapshots of one directory.
 struct Schedule {
   uint32_t everySec = 0;
-  std::string keep;    // which snapshots to keep, like "24h7d4w" (mds/server/retention.h)
-  int64_t lastNs = 0;  // when the last snapshot was taken
+  std::string keep;      // which snapshots to keep, like "24h7d4w" (mds/server/retention.h)
+  int64_t lastNs = 0;    // when the last snapshot was taken
+  uint32_t lockSec = 0;  // each new snapshot is locked for this time
   bool operator==(const Schedule&) const = default;
 };
 

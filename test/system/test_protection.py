@@ -164,11 +164,42 @@ def snapshots_views_and_rights() -> None:
     check("not permitted" in complaint(["chattr", "+i", "s/plain"], user=5001), "the owner cannot set a flag")
 
 
+def locked_snapshots() -> None:
+    top, key = f"{c.mount}/books", f"{c.root}/admin.key"
+    os.mkdir(top)
+    write(f"{top}/ledger", b"1")
+    c.admin("key", "create", "admin", key, "--role", "admin")
+    c.cairn("snapshot", "create", top, "free")
+    c.cairn("snapshot", "create", top, "year", "--lock", "10y", "--key", key)
+    c.cairn("snapshot", "create", f"{top}/ledger", "one")
+    c.cairn("snapshot", "lock", f"{top}/ledger", "one")
+    for says, *words in (("locked until 2", "rm", top, "free", "year"), ("locked forever", "rm", top, "one"),
+                         ("cluster's key", "unlock", top, "year", "--key", key),
+                         ("none was changed", "lock", top, "free", "absent"),
+                         ("give a time", "lock", top, "free", "--for", "0"),
+                         ("shorten --lock", "schedule", top, "--every", "1m", "--lock", "1y")):
+        said = complaint([CAIRN, "snapshot", *words])
+        check(says in said, f"{words}: {said}")
+    ends = {s["name"]: s["locked_until"] for s in json.loads(c.cairn("snapshot", "ls", top, "--json"))}
+    check(ends["free"] is None and ends["one"] == "forever" and ends["year"] > "2030", f"the locks are {ends}")
+    for name in ("year", "one"):
+        refused("rmdir of a locked snapshot", os.rmdir, f"{other}/books/.snap/{name}")
+    c.cairn("snapshot", "unlock", top, "year", "one")
+    c.cairn("snapshot", "rm", top, "free", "year", "one")
+    check("name=year" in c.admin("audit", "search", "--op", "snapshot-unlock"), "the audit trail has the unlock")
+
+    for words, seconds in ((["--every", "1d", "--lock", "1h"], 3600), (["--keep", "3d"], 3600), (["--lock", "none"], 0)):
+        c.cairn("snapshot", "schedule", top, *words)
+        [schedule] = json.loads(c.admin("snapshot", "schedule", "ls", "--json"))
+        check((schedule["every"], schedule["lock_seconds"]) == ("1d", seconds), f"after {words}: {schedule}")
+
+
 if os.geteuid() != 0:
     skip("chattr needs root")
 need("chattr")
 with Cluster("protection", osds=2, replicas=2, osd_size="512MiB") as c, another_mount(c, "other") as other:
     mounts = [c.mount, other]
-    for part in (forbidden_changes, no_accepted_write_is_lost, directories_and_restart, snapshots_views_and_rights):
+    for part in (forbidden_changes, no_accepted_write_is_lost, directories_and_restart, snapshots_views_and_rights,
+                 locked_snapshots):
         say(part.__name__.replace("_", " "))
         part()

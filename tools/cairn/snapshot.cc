@@ -1,5 +1,7 @@
 // `cairn snapshot`: administration of snapshots of directories and files. Users find them in
 // DIR/.snap.
+#include "tools/cairn/snapshot.h"
+
 #include <CLI/CLI.hpp>
 #include <filesystem>
 #include <iostream>
@@ -15,30 +17,19 @@
 #include "tools/cairn/snapshot_diff.h"
 #include "tools/cairn/snapshot_list.h"
 #include "tools/cairn/snapshot_transfer.h"
+#include "tools/tierd/rule_text.h"
 
 namespace cairn::tools {
 
-namespace {
-
-constexpr const char* kDefaultKeep = "24h7d4w";
-
-struct SnapshotOptions {
-  Target target;
-  std::string path;
-  std::string dir, file;         // the parts of `path`; `file` is empty for a directory
-  std::optional<Error> missing;  // `path` does not exist, but a file there may have snapshots
-  std::vector<std::string> names;
-  std::optional<std::string> every, keep;  // empty: not given
-  uint32_t everySec = 0;
-  bool json = false, size = false;
-};
-
-// A server of a release without snapshots rejects the request as unknown.
-Error explained(Error error) {
+// An older server rejects the request as unknown.
+Error explainedForSnapshots(Error error) {
   if (error.code == Errc::kNotSupported)
-    error.message = "the metadata server does not support snapshots: update cairn-mds";
+    error.message =
+        "the metadata server does not support snapshots, or their locks: update cairn-mds";
   return error;
 }
+
+namespace {
 
 std::string pathIn(const std::string& dir, const std::string& name) {
   return name.empty() ? dir : (std::filesystem::path(dir) / name).string();
@@ -52,11 +43,37 @@ bool isMeant(const SnapshotOptions& o, schema::SnapshotInfo::Reader s) {
 Task<Result<SnapshotList>> askForSnapshots(MdsConnection& mds, const SnapshotOptions& o,
                                            InodeId dir) {
   auto reply = co_await fetchSnapshots(mds, dir);
-  if (!reply) co_return fail(explained(std::move(reply).error()));
+  if (!reply) co_return fail(explainedForSnapshots(std::move(reply).error()));
   bool any = false;
   for (auto s : reply->entries) any |= isMeant(o, s);
   if (o.missing && !any) co_return fail(*o.missing);
   co_return reply;
+}
+
+// Of a snapshot that is locked.
+std::string lockEndText(schema::SnapshotInfo::Reader s) {
+  return s.getLockedUntilNs() == INT64_MAX ? "forever" : timeText(s.getLockedUntilNs());
+}
+
+enum class SnapshotChange : uint8_t { kRemove, kLock, kUnlock };
+
+Task<Result<void>> changeSnapshot(MdsConnection& mds, const SnapshotOptions& o, InodeId dir,
+                                  std::string name, SnapshotChange change) {
+  const auto named = [&](auto s) {
+    s.setDir(dir.value);
+    s.setName(nameData(name));
+    s.setFile(nameData(o.file));
+    return s;
+  };
+  auto reply = co_await mds.ask([&](schema::MdsRequest::Builder b) {
+    auto m = b.initMutate();
+    if (change == SnapshotChange::kLock)
+      named(m.initSnapshotLock()).setForSec(o.lockSec.value_or(0));
+    else
+      named(change == SnapshotChange::kRemove ? m.initSnapshotRemove() : m.initSnapshotUnlock());
+  });
+  if (!reply) co_return fail(explainedForSnapshots(std::move(reply).error()));
+  co_return {};
 }
 
 Task<Result<void>> createSnapshot(Env&, MdsConnection& mds, const SnapshotOptions& o, InodeId dir) {
@@ -72,7 +89,7 @@ Task<Result<void>> createSnapshot(Env&, MdsConnection& mds, const SnapshotOption
         if (!o.names.empty()) s.setName(nameData(o.names.front()));
       },
       kRecallPatience);
-  if (!reply) co_return fail(explained(std::move(reply).error()));
+  if (!reply) co_return fail(explainedForSnapshots(std::move(reply).error()));
   auto list = reply->body<schema::MdsReply>().getSnapshots();
   for (uint32_t i = list.size(); i-- > 0;) {
     if (list[i].getRemoved() ||
@@ -92,35 +109,46 @@ Task<Result<void>> createSnapshot(Env&, MdsConnection& mds, const SnapshotOption
     for (auto mount : list[i].getExpired())
       std::cerr << "cairn: the mount " << shownName(mount.cStr())
                 << " was silent and is expired; the snapshot lacks its unsynced writes\n";
-    break;
+    if (!o.lockSec) break;
+    auto locked =
+        co_await changeSnapshot(mds, o, dir, nameText(list[i].getName()), SnapshotChange::kLock);
+    if (!locked) locked.error().message.insert(0, "the snapshot was taken, but not locked: ");
+    co_return locked;
   }
   co_return Result<void>{};
 }
 
-Task<Result<void>> removeSnapshots(Env&, MdsConnection& mds, const SnapshotOptions& o,
+// Checks all names before it changes the first snapshot.
+template <SnapshotChange kChange>
+Task<Result<void>> changeSnapshots(Env&, MdsConnection& mds, const SnapshotOptions& o,
                                    InodeId dir) {
+  constexpr bool kRemoves = kChange == SnapshotChange::kRemove;
   auto listed = co_await askForSnapshots(mds, o, dir);
   CO_TRY(listed);
-  std::set<std::string> unknown(o.names.begin(), o.names.end());
-  std::vector<std::string> names;  // oldest first, which moves the fewest versions
-  for (auto s : listed->entries)
-    if (!s.getRemoved() && isMeant(o, s) && unknown.erase(nameText(s.getName())) != 0)
-      names.push_back(nameText(s.getName()));
+  const std::set<std::string> wanted(o.names.begin(), o.names.end());
+  std::set<std::string> unknown = wanted;
+  std::vector<std::string> names;  // oldest first, so that a removal moves the fewest versions
+  for (auto s : listed->entries) {
+    const std::string name = nameText(s.getName());
+    if (s.getRemoved() || !isMeant(o, s) || !wanted.contains(name)) continue;
+    if (kRemoves && s.getLockedUntilNs() != 0)
+      co_return fail(Errc::kPermission,
+                     "the snapshot " + quotedName(name) + " is locked " +
+                         (s.getLockedUntilNs() == INT64_MAX ? "" : "until ") + lockEndText(s) +
+                         ", so none was removed; lift the lock with: cairn snapshot unlock");
+    if (unknown.erase(name) != 0) names.push_back(name);
+  }
   if (!unknown.empty())
     co_return fail(Errc::kNotFound, quotedName(o.path) + " has no snapshot " +
-                                        quotedName(*unknown.begin()) +
-                                        ", so none was removed; see: cairn snapshot ls");
+                                        quotedName(*unknown.begin()) + ", so none was " +
+                                        (kRemoves ? "removed" : "changed") +
+                                        "; see: cairn snapshot ls");
   for (const std::string& name : names) {
-    auto reply = co_await mds.ask([&](schema::MdsRequest::Builder b) {
-      auto s = b.initMutate().initSnapshotRemove();
-      s.setDir(dir.value);
-      s.setName(nameData(name));
-      s.setFile(nameData(o.file));
-    });
+    auto done = co_await changeSnapshot(mds, o, dir, name, kChange);
     // Its schedule may have removed it meanwhile.
-    if (!reply && reply.error().code != Errc::kNotFound) co_return fail(reply.error());
+    if (!done && !(kRemoves && done.error().code == Errc::kNotFound)) co_return done;
   }
-  co_return Result<void>{};
+  co_return {};
 }
 
 // The bytes that removing only this snapshot would free, not counting redundancy.
@@ -203,8 +231,13 @@ Task<Result<void>> listSnapshots(Env& env, MdsConnection& mds, const SnapshotOpt
   std::vector<std::vector<std::string>> rows{{"TIME", "NAME", "DIRECTORY"}};
   if (o.size) rows[0].insert(rows[0].begin() + 1, "ONLY HERE");
   std::vector<uint64_t> numbers;
-  for (auto s : reply->entries)
-    if (!s.getRemoved() && isMeant(o, s)) numbers.push_back(s.getNumber());
+  bool anyLocked = false;
+  for (auto s : reply->entries) {
+    if (s.getRemoved() || !isMeant(o, s)) continue;
+    numbers.push_back(s.getNumber());
+    anyLocked |= s.getLockedUntilNs() != 0;
+  }
+  if (anyLocked) rows[0].insert(rows[0].end() - 1, "LOCKED UNTIL");
   std::map<uint64_t, uint64_t> bytes;
   if (o.size) {
     auto asked = co_await sizes(env, mds, numbers);
@@ -228,6 +261,9 @@ Task<Result<void>> listSnapshots(Env& env, MdsConnection& mds, const SnapshotOpt
     setName(all.back(), "dir", path);
     setName(all.back(), "name", nameText(s.getName()));
     rows.push_back({timeText(s.getTimeNs()), shownName(nameText(s.getName())), shownName(path)});
+    const bool locked = s.getLockedUntilNs() != 0;
+    all.back()["locked_until"] = locked ? nlohmann::json(lockEndText(s)) : nullptr;
+    if (anyLocked) rows.back().insert(rows.back().end() - 1, locked ? lockEndText(s) : "-");
     if (!o.size) continue;
     all.back()["bytes_unique"] = bytes[s.getNumber()];
     rows.back().insert(rows.back().begin() + 1, formatBytes(bytes[s.getNumber()]));
@@ -247,68 +283,6 @@ Task<Result<void>> listSnapshots(Env& env, MdsConnection& mds, const SnapshotOpt
 Task<Result<void>> diffSnapshots(Env&, MdsConnection& mds, const SnapshotOptions& o, InodeId dir) {
   return printSnapshotDiff(mds, {o.path, dir, o.file, o.names, o.json});
 }
-
-// An option that is not given keeps its stored value. Without any option, the schedule ends.
-Task<Result<void>> setSchedule(Env&, MdsConnection& mds, const SnapshotOptions& o, InodeId dir) {
-  if (o.missing) co_return fail(*o.missing);
-  if (!o.file.empty())
-    co_return fail(
-        Errc::kNotDirectory,
-        quotedName(o.path) + " is not a directory; schedule snapshots of " + quotedName(o.dir));
-  uint32_t everySec = o.everySec;
-  std::string keep = o.keep.value_or(kDefaultKeep);
-  if (o.every.has_value() != o.keep.has_value()) {
-    auto stored = co_await mds.ask([](schema::MdsRequest::Builder b) { b.setSnapshotSchedules(); });
-    if (!stored) co_return fail(explained(std::move(stored).error()));
-    for (auto s : stored->body<schema::MdsReply>().getSchedules()) {
-      if (s.getDir() != dir.value) continue;
-      if (!o.every) everySec = s.getEverySec();
-      if (!o.keep) keep = s.getKeep().cStr();
-    }
-    if (everySec == 0)
-      co_return fail(Errc::kNotFound,
-                     quotedName(o.path) + " has no schedule yet; give --every too");
-  }
-  auto reply = co_await mds.ask([&](schema::MdsRequest::Builder b) {
-    auto s = b.initMutate().initSnapshotSchedule();
-    s.setDir(dir.value);
-    s.setEverySec(everySec);
-    if (everySec != 0) s.setKeep(keep);
-  });
-  if (reply) co_return Result<void>{};
-  Error error = explained(std::move(reply).error());
-  if (error.code == Errc::kNotFound)
-    error.message = quotedName(o.path) + " has no schedule; see: cairn snapshot schedule ls";
-  co_return fail(std::move(error));
-}
-
-// In the largest unit that gives a whole number.
-std::string intervalText(uint32_t seconds) {
-  for (auto [unit, letter] : {std::pair(86400u, "d"), std::pair(3600u, "h"), std::pair(60u, "m")})
-    if (seconds % unit == 0) return std::to_string(seconds / unit) + letter;
-  return std::to_string(seconds) + "s";
-}
-
-Task<Result<void>> listSchedules(Env&, MdsConnection& mds, const SnapshotOptions& o, InodeId) {
-  auto reply = co_await mds.ask([](schema::MdsRequest::Builder b) { b.setSnapshotSchedules(); });
-  if (!reply) co_return fail(explained(std::move(reply).error()));
-  nlohmann::json all = nlohmann::json::array();
-  std::vector<std::vector<std::string>> rows{{"EVERY", "KEEP", "DIRECTORY"}};
-  for (auto s : reply->body<schema::MdsReply>().getSchedules()) {
-    const std::string path = nameText(s.getPath()), keep = s.getKeep().cStr();
-    all.push_back({{"every", intervalText(s.getEverySec())}, {"keep", keep}});
-    setName(all.back(), "dir", path);
-    rows.push_back({intervalText(s.getEverySec()), keep, shownName(path)});
-  }
-  if (o.json)
-    printJson(all);
-  else if (rows.size() > 1)
-    printTable(rows);
-  co_return Result<void>{};
-}
-
-using SnapshotAction = Task<Result<void>> (*)(Env&, MdsConnection&, const SnapshotOptions&,
-                                              InodeId);
 
 Task<Result<void>> askSnapshots(Env& env, std::vector<Endpoint> servers, const SnapshotOptions& o,
                                 InodeId dir, SnapshotAction action) {
@@ -333,10 +307,26 @@ Result<MountedPath> locateSource(SnapshotOptions& o) {
   return !dir && o.missing ? at : dir;
 }
 
+}  // namespace
+
+void addLockOption(CLI::App& command, const char* name, SnapshotOptions& o, bool allowsNone,
+                   const char* help) {
+  const auto store = [=, &o](const std::string& text) {
+    const auto time = tiering::parseAge(text);
+    if (time && *time >= 1s)
+      o.lockSec = static_cast<uint32_t>(*time / 1s);
+    else if (allowsNone && text == "none")
+      o.lockSec = 0;
+    else
+      throw CLI::ValidationError(name, "give a time from 1s to 100y, with s, min, h, d, w or y");
+  };
+  command.add_option_function<std::string>(name, store, help)->type_name("TIME");
+}
+
 int runSnapshot(SnapshotOptions& o, SnapshotAction action) {
   InodeId dir;
   Result<std::vector<Endpoint>> servers;
-  if (!o.path.empty() || (action != listSnapshots && action != listSchedules)) {
+  if (!o.path.empty() || !o.pathIsOptional) {
     auto at = locateSource(o);
     if (!at) {
       printError(at.error());
@@ -356,69 +346,6 @@ int runSnapshot(SnapshotOptions& o, SnapshotAction action) {
       o.target.keyFile());
 }
 
-// Accepts the units of settings, and those of --keep for minutes, days and weeks.
-Result<Duration> parseInterval(const std::string& text) {
-  for (auto [letter, minutes] : {std::pair('m', 1), {'d', 24 * 60}, {'w', 7 * 24 * 60}}) {
-    if (!text.ends_with(letter)) continue;
-    auto count = parseDuration(text.substr(0, text.size() - 1) + "min");
-    TRY(count);
-    return std::min(*count, Duration::max() / minutes) * minutes;
-  }
-  return parseDuration(text);
-}
-
-int runSetSchedule(SnapshotOptions& o) {
-  if (!o.every) return runSnapshot(o, setSchedule);
-  auto every = parseInterval(*o.every);
-  if (!every || *every < 1s || *every > 366 * 24h || *every % 1s != 0s) {
-    printError(Error(
-        Errc::kInvalid,
-        "--every takes whole seconds up to a year, like 15m, 1h or 1d, not '" + *o.every + "'"));
-    return 2;
-  }
-  o.everySec = static_cast<uint32_t>(*every / 1s);
-  return runSnapshot(o, setSchedule);
-}
-
-void addScheduleCommands(CLI::App& snapshot, int& exitCode) {
-  auto* schedule = snapshot.add_subcommand(
-      "schedule", "Let the cluster take snapshots of a directory by itself, and remove old ones");
-  auto o = std::make_shared<SnapshotOptions>();
-  addTargetOptions(*schedule, o->target);
-  schedule->add_option("DIR", o->path, "Directory on a mount");
-  schedule
-      ->add_option_function<std::string>(
-          "--every", [o](const std::string& text) { o->every = text; }, "How often: 15m, 1h, 1d")
-      ->type_name("TIME");
-  schedule
-      ->add_option_function<std::string>(
-          "--keep", [o](const std::string& text) { o->keep = text; },
-          "How many hourly, daily and weekly snapshots to keep (default: as before, or 24h7d4w)")
-      ->type_name("KEEP");
-  auto* ls = schedule->add_subcommand("ls", "List all schedules");
-  auto l = std::make_shared<SnapshotOptions>();
-  addTargetOptions(*ls, l->target);
-  ls->add_flag("--json", l->json, "Print JSON");
-  ls->callback([l, &exitCode] { exitCode = runSnapshot(*l, listSchedules); });
-  auto* rm = schedule->add_subcommand("rm", "End the schedule of a directory; its snapshots stay");
-  auto r = std::make_shared<SnapshotOptions>();
-  addTargetOptions(*rm, r->target);
-  rm->add_option("DIR", r->path, "Directory on a mount")->required();
-  rm->callback([r, &exitCode] { exitCode = runSnapshot(*r, setSchedule); });
-  schedule->callback([schedule, o, &exitCode] {
-    if (!schedule->get_subcommands().empty()) return;
-    if (!o->path.empty() && (o->every || o->keep)) {
-      exitCode = runSetSchedule(*o);
-      return;
-    }
-    printError(Error(Errc::kInvalid,
-                     "give a directory and an interval: cairn snapshot schedule DIR --every 1h"));
-    exitCode = 2;
-  });
-}
-
-}  // namespace
-
 void addSnapshotCommand(CLI::App& app, int& exitCode) {
   auto* snapshot =
       app.add_subcommand("snapshot", "Snapshots of directories and files; see also DIR/.snap");
@@ -437,17 +364,25 @@ void addSnapshotCommand(CLI::App& app, int& exitCode) {
     c->add_option("NAME", o->names,
                   "Name of the snapshot (default: the time, as @GMT-2026.12.21-22.46.01)")
         ->expected(0, 1);
+    addLockOption(*c, "--lock", *o, false, "Forbid its removal for this time: 30d");
   }
   {
     auto [c, o] = add("ls", "List the snapshots of a directory, or all", listSnapshots);
+    o->pathIsOptional = true;
     c->add_option("DIR", o->path, "Directory or file on a mount");
     c->add_flag("--json", o->json, "Print JSON");
     c->add_flag("--size", o->size,
                 "Also show how much space removing only that snapshot would free");
   }
-  {
-    auto [c, o] =
-        add("rm", "Remove snapshots; their space is freed in the background", removeSnapshots);
+  using enum SnapshotChange;
+  const auto rm = add("rm", "Remove snapshots; their space is freed in the background",
+                      changeSnapshots<kRemove>);
+  const auto lock = add("lock", "Forbid the removal of snapshots", changeSnapshots<kLock>);
+  const auto unlock = add("unlock", "Lift the locks of snapshots; needs the cluster's key",
+                          changeSnapshots<kUnlock>);
+  addLockOption(*lock.first, "--for", *lock.second, false,
+                "How long: 30d, 7y (default: until it is unlocked)");
+  for (const auto& [c, o] : {rm, lock, unlock}) {
     c->add_option("DIR", o->path, "Directory or file on a mount")->required();
     c->add_option("NAME", o->names, "Names of its snapshots")->required();
   }

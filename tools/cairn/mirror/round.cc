@@ -72,7 +72,9 @@ class SourceRound {
     if (name->empty()) co_return {};
     if (*name != base && !site_.expired) {
       auto dropped = co_await transfer::dropSnapshot(site_, ledger_.dir.ino, *name);
-      if (!failedWith(dropped, Errc::kNotFound)) CO_TRY(dropped);
+      // kPermission: it is locked. Pruning removes it after the lock has ended.
+      if (!failedWith(dropped, Errc::kNotFound) && !failedWith(dropped, Errc::kPermission))
+        CO_TRY(dropped);
     }
     co_return co_await ledger_.set(kSendingNote, "");
   }

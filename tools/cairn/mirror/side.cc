@@ -103,6 +103,7 @@ Task<Result<std::vector<Snapshot>>> snapshotsOf(Ledger& ledger) {
     CO_TRY(found);
     const InodeId top(found->body<schema::MdsReply>().getEntry().getAttr().getIno());
     all.push_back({name, top, s.getNumber(), s.getTimeNs()});
+    all.back().locked = s.getLockedUntilNs() != 0;
   }
   co_return all;
 }
@@ -118,7 +119,7 @@ Task<Result<void>> prune(Ledger& ledger, std::string mirrorId, uint64_t keep, st
   own->resize(own->size() - std::min<uint64_t>(keep, own->size()));
   for (const Snapshot& old : *own) {
     if (old.number >= baseNumber) break;
-    CO_TRY(co_await transfer::dropSnapshot(ledger.site, ledger.dir.ino, old.name));
+    if (!old.locked) CO_TRY(co_await transfer::dropSnapshot(ledger.site, ledger.dir.ino, old.name));
   }
   co_return {};
 }

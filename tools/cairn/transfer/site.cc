@@ -68,7 +68,12 @@ Task<Result<Snapshot>> findSnapshot(Site& site, Directory dir, std::string name)
   CO_TRY(all);
   for (auto s : all->entries)
     if (!s.getRemoved() && nameText(s.getName()) == name)
-      co_return Snapshot{name, top, s.getNumber(), s.getTimeNs(), liveOf(list) != dir.ino};
+      co_return Snapshot{name,
+                         top,
+                         s.getNumber(),
+                         s.getTimeNs(),
+                         liveOf(list) != dir.ino,
+                         s.getLockedUntilNs() != 0};
   co_return fail(missing);
 }
 

@@ -50,6 +50,7 @@ struct Snapshot {
   uint64_t number = 0;
   int64_t timeNs = 0;
   bool inherited = false;  // the snapshot belongs to a directory above DIR
+  bool locked = false;     // it cannot be removed at present
 };
 
 // Finds DIR/.snap/NAME. Errors: kNotFound.

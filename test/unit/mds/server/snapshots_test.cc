@@ -81,6 +81,46 @@ TEST_CASE("who is heard and writes nothing back holds up a snapshot, not the oth
   CHECK(w.rig.state().snapshots().size() == 2);
 }
 
+TEST_CASE("a lock can only be prolonged, outlasts a crash, and ends by itself") {
+  World w;
+  const auto named = [&](auto s) {
+    s.setDir(w.dir.value);
+    s.setName(kj::StringPtr("s").asBytes());
+    return s;
+  };
+  const auto remove = [&](auto r) { named(r.initMutate().initSnapshotRemove()); };
+  REQUIRE(w.admin.call(World::snapshot(w.dir, "s")).code() == Errc::kOk);
+  for (uint32_t seconds : {5, 30, 1}) {
+    const auto lock = [&](auto r) { named(r.initMutate().initSnapshotLock()).setForSec(seconds); };
+    REQUIRE(w.admin.call(lock).code() == Errc::kOk);
+  }
+  w.rig.world.run(10s);
+  w.rig.restartMds(sim::Crash::kProcess);
+  w.rig.world.run(10s);
+  CHECK(w.admin.call(remove).code() == Errc::kPermission);
+  CHECK(w.rig.state().verify().empty());
+  w.rig.world.run(11s);
+  CHECK(w.admin.call(remove).code() == Errc::kOk);
+}
+
+TEST_CASE("a schedule removes a snapshot only after its lock has ended") {
+  World w;
+  const auto set = w.admin.call([&](auto r) {
+    auto s = r.initMutate().initSnapshotSchedule();
+    s.setDir(w.dir.value);
+    s.setEverySec(10);
+    s.setKeep("1y");
+    s.setSetLock(true);
+    s.setLockSec(35);
+  });
+  REQUIRE(set.code() == Errc::kOk);
+  w.schedule(10, "1y");  // as an older tool sends it
+  REQUIRE(w.rig.until([&] { return !w.rig.state().snapshots().empty() && w.newest() == 8; }, 2min));
+  w.rig.world.run(2s);
+  CHECK(w.rig.state().snapshots().front().number == 5);
+  CHECK(w.rig.state().verify().empty());
+}
+
 TEST_CASE("a snapshot of one file leaves the other files of its directory alone") {
   World w;
   const InodeId beside = inoOf(w.b.create(w.dir, "beside"));
