@@ -8,6 +8,7 @@ subdir('tiering')
 subdir('audit')
 subdir('quota')
 subdir('trash')
+subdir('expiry')
 subdir('users')
 mds_lib = static_library('cairn_mds', mds_sources, cpp_pch: '../common/pch/common_pch.h', include_directories: root_inc,
   dependencies: [dep_audit, dep_xxhash])

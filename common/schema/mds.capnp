@@ -58,6 +58,8 @@ struct MdsRequest {
     group @49 :AnyPointer;          # GroupRequest (group.capnp); the reply is not an MdsReply
     ownerQuotas @50 :OwnerQuotaList;  # -> quotas
     filesInUse @52 :FilesInUseList; # from administrators -> filesInUse
+    expiryRules @53 :UInt64;        # from administrators: the last `dir` of the previous page -> expiryRules
+    expiryList @54 :ExpiryList;     # from administrators -> expiryPage
   }
   caller @39 :Caller;       # of a change, for the audit trail
   snapshotsFrom @41 :UInt64;  # snapshots: asks for one page, starting at this snapshot number; 0: all in one reply
@@ -317,6 +319,10 @@ struct Mutation {
     protect @55 :Protect;
     snapshotLock @56 :SnapshotLock;      # from administrators
     snapshotUnlock @57 :SnapshotCreate;  # from administrators with the cluster's key
+    expirySet @58 :ExpirySet;       # from administrators
+    expiryUnset @59 :ExpiryRef;     # from administrators
+    expiryTick @60 :ExpiryRef;      # from the leader: records the clock in the rule
+    expiryUsed @61 :List(UInt64);   # from the leader: these files are open, or were a moment ago
   }
 }
 
@@ -357,6 +363,7 @@ struct Remove {
                             # because the client cannot tell whether it is in use. Not for regular files, whose opens
                             # are known. -> MdsReply.kept
   only @4 :Victim;
+  expired @5 :Bool;         # from the leader: fails with kBusy unless an expiry rule makes the name due
 }
 
 struct Victim {
@@ -700,6 +707,8 @@ struct MdsReply {
     purged @35 :List(UInt64);     # the inodes that lost an entry in the trash
     changedDirectories @36 :ChangedDirectories;
     filesInUse @40 :FilesInUse;
+    expiryRules @41 :List(ExpiryRule);  # empty after the last page
+    expiryPage @42 :ExpiryPage;
   }
 }
 
@@ -1009,6 +1018,46 @@ struct TrashPurge {
   via @0 :UInt64;             # these two as in TrashList
   dir @1 :UInt64;
   ids @2 :List(UInt64);       # at most 256
+}
+
+# ---- expiry of unused files: mds/expiry/README.md ----
+
+struct ExpiryRef {
+  dir @0 :UInt64;
+}
+
+struct ExpirySet {
+  dir @0 :UInt64;
+  afterSec @1 :UInt32;        # 0: nothing below `dir` expires
+  ignoreReads @2 :Bool;
+  dirsFrom @3 :UInt16;        # empty directories expire from this depth on; 0: never
+  now @4 :Bool;               # the time before this command counts towards a file's age
+}
+
+struct ExpiryRule {
+  rule @0 :ExpirySet;
+  path @1 :Data;
+  firstDueNs @2 :Int64;       # the rule removes nothing before this time; 0: that time has passed
+  passedNs @3 :Int64;         # the end of the last pass; 0: this leader has finished none
+  inUse @4 :UInt64;           # due files that the last pass kept for a client
+  removed @5 :UInt64;         # these two count since this server became the leader
+  removedBytes @6 :UInt64;
+}
+
+struct ExpiryList {
+  dir @0 :UInt64;
+  cookie @1 :UInt64;          # 0, or ExpiryPage.next
+  withinSec @2 :UInt32;       # lists the names that are due now, or within this time
+  trial @3 :ExpirySet;        # if present, the reply assumes that this rule was set
+}
+
+struct ExpiryPage {
+  struct Due { name @0 :Data; dueNs @1 :Int64; size @2 :UInt64; uid @3 :UInt32; isDirectory @4 :Bool; }
+  struct Subdirectory { name @0 :Data; ino @1 :UInt64; }
+  due @0 :List(Due);
+  subdirectories @1 :List(Subdirectory);  # those under the same rule
+  next @2 :UInt64;            # 0: this page is the last
+  ruled @3 :Bool;             # false: nothing expires in this directory
 }
 
 # ---- the audit trail: mds/audit/README.md ----

@@ -52,6 +52,7 @@ class Describer {
         TRY(newName(m.getLink().getParent(), m.getLink().getName()));
         return byNumber("link", m.getLink().getIno());
       case Kind::REMOVE:
+        if (m.getRemove().getExpired()) say("expired");
         return byName(m.getRemove().getDirectory() ? "rmdir" : "unlink", m.getRemove().getParent(),
                       m.getRemove().getName());
       case Kind::RENAME:

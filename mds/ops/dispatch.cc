@@ -1,3 +1,4 @@
+#include "mds/expiry/ops.h"
 #include "mds/ops/ops.h"
 #include "mds/tiering/ops.h"
 #include "mds/users/changes.h"
@@ -119,6 +120,14 @@ Result<void> dispatch(OpContext& ctx) {
     case Kind::QUOTA_RECOUNT:
       ctx.quotas().resume();
       return ctx.owners().countMore();
+    case Kind::EXPIRY_SET:
+      return expirySet(ctx, m.getExpirySet());
+    case Kind::EXPIRY_UNSET:
+      return expiryUnset(ctx, m.getExpiryUnset());
+    case Kind::EXPIRY_TICK:
+      return expiryTick(ctx, m.getExpiryTick());
+    case Kind::EXPIRY_USED:
+      return expiryUsed(ctx, m.getExpiryUsed());
     case Kind::TRASH_SET:
       return trashSet(ctx, m.getTrashSet());
     case Kind::TRASH_RESTORE:

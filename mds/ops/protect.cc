@@ -3,6 +3,7 @@
 //
 // Errors: kStale, kNotFound (it has no name), kNotSupported (an unknown flag, the root, a view,
 // neither a file nor a directory).
+#include "mds/expiry/ops.h"
 #include "mds/ops/ops.h"
 
 namespace cairn::mds::ops {
@@ -19,6 +20,8 @@ Result<void> protect(OpContext& ctx, schema::Protect::Reader args) {
     return fail(Errc::kNotSupported, "the root must stay unprotected: it holds the list of views");
   // A protected file could not leave the trash, and has no name through which to lift the flag.
   if (inode.nlink == 0) return fail(Errc::kNotFound);
+  if (inode.isDirectory() && inode.protection.any() && args.getFlags() == 0)
+    TRY(restartExpiryBelow(ctx, inode.ino));
   inode.protection = {args.getFlags()};
   ctx.changed(inode);
   ctx.replyAttr(inode);

@@ -1,7 +1,8 @@
 // unlink and rmdir.
 //
 // Errors: kNotFound, kIsDirectory (unlink of a directory), kNotDirectory (rmdir of something else),
-// kNotEmpty, kBusy (Remove.only), and those of a directory and a name (make.cc).
+// kNotEmpty, kBusy (Remove.only, Remove.expired), and those of a directory and a name (make.cc).
+#include "mds/expiry/ops.h"
 #include "mds/ops/ops.h"
 #include "mds/ops/unlink.h"
 
@@ -17,6 +18,7 @@ Result<void> remove(OpContext& ctx, schema::Remove::Reader args) {
   if (*found == nullptr) return fail(Errc::kNotFound);
   Inode& victim = **found;
   TRY(checkVictim(victim, args.getOnly()));
+  if (args.getExpired()) TRY(checkExpired(ctx, **parent, victim));
   TRY(checkRemovable(**parent, victim));
   if (args.getDirectory()) {
     if (!victim.isDirectory()) return fail(Errc::kNotDirectory);

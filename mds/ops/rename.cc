@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 
 #include "common/base/rename_flags.h"
+#include "mds/expiry/ops.h"
 #include "mds/ops/limits.h"
 #include "mds/ops/ops.h"
 #include "mds/ops/unlink.h"
@@ -107,6 +108,8 @@ Result<void> rename(OpContext& ctx, schema::Rename::Reader args) {
       (losesDirectory && &from != &to && from.nlink >= kMaxLinks))
     return fail(Errc::kTooManyLinks);
 
+  TRY(noteMoveForExpiry(ctx, *source, to));
+  if (exchange) TRY(noteMoveForExpiry(ctx, *target, from));
   ctx.detach(from, name, *source);
   if (target != nullptr) ctx.detach(to, newName, *target);
   ctx.attach(to, newName, *source);

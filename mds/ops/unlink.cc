@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <limits>
 
+#include "mds/expiry/rules.h"
 #include "mds/ops/chunk_map.h"
 #include "mds/ops/xattrs.h"
 #include "mds/tiering/ops.h"
@@ -116,6 +117,7 @@ Result<void> freeContents(OpContext& ctx, Inode& inode, size_t& budget) {
   if (inode.chunkCount != 0 || inode.xattrCount != 0) return {};
   ctx.dropInode(inode);
   if (inode.isDirectory()) ctx.changeBin(inode.ino).setting = TrashBin::Setting::kUnset;
+  TRY(ExpiryRules(ctx.state()).drop(inode));
   return dropPolicy(ctx, inode.ino);
 }
 

@@ -149,6 +149,7 @@ Result<void> admitMutation(MdsRequest::Reader request, Role role) {
     case Mutation::REMOVE:
       TRY(checkName(m.getRemove().getName()));
       (void)m.getRemove().getOnly();
+      if (m.getRemove().getExpired()) return onlyLeader();
       break;
     case Mutation::RENAME:
       TRY(checkName(m.getRename().getName()));
@@ -283,6 +284,12 @@ Result<void> admitMutation(MdsRequest::Reader request, Role role) {
       (void)m.getTrashSet().getDir();
       needsSession = false;
       break;
+    case Mutation::EXPIRY_SET:
+    case Mutation::EXPIRY_UNSET:
+      TRY(only(role, Role::ADMIN, "administrators"));
+      (void)(m.isExpirySet() ? m.getExpirySet().getDir() : m.getExpiryUnset().getDir());
+      needsSession = false;
+      break;
     case Mutation::TRASH_RESTORE:
       TRY(checkName(m.getTrashRestore().getName()));
       (void)m.getTrashRestore().getGroups();
@@ -315,6 +322,8 @@ Result<void> admitMutation(MdsRequest::Reader request, Role role) {
     case Mutation::FILL_PARENTS:
     case Mutation::QUOTA_RECOUNT:
     case Mutation::TRASH_EXPIRE:
+    case Mutation::EXPIRY_TICK:
+    case Mutation::EXPIRY_USED:
     case Mutation::BOOTSTRAP:
     case Mutation::TIER:
     case Mutation::STARTED:
@@ -412,6 +421,10 @@ std::string_view mutationName(Mutation::Which which) {
       return "quota_remove";
     case Mutation::TRASH_SET:
       return "trash_set";
+    case Mutation::EXPIRY_SET:
+      return "expiry_set";
+    case Mutation::EXPIRY_UNSET:
+      return "expiry_unset";
     case Mutation::TRASH_RESTORE:
       return "trash_restore";
     case Mutation::TRASH_PURGE:
@@ -480,6 +493,8 @@ Result<void> admit(MdsRequest::Reader request, Role role) {
       [[fallthrough]];
     case MdsRequest::TIER:
     case MdsRequest::QUOTAS:
+    case MdsRequest::EXPIRY_RULES:
+    case MdsRequest::EXPIRY_LIST:
     case MdsRequest::TRASH_BINS:
     case MdsRequest::SNAPSHOTS:
     case MdsRequest::SNAPSHOT_SCHEDULES:
@@ -571,6 +586,10 @@ std::string_view operationName(MdsRequest::Reader request) {
       return "snapshots";
     case MdsRequest::SNAPSHOT_SCHEDULES:
       return "snapshot_schedules";
+    case MdsRequest::EXPIRY_RULES:
+      return "expiry_rules";
+    case MdsRequest::EXPIRY_LIST:
+      return "expiry_list";
     case MdsRequest::SNAPSHOT_CHUNKS:
       return "snapshot_chunks";
     case MdsRequest::SNAPSHOT_CHANGES:

@@ -8,6 +8,7 @@ mds_sources += files(
   'checkpointer.cc',
   'claims.cc',
   'data_directory.cc',
+  'expired_files.cc',
   'garbage_collector.cc',
   'group_reports.cc',
   'key_checks.cc',

@@ -128,6 +128,10 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
                           key.isOfUser() ? userKeyOf(key)->user.uid : request.getCaller().getUid());
     case MdsRequest::TRASH_BINS:
       co_return listTrashBins(state_, InodeId{request.getTrashBins()});
+    case MdsRequest::EXPIRY_RULES:
+      co_return expiry_.list(InodeId{request.getExpiryRules()});
+    case MdsRequest::EXPIRY_LIST:
+      co_return listDue(state_, request.getExpiryList(), env_.reactor.wallNow());
     case MdsRequest::QUOTAS:
       co_return quotas_.list(request.getQuotas());
     case MdsRequest::OWNER_QUOTAS:
@@ -276,6 +280,7 @@ Task<Result<OutMessage>> Server::open(MdsRequest::Reader request, RpcPeer& peer)
   if (inode->nlink == 0 && sessions_.surelyNotHolding(session, ino)) co_return fail(Errc::kStale);
   CO_TRY(sessions_.mayOpen(session, ino));
   sessions_.noteOpen(session, ino);
+  marker_.used(ino);
   Leases::Grants grants(leases_, session);
   auto out = queries_.entry(*inode, grants,
                             request.getOpen().getWrite() ? LeaseMode::kWrite : LeaseMode::kRead);
@@ -325,6 +330,7 @@ Result<OutMessage> Server::leaseReturn(SessionId session,
 Result<OutMessage> Server::release(SessionId session, capnp::List<uint64_t>::Reader inodes) {
   for (uint64_t id : inodes) {
     const InodeId ino{id};
+    if (sessions_.opens().holds(session, ino)) marker_.used(ino);
     sessions_.release(session, ino);
     auto inode = state_.inode(ino);
     if (inode && inode->nlink == 0) orphans_.kick();

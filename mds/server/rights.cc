@@ -92,6 +92,8 @@ KeyRole roleForMutation(schema::Mutation::Reader m) {
     case Kind::QUOTA_SET:
     case Kind::QUOTA_REMOVE:
     case Kind::TRASH_SET:
+    case Kind::EXPIRY_SET:
+    case Kind::EXPIRY_UNSET:
     case Kind::KEY_REVOKE:
       return KeyRole::ADMIN;
     case Kind::KEY_CREATE:
@@ -111,6 +113,8 @@ KeyRole roleForMutation(schema::Mutation::Reader m) {
     case Kind::FILL_PARENTS:
     case Kind::QUOTA_RECOUNT:
     case Kind::TRASH_EXPIRE:
+    case Kind::EXPIRY_TICK:
+    case Kind::EXPIRY_USED:
     case Kind::BOOTSTRAP:
     case Kind::TIER:
     case Kind::STARTED:
@@ -168,6 +172,8 @@ KeyRole roleNeeded(schema::MdsRequest::Reader request) {
     case Kind::OWNER_QUOTAS:
     case Kind::TRASH_LIST:
     case Kind::TRASH_BINS:
+    case Kind::EXPIRY_RULES:
+    case Kind::EXPIRY_LIST:
       return KeyRole::READ_ONLY;
     case Kind::QUOTA_RESERVE:
     case Kind::QUOTA_RETURN:

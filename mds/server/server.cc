@@ -141,6 +141,13 @@ Task<Result<void>> Server::start(CommandLog& log) {
   scope_.spawn(tiering_->run(stopped_));
   scope_.spawn(quotas_.run(stopped_));
   scope_.spawn(trash_.run(stopped_));
+  marker_.readRules();
+  scope_.spawn(marker_.run(stopped_));
+  // Until an OSD has reported, this metadata may be an old copy. Until all sessions have reclaimed,
+  // any file may be open.
+  scope_.spawn(expiry_.run(stopped_, [this] {
+    return met_.empty() || search_.lasts() || sessions_.unreclaimed() != 0;
+  }));
   scope_.spawn(removedSnapshots_.run(stopped_));
   scope_.spawn(keepSchedules());
   scope_.spawn(fillParents());
@@ -154,7 +161,8 @@ Task<void> Server::close() {
   removedSnapshots_.kick();
   scheduler_.leave();
   orphans_.stop();
-  // The commands of these two may wait for a checkpoint.
+  // The commands of these three may wait for a checkpoint.
+  co_await marker_.flush();
   co_await osds_.recordProgress();
   co_await auditor_->close();
   if (checkpointer_) checkpointer_->stop();
@@ -278,6 +286,12 @@ void Server::applied(schema::Command::Reader command, const Applied& result) {
       // Record the open before a later command can remove the file.
       if (const InodeId made = openedBy(result))
         sessions_.noteOpen(SessionId{command.getSession()}, made);
+      break;
+    case Kind::EXPIRY_SET:
+    case Kind::EXPIRY_UNSET:
+      expiry_.changed(InodeId{mutation.isExpirySet() ? mutation.getExpirySet().getDir()
+                                                     : mutation.getExpiryUnset().getDir()});
+      marker_.readRules();
       break;
     case Kind::SNAPSHOT_REMOVE:
       removedSnapshots_.kick();

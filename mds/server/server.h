@@ -21,6 +21,8 @@
 #include "common/wire/rpc.h"
 #include "mds/audit/options.h"
 #include "mds/audit/origin.h"
+#include "mds/expiry/open_files.h"
+#include "mds/expiry/service.h"
 #include "mds/log/command_log.h"
 #include "mds/quota/service.h"
 #include "mds/server/backups.h"
@@ -147,6 +149,7 @@ class Server final : public RpcHandler {
   Result<OutMessage> answerWithLeases(const std::string& reply, SessionId session, bool repeated,
                                       LeaseMode wanted);
   void forgetIfGone(InodeId ino);
+  Task<Result<bool>> removeExpired(const DueName& due);  // expired_files.cc
   // key_checks.cc
   [[nodiscard]] std::vector<SessionId> revokedSessions() const;
   Task<Result<void>> awaitRevocation(Caller& caller);
@@ -288,6 +291,9 @@ class Server final : public RpcHandler {
   MapSearch search_;
   QuotaService quotas_{env_, state_, proposer_, leases_};
   TrashExpiry trash_{env_, state_, proposer_, osds_};
+  OpenFileMarker marker_{env_, state_, proposer_, sessions_};
+  ExpiryService expiry_{env_, state_, proposer_,
+                        [this](const DueName& due) { return removeExpired(due); }};
   RestoreJournal journal_{env_, state_, options_.backup.directory};
   RemovedSnapshots removedSnapshots_{env_, state_, proposer_, leases_, journal_};
   std::unique_ptr<Auditor> auditor_;
@@ -313,7 +319,7 @@ class Server final : public RpcHandler {
   bool serving_ = false;
   std::set<std::string_view> gauges_;  // the names that the destructor removes from the registry
   Event stopped_;
-  Caller scheduler_;
+  Caller scheduler_;  // for the waits of scheduled snapshots and of expiry
   // The latest attempts of a snapshot schedule since this server started.
   struct ScheduleRun {
     WallNs takenNs = 0;   // the clock at the last success

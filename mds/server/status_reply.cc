@@ -55,6 +55,7 @@ Health Server::health(const ClusterMap& map) {
   if (!backups_.problem().empty()) health.problems.push_back(backups_.problem());
   if (!space_.problem().empty()) health.problems.push_back(space_.problem());
   for (const std::string& problem : auditor_->problems()) health.problems.push_back(problem);
+  if (auto problem = expiry_.problem(); !problem.empty()) health.problems.push_back(problem);
   size_t failing = 0;
   for (const auto& [dir, run] : scheduleRuns_)
     if (!run.problem.empty() && ++failing <= kFailingSchedulesShown)

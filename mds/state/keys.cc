@@ -207,6 +207,15 @@ std::string parentsFilled() {
 std::string snapshots() {
   return Key(kVersion).sub('s').take();
 }
+std::string expiryRule(InodeId dir) {
+  return Key(kExpiry).sub('r').u64(dir.value).take();
+}
+std::string expiryRules() {
+  return Key(kExpiry).sub('r').take();
+}
+std::string expiryMark(InodeId ino) {
+  return Key(kExpiry).sub('m').u64(ino.value).take();
+}
 std::string schedules() {
   return Key(kVersion).sub('t').take();
 }

@@ -22,7 +22,7 @@ namespace keys {
 inline constexpr char kInode = 'I', kDentry = 'D', kChunk = 'C', kXattr = 'X', kOrphan = 'O',
                       kGarbage = 'G', kSession = 'S', kReply = 'R', kMap = 'M', kPoolUse = 'U',
                       kCounters = 'N', kVersion = 'V', kDentriesEnd = 'E', kQuota = 'Q',
-                      kTrash = 'T';
+                      kTrash = 'T', kExpiry = 'Y';
 
 std::string inode(InodeId ino);
 std::string dentry(InodeId parent, uint64_t cookie, std::string_view name);
@@ -78,6 +78,10 @@ std::string trashNames();             // prefix
 std::string trashQueue(InodeId bin, uint64_t id);
 std::string trashQueue(InodeId bin);  // prefix
 std::string trashQueue();             // prefix
+
+std::string expiryRule(InodeId dir);
+std::string expiryRules();  // prefix
+std::string expiryMark(InodeId ino);
 
 // Snapshots and versions. A *version* is an old value of a record, kept because a snapshot shows
 // that value (versions.h). `last` is the number of the newest snapshot that shows the version. The

@@ -53,6 +53,7 @@ class Machine final : public StateMachine {
     return chunks;
   }
   TierRecords tiering() override;
+  ExpiryRules expiry() override;
   AuditTrail& trail() override { return state_.trail; }
   QuotaTable& quotas() override { return state_.quotas; }
   const OwnerTable& owners() const override { return state_.owners; }

@@ -1,6 +1,7 @@
 // The read-only queries of the state machine.
 #include <algorithm>
 
+#include "mds/expiry/rules.h"
 #include "mds/state/keys.h"
 #include "mds/state/machine.h"
 #include "mds/state/versions.h"
@@ -212,6 +213,10 @@ Result<std::vector<Orphan>> Machine::orphans(InodeId after, size_t limit) {
     out.push_back({it->first, it->second, state_.condemned.contains(it->first)});
   }
   return out;
+}
+
+ExpiryRules Machine::expiry() {
+  return ExpiryRules(state_);
 }
 
 TierRecords Machine::tiering() {

@@ -1,5 +1,6 @@
 #include "mds/state/record_check.h"
 
+#include "mds/expiry/rules.h"
 #include "mds/quota/owner_table.h"
 #include "mds/quota/table.h"
 #include "mds/state/keys.h"
@@ -79,6 +80,9 @@ Result<void> checkRecord(std::string_view key, std::string_view value) {
     case keys::kTrash:
       if (key.starts_with(keys::trashBins())) return outcome(decodeTrashBin(key, value));
       if (key.starts_with(keys::trashEntries())) return outcome(decodeTrashEntry(key, value));
+      return outcome(decodeNumber(key, value));
+    case keys::kExpiry:
+      if (key.starts_with(keys::expiryRules())) return outcome(decodeExpiryRule(key, value));
       return outcome(decodeNumber(key, value));
     case keys::kTiering:
       return checkTierRecord(key, value);

@@ -169,6 +169,7 @@ struct StateOptions {
   uint64_t (*cookieOf)(std::string_view name) = nullptr;
 };
 
+class ExpiryRules;
 class OwnerTable;
 class QuotaTable;
 class TierRecords;
@@ -278,6 +279,8 @@ class StateMachine {
   [[nodiscard]] virtual const OwnerTable& owners() const = 0;
   // For queries only (mds/trash/table.h).
   virtual TrashTable& trash() = 0;
+  // For queries only (mds/expiry/rules.h).
+  virtual ExpiryRules expiry() = 0;
 
   // Reads all records and reports each broken invariant; for tests.
   virtual std::vector<std::string> verify() = 0;

@@ -8,6 +8,7 @@
 #include <unordered_set>
 
 #include "mds/audit/keys.h"
+#include "mds/expiry/rules.h"
 #include "mds/quota/verify.h"
 #include "mds/state/keys.h"
 #include "mds/state/machine.h"
@@ -94,6 +95,14 @@ class Verifier {
       case keys::kAudit:
         if (key.starts_with(keys::kAuditNames)) indexedNames(InodeId(keys::be64(key, 2)));
         break;
+      case keys::kExpiry: {
+        const auto needsInode = [&](auto&) { inodes_.try_emplace(InodeId(keys::be64(key, 2))); };
+        if (key.starts_with(keys::expiryRules()))
+          with(decodeExpiryRule(key, value), needsInode);
+        else
+          with(decodeNumber(key, value), needsInode);
+        break;
+      }
       case keys::kTiering:
         if (key.starts_with(keys::kPolicies))
           with(decodePolicy(key, value), [&](auto& policy) { inodes_.try_emplace(policy.ino); });

@@ -89,6 +89,7 @@ int main(int argc, char** argv) {
   mirror::addCommand(app, exitCode);
   addQuotaCommand(app, exitCode);
   addTrashCommand(app, exitCode);
+  addExpireCommand(app, exitCode);
   tier::addCommand(app, exitCode);
   addAuditCommand(app, exitCode);
   proof::addProofCommand(app, exitCode);

@@ -14,10 +14,10 @@
 #include "tools/cairn/command.h"
 #include "tools/cairn/osd_calls.h"
 #include "tools/cairn/output.h"
+#include "tools/cairn/parsed_option.h"
 #include "tools/cairn/snapshot_diff.h"
 #include "tools/cairn/snapshot_list.h"
 #include "tools/cairn/snapshot_transfer.h"
-#include "tools/tierd/rule_text.h"
 
 namespace cairn::tools {
 
@@ -311,16 +311,10 @@ Result<MountedPath> locateSource(SnapshotOptions& o) {
 
 void addLockOption(CLI::App& command, const char* name, SnapshotOptions& o, bool allowsNone,
                    const char* help) {
-  const auto store = [=, &o](const std::string& text) {
-    const auto time = tiering::parseAge(text);
-    if (time && *time >= 1s)
-      o.lockSec = static_cast<uint32_t>(*time / 1s);
-    else if (allowsNone && text == "none")
-      o.lockSec = 0;
-    else
-      throw CLI::ValidationError(name, "give a time from 1s to 100y, with s, min, h, d, w or y");
+  const auto parse = [=](const std::string& text) -> Result<uint32_t> {
+    return allowsNone && text == "none" ? 0 : parseSeconds(text);
   };
-  command.add_option_function<std::string>(name, store, help)->type_name("TIME");
+  addParsed(command, name, "TIME", o.lockSec, parse, help);
 }
 
 int runSnapshot(SnapshotOptions& o, SnapshotAction action) {

@@ -9,6 +9,7 @@
 #include "tools/cairn/cluster_view.h"
 #include "tools/cairn/command.h"
 #include "tools/cairn/output.h"
+#include "tools/cairn/parsed_option.h"
 #include "tools/cairn/trash_files.h"
 #include "tools/tierd/rule_text.h"
 
@@ -120,17 +121,6 @@ Result<int64_t> parseTime(const std::string& text) {
 Result<std::string> parseName(const std::string& text) {
   if (!text.empty() && !text.contains('/') && text != "." && text != "..") return text;
   return fail(Errc::kInvalid, "give a name without a directory; move the file afterwards");
-}
-
-template <class T, class Parse>
-CLI::Option* addParsed(CLI::App& command, const char* name, const char* type, T& to, Parse parse,
-                       const char* help) {
-  auto store = [=, &to](const std::string& text) {
-    auto value = parse(text);
-    if (!value) throw CLI::ValidationError(name, value.error().message);
-    to = *value;
-  };
-  return command.add_option_function<std::string>(name, store, help)->type_name(type);
 }
 
 void addSettingCommands(CLI::App& group, const std::shared_ptr<Arguments>& a, int& exitCode) {

@@ -9,6 +9,7 @@ test('mds_state', executable('test_mds_state', mds_state_tests, dependencies: de
 
 mds_tests = files()
 subdir('cluster')
+subdir('expiry')
 subdir('server')
 subdir('tiering')
 subdir('users')

@@ -1,0 +1,30 @@
+// Finds the due names in one page of a directory. The leader's passes and `cairn expire ls` share
+// this code, so a preview lists the names that a pass would try to remove.
+#pragma once
+
+#include "mds/expiry/rules.h"
+
+namespace cairn::mds {
+
+struct DueName {
+  InodeId dir;
+  std::string name;
+  Inode inode;
+  WallNs dueNs = 0;
+  bool countsOpens = false;  // as ExpiryRule::countsOpens()
+};
+
+struct DuePage {
+  std::vector<DueName> due;
+  std::vector<Dentry> subdirectories;  // those under the same rule
+  uint64_t next = 0;                   // the cookie of the next page; 0: this page is the last
+  bool ruled = false;                  // false: nothing expires in this directory
+};
+
+// Lists the names after `cookie` that are due by `byNs`. A directory that is gone has none.
+Result<DuePage> listDue(StateMachine& state, ExpiryRules rules, InodeId dir, uint64_t cookie,
+                        WallNs byNs);
+// The same as the reply to a request.
+Result<OutMessage> listDue(StateMachine& state, schema::ExpiryList::Reader request, WallNs now);
+
+}  // namespace cairn::mds

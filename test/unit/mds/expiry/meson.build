@@ -1,0 +1,1 @@
+mds_tests += files('service_test.cc')

@@ -1,0 +1,192 @@
+// Expiry removes a file after a whole period without use, and in no other case.
+#include "test/unit/mds/server/lease_world.h"
+
+namespace cairn::mds::test::expiry_test {
+
+struct World : LeaseWorld {
+  World() { c.opens.clear(); }
+  ~World() { CHECK(rig.state().verify().empty()); }
+  void set(InodeId at, Duration after,
+           const std::function<void(schema::ExpirySet::Builder)>& more = {}) {
+    const auto done = admin.call([&](auto r) {
+      auto rule = r.initMutate().initExpirySet();
+      rule.setDir(at.value);
+      rule.setAfterSec(static_cast<uint32_t>(after / 1s));
+      if (more) more(rule);
+    });
+    REQUIRE(done.code() == Errc::kOk);
+  }
+  void unset(InodeId at) {
+    const auto fill = [=](auto r) { r.initMutate().initExpiryUnset().setDir(at.value); };
+    REQUIRE(admin.call(fill).code() == Errc::kOk);
+  }
+  InodeId closedFile(InodeId in, const std::string& name) {
+    const InodeId ino = inoOf(c.create(in, name));
+    REQUIRE(c.release(ino).code() == Errc::kOk);
+    return ino;
+  }
+  bool survives(InodeId ino, Duration time) {
+    rig.world.run(time);
+    return rig.state().inode(ino).has_value();
+  }
+  // With a rule of 10 s.
+  bool lastsOnePeriod(InodeId ino) { return survives(ino, 9s) && !survives(ino, 3s); }
+  WallNs clock() { return rig.node->reactor().wallNow(); }
+
+  Peer admin{rig.world, "admin", {schema::Hello::Role::ADMIN, kCluster, 0}};
+};
+
+TEST_CASE_FIXTURE(World, "expiry: an old file gets a whole period when it comes under a rule") {
+  const InodeId outside = closedFile(kRootInode, "outside");
+  const InodeId tree = inoOf(c.makeDirectory(other, "tree")), old = closedFile(tree, "old");
+  set(dir, 10s);
+  rig.world.run(20s);
+  SUBCASE("a new rule") {
+    set(other, 10s);
+  }
+  SUBCASE("a stricter rule") {
+    set(other, 1h, [](auto rule) { rule.setNow(true); });
+    set(other, 10s);
+  }
+  SUBCASE("a moved directory") {
+    REQUIRE(c.mutate(changes::rename(kRootInode, "other", dir, "in")).code() == Errc::kOk);
+  }
+  SUBCASE("an exchanged directory") {
+    closedFile(dir, "x");
+    REQUIRE(c.mutate(changes::rename(dir, "x", other, "tree", 2)).code() == Errc::kOk);
+  }
+  SUBCASE("the end of an exemption") {
+    set(tree, 0s);
+    set(other, 10s);
+    rig.world.run(20s);
+    unset(tree);
+  }
+  SUBCASE("the end of a directory's protection") {
+    set(other, 10s);
+    for (uint8_t flags : {1, 0}) {
+      if (flags == 0) rig.world.run(20s);
+      const auto done = c.mutate([&](auto m) {
+        m.initProtect().setIno(tree.value);
+        m.getProtect().setFlags(flags);
+      });
+      REQUIRE(done.code() == Errc::kOk);
+    }
+  }
+  CHECK(lastsOnePeriod(old));
+  CHECK(survives(outside, 0s));
+}
+
+TEST_CASE_FIXTURE(World, "expiry: setting the same rule again, or a crash, postpones nothing") {
+  set(dir, 10s);
+  rig.world.run(6s);
+  set(dir, 10s);
+  rig.restartMds(sim::Crash::kProcess);
+  rig.world.run(1s);
+  REQUIRE(c.getattr(kRootInode).code() == Errc::kOk);  // acknowledges the file's creation
+  CHECK_FALSE(survives(file, 8s));
+}
+
+TEST_CASE_FIXTURE(World, "expiry: a jump of the clock makes all ages begin again") {
+  set(dir, 10s);
+  rig.node->reactor().simClock().setWallOffset(1000h);
+  CHECK(survives(file, 9s));
+  CHECK_FALSE(survives(file, 4s));
+}
+
+TEST_CASE_FIXTURE(World, "expiry: a period begins at the last close, even without a read") {
+  set(dir, 10s);
+  Duration openFor = 0s;
+  SUBCASE("a short open") {}
+  SUBCASE("a long open") {
+    openFor = 33s;
+  }
+  SUBCASE("through a name outside") {
+    REQUIRE(c.mutate(changes::link(file, other, "link")).code() == Errc::kOk);
+  }
+  rig.world.run(8s);
+  REQUIRE(a.openFor(file, false).code() == Errc::kOk);
+  rig.world.run(openFor);
+  REQUIRE(a.release(file).code() == Errc::kOk);
+  rig.world.run(10s);
+  CHECK(rig.state().lookup(dir, "file").has_value());
+  CHECK(a.recalls.empty());
+  rig.world.run(5s);
+  CHECK_FALSE(rig.state().lookup(dir, "file").has_value());
+  CHECK(held(a, file) == LeaseMode::kNone);
+}
+
+TEST_CASE_FIXTURE(World, "expiry: a client cannot pass off its removal as an expiry") {
+  set(dir, 1h);
+  const auto forged = a.mutate([&](auto m) {
+    changes::unlink(dir, "file")(m);
+    m.getRemove().setExpired(true);
+  });
+  CHECK(forged.code() == Errc::kPermission);
+}
+
+TEST_CASE_FIXTURE(World, "expiry: a use during the recall keeps the file") {
+  REQUIRE(a.lease(file, true).code() == Errc::kOk);
+  a.answers = false;
+  set(dir, 10s);
+  REQUIRE(rig.until([&] { return !a.recalls.empty(); }));
+  SUBCASE("a write") {
+    const auto written = a.mutate([&](auto m) {
+      changes::commit(file, 5)(m);
+      m.getCommitWrite().setSetMtime(true);
+      m.getCommitWrite().setMtimeNs(clock());
+    });
+    REQUIRE(written.code() == Errc::kOk);
+  }
+  SUBCASE("a read") {
+    REQUIRE(a.mutate(changes::accessed({file}, clock())).code() == Errc::kOk);
+  }
+  SUBCASE("an open") {
+    REQUIRE(a.open(file).code() == Errc::kOk);
+    REQUIRE(a.release(file).code() == Errc::kOk);
+  }
+  SUBCASE("the rule ends") {
+    unset(dir);
+  }
+  a.answers = true;
+  REQUIRE(a.giveBack(file).code() == Errc::kOk);
+  CHECK(survives(file, 5s));
+}
+
+TEST_CASE_FIXTURE(World, "expiry: a rule that ignores reads waits only for the close") {
+  REQUIRE(a.openFor(file, false).code() == Errc::kOk);
+  set(dir, 10s, [](auto rule) { rule.setIgnoreReads(true); });
+  CHECK(survives(file, 20s));
+  REQUIRE(a.mutate(changes::accessed({file}, clock())).code() == Errc::kOk);
+  REQUIRE(a.release(file).code() == Errc::kOk);
+  CHECK_FALSE(survives(file, 2s));
+}
+
+TEST_CASE_FIXTURE(World, "expiry: --now allows for the reads that relatime did not record") {
+  const InodeId unread = closedFile(dir, "unread");
+  REQUIRE(a.mutate(changes::accessed({file}, clock())).code() == Errc::kOk);
+  rig.world.run(20s);
+  set(dir, 10s, [](auto rule) { rule.setNow(true); });
+  CHECK_FALSE(survives(unread, 2s));
+  CHECK(survives(file, 0s));
+}
+
+TEST_CASE_FIXTURE(World, "expiry: a silent mount keeps its session") {
+  REQUIRE(a.lookup(dir, "file").code() == Errc::kOk);
+  a.die();
+  set(dir, 1s);
+  CHECK(survives(file, 9s));  // the session times out after 10 s
+  CHECK_FALSE(rig.state().map().fenced(SessionId{a.session}));
+}
+
+TEST_CASE_FIXTURE(World, "expiry: empty directories go from the given depth on") {
+  const InodeId user = inoOf(c.makeDirectory(dir, "user"));
+  const InodeId job = inoOf(c.makeDirectory(user, "new"));
+  set(dir, 2s);
+  REQUIRE(c.rename(user, "new", "job").code() == Errc::kOk);  // verify() finds a leftover record
+  CHECK(survives(job, 5s));
+  set(dir, 2s, [](auto rule) { rule.setDirsFrom(2); });
+  CHECK_FALSE(survives(job, 4s));
+  CHECK(survives(user, 5s));
+}
+
+}  // namespace cairn::mds::test::expiry_test
