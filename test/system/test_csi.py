@@ -154,7 +154,17 @@ def a_protected_volume_stays_whole() -> None:
         unpublish(volume, pods + "/pod")
         d.DeleteVolume(m.Id(d.create("clone", source=m.Source(volume=m.Id(volume)))))
         sh(["chattr", "-" + flag, top + name])
+    snapshot = d.snapshot(volume, "locked")
+    c.cairn("snapshot", "lock", os.path.dirname(top), snapshot)
+    c.cairn("snapshot", "create", top + "/z", "inner", "--lock", "1d")
+    fails("FAILED_PRECONDITION: the snapshot 'inner'", lambda: d.DeleteVolume(m.Id(volume)))
+    same(before, fingerprint(top), "the volume with a locked snapshot")
+    c.cairn("snapshot", "unlock", top + "/z", "inner")
     d.DeleteVolume(m.Id(volume))
+    fails("FAILED_PRECONDITION: the snapshot", lambda: d.DeleteSnapshot(m.Id(snapshot)))
+    d.DeleteVolume(m.Id(d.create("restored", source=m.Source(snapshot=m.Id(snapshot)))))
+    c.cairn("snapshot", "unlock", os.path.dirname(top), snapshot)
+    d.DeleteSnapshot(m.Id(snapshot))
     sh(["chattr", "-i", outside + "/precious"])
 
 

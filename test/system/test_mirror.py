@@ -130,6 +130,13 @@ def rounds() -> None:
     check(names == snapshots("src") and len(names) == 3 and f"{first}-mine" in names, f"wrong pruning: {names}")
     eventually(lambda: status()["lag_seconds"] >= 1, "the lag grows")
     mirror("status", "src", "--max-lag=1s", fails="the lag")
+    oldest = min(set(names) - {f"{first}-mine"})
+    for change in ("lock", "unlock"):
+        near.cairn("snapshot", change, "src", oldest)
+        for _ in range(2):
+            sh("echo more >>src/g")
+            sync()
+        check((oldest in snapshots("src")) == (change == "lock"), f"wrong pruning after the {change}")
 
 
 def refusals() -> None:

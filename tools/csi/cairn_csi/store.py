@@ -83,8 +83,11 @@ class Store:
         self.volumes.write(volume)
 
     def remove_volume(self, volume: Record) -> None:
-        """If chattr(1) protects a file, fails and leaves the volume whole."""
+        """If chattr(1) protects a file, or a snapshot in the volume is locked, fails and leaves the volume whole."""
         self._check_unprotected(volume)
+        if volume.ready:
+            # These paths begin at the root of the filesystem, which may lie above the mount.
+            self._check_unlocked(lambda directory, _: f"/{self._site.directory}/trees/{volume.id}/" in directory)
         try:
             self._remove_volume(volume)
         except PermissionError:
@@ -102,10 +105,19 @@ class Store:
         self.snapshots.write(snapshot)
 
     def remove_snapshot(self, snapshot: Record) -> None:
+        if snapshot.ready:
+            self._check_unlocked(lambda path, name: name == snapshot.id and path.endswith("/" + snapshot.from_volume))
         snapshot.ready = False
         self.snapshots.write(snapshot)
         self._drop_snapshot(snapshot.from_volume, snapshot.id)
         self.snapshots.remove(snapshot)
+
+    def _check_unlocked(self, wanted: Callable[[str, str], bool]) -> None:
+        """`wanted` selects snapshots by their directory and their name."""
+        for each in json.loads(self._cairn("snapshot", "ls", "--json", "--cluster", self._servers)):
+            if each.get("locked_until") and wanted(each["dir"], each["name"]):
+                raise Failure(Code.FAILED_PRECONDITION, f"the snapshot {each['name']!r} of {each['dir']!r} is locked; "
+                              "wait for the end of the lock, or lift it with: cairn snapshot unlock")
 
     def _check_unprotected(self, volume: Record) -> None:
         with contextlib.suppress(FileNotFoundError), open_below(self._trees, volume.id) as tree:
