@@ -43,6 +43,9 @@ struct TierRequest {
     renewMove @7 :UInt64;       # kLeaseLost: the move has ended, and its copies are garbage
     finishMove @8 :FinishMove;  # likewise
     dropMove @9 :UInt64;
+    users @10 :Users;           # -> users
+    replacePool @11 :TierReplacePool;
+    path @12 :UInt64;           # of an inode -> path
   }
   struct State {
     report @0 :TierReport;      # from cairn-tierd
@@ -68,11 +71,26 @@ struct TierRequest {
     pool @2 :UInt32;
     hold @3 :Bool;              # clients wait for the file until the move ends, for 5 s at most
     pausable @4 :Bool;
+    source @5 :UInt32;          # of a migration: only chunks of this pool move, also in the trash
   }
   struct FinishMove {
     move @0 :UInt64;
     written @1 :List(Bool);     # for each copy: data was stored in it
   }
+  struct Users {
+    # One page of a search for the records that name a pool.
+    enum Kind { none @0; layouts @1; files @2; snapshots @3; }
+    pool @0 :UInt32;
+    kind @1 :Kind;              # none: only the counts
+    cursor @2 :Data;            # from the previous page; empty: the first page
+  }
+}
+
+struct TierReplacePool {
+  # In the layouts, rules and pins of these inodes. Inodes that are gone are left out.
+  from @0 :UInt32;
+  to @1 :UInt32;
+  inodes @2 :List(UInt64);      # at most 256
 }
 
 struct TierSet {
@@ -117,6 +135,7 @@ struct TierEntry {
   chunkCount @9 :UInt32;
   chunks @10 :List(Types.ChunkRef);  # those with an index below 16
   policy @11 :TierPolicy;       # null: it has none of its own
+  uncounted @12 :Bool;          # it may have holes that `density` does not show
 }
 
 struct TierCopy {
@@ -131,6 +150,18 @@ struct TierReply {
     policies @2 :List(TierPolicy);  # to `policies`: empty at the end
     listing @3 :Listing;
     move @4 :Move;
+    users @5 :Users;
+    path @6 :Data;              # empty: not known
+  }
+  struct Users {
+    struct Snapshot { directory @0 :UInt64; name @1 :Data; }
+    cursor @0 :Data;            # of the next page; empty: the end
+    layoutCount @1 :UInt64;     # in the whole pool
+    chunkCount @2 :UInt64;      # likewise, with the chunks that wait to be freed
+    layouts @3 :List(UInt64);   # inodes
+    files @4 :List(TierEntry);  # with chunks of the pool at any index; a file may continue on the next page
+    heldChunks @5 :UInt64;      # chunks of this page that only snapshots hold
+    snapshots @6 :List(Snapshot);  # those that hold them
   }
   struct State {
     nowNs @0 :Int64;
@@ -161,7 +192,8 @@ struct TierCommand {
     release @3 :List(UInt64);   # lent chunks become garbage
     switchChunks @4 :Switch;
     redo @5 :List(Switch);      # switches that newer metadata made, after a restore
+    replacePool @6 :TierReplacePool;
   }
   struct Lend { pool @0 :UInt32; count @1 :UInt32; }
-  struct Switch { ino @0 :UInt64; copies @1 :List(TierCopy); }
+  struct Switch { ino @0 :UInt64; copies @1 :List(TierCopy); evenInTrash @2 :Bool; }
 }

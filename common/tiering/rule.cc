@@ -99,6 +99,14 @@ Policy Policy::refinedBy(const Policy& own, WallNs now) const {
   return out;
 }
 
+Policy Policy::withPoolReplaced(PoolId from, PoolId to) const {
+  Policy out = *this;
+  for (Stage& stage : out.rule.stages)
+    if (stage.pool == from) stage.pool = to;
+  if (out.pin.pool == from) out.pin.pool = to;
+  return out;
+}
+
 Policy Policy::read(schema::TierPolicy::Reader in) {
   return {InodeId(in.getIno()), Rule::read(in.getRule()), Pin::read(in.getPin())};
 }

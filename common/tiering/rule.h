@@ -17,6 +17,7 @@ namespace tiering {
 
 inline constexpr size_t kMaxStages = 16;
 inline constexpr uint32_t kChunksPerMove = 16;
+inline constexpr uint32_t kInodesPerReplacement = 256;  // see schema::TierReplacePool
 // When the MDS lists a directory for tiering, each file's entry (schema::TierEntry) includes only
 // the chunks whose index is below this number.
 inline constexpr uint32_t kChunksPerEntry = 16;
@@ -90,6 +91,9 @@ struct Policy {
   //   - A heat pin (Pin::byHeat) in `own` is weaker. It is ignored if an inherited pin is in force.
   //     Otherwise it applies only if it names the pool of the first stage of the effective rule.
   [[nodiscard]] Policy refinedBy(const Policy& own, WallNs now) const;
+  // Returns this policy with `to` in place of `from`. If the rule names both pools, the result
+  // fails Rule::check().
+  [[nodiscard]] Policy withPoolReplaced(PoolId from, PoolId to) const;
 
   static Policy read(schema::TierPolicy::Reader in);
   void write(schema::TierPolicy::Builder out) const;

@@ -44,6 +44,9 @@ KeyRole roleForTiering(schema::TierRequest::Reader request) {
     case Kind::RENEW_MOVE:
     case Kind::FINISH_MOVE:
     case Kind::DROP_MOVE:
+    case Kind::USERS:
+    case Kind::REPLACE_POOL:
+    case Kind::PATH:
       return KeyRole::ADMIN;
   }
   return KeyRole::CLUSTER;

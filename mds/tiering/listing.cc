@@ -46,6 +46,7 @@ void writeTierEntry(const Inode& inode, schema::TierEntry::Builder out) {
   out.setMtimeNs(inode.mtimeNs);
   out.setCtimeNs(inode.ctimeNs);
   out.setChunkCount(inode.chunkCount);
+  out.setUncounted(inode.sparse && !inode.blocks);
   if (inode.blocks && *inode.blocks < inode.denseBlocks())
     out.setDensity(static_cast<float>(*inode.blocks) / static_cast<float>(inode.denseBlocks()));
 }

@@ -80,10 +80,18 @@ void putCopy(OpContext& ctx, const Inode& file, const ChunkRecord& old,
   if (old.spare) discardChunk(ctx, old.spare, old.pool);
 }
 
+Result<Inode*> fileToSwitch(OpContext& ctx, schema::TierCommand::Switch::Reader args) {
+  const InodeId ino(args.getIno());
+  auto stored = ctx.storedInode(ino);
+  TRY(stored);
+  if (args.getEvenInTrash() && *stored != nullptr && (*stored)->trashNames != 0) return stored;
+  return ctx.regularFile(ino);
+}
+
 // All copies or none. Errors: kStale (the file is gone), kLeaseLost (its chunks have changed),
 // kReadOnly (see below).
 Result<void> switchChunks(OpContext& ctx, schema::TierCommand::Switch::Reader args) {
-  auto found = ctx.regularFile(InodeId(args.getIno()));
+  auto found = fileToSwitch(ctx, args);
   TRY(found);
   Inode& file = **found;
   for (auto copy : args.getCopies()) {
@@ -155,6 +163,8 @@ Result<void> tier(OpContext& ctx, schema::TierCommand::Reader command) {
       return releaseChunks(ctx, command.getRelease());
     case schema::TierCommand::SWITCH_CHUNKS:
       return switchChunks(ctx, command.getSwitchChunks());
+    case schema::TierCommand::REPLACE_POOL:
+      return replacePool(ctx, command.getReplacePool());
     case schema::TierCommand::REDO:
       for (auto one : command.getRedo()) TRY(redoSwitch(ctx, one));
       return {};

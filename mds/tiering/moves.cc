@@ -121,27 +121,32 @@ Task<Result<void>> Moves::redo(std::vector<RestoreJournal::Entry> entries) {
   co_return Result<void>{};
 }
 
+Result<void> Moves::checkRecallable(InodeId ino) {
+  const auto silent = [this](SessionId id) {
+    const Sessions::State* session = sessions_.find(id);
+    return session != nullptr && env_.reactor.now() - session->heard > silence_;
+  };
+  if (sessions_.unreclaimed() != 0 || std::ranges::any_of(leases_.table().holders(ino), silent))
+    return fail(Errc::kBusy, "a mount that may use the file does not answer");
+  return {};
+}
+
 Result<void> Moves::checkAllowed(const Move& move) {
   auto paused = state_.tiering().paused();
   TRY(paused);
   if (move.pausable && (*paused || state_.map().rebalancePaused))
     return fail(Errc::kBusy, "tiering is paused");
   if (state_.mapLost()) return fail(Errc::kBusy, "the metadata is being restored");
-  // An unanswered recall would cost a silent mount its session and its unflushed data.
-  const auto silent = [this](SessionId id) {
-    const Sessions::State* session = sessions_.find(id);
-    return session != nullptr && env_.reactor.now() - session->heard > silence_;
-  };
-  if (sessions_.unreclaimed() != 0 ||
-      std::ranges::any_of(leases_.table().holders(move.ino), silent))
-    return fail(Errc::kBusy, "a mount that may use the file does not answer");
+  TRY(checkRecallable(move.ino));
   for (SessionId id : sessions_.mayHold(move.ino))
     if (!sessions_.takesLeases(id))
       return fail(Errc::kBusy, "a client without leases has the file open");
   auto path = state_.tiering().inherited(move.ino);
   TRY(path);
   const tiering::Pin pin = tiering::effective(*path, env_.reactor.wallNow()).pin;
-  if (pin.pool && !pin.byHeat && pin.pool != move.pool)
+  // A pin to a third pool does not stop a migration: these chunks are not in that pool anyway.
+  const bool against = move.source ? pin.pool == move.source : pin.pool != move.pool;
+  if (pin.pool && !pin.byHeat && against)
     return fail(Errc::kBusy, "the file is pinned to another pool");
   return {};
 }
@@ -173,6 +178,7 @@ Task<Result<void>> Moves::begin(schema::TierRequest::BeginMove::Reader args, Cal
   move.owner = &caller;
   move.ino = ino;
   move.pool = PoolId(args.getPool());
+  move.source = PoolId(args.getSource());
   move.pausable = args.getPausable();
   auto begun = co_await settle(move, args.getHold(), caller);
   if (begun) begun = co_await lend(move, indexes, reply);
@@ -206,7 +212,8 @@ Task<Result<void>> Moves::lend(Move& move, capnp::List<uint32_t>::Reader indexes
   for (uint32_t index : indexes) {
     auto found = state_.chunks(move.ino, index, 1);
     CO_TRY(found);
-    if (!found->empty() && found->front().pool != move.pool) move.from.push_back(found->front());
+    if (found->empty() || found->front().pool == move.pool) continue;
+    if (!move.source || found->front().pool == move.source) move.from.push_back(found->front());
   }
   if (move.from.empty()) co_return Result<void>{};
 
@@ -273,6 +280,7 @@ Task<Result<void>> Moves::switchChunks(Move& move, Caller& caller) {
   Draft draft((move.to.size() + 1) * kWordsPerCopy);
   auto command = tierCommandOf(draft).initSwitchChunks();
   command.setIno(move.ino.value);
+  command.setEvenInTrash(static_cast<bool>(move.source));
   auto copies = command.initCopies(static_cast<uint32_t>(move.to.size()));
   for (uint32_t i = 0; i < copies.size(); ++i) {
     writeChunkRef(move.from[i], copies[i].initFrom());

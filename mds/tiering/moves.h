@@ -53,6 +53,9 @@ class Moves {
   // unused copies of ended moves into garbage. Ends a hold after 5 s; the move continues without
   // the hold.
   Task<void> sweep();
+  // Returns kBusy if a session that may hold a lease on the inode is silent. An unanswered recall
+  // would cost that mount its session and its unflushed data.
+  Result<void> checkRecallable(InodeId ino);
 
  private:
   struct Move {
@@ -60,6 +63,7 @@ class Moves {
     const Caller* owner = nullptr;
     InodeId ino;
     PoolId pool;
+    PoolId source;  // set in a migration: the pool that is being emptied
     bool pausable = false;
     bool inRequest = true;  // true while begin() or finish() runs; only that call may end the move
     bool spoiled = false;   // set if a session gets the write lease after the move has begun

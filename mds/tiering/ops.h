@@ -14,6 +14,9 @@ Result<void> setPolicy(OpContext& ctx, schema::TierSet::Reader args);
 // True if setPolicy(args) may change the inode's pool as well as its rule or pin. If so, recall the
 // leases on the inode before calling setPolicy().
 bool changesLayout(schema::TierSet::Reader args);
+// Recall the leases on the inodes first. Errors: kNotFound (a pool does not exist), kInvalid (a
+// rule names both pools).
+Result<void> replacePool(OpContext& ctx, schema::TierReplacePool::Reader args);
 // Call when the inode is freed. Removes its policy (its rule and pin).
 Result<void> dropPolicy(OpContext& ctx, InodeId ino);
 // kBusy if a rule or a pin names the pool.

@@ -82,6 +82,31 @@ bool changesLayout(schema::TierSet::Reader args) {
   return !args.isExpire() && !(args.isPin() && args.getPin().getByHeat());
 }
 
+Result<void> replacePool(OpContext& ctx, schema::TierReplacePool::Reader args) {
+  const PoolId from(args.getFrom()), to(args.getTo());
+  TRY(checkTierPool(ctx, from));
+  TRY(checkTierPool(ctx, to));
+  for (uint64_t number : args.getInodes()) {
+    auto found = ctx.storedInode(InodeId(number));
+    TRY(found);
+    if (*found == nullptr) continue;
+    Inode& inode = **found;
+    auto policy = TierRecords(ctx.state()).policy(inode.ino);
+    TRY(policy);
+    if (const auto replaced = policy->withPoolReplaced(from, to); replaced != *policy) {
+      if (replaced.rule) TRY(replaced.rule.check());
+      ctx.state().txn.put(keys::policy(inode.ino), encodePolicy(replaced));
+    }
+    if (inode.pool != from) continue;
+    ctx.setPool(inode, to);
+    // touch() would keep a version of every inode for the snapshots. They see the new layout
+    // instead, as they see the moved chunks.
+    ++inode.changeVersion;
+    ctx.store(inode);
+  }
+  return {};
+}
+
 Result<void> dropPolicy(OpContext& ctx, InodeId ino) {
   std::string key = keys::policy(ino);
   auto stored = ctx.state().txn.get(key);

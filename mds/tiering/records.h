@@ -61,6 +61,9 @@ class TierRecords {
   // never enter a chunk map. The search must ignore ids at or above the limit, because a lent chunk
   // may enter a chunk map that the search has already scanned.
   Result<ChunkId> settledBelow();
+  // Answers one page of the search for the records that name a pool (pool_users.cc).
+  Result<void> usersOfPool(schema::TierRequest::Users::Reader args,
+                           schema::TierReply::Users::Builder out);
 
  private:
   State& state_;

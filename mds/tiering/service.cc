@@ -1,5 +1,7 @@
 #include "mds/tiering/service.h"
 
+#include <deque>
+
 #include "mds/server/admission.h"
 #include "mds/state/path_finder.h"
 #include "mds/state/versions.h"
@@ -21,13 +23,26 @@ Result<void> checkTierRequest(TierRequest::Reader request) {
   // Follows every pointer: a damaged message throws here, and not halfway through a move.
   if (request.totalSize().wordCount > kMaxTierRequestWords)
     return fail(Errc::kTooBig, "a tiering request is limited to 12 KiB");
+  if (request.isReplacePool() &&
+      request.getReplacePool().getInodes().size() > tiering::kInodesPerReplacement)
+    return fail(Errc::kTooBig, "too many inodes for one change of their pool");
   InodeId ino;
+  if (request.isPath()) ino = InodeId(request.getPath());
   if (request.isSet()) ino = InodeId(request.getSet().getIno());
   if (request.isList()) ino = InodeId(request.getList().getIno());
   if (request.isBeginMove()) ino = InodeId(request.getBeginMove().getIno());
   if (viewOf(ino) == 0) return {};
   return fail(Errc::kReadOnly,
               "the data of a snapshot moves with the live files; name the live files instead");
+}
+
+Result<void> writeTierPath(StateMachine& state, InodeId ino, schema::TierReply::Builder reply) {
+  auto path = PathFinder(state).of(ino);
+  if (!path && path.error().code == Errc::kStale) path = "";  // its directory is not recorded
+  TRY(path);
+  if (path->size() > kMaxPathBytes) path->clear();
+  reply.setPath(kj::StringPtr(path->c_str(), path->size()).asBytes());
+  return {};
 }
 
 }  // namespace
@@ -102,6 +117,12 @@ Task<Result<void>> TierService::answer(TierRequest::Reader request, Caller& call
     case TierRequest::SET:
     case TierRequest::PAUSE:
       co_return co_await change(request, caller, origin);
+    case TierRequest::USERS:
+      co_return state_.tiering().usersOfPool(request.getUsers(), reply.initUsers());
+    case TierRequest::REPLACE_POOL:
+      co_return co_await replacePool(request.getReplacePool(), caller, origin);
+    case TierRequest::PATH:
+      co_return writeTierPath(state_, InodeId(request.getPath()), reply);
     case TierRequest::BEGIN_MOVE:
       co_return co_await moves_.begin(request.getBeginMove(), caller, reply.initMove());
     case TierRequest::RENEW_MOVE:
@@ -206,6 +227,30 @@ Task<Result<void>> TierService::change(TierRequest::Reader request, Caller& call
   auto done = co_await proposer_.propose(std::move(draft));
   CO_TRY(done);
   version_ = state_.applied().value;
+  co_return Result<void>{};
+}
+
+Task<Result<void>> TierService::replacePool(schema::TierReplacePool::Reader args, Caller& caller,
+                                            const Origin& origin) {
+  bool anyPolicy = false;
+  for (uint64_t ino : args.getInodes()) {
+    CO_TRY(moves_.checkRecallable(InodeId(ino)));
+    auto policy = state_.tiering().policy(InodeId(ino));
+    CO_TRY(policy);
+    anyPolicy = anyPolicy || *policy;
+  }
+  // The claims are entered together, so no other request is behind one and ahead of another.
+  std::deque<Leases::Claim> claims;
+  for (uint64_t ino : args.getInodes())
+    claims.emplace_back(leases_, caller, SessionId(), ClaimKind::kChange,
+                        std::initializer_list<InodeId>{InodeId(ino)});
+  for (Leases::Claim& claim : claims) (void)claim.ready();  // sends all recalls before any wait
+  for (Leases::Claim& claim : claims) CO_TRY(co_await claim.wait());
+  Draft draft(args.totalSize().wordCount + 16 + Origin::kWords);
+  origin.write(draft.command());
+  draft.mutation().initTier().initAs<schema::TierCommand>().setReplacePool(args);
+  CO_TRY(co_await proposer_.propose(std::move(draft)));
+  if (anyPolicy) version_ = state_.applied().value;
   co_return Result<void>{};
 }
 

@@ -50,6 +50,8 @@ class TierService {
   Result<void> policies(schema::TierRequest::Reader request, schema::TierReply::Builder reply);
   Task<Result<void>> change(schema::TierRequest::Reader request, Caller& caller,
                             const Origin& origin);
+  Task<Result<void>> replacePool(schema::TierReplacePool::Reader args, Caller& caller,
+                                 const Origin& origin);
 
   Env& env_;
   StateMachine& state_;

@@ -43,11 +43,12 @@ struct MovedFile : Rig {
     startMds();
   }
   // Returns the id of the move, which is the id of the lent chunk.
-  uint64_t begin(PoolId pool, uint32_t index = 0) {
+  uint64_t begin(PoolId pool, uint32_t index = 0, PoolId source = {}) {
     const Got got = admin.call([&](schema::MdsRequest::Builder r) {
       auto args = r.initTier().initAs<schema::TierRequest>().initBeginMove();
       args.setIno(file.value);
       args.setPool(pool.value);
+      args.setSource(source.value);
       args.setIndexes({index});
     });
     return got.reply().getTier().getAs<schema::TierReply>().getMove().getId();
@@ -186,6 +187,35 @@ TEST_CASE_FIXTURE(MovedFile, "moves: an old copy follows the journal once an OSD
   REQUIRE(beat.code() == Errc::kOk);
   REQUIRE(state().mapLost());
   CHECK(chunk() == moved);
+  CHECK(state().verify().empty());
+}
+
+TEST_CASE_FIXTURE(MovedFile, "moves: a migration takes only the chunks of its source pool") {
+  CHECK(begin(kSecond, 0, PoolId(3)) == 0);
+  const uint64_t moved = finish(begin(kSecond, 0, kFirst));
+  CHECK(chunk() == moved);
+}
+
+TEST_CASE_FIXTURE(MovedFile, "moves: a pool is not replaced in a rule that names its successor") {
+  const auto replaceIn = [&](InodeId other) {
+    return admin.call([&](schema::MdsRequest::Builder r) {
+      auto args = r.initTier().initAs<schema::TierRequest>().initReplacePool();
+      args.setFrom(kFirst.value);
+      args.setTo(kSecond.value);
+      args.setInodes({file.value, other.value});
+    });
+  };
+  const Got set = admin.call([&](schema::MdsRequest::Builder r) {
+    auto args = r.initTier().initAs<schema::TierRequest>().initSet();
+    args.setIno(kRootInode.value);
+    tiering::Rule{{{kFirst}, {kSecond, 24h}}}.write(args.initRule());
+  });
+  REQUIRE(set.code() == Errc::kOk);
+  CHECK(replaceIn(kRootInode).code() == Errc::kInvalid);
+  CHECK(state().inode(file)->pool == kFirst);
+  const InodeId gone(file.value + 1);
+  CHECK(replaceIn(gone).code() == Errc::kOk);
+  CHECK(state().inode(file)->pool == kSecond);
   CHECK(state().verify().empty());
 }
 
