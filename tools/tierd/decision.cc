@@ -28,6 +28,14 @@ FileInfo FileInfo::read(schema::TierEntry::Reader entry) {
   return file;
 }
 
+void FileInfo::addChunks(capnp::List<schema::ChunkRef>::Reader list, double density) {
+  for (auto c : list) {
+    const auto dense = static_cast<double>(bytesInChunk(size, c.getIndex()));
+    chunks.push_back({c.getIndex(), ChunkId(c.getChunk()), PoolId(c.getPool()),
+                      static_cast<uint64_t>(dense * density)});
+  }
+}
+
 WallNs FileInfo::usedNs(bool byMtime) const {
   return byMtime ? mtimeNs : std::max(atimeNs, mtimeNs);
 }

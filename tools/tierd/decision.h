@@ -30,6 +30,8 @@ struct FileInfo {
 
   // Does not set `path` and `chunks`.
   static FileInfo read(schema::TierEntry::Reader entry);
+  // `density`: see schema::TierEntry.
+  void addChunks(capnp::List<schema::ChunkRef>::Reader list, double density);
   // The time from which the file's age counts: its mtime if `byMtime`, otherwise the later of its
   // atime and mtime.
   [[nodiscard]] WallNs usedNs(bool byMtime) const;
@@ -45,7 +47,8 @@ enum class Reason : uint8_t {
   kRoom,  // the file's pool is above the high mark (Rule::highPercent)
   kHeat,  // cairn-tierd has pinned the file because it is hot (often read)
   kAge,
-  kStray,  // the file belongs in the first stage, but is in a pool that the rule does not name
+  kStray,      // the file belongs in the first stage, but is in a pool that the rule does not name
+  kMigration,  // the pool of the chunks is being emptied (migration.h)
 };
 
 struct Move {

@@ -2,21 +2,23 @@
 
 #include <algorithm>
 
+#include "tools/tierd/migration_checks.h"
 #include "tools/tierd/room.h"
 
 namespace cairn::tiering {
 namespace {
 
-// After so many lost copies of a pinned file, clients wait while one chunk at a time is moved.
+// After so many lost copies of a file that must move, clients wait while each chunk is moved.
 constexpr int kCopiesBeforeHold = 3;
-// A command gives up when daemons are away and nothing has moved for so long.
-constexpr Duration kCommandPatience = 30s;
-constexpr Duration kBetweenTries = 250ms;
 // From a write to the map that shows it: a heartbeat of the OSD, and Link::refresh.
 constexpr Duration kUsageDelay = 1500ms;
 
+bool mustMove(const Move& move) {
+  return move.reason == Reason::kPin || move.reason == Reason::kMigration;
+}
+
 bool usedSincePlan(const Move& move, const FileInfo& now) {
-  if (move.reason == Reason::kPin || move.reason == Reason::kHeat) return false;
+  if (mustMove(move) || move.reason == Reason::kHeat) return false;
   return now.ctimeNs != move.file.ctimeNs ||
          (move.reason == Reason::kAge &&
           now.usedNs(move.to.byMtime) != move.file.usedNs(move.to.byMtime));
@@ -38,7 +40,7 @@ bool Mover::wanted() const {
 
 Task<void> Mover::run(std::span<const Move> moves) {
   TaskScope scope(reactor_);
-  progressed_ = reactor_.now();
+  stalledSince_.reset();
   for (const Move& move : moves) {
     while (moving_ >= (move.urgent ? Pacer::kMaxFiles : pacer_.files())) {
       oneDone_.reset();
@@ -77,15 +79,19 @@ Task<Result<void>> Mover::moveFile(const Move& move) {
     if ((ofOneChunk || code == Errc::kNoSpace) && batch.chunks.size() > 1) {
       singly = true;
     } else if (done || ofOneChunk) {
+      if (done && options_.moved) options_.moved(batch.chunks);
       if (!done) outcome = std::move(done);
       left = left.subspan(batch.chunks.size());
-      progressed_ = reactor_.now();
+      stalledSince_.reset();
       lost = std::min(lost, kCopiesBeforeHold);
-    } else if (code == Errc::kLeaseLost && move.reason == Reason::kPin) {
+    } else if (code == Errc::kLeaseLost && mustMove(move)) {
       if (++lost == 2 * kCopiesBeforeHold) co_return done;
     } else {
-      const bool passes =
-          done.error().retryable() && reactor_.now() - progressed_ < kCommandPatience;
+      // kBusy: a mount or an OSD is away. A migration is long enough to meet that.
+      const bool away =
+          done.error().retryable() || (code == Errc::kBusy && move.reason == Reason::kMigration);
+      if (away && !stalledSince_) stalledSince_ = reactor_.now();
+      const bool passes = away && reactor_.now() - *stalledSince_ < kCommandPatience;
       if (options_.daemon || !(passes || code == Errc::kWouldBlock)) co_return done;
       co_await stop_.waitFor(kBetweenTries);
     }
@@ -95,11 +101,15 @@ Task<Result<void>> Mover::moveFile(const Move& move) {
 
 Task<Result<void>> Mover::moveBatch(Batch& batch) {
   CO_TRY(co_await link_.refresh());
+  const Pool* target = link_.map().pool(batch.move.to.pool);
+  const bool migrates = batch.move.reason == Reason::kMigration;
+  if (migrates && target != nullptr) CO_TRY(checkTakesWrites(link_.map(), *target));
   batch.rested = batch.renewed = reactor_.now();
   auto reply = co_await link_.ask([&](auto request) {
     auto args = request.initBeginMove();
     args.setIno(batch.move.file.ino.value);
     args.setPool(batch.move.to.pool.value);
+    if (migrates) args.setSource(batch.chunks.front().pool.value);
     args.setHold(batch.hold);
     args.setPausable(options_.daemon);
     auto indexes = args.initIndexes(static_cast<uint32_t>(batch.chunks.size()));

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <deque>
+#include <optional>
 
 #include "tools/tierd/chunk_copy.h"
 #include "tools/tierd/decision.h"
@@ -11,11 +12,15 @@
 
 namespace cairn::tiering {
 
+// A command gives up when daemons are away and nothing has moved for so long.
+inline constexpr Duration kCommandPatience = 30s;
+inline constexpr Duration kBetweenTries = 250ms;
+
 class Mover {
  public:
   struct Options {
     unsigned sharePercent = 10;  // see Pacer
-    // True in cairn-tierd, false in `cairn tier run`.
+    // True in cairn-tierd, false in commands.
     //   - True: the mover stops while tiering is paused. After a temporary error it skips the file,
     //     which a later plan then includes again.
     //   - False: the mover ignores a pause. After a temporary error it waits and retries.
@@ -29,6 +34,8 @@ class Mover {
     //   - kLeaseLost: the file was changed during the copy.
     //   - kNoSpace, kCanceled, or an error from the MDS or an OSD.
     std::function<void(const Move&, const Result<void>&)> done = {};
+    // Called whenever some chunks of a file have left their pool. May be empty.
+    std::function<void(std::span<const FileChunk>)> moved = {};
   };
 
   // `link` and `stop` must outlive this object.
@@ -62,7 +69,7 @@ class Mover {
   Pacer pacer_;
   size_t moving_ = 0;
   Event oneDone_;
-  TimePoint progressed_;
+  std::optional<TimePoint> stalledSince_;  // the first temporary error since a batch has moved
   // For each OSD, the bytes reserved for this mover's copies. The cluster map may not show these
   // bytes as used yet.
   std::map<OsdId, uint64_t> reserved_;

@@ -121,7 +121,7 @@ std::string stageText(const ClusterMap& map, const Stage& stage) {
 }
 
 const char* reasonName(Reason reason) {
-  constexpr const char* kNames[] = {"pin", "room", "heat", "age", "rule"};
+  constexpr const char* kNames[] = {"pin", "room", "heat", "age", "rule", "migration"};
   return kNames[static_cast<size_t>(reason)];
 }
 
@@ -139,6 +139,8 @@ std::string reasonText(const Move& move, WallNs now) {
       if (move.to.after == 0s) return "larger than " + formatBytes(move.to.largerBytes);
       return idle + " (after=" + ageText(move.to.after) +
              (move.to.byMtime ? ",by=mtime)" : ",by=atime)");
+    case Reason::kMigration:
+      return "its pool is being emptied";
     case Reason::kStray:
       break;
   }

@@ -18,14 +18,7 @@ std::string childPath(const std::string& directory, const std::string& name) {
 
 Task<Result<FileInfo>> Walker::fileOf(schema::TierEntry::Reader entry) {
   FileInfo file = FileInfo::read(entry);
-  const auto add = [&](capnp::List<schema::ChunkRef>::Reader chunks) {
-    for (auto c : chunks) {
-      const auto bytes = static_cast<double>(bytesInChunk(file.size, c.getIndex()));
-      file.chunks.push_back({c.getIndex(), ChunkId(c.getChunk()), PoolId(c.getPool()),
-                             static_cast<uint64_t>(bytes * entry.getDensity())});
-    }
-  };
-  add(entry.getChunks());
+  file.addChunks(entry.getChunks(), entry.getDensity());
   if (file.size == 0) co_return file;
   // A writer makes a few chunks in advance; they move along.
   const auto end = static_cast<uint32_t>(
@@ -40,7 +33,7 @@ Task<Result<FileInfo>> Walker::fileOf(schema::TierEntry::Reader entry) {
     });
     if (!reply && reply.error().code == Errc::kStale) break;  // removed meanwhile
     CO_TRY(reply);
-    add(reply->body<schema::MdsReply>().getChunks().getChunks());
+    file.addChunks(reply->body<schema::MdsReply>().getChunks().getChunks(), entry.getDensity());
   }
   co_return file;
 }

@@ -1,0 +1,175 @@
+#include "tools/tierd/migration.h"
+
+#include <algorithm>
+
+#include "common/base/text.h"
+#include "tools/tierd/migration_checks.h"
+#include "tools/tierd/rule_text.h"
+
+namespace cairn::tiering {
+
+// Like the mover, this waits out a restart of the MDS, and a mount that does not answer (kBusy).
+Task<Result<InMessage>> Migration::ask(Link::Fill fill) {
+  const TimePoint deadline = reactor_.now() + kCommandPatience;
+  while (true) {
+    auto reply = co_await link_.ask(fill);
+    const bool away = !reply && (reply.error().retryable() || reply.error().code == Errc::kBusy);
+    if (!away || reactor_.now() >= deadline) co_return reply;
+    co_await sleepFor(reactor_, kBetweenTries);
+  }
+}
+
+Task<Result<void>> Migration::search(Kind kind, Visit visit) {
+  std::vector<uint8_t> cursor;
+  do {
+    auto reply = co_await ask([&](auto request) {
+      auto args = request.initUsers();
+      args.setPool(from_.value);
+      args.setKind(kind);
+      if (!cursor.empty()) args.setCursor({cursor.data(), cursor.size()});
+    });
+    CO_TRY(reply);
+    const Page page = tierReply(*reply).getUsers();
+    CO_TRY(co_await (this->*visit)(page));
+    cursor.assign(page.getCursor().begin(), page.getCursor().end());
+  } while (!cursor.empty());
+  co_return Result<void>{};
+}
+
+Move Migration::moveOf(schema::TierEntry::Reader entry) const {
+  Move move{FileInfo::read(entry), {to_}, Reason::kMigration};
+  move.file.addChunks(entry.getChunks(), entry.getDensity());
+  return move;
+}
+
+Task<Result<void>> Migration::count(Page page) {
+  for (auto entry : page.getFiles()) {
+    const uint64_t bytes = moveOf(entry).file.bytes();
+    left_.users.chunks += entry.getChunks().size();
+    left_.users.bytes += bytes;
+    if (entry.getUncounted()) left_.doubtfulBytes += bytes;
+  }
+  left_.heldChunks += page.getHeldChunks();
+  for (auto s : page.getSnapshots())
+    left_.snapshots.emplace(s.getDirectory(), std::string(s.getName().begin(), s.getName().end()));
+  left_.users.layouts = page.getLayoutCount();
+  left_.unfreedChunks =
+      page.getChunkCount() - std::min(page.getChunkCount(), left_.users.chunks + left_.heldChunks);
+  co_return Result<void>{};
+}
+
+Task<Result<void>> Migration::survey() {
+  left_ = {};
+  policies_.clear();
+  CO_TRY(co_await search(Kind::FILES, &Migration::count));
+  CO_TRY(co_await search(Kind::SNAPSHOTS, &Migration::count));
+  auto policies = co_await link_.policies(false);
+  CO_TRY(policies);
+  for (const auto& [policy, directory, path] : *policies) {
+    const Policy replaced = policy.withPoolReplaced(from_, to_);
+    if (replaced.rule && !replaced.rule.check())
+      co_return fail(
+          Errc::kInvalid,
+          "the tiering rule of " + quotedName(path) + " names both " +
+              poolText(link_.map(), from_) + " and " + poolText(link_.map(), to_) +
+              ", and a pool can be only one stage; drop one of the two with: cairn tier set");
+    if (replaced != policy) policies_.push_back(policy.ino.value);
+  }
+  left_.users.policies = policies_.size();
+  co_return Result<void>{};
+}
+
+Result<void> Migration::checkPools() const {
+  const ClusterMap& map = link_.map();
+  if (map.pool(from_) == nullptr || map.pool(to_) == nullptr)
+    return fail(Errc::kNotFound, "one of the two pools was removed; see: cairn pool ls");
+  return checkTakesWrites(map, *map.pool(to_));
+}
+
+Task<Result<void>> Migration::prepare() {
+  CO_TRY(co_await survey());
+  CO_TRY(co_await link_.refresh());
+  if (left_.users.count() == 0) co_return Result<void>{};
+  CO_TRY(checkPools());
+  const ClusterMap& map = link_.map();
+  co_return checkRoomToMigrate(map, *map.pool(from_), *map.pool(to_), left_.users.bytes,
+                               left_.doubtfulBytes);
+}
+
+Task<Result<void>> Migration::replaceIn(std::span<const uint64_t> inodes, uint64_t& counter) {
+  while (!inodes.empty()) {
+    const size_t count = std::min<size_t>(inodes.size(), kInodesPerReplacement);
+    CO_TRY(co_await ask([&](auto request) {
+      auto args = request.initReplacePool();
+      args.setFrom(from_.value);
+      args.setTo(to_.value);
+      args.setInodes(kj::arrayPtr(inodes.data(), count));
+    }));
+    inodes = inodes.subspan(count);
+    counter += count;
+  }
+  co_return Result<void>{};
+}
+
+Task<Result<void>> Migration::changeLayouts(Page page) {
+  std::vector<uint64_t> inodes;
+  for (uint64_t ino : page.getLayouts()) inodes.push_back(ino);
+  co_return co_await replaceIn(inodes, done_.layouts);
+}
+
+Task<Result<void>> Migration::moveFiles(Page page) {
+  std::vector<Move> moves;
+  for (auto entry : page.getFiles()) moves.push_back(moveOf(entry));
+  std::optional<Error> failed;
+  const auto done = [&](const Move& move, const Result<void>& outcome) {
+    if (outcome || outcome.error().code == Errc::kStale) return;
+    failed = outcome.error();
+    if (failures_.size() < kMaxFailures) failures_.emplace(move.file.ino, *failed);
+  };
+  const auto moved = [this](std::span<const FileChunk> chunks) {
+    done_.chunks += chunks.size();
+    for (const FileChunk& chunk : chunks) done_.bytes += chunk.bytes;
+  };
+  const uint64_t before = done_.chunks;
+  Mover mover(link_, stop_, {.sharePercent = sharePercent_, .done = done, .moved = moved});
+  co_await mover.run(moves);
+  if (!failed) co_return Result<void>{};
+  // If the cause lies in the new pool, all further files would fail too.
+  if (failed->code == Errc::kNoSpace && done_.chunks == before) co_return fail(*failed);
+  co_return checkPools();
+}
+
+// A pool can be removed only when the OSDs have deleted the sources of the moves.
+Task<Result<void>> Migration::awaitFreeing() {
+  TimePoint progressed = reactor_.now();
+  while (left_.unfreedChunks != 0 && reactor_.now() - progressed < kCommandPatience) {
+    const uint64_t before = left_.unfreedChunks;
+    co_await sleepFor(reactor_, kBetweenTries);
+    CO_TRY(co_await search(Kind::NONE, &Migration::count));
+    if (left_.unfreedChunks < before) progressed = reactor_.now();
+  }
+  co_return Result<void>{};
+}
+
+Task<Result<void>> Migration::run() {
+  for (bool first = true; left_.users.count() != 0; first = false) {
+    const uint64_t before = left_.users.count();
+    failures_.clear();
+    // Rules and pins come first, because they send data into their pools.
+    CO_TRY(co_await replaceIn(policies_, done_.policies));
+    // A file that is made during a search may still inherit the old layout.
+    uint64_t changed = 0;
+    do {
+      changed = done_.layouts;
+      CO_TRY(co_await search(Kind::LAYOUTS, &Migration::changeLayouts));
+    } while (done_.layouts != changed);
+    CO_TRY(co_await search(Kind::FILES, &Migration::moveFiles));
+    CO_TRY(co_await survey());
+    // Writers add chunks until the layouts have changed, so the first round may gain nothing.
+    if (left_.users.count() >= before && !first) co_return Result<void>{};
+  }
+  failures_.clear();
+  co_return co_await awaitFreeing();
+}
+
+}  // namespace cairn::tiering

@@ -1,0 +1,17 @@
+// Judges whether a pool can take the data of another pool (migration.h). Pure.
+#pragma once
+
+#include "common/cluster/cluster_map.h"
+
+namespace cairn::tiering {
+
+// Returns kBusy if a group accepts no writes, or if over a tenth of the groups lack a member. Moves
+// go only into whole groups, so a migration would then fill the pool unevenly for good.
+Result<void> checkTakesWrites(const ClusterMap& map, const Pool& pool);
+
+// Returns kNoSpace if moving `bytes` would fill an OSD of `to` above kFullPercent. The space that
+// the moves free in `from` counts. Of the bytes, `doubtfulBytes` may be holes.
+Result<void> checkRoomToMigrate(const ClusterMap& map, const Pool& from, const Pool& to,
+                                uint64_t bytes, uint64_t doubtfulBytes);
+
+}  // namespace cairn::tiering
