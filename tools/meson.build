@@ -20,7 +20,7 @@ cairn_sources += files('cairn/quota.cc', 'cairn/quota_owners.cc', 'cairn/quota_r
 cairn_sources += files('cairn/volume.cc', 'cairn/volume_export.cc', 'cairn/volume_use.cc')
 mapping_lib = static_library('cairn_mapping', files('cairn/loop_device.cc', 'cairn/volume_holders.cc', 'cairn/volume_map.cc'),
   include_directories: root_inc, dependencies: [dep_client_fuse, dep_nbd, dep_json], override_options: command_options)
-cairn_sources += files('cairn/tier.cc', 'cairn/tier_run.cc', 'cairn/tier_show.cc')
+cairn_sources += files('cairn/pool_migrate.cc', 'cairn/tier.cc', 'cairn/tier_run.cc', 'cairn/tier_show.cc')
 cairn_sources += files('cairn/expire.cc', 'cairn/trash.cc', 'cairn/trash_files.cc', 'cairn/trash_tree.cc')
 cairn_sources += files('cairn/client.cc', 'cairn/osd_maintenance.cc', 'cairn/exit_note.cc', 'cairn/umount.cc', 'cairn/utab.cc')
 cairn_sources += files('cairn/limit.cc', 'cairn/mount_control.cc', 'cairn/mount_process.cc', 'cairn/reload.cc', 'cairn/successor.cc')

@@ -24,7 +24,8 @@ Result<void> poolRemove(OpContext& ctx, capnp::Text::Reader text) {
                                  std::to_string(use.chunks) + " chunks, and " +
                                  std::to_string(use.garbage) +
                                  " deleted chunks still to be freed; delete or move what uses it" +
-                                 (ctx.state().trash.bins().empty() ? "" : ", also in the trash"));
+                                 (ctx.state().trash.bins().empty() ? "" : ", also in the trash") +
+                                 ": cairn pool migrate " + std::string(name) + " NEW");
   ClusterState& cluster = ctx.changeCluster();
   cluster.map.pools.erase(id);
   cluster.autoDomain.erase(id);

@@ -19,8 +19,10 @@ namespace {
 Result<void> change(Pool& pool, schema::PoolSet::Reader args) {
   if (args.getSetReplicas()) {
     if (pool.erasureCoded())
-      return fail(Errc::kInvalid,
-                  "pool " + pool.name + " has an erasure code, which cannot be changed");
+      return fail(Errc::kInvalid, "pool " + pool.name +
+                                      " has an erasure code, which cannot be changed; make a new "
+                                      "pool, then: cairn pool migrate " +
+                                      pool.name + " NEW");
     if (args.getReplicas() == 0 || args.getReplicas() > kMaxReplicas)
       return fail(Errc::kInvalid,
                   "a pool must have 1 to " + std::to_string(kMaxReplicas) + " copies");

@@ -19,6 +19,7 @@
 namespace cairn::tools {
 
 void addPoolLs(CLI::App& pool, int& exitCode);
+void addPoolMigrate(CLI::App& pool, int& exitCode);
 void addPoolAdminCommands(CLI::App& pool, int& exitCode);
 
 namespace {
@@ -27,7 +28,7 @@ struct PoolOptions {
   Target target;
   std::string name, deviceClass = "any", failureDomain = "auto", compression = "none";
   std::optional<std::string> ec, stripeUnit;
-  unsigned replicas = 3, minSize = 0;
+  unsigned replicas = 3, minSize = 0, groups = 0;
 };
 
 struct Redundancy {
@@ -91,6 +92,7 @@ Task<Result<void>> createPool(Env& env, std::vector<Endpoint> servers, const Poo
     p.setEcParity(redundancy.code.parity);
     p.setStripeUnit(redundancy.stripeUnit);
     p.setMinSize(static_cast<uint16_t>(o.minSize));
+    p.setPgCount(o.groups);
     p.setCompression(static_cast<uint8_t>(method));
     p.setAnyClass(o.deviceClass == "any");
     p.setDeviceClass(o.deviceClass == "hdd" ? schema::DeviceClass::HDD : schema::DeviceClass::SSD);
@@ -364,6 +366,7 @@ void addPoolCommand(CLI::App& app, int& exitCode) {
   pool->require_subcommand(1);
   addPoolLs(*pool, exitCode);
   addPoolAdminCommands(*pool, exitCode);
+  addPoolMigrate(*pool, exitCode);
   auto* create = pool->add_subcommand("create", "Make a pool");
   auto o = std::make_shared<PoolOptions>();
   addTargetOptions(*create, o->target);
@@ -389,6 +392,11 @@ void addPoolCommand(CLI::App& app, int& exitCode) {
                    "Writes wait while fewer copies or shards than this are in sync (default: half "
                    "of the copies, rounded up; K+1 shards, or K if M is 1)")
       ->check(CLI::Range(1, 20))
+      ->type_name("N");
+  create
+      ->add_option("--groups", o->groups,
+                   "Placement groups (default: about 100 for each OSD, and at least 128)")
+      ->check(CLI::Range(1, 8192))
       ->type_name("N");
   create->add_option("--class", o->deviceClass, "Devices to use: ssd, hdd or any (default: any)")
       ->check(CLI::IsMember({"ssd", "hdd", "any"}))

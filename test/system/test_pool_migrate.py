@@ -1,0 +1,168 @@
+#!/usr/bin/env python3
+"""An erasure-coded pool replaces the pool `default` of a cluster in use, and no file changes."""
+# The harness has no annotations.
+# mypy: allow-untyped-calls
+import json
+import os
+import subprocess
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any
+
+from harness import CAIRN, CAIRN_MDS, Cluster, check, eventually, fingerprint, same, say, sh, write
+
+BLOCK = 4096
+DATA = os.urandom(75 * BLOCK)
+MIGRATE = ["pool", "migrate", "default", "wide", "--share", "100"]
+
+
+def migrate(*more: str) -> Any:
+    return json.loads(c.admin(*MIGRATE, "--json", *more))
+
+
+def pools(path: Path) -> set[str]:
+    return {chunk["pool"] for chunk in json.loads(c.cairn("stat", "--json", path))["chunks"]}
+
+
+def layout(path: Path) -> Any:
+    return json.loads(c.cairn("layout", "get", "--json", path))["pool"]
+
+
+def ctimes() -> dict[Path, int]:
+    return {path: path.lstat().st_ctime_ns for path in tree.rglob("*")}
+
+
+def refused(code: int, text: str, *words: str) -> None:
+    result = subprocess.run([CAIRN, *words, "--data", c.data], text=True, capture_output=True, check=False)
+    check(result.returncode == code and text in result.stderr, f"{words}: exit {result.returncode}, {result.stderr}")
+
+
+def make_pools() -> None:
+    c.admin("pool", "create", "wide", "--ec", "2+1", "--groups", "12")
+    c.admin("pool", "create", "other", "--replicas", "2", "--groups", "2")
+    eventually(c.whole, "the pools are ready")
+    status = c.status()
+    check([sum(pool["pgs"].values()) for pool in status["pools"]] == [128, 12, 2], f"{status['pools']}")
+    told = [notice for notice in status["notices"] if "too few placement groups" in notice]
+    check(len(told) == 1 and "pool migrate other" in told[0] and not status["problems"], f"{status}")
+
+
+def make_files() -> None:
+    c.admin("tier", "pause")
+    for name in ("ruled", "elsewhere", "many"):
+        (tree / name).mkdir(parents=True)
+    c.cairn("layout", "set", tree / "elsewhere", "--pool", "other")
+    c.cairn("snapshot", "create", tree, "unrelated")
+    for name in ("plain", "protected", "pinned", "astray", "dropped", "elsewhere/file", "../busy", "../trashed"):
+        write(tree / name, DATA)
+    for name in ("first", "second"):
+        c.cairn("snapshot", "create", tree, name)
+    (tree / "dropped").unlink()
+    write(tree / "empty", b"")
+    for number in range(300):  # more than one command changes
+        (tree / f"many/{number}").symlink_to("../plain")
+    os.link(tree / "plain", tree / "elsewhere/link")
+    sh(["chattr", "+i", tree / "protected"])
+    c.cairn("tier", "pin", tree / "pinned", "--pool", "default")
+    c.cairn("tier", "pin", tree / "astray", "--pool", "other", "--no-wait")
+    c.admin("volume", "create", "disk", "100GiB")
+    with open(top / ".volumes/disk", "r+b") as volume:
+        volume.seek(-len(DATA), os.SEEK_END)
+        volume.write(DATA)
+    c.cairn("view", "create", "kv", top / "view")
+    write(top / "view/key", b"value")
+    c.cairn("trash", "set", top, "--keep", "1d")
+    (top / "trashed").unlink()
+
+
+def refusals() -> None:
+    refused(2, "cannot replace itself", "pool", "migrate", "wide", "wide")
+    refused(1, "no pool 'tape'", "pool", "migrate", "default", "tape")
+    c.admin("pool", "create", "unplaced", "--ec", "4+2")
+    refused(1, "accept no writes", "pool", "migrate", "default", "unplaced")
+    c.admin("pool", "rm", "unplaced")
+    rule = ["tier", "set", str(tree / "ruled"), "--stage", "pool=default", "--stage"]
+    c.cairn(*rule, "pool=wide,after=30d")
+    refused(1, "/tree/ruled names both", *MIGRATE)
+    c.cairn(*rule, "pool=other,after=30d")
+    dry = migrate("--dry-run")
+    check(dry["moved"]["policies"] == 2 and dry["left"]["snapshot_chunks"] == 1, f"{dry}")
+    check(layout(top) == "default" and pools(tree / "plain") == {"default"}, "a refusal or a dry run had an effect")
+
+
+def keep_writing(stop: threading.Event) -> bytes:
+    """Returns the contents that the file must have."""
+    expected = bytearray(DATA)
+    offset = 0
+    with open(top / "busy", "r+b", buffering=0) as file:
+        while not stop.is_set():
+            check(os.pread(file.fileno(), len(DATA), 0) == expected, "a write was lost")
+            expected[offset:offset + BLOCK] = block = os.urandom(BLOCK)
+            os.pwrite(file.fileno(), block, offset)
+            os.fsync(file.fileno())
+            offset = (offset + BLOCK) % len(DATA)
+    return bytes(expected)
+
+
+def migrate_in_use() -> bytes:
+    stop = threading.Event()
+    with ThreadPoolExecutor() as threads, open(os.open(top, os.O_TMPFILE | os.O_RDWR), "r+b", buffering=0) as nameless:
+        nameless.write(DATA)
+        os.fsync(nameless.fileno())
+        writer = threads.submit(keep_writing, stop)
+        try:
+            with subprocess.Popen([CAIRN, *MIGRATE, "--data", c.data], stdout=subprocess.DEVNULL) as first:
+                eventually(lambda: layout(top) == "wide", "the migration begins")
+                first.kill()
+            done = migrate()
+        finally:
+            stop.set()
+        check(os.pread(nameless.fileno(), len(DATA), 0) == DATA, "the file without a name has changed")
+    holders = [{"directory": "/tree", "name": name} for name in ("first", "second")]
+    check(done["left"]["snapshots"] == holders and not done["removable"], f"{done}")
+    check(pools(tree / "elsewhere/file") == {"other"} and layout(tree / "elsewhere") == "other", "another pool moved")
+    check(pools(tree / "pinned") == {"wide"} and "pool=wide" in c.admin("tier", "ls"), "a rule or pin has not followed")
+    return writer.result()
+
+
+def remove_pool() -> None:
+    refused(1, "cairn pool migrate default", "pool", "rm", "default")
+    for name in ("plain", "dropped"):
+        check((tree / ".snap/first" / name).read_bytes() == DATA, f"{name} has changed in the snapshot")
+    c.cairn("snapshot", "rm", tree, "first", "second")
+    check("cairn pool rm default" in c.admin(*MIGRATE), "the pool is still in use")
+    c.admin("pool", "rm", "default")
+
+
+def use_after_restart() -> None:
+    c.down()
+    sh([CAIRN_MDS, "--inspect", f"{c.data}/mds"])
+    c.up()
+    c.cairn("trash", "restore", top / "trashed")
+    check((top / "trashed").read_bytes() == DATA, "the file from the trash has changed")
+    check((top / "view/key").read_bytes() == b"value", "the view has changed")
+    with open(top / ".volumes/disk", "rb") as volume:
+        volume.seek(-len(DATA), os.SEEK_END)
+        check(volume.read() == DATA, "the volume has changed")
+    write(top / "new", DATA)
+    check(pools(top / "new") == {"wide"} and os.statvfs(top).f_bavail > 0, "the new pool has not taken over")
+    c.admin("fsck")
+
+
+with Cluster("pool_migrate") as c:
+    top = Path(c.mount)
+    tree = top / "tree"
+    make_pools()
+    make_files()
+    say("refusals and a dry run")
+    refusals()
+    before, changed = fingerprint(tree), ctimes()
+    say("a migration beside a writer, killed and run again")
+    written = migrate_in_use()
+    say("the cluster without its first pool")
+    remove_pool()
+    use_after_restart()
+    same(before, fingerprint(tree), "after the migration")
+    check(ctimes() == changed, "a ctime has changed")
+    check((top / "busy").read_bytes() == written, "a write was lost")
