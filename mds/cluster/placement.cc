@@ -79,4 +79,12 @@ uint32_t choosePgCount(const ClusterMap& map, const Pool& pool) {
                                                     kMinPgCount, std::bit_floor(most)));
 }
 
+bool hasTooFewGroups(const ClusterMap& map, const Pool& pool) {
+  constexpr size_t kLeastPerOsd = 10;
+  const size_t osds = candidates(map, pool).size();
+  if (osds <= pool.width()) return false;  // each OSD is in every group
+  return pool.pgs.size() * pool.width() < kLeastPerOsd * osds &&
+         pool.pgs.size() < choosePgCount(map, pool);
+}
+
 }  // namespace cairn::mds

@@ -41,6 +41,9 @@ uint32_t choosePgCount(const ClusterMap& map, const Pool& pool);
 inline constexpr uint32_t kMinPgCount = 128;
 inline constexpr uint32_t kMaxPgCount = 8192;
 inline constexpr size_t kMaxPoolBytes = 576 << 10;
+// True if the pool's OSDs hold fewer than 10 of its groups on average, and a new pool would get
+// more groups. One group more or less then changes an OSD's share by over 10 %.
+bool hasTooFewGroups(const ClusterMap& map, const Pool& pool);
 // Size of one group in the map message, assuming pool.width() in-sync members plus pool.width()
 // joining members.
 size_t groupBytes(const Pool& pool);

@@ -5,6 +5,7 @@
 #include "common/cluster/capacity.h"
 #include "common/cluster/health.h"
 #include "mds/cluster/placement.h"
+#include "mds/ops/limits.h"
 
 namespace cairn::mds {
 namespace {
@@ -188,6 +189,21 @@ void judgeOsds(const ClusterMap& map, const PoolCounts& counts,
   }
 }
 
+// The options of `cairn pool create` for a pool like this one.
+std::string creationOptions(const Pool& pool) {
+  std::string text = pool.erasureCoded() ? "--ec " + pool.redundancy()
+                                         : "--replicas " + std::to_string(pool.replicas);
+  if (pool.erasureCoded() && pool.stripeUnit != ops::kEcStripeUnit)
+    text += " --stripe-unit " + std::to_string(pool.stripeUnit / kKiB) + "KiB";
+  if (pool.minSize != pool.usualMinSize()) text += " --min-size " + std::to_string(pool.minSize);
+  if (!pool.anyClass)
+    text += pool.deviceClass == schema::DeviceClass::HDD ? " --class hdd" : " --class ssd";
+  if (pool.failureDomain == schema::FailureDomain::RACK) text += " --failure-domain rack";
+  if (pool.compression != Compression::kNone)
+    text += " --compression " + std::string(compressionName(pool.compression));
+  return text;
+}
+
 }  // namespace
 
 std::string whyNotPlaced(const ClusterMap& map, const Pool* pool) {
@@ -274,6 +290,19 @@ std::vector<std::string> judgeDomains(const ClusterMap& map) {
                     " of some data on one host, although there are enough hosts to keep them "
                     "apart; to move them: cairn pool set " +
                     pool.name + " failure-domain=host");
+  return out;
+}
+
+std::vector<std::string> judgeGroupCounts(const ClusterMap& map) {
+  std::vector<std::string> out;
+  for (const auto& [id, pool] : map.pools)
+    if (hasTooFewGroups(map, pool))
+      out.push_back("pool " + pool.name + " has too few placement groups (" +
+                    std::to_string(pool.pgs.size()) + ") to spread evenly over its " +
+                    std::to_string(candidates(map, pool).size()) +
+                    " OSDs; to replace it: cairn pool create NEW " + creationOptions(pool) +
+                    " --groups " + std::to_string(choosePgCount(map, pool)) +
+                    " && cairn pool migrate " + pool.name + " NEW && cairn pool rm " + pool.name);
   return out;
 }
 

@@ -30,6 +30,9 @@ std::vector<std::string> judgeMaintenance(const ClusterMap& map, WallNs now);
 // Returns one sentence for each pool that would be safer with the host as its failure domain.
 std::vector<std::string> judgeDomains(const ClusterMap& map);
 
+// Returns one sentence for each pool that has too few groups for its OSDs.
+std::vector<std::string> judgeGroupCounts(const ClusterMap& map);
+
 // Estimates the bytes of data in each pool, without redundancy. An OSD reports only its total of
 // used bytes. This function divides the sum of these totals among the pools, in proportion to each
 // pool's number of chunks and its redundancy.

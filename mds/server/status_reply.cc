@@ -104,6 +104,7 @@ Result<OutMessage> Server::status() {
   for (const std::string& notice : judgeMaintenance(map, env_.reactor.wallNow()))
     told.push_back(notice);
   for (const std::string& notice : judgeDomains(map)) told.push_back(notice);
+  for (const std::string& notice : judgeGroupCounts(map)) told.push_back(notice);
   for (const std::string& notice : tiering_->notices()) told.push_back(notice);
   for (const std::string& notice : auditor_->notices()) told.push_back(notice);
   if (const size_t n = quotas_.exceeded(); n != 0)

@@ -42,6 +42,16 @@ TEST_CASE("a pool is placed over hosts if there are enough") {
   CHECK(chooseFailureDomain(map, pool) == schema::FailureDomain::HOST);
 }
 
+TEST_CASE("a pool has too few groups once the cluster has outgrown it, and a new pool never") {
+  ClusterMap map;
+  for (uint32_t osds = 1; osds <= 200; ++osds) {
+    addOsd(map, osds, 10);
+    CHECK(hasTooFewGroups(map, makePool(3, 1)) == (osds > 3));
+    CHECK(hasTooFewGroups(map, makePool(3, 128)) == (osds > 38));
+    CHECK_FALSE(hasTooFewGroups(map, makePool(3, choosePgCount(map, makePool(3, 0)))));
+  }
+}
+
 TEST_CASE("only OSDs that are in, have weight and are of the pool's class are used") {
   ClusterMap map;
   for (uint32_t i = 1; i <= 6; ++i) addOsd(map, i, 10);
