@@ -16,8 +16,8 @@ struct Caller {
   bool operator==(const Caller&) const = default;
 };
 
-// The account on this machine that stands for the user of a user key (user_map.h). Root stands for
-// no user: the files then show the ids of the cluster.
+// With a user key, the user's files appear to belong to this local account (user_map.h).
+// If `uid` is 0, ids are not translated: files show the uid and gid that the cluster stores.
 struct LocalUser {
   uint32_t uid = 0, gid = 0;
 };

@@ -33,7 +33,7 @@ class InodeState {
   void doubtData() { doubted_ = true; }
   // Call when the session is lost. The MDS may have been restored from a dump, which sets version
   // numbers back. So the next reply counts as the newest, and the cached data as stale. Also
-  // discards the size of a commit that is still in flight.
+  // discards the uncommitted file size and mtime, even if their commit is in flight.
   void forgetVersions() {
     server_.changeVersion = 0;
     doubtData();

@@ -72,7 +72,7 @@ class KernelFiles {
   // of that range locked until the reply, so a drop of the file's pages must skip them. A request
   // counts as a PageWait in two cases:
   //  - It is waiting for a lease.
-  //  - Since it began, the MDS has failed to renew the leases in time (LeaseTable::lapses()).
+  //  - While the request was running, the leases were not renewed in time (LeaseTable::lapses()).
   struct PageWait {
     uint64_t from = 0, to = 0;
     bool write = false;

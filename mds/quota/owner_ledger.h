@@ -14,9 +14,8 @@ class OpContext;
 
 // The amount that an inode adds to the usage of its owners.
 struct OwnerCharge {
-  // The amount is zero if only the trash keeps the inode. Such an inode has no name. An *orphan*
-  // has no name either, but is still charged. An unlinked inode is an orphan until its last holder
-  // closes it.
+  // An unlinked inode is an *orphan* until its last holder closes it. An orphan's bytes are still
+  // charged. Other inodes without a name exist only in the trash, and their amount is zero.
   OwnerCharge(const InodeOwners& to, const Charge& charge, bool orphan)
       : owners(to), amount(charge.inodes != 0 || orphan ? charge : Charge()) {}
 

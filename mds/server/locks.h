@@ -75,8 +75,8 @@ class Locks {
   //   - B waits for A to release a lock, to reclaim, or to answer a probe; or
   //   - A's lock has just caused a request of B to be refused.
   // The call also times out each probe that has been unanswered for longer than `silence`, so that
-  // lock requests stop waiting for that probe. Probes to the returned sessions are an exception:
-  // requests keep waiting for such a probe until drop() is called for its session.
+  // lock requests stop waiting for that probe. Exception: if a session is in the result, its probes
+  // do not time out. Requests keep waiting for them until drop() is called for that session.
   [[nodiscard]] std::vector<SessionId> overdue(TimePoint now, Duration silence);
   // The server was paused for `gap`; that time does not count towards timeouts.
   void forgive(Duration gap) {

@@ -22,8 +22,9 @@ class TierService {
 
   // Call before the first request.
   Task<Result<void>> start();
-  // Call before the search for the newest cluster map ends (mds/server/map_search.h). During that
-  // search the metadata is an old copy, which may lack moves that the journal records (journal.h).
+  // Replays the moves in the journal (journal.h), because restored metadata may lack them. After a
+  // restore, the MDS searches for the newest cluster map (mds/server/map_search.h). That search
+  // must not end until this call has succeeded.
   Task<Result<void>> redoJournal() { return moves_.redoJournal(); }
   Task<void> run(Event& stopped);
   // Any change that the request makes is durable when the task completes.

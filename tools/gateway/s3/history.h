@@ -20,8 +20,8 @@ namespace cairn::s3 {
 class History {
  public:
   // Waits for the lock, and reads the versions. Changes nothing. If versioning is off, or the key
-  // ends in '/', uploads and deletions do not take this lock. The lock then blocks only changes of
-  // tags.
+  // ends in '/', uploads and deletions do not take this lock. A request that changes only the
+  // object's tags always takes it.
   static Task<Outcome<History>> lock(Bucket& bucket, std::string key);
 
   [[nodiscard]] const Versioning& versioning() const { return versioning_; }
