@@ -108,10 +108,11 @@ Result<void> printUse(const std::string& name, const Config& config) {
   // QEMU's node names begin with a letter, and have at most 31 characters.
   const bool fits = name.size() <= 31 && std::isalpha(static_cast<unsigned char>(name[0])) != 0;
   const std::string node = fits ? name : "disk0";
-  std::cout << use->uri << "\nQEMU:       " << use->qemuObject
-            << "-blockdev driver=nbd,node-name=" << node << ",export=" << name << ","
-            << use->qemuServer
-            << ",reconnect-delay=3600,discard=unmap -device virtio-blk-pci,drive=" << node << "\n";
+  const std::string blockdev = "driver=nbd,node-name=" + node + ",export=" + name + "," +
+                               use->qemuServer + ",reconnect-delay=3600,discard=unmap";
+  const std::string device = "virtio-blk-pci,drive=" + node;
+  std::cout << use->uri << "\nQEMU:       " << use->qemuObject << "-blockdev " << blockdev
+            << " -device " << device << "\n";
   if (!use->onlyQemu)
     std::cout << "libvirt:    <disk type='network' device='disk'><driver name='qemu' type='raw' "
                  "discard='unmap'/><source protocol='nbd' name='"
@@ -119,6 +120,13 @@ Result<void> printUse(const std::string& name, const Config& config) {
               << "<reconnect delay='3600'/></source><target dev='vda' bus='virtio'/></disk>\n"
               << "nbd-client: nbd-client " << use->nbdClient << " /dev/nbd0 -N " << name
               << " -persist -timeout 0\n";
+  // These versions drop <reconnect>. libvirt gives out the low PCI slots, unaware of this device.
+  if (use->qemuObject.empty())
+    std::cout << "libvirt before 9.2, inside <domain>: "
+                 "<commandline xmlns='http://libvirt.org/schemas/domain/qemu/1.0'>"
+              << "<arg value='-blockdev'/><arg value='" << blockdev
+              << "'/><arg value='-device'/><arg value='" << device
+              << ",addr=0x18'/></commandline>\n";
   if (!use->note.empty()) std::cout << use->note << "\n";
   return {};
 }
