@@ -121,22 +121,27 @@ Task<Result<void>> Migration::moveFiles(Page page) {
   std::vector<Move> moves;
   for (auto entry : page.getFiles()) moves.push_back(moveOf(entry));
   std::optional<Error> failed;
+  Result<void> usable;  // fails if the cause of a failure concerns further files too
   const auto done = [&](const Move& move, const Result<void>& outcome) {
-    if (outcome || outcome.error().code == Errc::kStale) return;
+    if (outcome || !usable || outcome.error().code == Errc::kStale) return;
     failed = outcome.error();
     if (failures_.size() < kMaxFailures) failures_.emplace(move.file.ino, *failed);
+    // The mover reports a retryable error only after kCommandPatience.
+    usable = failed->retryable() ? outcome : checkPools();
   };
   const auto moved = [this](std::span<const FileChunk> chunks) {
     done_.chunks += chunks.size();
     for (const FileChunk& chunk : chunks) done_.bytes += chunk.bytes;
   };
   const uint64_t before = done_.chunks;
-  Mover mover(link_, stop_, {.sharePercent = sharePercent_, .done = done, .moved = moved});
+  Mover mover(link_, stop_,
+              {.sharePercent = sharePercent_,
+               .wanted = [&] { return usable.has_value(); },
+               .done = done,
+               .moved = moved});
   co_await mover.run(moves);
-  if (!failed) co_return Result<void>{};
-  // If the cause lies in the new pool, all further files would fail too.
-  if (failed->code == Errc::kNoSpace && done_.chunks == before) co_return fail(*failed);
-  co_return checkPools();
+  if (failed && failed->code == Errc::kNoSpace && done_.chunks == before) co_return fail(*failed);
+  co_return usable;
 }
 
 // A pool can be removed only when the OSDs have deleted the sources of the moves.
