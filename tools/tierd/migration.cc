@@ -146,6 +146,7 @@ Task<Result<void>> Migration::moveFiles(Page page) {
 
 // A pool can be removed only when the OSDs have deleted the sources of the moves.
 Task<Result<void>> Migration::awaitFreeing() {
+  if (left_.unfreedChunks == 0) co_return Result<void>{};
   TimePoint progressed = reactor_.now();
   while (left_.unfreedChunks != 0 && reactor_.now() - progressed < kCommandPatience) {
     const uint64_t before = left_.unfreedChunks;
@@ -153,7 +154,8 @@ Task<Result<void>> Migration::awaitFreeing() {
     CO_TRY(co_await search(Kind::NONE, &Migration::count));
     if (left_.unfreedChunks < before) progressed = reactor_.now();
   }
-  co_return Result<void>{};
+  // The count includes the chunks that a writer or another mover has added meanwhile.
+  co_return co_await survey();
 }
 
 Task<Result<void>> Migration::run() {
