@@ -98,26 +98,19 @@ void printAsText(const Options& o, const Report& r) {
               << " that the OSDs have yet to delete; if that stalls, see: cairn status\n";
 }
 
-Task<Result<std::string>> pathOf(Link& link, InodeId ino) {
-  auto reply = co_await link.ask([ino](auto request) { request.setPath(ino.value); });
-  CO_TRY(reply);
-  const std::string path = nameText(tiering::tierReply(*reply).getPath());
-  co_return path.empty() ? "inode " + std::to_string(ino.value) : path;
-}
-
-Task<Result<Report>> reportOf(Link& link, const Migration& migration, bool dryRun) {
+Task<Result<Report>> reportOf(Migration& migration, bool dryRun) {
   Report report{migration.done(), migration.left()};
   if (dryRun) {
     std::swap(report.moved, report.left.users);
     report.left.unfreedChunks = 0;
   }
   for (const auto& [ino, error] : migration.failures()) {
-    auto path = co_await pathOf(link, ino);
+    auto path = co_await migration.pathOf(ino);
     CO_TRY(path);
     report.failures.emplace_back(*path, error.message.empty() ? error.text() : error.message);
   }
   for (const auto& [directory, name] : report.left.snapshots) {
-    auto path = co_await pathOf(link, directory);
+    auto path = co_await migration.pathOf(directory);
     CO_TRY(path);
     report.snapshots.emplace_back(*path, name);
   }
@@ -167,7 +160,7 @@ Task<Result<void>> run(Link& link, const Options& o) {
   Migration migration(link, link.map().poolByName(o.from)->id, link.map().poolByName(o.to)->id,
                       o.sharePercent);
   CO_TRY(co_await work(link.env().reactor, migration, o.dryRun));
-  auto report = co_await reportOf(link, migration, o.dryRun);
+  auto report = co_await reportOf(migration, o.dryRun);
   CO_TRY(report);
   (o.json ? printAsJson : printAsText)(o, *report);
   if (report->left.users.count() == 0) co_return Result<void>{};

@@ -7,16 +7,32 @@
 #include "tools/tierd/rule_text.h"
 
 namespace cairn::tiering {
+namespace {
 
 // Like the mover, this waits out a restart of the MDS, and a mount that does not answer (kBusy).
-Task<Result<InMessage>> Migration::ask(Link::Fill fill) {
-  const TimePoint deadline = reactor_.now() + kCommandPatience;
+template <class Request>
+std::invoke_result_t<Request> withPatience(Reactor& reactor, Request request) {
+  const TimePoint deadline = reactor.now() + kCommandPatience;
   while (true) {
-    auto reply = co_await link_.ask(fill);
+    auto reply = co_await request();
     const bool away = !reply && (reply.error().retryable() || reply.error().code == Errc::kBusy);
-    if (!away || reactor_.now() >= deadline) co_return reply;
-    co_await sleepFor(reactor_, kBetweenTries);
+    if (!away || reactor.now() >= deadline) co_return reply;
+    co_await sleepFor(reactor, kBetweenTries);
   }
+}
+
+}  // namespace
+
+Task<Result<InMessage>> Migration::ask(Link::Fill fill) {
+  co_return co_await withPatience(reactor_, [&] { return link_.ask(fill); });
+}
+
+Task<Result<std::string>> Migration::pathOf(InodeId ino) {
+  auto reply = co_await ask([ino](auto request) { request.setPath(ino.value); });
+  CO_TRY(reply);
+  const auto path = tierReply(*reply).getPath();
+  if (path.size() == 0) co_return "inode " + std::to_string(ino.value);
+  co_return std::string(path.begin(), path.end());
 }
 
 Task<Result<void>> Migration::search(Kind kind, Visit visit) {
@@ -63,7 +79,7 @@ Task<Result<void>> Migration::survey() {
   policies_.clear();
   CO_TRY(co_await search(Kind::FILES, &Migration::count));
   CO_TRY(co_await search(Kind::SNAPSHOTS, &Migration::count));
-  auto policies = co_await link_.policies(false);
+  auto policies = co_await withPatience(reactor_, [this] { return link_.policies(false); });
   CO_TRY(policies);
   for (const auto& [policy, directory, path] : *policies) {
     const Policy replaced = policy.withPoolReplaced(from_, to_);
@@ -88,7 +104,7 @@ Result<void> Migration::checkPools() const {
 
 Task<Result<void>> Migration::prepare() {
   CO_TRY(co_await survey());
-  CO_TRY(co_await link_.refresh());
+  CO_TRY(co_await withPatience(reactor_, [this] { return link_.refresh(); }));
   if (left_.users.count() == 0) co_return Result<void>{};
   CO_TRY(checkPools());
   const ClusterMap& map = link_.map();

@@ -41,6 +41,8 @@ class Migration {
   Task<Result<void>> prepare();
   // Requires: prepare() has succeeded. A file that cannot move is no error; see left().
   Task<Result<void>> run();
+  // The path from the root of the filesystem; "inode N" if it is not known.
+  Task<Result<std::string>> pathOf(InodeId ino);
 
   // What prepare() has found, or what run() has left.
   [[nodiscard]] const PoolSurvey& left() const { return left_; }
