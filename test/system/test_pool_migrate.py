@@ -85,6 +85,12 @@ def refusals() -> None:
     rule = ["tier", "set", str(tree / "ruled"), "--stage", "pool=default", "--stage"]
     c.cairn(*rule, "pool=wide,after=30d")
     refused(1, "/tree/ruled names both", *MIGRATE)
+    held = os.open(tree / "ruled", os.O_RDONLY)
+    (tree / "ruled").rmdir()
+    refused(1, "if the directory was removed", *MIGRATE)
+    os.close(held)
+    eventually(lambda: "pool=wide" not in c.admin("tier", "ls"), "a directory in the trash loses its rule")
+    (tree / "ruled").mkdir()
     c.cairn(*rule, "pool=other,after=30d")
     dry = migrate("--dry-run")
     check(dry["moved"]["policies"] == 2 and dry["left"]["snapshot_chunks"] == 1, f"{dry}")

@@ -88,7 +88,10 @@ Task<Result<void>> Migration::survey() {
           Errc::kInvalid,
           "the tiering rule of " + quotedName(path) + " names both " +
               poolText(link_.map(), from_) + " and " + poolText(link_.map(), to_) +
-              ", and a pool can be only one stage; drop one of the two with: cairn tier set");
+              ", and a pool can be only one stage; " +
+              (path.starts_with('/')
+                   ? "drop one of the two with: cairn tier set"
+                   : "if the directory was removed, end the programs that still use it"));
     if (replaced != policy) policies_.push_back(policy.ino.value);
   }
   left_.users.policies = policies_.size();
