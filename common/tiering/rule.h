@@ -18,6 +18,8 @@ namespace tiering {
 inline constexpr size_t kMaxStages = 16;
 inline constexpr uint32_t kChunksPerMove = 16;
 inline constexpr uint32_t kInodesPerReplacement = 256;  // see schema::TierReplacePool
+// A migration names at most so many of the snapshots that hold chunks of its old pool.
+inline constexpr size_t kMaxNamedSnapshots = 100;
 // When the MDS lists a directory for tiering, each file's entry (schema::TierEntry) includes only
 // the chunks whose index is below this number.
 inline constexpr uint32_t kChunksPerEntry = 16;

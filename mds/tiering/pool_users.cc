@@ -68,12 +68,15 @@ class UsersPage {
       auto chunk = decodeChunk(key, value);
       TRY(chunk);
       if (chunk->pool != pool_) return {};
-      // Follows the version from snapshot to snapshot, as their purges would hand it on.
+      // Follows the version from snapshot to snapshot, as their purges would hand it on. Behind
+      // kReads removed snapshots, a holder is found only once some of them are purged.
+      const size_t limit = reads_ + kReads;
       bool held = false;
-      for (uint64_t n = keys::lastOf(key); chunk->birth().value < state_.snapshots.bound(n);
-           ++reads_) {
+      for (uint64_t n = keys::lastOf(key);
+           reads_ < limit && chunk->birth().value < state_.snapshots.bound(n); ++reads_) {
         if (!state_.snapshots.all.at(n).removed) {
           held = true;
+          if (holders.size() == tiering::kMaxNamedSnapshots) break;
           holders.insert(n);
         }
         auto older = state_.newestBefore(InodeId(keys::be64(key, prefix.size())), n);
@@ -93,7 +96,7 @@ class UsersPage {
   }
 
  private:
-  // Records read for one page. Other requests wait meanwhile.
+  // Records read for one page; its last chunk may add as many. Other requests wait meanwhile.
   static constexpr size_t kReads = 1024;
 
   [[nodiscard]] bool isBeingFreed(const Inode& file) const {

@@ -93,6 +93,8 @@ void printAsText(const Options& o, const Report& r) {
   for (const auto& [directory, name] : r.snapshots)
     std::cout << "    cairn snapshot rm " << shownName("MOUNT" + directory) << " "
               << shownName(name) << "\n";
+  if (r.snapshots.size() == tiering::kMaxNamedSnapshots)
+    std::cout << "    (further snapshots are not listed)\n";
   if (r.left.unfreedChunks != 0)
     std::cout << "  " << chunksText(r.left.unfreedChunks)
               << " that the OSDs have yet to delete; if that stalls, see: cairn status\n";

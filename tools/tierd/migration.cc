@@ -67,7 +67,9 @@ Task<Result<void>> Migration::count(Page page) {
   }
   left_.heldChunks += page.getHeldChunks();
   for (auto s : page.getSnapshots())
-    left_.snapshots.emplace(s.getDirectory(), std::string(s.getName().begin(), s.getName().end()));
+    if (left_.snapshots.size() < kMaxNamedSnapshots)
+      left_.snapshots.emplace(s.getDirectory(),
+                              std::string(s.getName().begin(), s.getName().end()));
   left_.users.layouts = page.getLayoutCount();
   left_.unfreedChunks =
       page.getChunkCount() - std::min(page.getChunkCount(), left_.users.chunks + left_.heldChunks);

@@ -6,7 +6,7 @@
 #include "mds/state/dump.h"
 #include "mds/state/keys.h"
 #include "mds/tiering/journal.h"
-#include "test/unit/mds/server/fixture.h"
+#include "test/unit/mds/server/lease_world.h"
 
 namespace cairn::mds::test {
 namespace {
@@ -217,6 +217,31 @@ TEST_CASE_FIXTURE(MovedFile, "moves: a pool is not replaced in a rule that names
   CHECK(replaceIn(gone).code() == Errc::kOk);
   CHECK(state().inode(file)->pool == kSecond);
   CHECK(state().verify().empty());
+}
+
+TEST_CASE_FIXTURE(LeaseWorld,
+                  "moves: a page of a pool's users names a limited number of snapshots") {
+  Peer admin{rig.world, "admin", {schema::Hello::Role::ADMIN, {}, 0}};
+  REQUIRE(a.lease(file, true).code() == Errc::kOk);
+  REQUIRE(a.allocate(file, 1).code() == Errc::kOk);
+  REQUIRE(a.mutate(changes::commit(file, 5000)).code() == Errc::kOk);
+  for (size_t i = 0; i <= tiering::kMaxNamedSnapshots; ++i) {
+    const Got made = admin.call([&](schema::MdsRequest::Builder r) {
+      auto args = r.initMutate().initSnapshotCreate();
+      args.setDir(dir.value);
+      args.setName(kj::str("s", i).asBytes());
+    });
+    REQUIRE(made.code() == Errc::kOk);
+  }
+  REQUIRE(b.mutate(changes::unlink(dir, "file")).code() == Errc::kOk);
+  const Got got = admin.call([&](schema::MdsRequest::Builder r) {
+    auto args = r.initTier().initAs<schema::TierRequest>().initUsers();
+    args.setPool(MovedFile::kFirst.value);
+    args.setKind(schema::TierRequest::Users::Kind::SNAPSHOTS);
+  });
+  const auto page = got.reply().getTier().getAs<schema::TierReply>().getUsers();
+  CHECK(page.getHeldChunks() == 1);
+  CHECK(page.getSnapshots().size() == tiering::kMaxNamedSnapshots);
 }
 
 }  // namespace cairn::mds::test
