@@ -232,8 +232,23 @@ Task<Result<void>> TierService::change(TierRequest::Reader request, Caller& call
 
 Task<Result<void>> TierService::replacePool(schema::TierReplacePool::Reader args, Caller& caller,
                                             const Origin& origin) {
-  bool anyPolicy = false;
+  // A writer may flush for long. Its file changes alone, so that no other inode is claimed meanwhile.
+  std::vector<uint64_t> idle, written;
   for (uint64_t ino : args.getInodes()) {
+    const bool hasWriter = leases_.table().othersHoldMore(InodeId(ino), {}, LeaseMode::kRead);
+    (hasWriter ? written : idle).push_back(ino);
+  }
+  if (!idle.empty()) CO_TRY(co_await replacePoolIn(idle, args, caller, origin));
+  for (const uint64_t& ino : written)
+    CO_TRY(co_await replacePoolIn({&ino, 1}, args, caller, origin));
+  co_return Result<void>{};
+}
+
+Task<Result<void>> TierService::replacePoolIn(std::span<const uint64_t> inodes,
+                                              schema::TierReplacePool::Reader args, Caller& caller,
+                                              const Origin& origin) {
+  bool anyPolicy = false;
+  for (uint64_t ino : inodes) {
     CO_TRY(moves_.checkRecallable(InodeId(ino)));
     auto policy = state_.tiering().policy(InodeId(ino));
     CO_TRY(policy);
@@ -241,14 +256,17 @@ Task<Result<void>> TierService::replacePool(schema::TierReplacePool::Reader args
   }
   // The claims are entered together, so no other request is behind one and ahead of another.
   std::deque<Leases::Claim> claims;
-  for (uint64_t ino : args.getInodes())
+  for (uint64_t ino : inodes)
     claims.emplace_back(leases_, caller, SessionId(), ClaimKind::kChange,
                         std::initializer_list<InodeId>{InodeId(ino)});
   for (Leases::Claim& claim : claims) (void)claim.ready();  // sends all recalls before any wait
   for (Leases::Claim& claim : claims) CO_TRY(co_await claim.wait());
   Draft draft(args.totalSize().wordCount + 16 + Origin::kWords);
   origin.write(draft.command());
-  draft.mutation().initTier().initAs<schema::TierCommand>().setReplacePool(args);
+  auto command = draft.mutation().initTier().initAs<schema::TierCommand>().initReplacePool();
+  command.setFrom(args.getFrom());
+  command.setTo(args.getTo());
+  command.setInodes(kj::arrayPtr(inodes.data(), inodes.size()));
   CO_TRY(co_await proposer_.propose(std::move(draft)));
   if (anyPolicy) version_ = state_.applied().value;
   co_return Result<void>{};

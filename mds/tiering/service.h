@@ -53,6 +53,9 @@ class TierService {
                             const Origin& origin);
   Task<Result<void>> replacePool(schema::TierReplacePool::Reader args, Caller& caller,
                                  const Origin& origin);
+  Task<Result<void>> replacePoolIn(std::span<const uint64_t> inodes,
+                                   schema::TierReplacePool::Reader args, Caller& caller,
+                                   const Origin& origin);
 
   Env& env_;
   StateMachine& state_;

@@ -244,4 +244,26 @@ TEST_CASE_FIXTURE(LeaseWorld,
   CHECK(page.getSnapshots().size() == tiering::kMaxNamedSnapshots);
 }
 
+TEST_CASE_FIXTURE(MovedFile, "moves: a slow writer blocks no other file while a pool is replaced") {
+  LeaseClient writer(world, "writer"), other(world, "other");
+  for (LeaseClient* client : {&writer, &other}) REQUIRE(client->openSession().code() == Errc::kOk);
+  const InodeId slow = inoOf(writer.create(kRootInode, "slow"));
+  REQUIRE(writer.lease(slow, true).code() == Errc::kOk);
+  writer.answers = false;
+  const auto replaced = std::make_shared<std::optional<Got>>();
+  const Peer::Fill replace = [&](schema::MdsRequest::Builder r) {
+    auto args = r.initTier().initAs<schema::TierRequest>().initReplacePool();
+    args.setFrom(kFirst.value);
+    args.setTo(kSecond.value);
+    args.setInodes({slow.value, file.value});
+  };
+  admin.start(replace, replaced);
+  REQUIRE(until([&] { return !writer.recalls.empty(); }));
+  CHECK(other.lease(file, true).code() == Errc::kOk);
+  CHECK_FALSE(replaced->has_value());
+  REQUIRE(writer.giveBack(slow).code() == Errc::kOk);
+  REQUIRE(until([&] { return replaced->has_value(); }));
+  for (InodeId ino : {slow, file}) CHECK(state().inode(ino)->pool == kSecond);
+}
+
 }  // namespace cairn::mds::test
