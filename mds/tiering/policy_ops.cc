@@ -99,8 +99,8 @@ Result<void> replacePool(OpContext& ctx, schema::TierReplacePool::Reader args) {
     }
     if (inode.pool != from) continue;
     ctx.setPool(inode, to);
-    // touch() would keep a version of every inode for the snapshots. They see the new layout
-    // instead, as they see the moved chunks.
+    // touch() would keep a version of every inode for the snapshots. Without a version, a snapshot
+    // sees the new layout. Versions that are kept already still name the old pool.
     ++inode.changeVersion;
     ctx.store(inode);
   }

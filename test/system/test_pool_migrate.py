@@ -66,6 +66,11 @@ def make_files() -> None:
     sh(["chattr", "+i", tree / "protected"])
     c.cairn("tier", "pin", tree / "pinned", "--pool", "default")
     c.cairn("tier", "pin", tree / "astray", "--pool", "other", "--no-wait")
+    (top / "kept").mkdir()
+    write(top / "kept/file", DATA)
+    c.cairn("snapshot", "create", top / "kept", "old")
+    for name in ("kept", "kept/file"):
+        (top / name).chmod(0o700)
     c.admin("volume", "create", "disk", "100GiB")
     with open(top / ".volumes/disk", "r+b") as volume:
         volume.seek(-len(DATA), os.SEEK_END)
@@ -141,6 +146,15 @@ def remove_pool() -> None:
     c.admin("pool", "rm", "default")
 
 
+def use_old_layouts() -> None:
+    """The snapshot's versions of the directory and of the file name the removed pool."""
+    (top / "kept/file").unlink()
+    c.cairn("snapshot", "clone", f"{top}/kept@old", top / "clone")
+    c.cairn("snapshot", "rollback", top / "kept", "old")
+    for path in (top / "clone/file", top / "kept/file"):
+        check(path.read_bytes() == DATA and pools(path) == {"wide"}, f"{path} has not come back in the new pool")
+
+
 def use_after_restart() -> None:
     c.down()
     sh([CAIRN_MDS, "--inspect", f"{c.data}/mds"])
@@ -168,6 +182,7 @@ with Cluster("pool_migrate") as c:
     written = migrate_in_use()
     say("the cluster without its first pool")
     remove_pool()
+    use_old_layouts()
     use_after_restart()
     same(before, fingerprint(tree), "after the migration")
     check(ctimes() == changed, "a ctime has changed")
