@@ -232,7 +232,7 @@ Task<Result<void>> TierService::change(TierRequest::Reader request, Caller& call
 
 Task<Result<void>> TierService::replacePool(schema::TierReplacePool::Reader args, Caller& caller,
                                             const Origin& origin) {
-  // A writer may flush for long. Its file changes alone, so that no other inode is claimed meanwhile.
+  // A writer may flush for long. Its file changes alone, so that no other inode waits for it.
   std::vector<uint64_t> idle, written;
   for (uint64_t ino : args.getInodes()) {
     const bool hasWriter = leases_.table().othersHoldMore(InodeId(ino), {}, LeaseMode::kRead);
