@@ -1,6 +1,4 @@
 // The removal of an expired file (mds/expiry/README.md). It takes the locks of a client's unlink.
-#include <algorithm>
-
 #include "mds/audit/auditor.h"
 #include "mds/server/server.h"
 
@@ -11,16 +9,11 @@ Task<Result<bool>> Server::removeExpired(const DueName& due) {
   const auto inUse = [&] {
     return !sessions_.mayHold(ino).empty() || (due.countsOpens && marker_.isPending(ino));
   };
-  // An unanswered recall would cost a silent mount its session and its unflushed data.
-  const auto hasSilentHolder = [this](InodeId leased) {
-    return std::ranges::any_of(leases_.table().holders(leased), [this](SessionId id) {
-      const Sessions::State* session = sessions_.find(id);
-      return session != nullptr && env_.reactor.now() - session->heard > options_.clientLease / 2;
-    });
-  };
   const auto lock = co_await names_.lock(NameLocks::key(due.dir, due.name), scheduler_);
   CO_TRY(lock);
-  if (inUse() || hasSilentHolder(due.dir) || hasSilentHolder(ino)) co_return false;
+  if (inUse()) co_return false;
+  for (InodeId leased : {due.dir, ino})
+    if (leases_.hasSilentHolder(leased, options_.clientLease / 2)) co_return false;
   // A client reports its reads and commits its writes before it returns a lease.
   Leases::Claim claim(leases_, scheduler_, {}, ClaimKind::kChange, {due.dir, ino});
   if (!claim.ready()) CO_TRY(co_await claim.wait());

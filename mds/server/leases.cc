@@ -99,6 +99,13 @@ bool Leases::Claim::acquired(InodeId ino) const {
          !leases_.sessions_.awaitsOthers(session_);
 }
 
+bool Leases::hasSilentHolder(InodeId ino, Duration silence) const {
+  return std::ranges::any_of(table_.holders(ino), [&](SessionId id) {
+    const Sessions::State* session = sessions_.find(id);
+    return session != nullptr && reactor_.now() - session->heard > silence;
+  });
+}
+
 bool Leases::behind(SessionId session, const Inode& inode) const {
   if (!inode.isRegular()) return false;
   return table_.othersHoldMore(inode.ino, session, LeaseMode::kRead) ||

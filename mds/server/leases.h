@@ -173,6 +173,9 @@ class Leases {
   [[nodiscard]] bool sealed(const Inode& file) const {
     return !behind({}, file) && !file.tailUnclean && sessions_.alive(file.writer);
   }
+  // True if a holder of a lease on the inode has been silent for more than `silence`. Background
+  // work should then send no recall: it would cost that mount its session and its unflushed data.
+  [[nodiscard]] bool hasSilentHolder(InodeId ino, Duration silence) const;
   [[nodiscard]] LeaseMode held(SessionId session, InodeId ino) const {
     return table_.held(session, ino);
   }

@@ -122,11 +122,7 @@ Task<Result<void>> Moves::redo(std::vector<RestoreJournal::Entry> entries) {
 }
 
 Result<void> Moves::checkRecallable(InodeId ino) {
-  const auto silent = [this](SessionId id) {
-    const Sessions::State* session = sessions_.find(id);
-    return session != nullptr && env_.reactor.now() - session->heard > silence_;
-  };
-  if (sessions_.unreclaimed() != 0 || std::ranges::any_of(leases_.table().holders(ino), silent))
+  if (sessions_.unreclaimed() != 0 || leases_.hasSilentHolder(ino, silence_))
     return fail(Errc::kBusy, "a mount that may use the file does not answer");
   return {};
 }
