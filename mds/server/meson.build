@@ -24,6 +24,7 @@ mds_sources += files(
   'mds.cc',
   'mutations.cc',
   'open_table.cc',
+  'operation_names.cc',
   'orphan_keeper.cc',
   'osd_monitor.cc',
   'proposer.cc',
