@@ -130,6 +130,7 @@ def an_open_file_stays_in_reach(top: Path) -> None:
         fcntl.flock(f, fcntl.LOCK_EX)
         f.write(DATA)
         bash(whole, "mv default closed/")
+        os.fsync(f.fileno())  # or the child that starts the servers would wait for them when it closes its copy of `f`
         for name in ("mds", *c.osd_names()):
             c.kill(name)
         c.up()
