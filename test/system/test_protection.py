@@ -191,7 +191,7 @@ def locked_snapshots() -> None:
     for words, seconds in ((["--every", "1d", "--lock", "1h"], 3600), (["--keep", "3d"], 3600), (["--lock", "none"], 0)):
         c.cairn("snapshot", "schedule", top, *words)
         [schedule] = json.loads(c.admin("snapshot", "schedule", "ls", "--json"))
-        check((schedule["every"], schedule["lock_seconds"]) == ("1d", seconds), f"after {words}: {schedule}")
+        check((schedule["every"], schedule.get("lock_seconds", 0)) == ("1d", seconds), f"after {words}: {schedule}")
 
 
 if os.geteuid() != 0:

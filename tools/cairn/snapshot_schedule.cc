@@ -80,16 +80,15 @@ Task<Result<void>> listSchedules(Env&, MdsConnection& mds, const SnapshotOptions
   std::vector<std::vector<std::string>> rows{{"EVERY", "KEEP", "LOCK", "DIRECTORY"}};
   for (auto s : reply->body<schema::MdsReply>().getSchedules()) {
     const std::string path = nameText(s.getPath()), keep = s.getKeep().cStr();
-    all.push_back({{"every", intervalText(s.getEverySec())},
-                   {"keep", keep},
-                   {"lock_seconds", s.getLockSec()}});
+    all.push_back({{"every", intervalText(s.getEverySec())}, {"keep", keep}});
+    if (s.getLockSec() != 0) all.back()["lock_seconds"] = s.getLockSec();
     setName(all.back(), "dir", path);
     rows.push_back({intervalText(s.getEverySec()), keep,
                     s.getLockSec() != 0 ? tiering::ageText(s.getLockSec() * 1s) : "-",
                     shownName(path)});
   }
   // Scripts that know nothing of locks count the columns.
-  if (std::ranges::all_of(all, [](const auto& s) { return s["lock_seconds"] == 0; }))
+  if (std::ranges::none_of(all, [](const auto& s) { return s.contains("lock_seconds"); }))
     for (auto& row : rows) row.erase(row.end() - 2);
   if (o.json)
     printJson(all);
