@@ -1,6 +1,7 @@
 #include "client/core/chunk_io.h"
 
 #include "client/core/decode.h"
+#include "common/cluster/cloud_patience.h"
 #include "common/crc/crc32c.h"
 #include "common/logging/log.h"
 
@@ -22,6 +23,11 @@ constexpr Duration kFreeingPause = 20ms;
 
 Result<void> anyAnswer(const InMessage&) {
   return {};
+}
+
+Duration attemptTimeout(const ClusterMap& map, ChunkAddr at) {
+  const Pool* pool = map.pool(at.pool);
+  return kOsdAttemptTimeout + (pool != nullptr ? patienceFor(pool->deviceClass) : 0s);
 }
 
 // The epoch at which the chunk's group was restarted without its data.
@@ -119,7 +125,7 @@ Task<Result<void>> ChunkIo::ask(SessionId session, ChunkAddr at, Fill fill,
       co_return fail(Errc::kStale, "the chunk's pool was removed");
     if (emptied(*map, at) > began)
       co_return fail(Errc::kStale, "the data of the chunk's placement group was declared lost");
-    auto reply = co_await attempt(*map, at, fill, payload, retry.limit(kOsdAttemptTimeout));
+    auto reply = co_await attempt(*map, at, fill, payload, retry.limit(attemptTimeout(*map, at)));
     Error why;
     if (reply) {
       auto taken = decode(*reply, [&](const InMessage& answer) {

@@ -14,6 +14,7 @@
 #include "common/base/uuid.h"
 #include "common/cluster/client_keys.h"
 #include "common/cluster/compression.h"
+#include "common/cluster/device_class.h"
 #include "common/schema/kj_fix.h"
 // clang-format off
 #include "common/schema/types.capnp.h"
@@ -84,6 +85,12 @@ struct Pool {
   Compression compression = Compression::kNone;  // of new data
   std::vector<PlacementGroup> pgs;
 
+  // True if the OSD's class suits this pool. A bucket is slow and each request costs money, so
+  // `anyClass` excludes the class `cloud`.
+  [[nodiscard]] bool acceptsClassOf(const OsdEntry& osd) const {
+    return anyClass ? osd.deviceClass != schema::DeviceClass::CLOUD
+                    : osd.deviceClass == deviceClass;
+  }
   // The number of copies (or shards) that each placement group should have.
   [[nodiscard]] size_t width() const {
     return replicas != 0 ? replicas : size_t{ecData} + ecParity;

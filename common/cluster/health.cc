@@ -3,7 +3,7 @@
 namespace cairn {
 
 bool serves(const OsdEntry& osd, const Pool& pool) {
-  return osd.in && (pool.anyClass || osd.deviceClass == pool.deviceClass);
+  return osd.in && pool.acceptsClassOf(osd);
 }
 
 PgState pgState(const ClusterMap& map, const Pool& pool, const PlacementGroup& pg) {

@@ -65,6 +65,7 @@ struct ChunkRef {
 enum DeviceClass {
   ssd @0;
   hdd @1;
+  cloud @2;  # the OSD keeps its data in a bucket
 }
 
 enum FailureDomain {
@@ -115,7 +116,7 @@ struct PoolInfo {
   failureDomain @6 :FailureDomain;
   pgs @7 :List(PgInfo);       # by PgIndex
   stripeUnit @8 :UInt32;
-  anyClass @9 :Bool;          # do not restrict to deviceClass
+  anyClass @9 :Bool;          # use ssd and hdd, instead of deviceClass
   minSize @10 :UInt16;        # with fewer members in sync, a group accepts no mutations and acknowledges none in flight
   emptied @11 :List(Emptied); # groups whose data was given up for lost (OsdRemove.loseData), by PgIndex
   compression @12 :UInt8;     # of new data: 0 none, 1 lz4, 2 zstd. An unknown value counts as none.

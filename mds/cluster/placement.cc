@@ -9,7 +9,7 @@ namespace cairn::mds {
 namespace {
 
 bool usable(const OsdEntry& osd, const Pool& pool) {
-  return osd.in && osd.weight > 0 && (pool.anyClass || osd.deviceClass == pool.deviceClass);
+  return osd.in && osd.weight > 0 && pool.acceptsClassOf(osd);
 }
 
 // The name of the OSD's rack or host. Not used if each OSD is its own domain.

@@ -61,8 +61,7 @@ Result<void> osdRegister(OpContext& ctx, schema::OsdRegister::Reader args) {
   if (!uuid) return fail(Errc::kInvalid, "an OSD needs the uuid of its store");
   if (addr.empty() || addr.size() + host.size() + rack.size() > kMaxTextBytes)
     return fail(Errc::kInvalid, "the OSD's address, host or rack is empty or too long");
-  if (args.getDeviceClass() > schema::DeviceClass::HDD)
-    return fail(Errc::kInvalid, "unknown device class");
+  if (!isKnownClass(args.getDeviceClass())) return fail(Errc::kInvalid, "unknown device class");
 
   ClusterState& cluster = ctx.changeCluster();
   OsdEntry* osd = findStore(cluster.map, uuid);

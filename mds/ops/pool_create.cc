@@ -76,8 +76,7 @@ Result<void> poolCreate(OpContext& ctx, schema::PoolCreate::Reader args) {
   pool.deviceClass = args.getDeviceClass();
   pool.anyClass = args.getAnyClass();
   pool.failureDomain = args.getFailureDomain();
-  if (pool.deviceClass > schema::DeviceClass::HDD ||
-      pool.failureDomain > schema::FailureDomain::RACK)
+  if (!isKnownClass(pool.deviceClass) || pool.failureDomain > schema::FailureDomain::RACK)
     return fail(Errc::kInvalid, "unknown device class or failure domain");
   if (args.getPgCount() > kMaxPgCount)
     return fail(Errc::kInvalid,

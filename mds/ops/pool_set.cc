@@ -32,8 +32,7 @@ Result<void> change(Pool& pool, schema::PoolSet::Reader args) {
     TRY(setMinSize(pool, args.getSetMinSize() ? args.getMinSize() : 0));
   if (args.getSetCompression()) TRY(setCompression(pool, args.getCompression()));
   if (args.getSetClass()) {
-    if (args.getDeviceClass() > schema::DeviceClass::HDD)
-      return fail(Errc::kInvalid, "unknown device class");
+    if (!isKnownClass(args.getDeviceClass())) return fail(Errc::kInvalid, "unknown device class");
     pool.deviceClass = args.getDeviceClass();
     pool.anyClass = args.getAnyClass();
   }

@@ -102,16 +102,14 @@ Result<void> checkRegister(schema::OsdRegister::Reader r) {
   TRY(checkLabel("an OSD's rack", r.getRack(), 255));
   auto addr = parseEndpoint(std::string_view(r.getAddr().begin(), r.getAddr().size()));
   if (!addr) return fail(Errc::kInvalid, "an OSD's address: " + addr.error().message);
-  if (static_cast<uint16_t>(r.getDeviceClass()) > 1)
-    return fail(Errc::kInvalid, "unknown device class");
+  if (!isKnownClass(r.getDeviceClass())) return fail(Errc::kInvalid, "unknown device class");
   return {};
 }
 
 Result<void> checkPool(schema::PoolCreate::Reader p) {
   TRY(checkLabel("a pool's name", p.getName(), kMaxPoolNameBytes));
   if (p.getName().size() == 0) return fail(Errc::kInvalid, "a pool needs a name");
-  if (static_cast<uint16_t>(p.getDeviceClass()) > 1)
-    return fail(Errc::kInvalid, "unknown device class");
+  if (!isKnownClass(p.getDeviceClass())) return fail(Errc::kInvalid, "unknown device class");
   if (static_cast<uint16_t>(p.getFailureDomain()) > 2)
     return fail(Errc::kInvalid, "unknown failure domain");
   return {};
@@ -237,7 +235,7 @@ Result<void> admitMutation(MdsRequest::Reader request, Role role) {
     case Mutation::POOL_SET:
       TRY(only(role, Role::ADMIN, "administrators"));
       TRY(checkLabel("a pool's name", m.getPoolSet().getName(), kMaxPoolNameBytes));
-      if (static_cast<uint16_t>(m.getPoolSet().getDeviceClass()) > 1)
+      if (!isKnownClass(m.getPoolSet().getDeviceClass()))
         return fail(Errc::kInvalid, "unknown device class");
       needsSession = false;
       break;

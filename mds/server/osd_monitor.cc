@@ -81,6 +81,9 @@ void OsdMonitor::note(Heard& heard, schema::Heartbeat::Reader beat) {
   heard.progress = std::max(heard.progress, beat.getProgress());
   heard.bytesUsed = beat.getBytesUsed();
   heard.bytesTotal = beat.getBytesTotal();
+  const OsdEntry* osd = state_.map().osd(OsdId{beat.getOsd()});
+  const bool inBucket = osd != nullptr && osd->deviceClass == schema::DeviceClass::CLOUD;
+  if (inBucket && beat.getUnfit().size() != 0) writableSince_ = heard.last;
   heard.bytesReserved = beat.getBytesReserved();
   heard.nearlyFull = beat.getNearlyFull();
   auto recovery = beat.getRecovery();
@@ -247,6 +250,8 @@ std::vector<OsdId> OsdMonitor::lost() const {
   if (options_.outAfter == Duration::zero()) return ids;
   for (const auto& [id, osd] : state_.map().osds) {
     if (osd.up || !osd.in || osd.inMaintenance() || downFor(id) <= options_.outAfter) continue;
+    // The cause is usually an outage of the service, and a rebuild would cost money.
+    if (osd.deviceClass == schema::DeviceClass::CLOUD) continue;
     // A maintenance may end just before the OSD is back, so its end restarts the wait.
     const auto excusedAt = heard_.at(id).excusedAt;
     if (!excusedAt || env_.reactor.now() - *excusedAt > options_.outAfter) ids.push_back(id);
@@ -263,7 +268,7 @@ std::string OsdMonitor::whyNotOut() const {
   constexpr size_t kAlways = 2;
   size_t all = 0, down = 0;
   for (const auto& [id, osd] : state_.map().osds) {
-    if (!osd.in && !osd.autoOut) continue;
+    if ((!osd.in && !osd.autoOut) || osd.deviceClass == schema::DeviceClass::CLOUD) continue;
     ++all;
     down += osd.up || osd.inMaintenance() ? 0 : 1;
   }

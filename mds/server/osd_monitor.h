@@ -115,6 +115,7 @@ class OsdMonitor {
   [[nodiscard]] size_t upCount() const;
   // The last time at which check() found a group that accepts no writes. If check() has never found
   // such a group, returns the time of start(). Groups without any in-sync member are ignored.
+  // An OSD that must keep serving while its bucket fails counts like such a group.
   [[nodiscard]] TimePoint writableSince() const { return writableSince_; }
   // The activity reported by the OSDs that are up.
   [[nodiscard]] std::map<OsdId, Activity> activities() const;

@@ -35,6 +35,10 @@ OsdId successorOf(const ClusterMap& map, const OsdEntry& osd) {
   return last;
 }
 
+std::string mediumOf(const OsdEntry& osd) {
+  return osd.deviceClass == schema::DeviceClass::CLOUD ? "storage" : "disk";
+}
+
 using PoolCounts = std::map<PoolId, PgCounts>;
 
 // Describes the unavailable groups that an OSD may have left when it went down; empty if none. The
@@ -45,7 +49,7 @@ std::string mayNeed(const ClusterMap& map, const PoolCounts& counts, const OsdEn
   std::string pools;
   for (const auto& [id, pool] : map.pools) {
     const uint32_t here = counts.at(id).unavailable;
-    if (here == 0 || (!pool.anyClass && osd.deviceClass != pool.deviceClass)) continue;
+    if (here == 0 || !pool.acceptsClassOf(osd)) continue;
     // A pool that was never placed has no data.
     if (std::ranges::all_of(pool.pgs, [](const auto& pg) { return pg.osds.empty(); })) continue;
     groups += here;
@@ -61,7 +65,7 @@ std::string whatFollows(const ClusterMap& map, const PoolCounts& counts, OsdId i
                         const OsdEntry& osd, bool rests) {
   const OsdId successor = successorOf(map, osd);
   const std::string wayOut =
-      rests       ? "; it is back when its disk responds normally again"
+      rests       ? "; it is back when its " + mediumOf(osd) + " responds normally again"
       : successor ? "; start it again, at another address: " + osdName(successor) + " has this one"
                   : "; start cairn-osd there again";
   // An OSD that was remade at another address is not recognized, so removal is always offered.
@@ -121,7 +125,7 @@ std::string judgePool(const ClusterMap& map, const Pool& pool, const PgCounts& n
 void judgeMoves(const ClusterMap& map, const OsdEntry& osd, Health& out) {
   if (osd.in || osd.autoOut) return;
   for (const auto& [id, pool] : map.pools) {
-    if (!pool.anyClass && osd.deviceClass != pool.deviceClass) continue;
+    if (!pool.acceptsClassOf(osd)) continue;
     // An OSD that is down has left its groups, so any group that lacks a member may be one of them.
     const bool held = std::ranges::any_of(pool.pgs, [&](const PlacementGroup& pg) {
       return std::ranges::count(pg.osds, osd.id) != 0 ||
@@ -196,8 +200,7 @@ std::string creationOptions(const Pool& pool) {
   if (pool.erasureCoded() && pool.stripeUnit != ops::kEcStripeUnit)
     text += " --stripe-unit " + std::to_string(pool.stripeUnit / kKiB) + "KiB";
   if (pool.minSize != pool.usualMinSize()) text += " --min-size " + std::to_string(pool.minSize);
-  if (!pool.anyClass)
-    text += pool.deviceClass == schema::DeviceClass::HDD ? " --class hdd" : " --class ssd";
+  if (!pool.anyClass) text += std::string(" --class ") + className(pool.deviceClass);
   if (pool.failureDomain == schema::FailureDomain::RACK) text += " --failure-domain rack";
   if (pool.compression != Compression::kNone)
     text += " --compression " + std::string(compressionName(pool.compression));
@@ -258,12 +261,12 @@ std::vector<std::string> judgeDisks(const ClusterMap& map, const std::map<OsdId,
   for (const auto& [id, disk] : disks) {
     const OsdEntry* osd = map.osd(id);
     if (osd == nullptr || disk.lastNs + kTold < now) continue;
-    out.push_back("the disk of " + osdName(id) + " on " +
+    out.push_back("the " + mediumOf(*osd) + " of " + osdName(id) + " on " +
                   (osd->host.empty() ? "an unnamed host" : osd->host) + " has damaged " +
                   std::to_string(disk.badBlocks) +
                   " blocks so far, which are repaired from other copies: if the number grows every "
-                  "day, replace the disk (cairn osd out " +
-                  std::to_string(id.value) + ")");
+                  "day, replace the " +
+                  mediumOf(*osd) + " (cairn osd out " + std::to_string(id.value) + ")");
   }
   return out;
 }

@@ -2,6 +2,16 @@
 
 namespace cairn::mds {
 
+namespace {
+
+// A new connection waits for the requests of the old one, and those may wait for a bucket.
+std::string adviceOnReaching(const OsdEntry& osd) {
+  return std::string(osd.deviceClass == schema::DeviceClass::CLOUD ? "if its bucket works, " : "") +
+         "open its port in the firewall, or make sure that its host name resolves on the client";
+}
+
+}  // namespace
+
 void UnreachedOsds::heard(SessionId session, capnp::List<schema::UnreachedOsd>::Reader osds) {
   constexpr size_t kMaxOsds = 256, kMaxReason = 256;
   if (osds.size() == 0) {
@@ -39,8 +49,7 @@ std::vector<std::string> UnreachedOsds::problems(const ClusterMap& map,
         "osd." + std::to_string(id.value) + " at " + map.osd(id)->addr +
         " is up, but not reached by " + said.first +
         (said.mounts > 1 ? " and " + std::to_string(said.mounts - 1) + " other mounts" : "") +
-        ", where operations wait (" + said.reason +
-        "): open its port in the firewall, or make sure that its host name resolves on the client");
+        ", where operations wait (" + said.reason + "): " + adviceOnReaching(*map.osd(id)));
   return out;
 }
 

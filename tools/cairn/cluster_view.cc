@@ -15,9 +15,6 @@ namespace {
 std::string text(capnp::Text::Reader t) {
   return {t.begin(), t.size()};
 }
-const char* className(schema::DeviceClass c) {
-  return c == schema::DeviceClass::HDD ? "hdd" : "ssd";
-}
 const char* domainName(schema::FailureDomain d) {
   return d == schema::FailureDomain::RACK   ? "rack"
          : d == schema::FailureDomain::HOST ? "host"

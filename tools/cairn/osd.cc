@@ -325,11 +325,11 @@ void addPoolAdminCommands(CLI::App& pool, int& exitCode) {
                             value != "00";
         if (key == "replicas" && number) return "";
         if (key == "min-size" && (number || value == "auto")) return "";
-        if (key == "class" && (value == "ssd" || value == "hdd" || value == "any")) return "";
+        if (key == "class" && (classNamed(value) || value == "any")) return "";
         if (key == "failure-domain" && (value == "osd" || value == "host" || value == "rack"))
           return "";
         if (key == "compression" && compressionNamed(value)) return "";
-        return "replicas=N, min-size=N, class=ssd|hdd|any, failure-domain=osd|host|rack or "
+        return "replicas=N, min-size=N, class=ssd|hdd|cloud|any, failure-domain=osd|host|rack or "
                "compression=none|lz4|zstd, not '" +
                text + "'";
       });
@@ -362,8 +362,7 @@ void addPoolAdminCommands(CLI::App& pool, int& exitCode) {
             } else {
               p.setSetClass(true);
               p.setAnyClass(value == "any");
-              p.setDeviceClass(value == "hdd" ? schema::DeviceClass::HDD
-                                              : schema::DeviceClass::SSD);
+              p.setDeviceClass(classNamed(value).value_or(schema::DeviceClass::SSD));
             }
           }
         },

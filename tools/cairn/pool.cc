@@ -95,13 +95,17 @@ Task<Result<void>> createPool(Env& env, std::vector<Endpoint> servers, const Poo
     p.setPgCount(o.groups);
     p.setCompression(static_cast<uint8_t>(method));
     p.setAnyClass(o.deviceClass == "any");
-    p.setDeviceClass(o.deviceClass == "hdd" ? schema::DeviceClass::HDD : schema::DeviceClass::SSD);
+    p.setDeviceClass(classNamed(o.deviceClass).value_or(schema::DeviceClass::SSD));
     p.setAutoDomain(o.failureDomain == "auto");
     p.setFailureDomain(failureDomainNamed(o.failureDomain));
   });
   if (reply) co_await warnAboutPool(connection, o.name, method);
   co_await connection.close();
   CO_TRY(reply);
+  if (o.deviceClass == "cloud" && redundancy.replicas == 1)
+    std::cerr
+        << "warning: the objects in a bucket cannot be read without the directory of their "
+           "OSD. With one copy, keep that directory on redundant storage; see cairn-cloud(7)\n";
   std::cout << "pool " << o.name << " keeps " << redundancy.text()
             << "; new files use it under directories with: cairn layout set DIR --pool " << o.name
             << "\n";
@@ -398,8 +402,10 @@ void addPoolCommand(CLI::App& app, int& exitCode) {
                    "Placement groups (default: about 100 for each OSD, and at least 128)")
       ->check(CLI::Range(1, 8192))
       ->type_name("N");
-  create->add_option("--class", o->deviceClass, "Devices to use: ssd, hdd or any (default: any)")
-      ->check(CLI::IsMember({"ssd", "hdd", "any"}))
+  create
+      ->add_option("--class", o->deviceClass,
+                   "Devices to use: ssd, hdd, cloud, or any for ssd and hdd (default: any)")
+      ->check(CLI::IsMember({"ssd", "hdd", "cloud", "any"}))
       ->type_name("CLASS");
   create
       ->add_option(

@@ -44,10 +44,9 @@ std::vector<std::vector<std::string>> osdTable(const ClusterView& v) {
                                                  "VERSION"}};
   for (const auto& [id, o] : v.map.osds) {
     const auto disk = v.disks.find(id);
-    rows.push_back({std::to_string(id.value), o.addr, o.host,
-                    o.deviceClass == schema::DeviceClass::HDD ? "hdd" : "ssd", osdStateText(o),
-                    weightText(o), formatBytes(o.bytesUsed), formatBytes(o.bytesTotal),
-                    percent(o.bytesUsed, o.bytesTotal),
+    rows.push_back({std::to_string(id.value), o.addr, o.host, className(o.deviceClass),
+                    osdStateText(o), weightText(o), formatBytes(o.bytesUsed),
+                    formatBytes(o.bytesTotal), percent(o.bytesUsed, o.bytesTotal),
                     std::to_string(disk == v.disks.end() ? 0 : disk->second.badBlocks),
                     versionText(v.versionOf(id))});
   }

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "common/cluster/cloud_patience.h"
+
 namespace cairn::tiering {
 namespace {
 
@@ -146,14 +148,14 @@ Task<Result<void>> Link::set(InodeId ino, std::function<void(schema::TierSet::Bu
   co_return Result<void>{};
 }
 
-Task<Result<InMessage>> Link::askOsd(std::string address, OutMessage request) {
+Task<Result<InMessage>> Link::askOsd(std::string address, OutMessage request, Duration extraTime) {
   if (closed_) co_return fail(Errc::kCanceled);
   if (!osds_.contains(address)) {
     auto endpoint = parseEndpoint(address);
     CO_TRY(endpoint);
     osds_[address] = std::make_unique<RpcClient>(env_, optionsFor(*endpoint, kOsdTimeout));
   }
-  co_return co_await osds_[address]->call(std::move(request), kOsdTimeout);
+  co_return co_await osds_[address]->call(std::move(request), kOsdTimeout + extraTime);
 }
 
 Task<Result<InMessage>> Link::askPrimary(PoolId id, ChunkId chunk, FillOsd fill, Buffer payload) {
@@ -174,7 +176,7 @@ Task<Result<InMessage>> Link::askPrimary(PoolId id, ChunkId chunk, FillOsd fill,
     request.setBackground(true);
     fill(request);
     if (!payload.empty()) message.addPayload(payload);
-    auto reply = co_await askOsd(primary->addr, std::move(message));
+    auto reply = co_await askOsd(primary->addr, std::move(message), patienceFor(pool->deviceClass));
     const Errc code = reply ? Errc::kOk : reply.error().code;
     if ((code != Errc::kStaleEpoch && code != Errc::kBusyTryLater) || refusals == kMaxRefusals)
       co_return reply;

@@ -68,7 +68,7 @@ class Link {
                                                     bool paths = false);
   Task<Result<void>> set(InodeId ino, std::function<void(schema::TierSet::Builder)> fill);
 
-  Task<Result<InMessage>> askOsd(std::string address, OutMessage request);
+  Task<Result<InMessage>> askOsd(std::string address, OutMessage request, Duration extraTime = {});
   // Sends a request to the primary of the chunk's group. The request is repeated only if the OSD
   // has refused it, never if its outcome is unknown.
   // After any error, the caller must abandon the chunk into which it is copying. A write that was

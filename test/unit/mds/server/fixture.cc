@@ -294,6 +294,7 @@ Got FakeOsd::enroll() {
     reg.setBytesUsed(bytesUsed);
     reg.setIncarnation(incarnation);
     reg.setPid(number);
+    reg.setDeviceClass(deviceClass);
     reg.setProgress(progress);
   });
   if (got.result) id = OsdId{static_cast<uint32_t>(got.reply().getId())};

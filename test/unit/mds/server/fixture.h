@@ -145,6 +145,7 @@ class FakeOsd : public Peer, public RpcHandler {
   MapEpoch mapEpoch;  // the epoch of the map that this OSD holds
   MapEpoch adopted;   // from the MDS's latest reply: all serving OSDs have at least this epoch
   bool takesMaps = true;
+  schema::DeviceClass deviceClass = schema::DeviceClass::SSD;
   uint64_t bytesUsed = 1 * kGiB, bytesTotal = 100 * kGiB;
   bool nearlyFull = false;
   std::string unfit;      // why the OSD's disk is unfit to serve; empty if the disk is fit

@@ -194,6 +194,25 @@ TEST_CASE("a holder has all of the recall timeout from when the groups take writ
   CHECK(w.rig.state().map().fenced(SessionId{w.b.session}));
 }
 
+TEST_CASE("an outage of a bucket expires no holder, and puts no OSD out") {
+  World w;
+  for (auto& osd : w.rig.osds) {
+    osd->deviceClass = schema::DeviceClass::CLOUD;
+    REQUIRE(osd->enroll().code() == Errc::kOk);
+    osd->unfit = "its bucket fails";
+  }
+  REQUIRE(w.b.lease(w.file, true).code() == Errc::kOk);
+  w.b.answers = false;
+  auto write = w.a.startLease(w.file, true);
+  CHECK_FALSE(w.answered(write, 90s));
+  CHECK_FALSE(w.rig.state().map().fenced(SessionId{w.b.session}));
+  for (auto& osd : w.rig.osds) osd->unfit.clear();
+  CHECK(w.answered(write, 25s));
+  w.rig.osds[0]->stopBeating();
+  w.rig.world.run(11min);
+  CHECK(w.rig.state().map().osd(w.rig.osds[0]->id)->in);
+}
+
 TEST_CASE("nobody is expired for a recall because the server stood still") {
   World w;
   REQUIRE(w.b.lease(w.file, true).code() == Errc::kOk);
