@@ -6,6 +6,8 @@
 #include "common/disk/open_direct.h"
 #include "common/logging/log.h"
 #include "common/net/own_address.h"
+#include "common/reactor/uring_reactor.h"
+#include "osd/bucket/s3_store.h"
 #include "osd/device_signature.h"
 #include "osd/service/osd.h"
 
@@ -16,7 +18,7 @@ struct Arguments {
   std::string check;  // directory, or none
 };
 
-StoreOptions storeOptions(const Config& config) {
+StoreOptions storeOptions(const Config& config, ObjectStore* bucket) {
   StoreOptions store;
   store.directory = config.text("osd.data");
   if (const std::string& device = config.text("osd.device"); !device.empty()) store.device = device;
@@ -26,7 +28,19 @@ StoreOptions storeOptions(const Config& config) {
   store.walBytes = config.bytes("osd.wal_bytes");
   store.cacheBytes = config.bytes("osd.cache_bytes");
   store.reserveBytes = config.bytes("osd.reserve");
+  store.bucket = {bucket, config.bytes("osd.bucket_spool"), config.duration("osd.bucket_delay")};
   return store;
+}
+
+// Null if the data is on a local disk.
+Result<std::unique_ptr<ObjectStore>> bucketOf(Daemon& daemon) {
+  const Config& config = daemon.config();
+  if (config.text("osd.bucket").empty()) return nullptr;
+  if (!config.text("osd.device").empty())
+    return fail(Errc::kInvalid, "osd.bucket and osd.device are both set; unset one of them");
+  TRY(config.require("osd.bucket_credentials"));
+  return makeS3Store(dynamic_cast<UringReactor&>(daemon.env().reactor), config.text("osd.bucket"),
+                     config.text("osd.bucket_credentials"));
 }
 
 Replace replaceOf(const std::string& text) {
@@ -34,10 +48,10 @@ Replace replaceOf(const std::string& text) {
   return text == "spared" ? Replace::kSpared : Replace::kNever;
 }
 
-Result<OsdOptions> osdOptions(const Config& config) {
+Result<OsdOptions> osdOptions(const Config& config, ObjectStore* bucket) {
   TRY(config.require("osd.data"));
   OsdOptions o;
-  o.store = storeOptions(config);
+  o.store = storeOptions(config, bucket);
   auto listen = parseEndpoint(config.text("osd.listen"));
   TRY(listen);
   o.listen = *listen;
@@ -47,10 +61,11 @@ Result<OsdOptions> osdOptions(const Config& config) {
   o.link.host = config.isSet("osd.host") ? config.text("osd.host") : Daemon::hostName();
   o.link.rack = config.text("osd.rack");
   o.disk.mostLost = config.duration("osd.disk_patience");
-  o.service.scrub = {config.duration("osd.scrub_interval"),
-                     config.duration("osd.deep_scrub_interval")};
+  o.service.scrub = {
+      config.duration("osd.scrub_interval"),
+      config.duration(bucket ? "osd.bucket_scrub_interval" : "osd.deep_scrub_interval")};
   o.link.deviceClass =
-      config.text("osd.class") == "hdd" ? schema::DeviceClass::HDD : schema::DeviceClass::SSD;
+      bucket ? schema::DeviceClass::CLOUD : classNamed(config.text("osd.class")).value();
   o.link.pid = Daemon::pid();
   o.replace = replaceOf(config.text("osd.replace"));
   return o;
@@ -76,8 +91,8 @@ Result<std::vector<Endpoint>> addresses(const Daemon& daemon, uint16_t port) {
 }
 
 // Runs the offline checker. Prints findings and a summary; returns 1 if there are findings.
-Task<Result<int>> check(Daemon& daemon, std::string directory) {
-  StoreOptions store = storeOptions(daemon.config());
+Task<Result<int>> check(Daemon& daemon, ObjectStore* bucket, std::string directory) {
+  StoreOptions store = storeOptions(daemon.config(), bucket);
   store.directory = directory;
   auto report = [](const std::string& line) { std::printf("%s\n", line.c_str()); };
   auto found = co_await checkStore(daemon.env(), std::move(store), report);
@@ -115,9 +130,9 @@ struct BootGoesOn final : Timer {
   void fire() override { notifyServiceManager("READY=1"); }
 };
 
-Task<Result<int>> serve(Daemon& daemon) {
+Task<Result<int>> serve(Daemon& daemon, ObjectStore* bucket) {
   BootGoesOn boot(daemon.env().reactor);
-  auto options = osdOptions(daemon.config());
+  auto options = osdOptions(daemon.config(), bucket);
   CO_TRY(options);
   auto started = co_await Osd::start(daemon.env(), std::move(*options), daemon.stopping(),
                                      [&daemon](uint16_t port) { return addresses(daemon, port); });
@@ -141,8 +156,28 @@ Task<Result<int>> serve(Daemon& daemon) {
   osd.settled().set();
   co_await scope.join();
   if (failed) co_return fail(why);
-  CO_TRY(osd.store().alive());  // the last checkpoint may have failed
+  // The last checkpoint may have failed. If it was only canceled, the next start completes it.
+  if (auto alive = osd.store().alive(); !alive && alive.error().code != Errc::kCanceled)
+    co_return fail(alive.error());
   co_return 0;
+}
+
+// Opening the store can wait for the bucket, and a signal must end that wait.
+Task<void> cancelWhenStopping(Daemon& daemon, ObjectStore& bucket) {
+  co_await daemon.stopping().wait();
+  bucket.cancel();
+}
+
+Task<Result<int>> run(Daemon& daemon, Arguments arguments) {
+  auto bucket = bucketOf(daemon);
+  CO_TRY(bucket);
+  if (!arguments.check.empty()) co_return co_await check(daemon, bucket->get(), arguments.check);
+  TaskScope scope(daemon.env().reactor);
+  if (*bucket) scope.spawn(cancelWhenStopping(daemon, **bucket));
+  auto outcome = co_await serve(daemon, bucket->get());
+  daemon.stopping().set();
+  co_await scope.join();
+  co_return outcome;
 }
 
 }  // namespace
@@ -163,7 +198,6 @@ int main(int argc, char** argv) {
   };
   spec.registeredBytes = 64 * kMiB;
   spec.isErrand = [&arguments] { return !arguments.check.empty(); };
-  return runDaemon(argc, argv, spec, [&arguments](Daemon& daemon) {
-    return arguments.check.empty() ? osd::serve(daemon) : osd::check(daemon, arguments.check);
-  });
+  return runDaemon(argc, argv, spec,
+                   [&arguments](Daemon& daemon) { return osd::run(daemon, arguments); });
 }

@@ -1,5 +1,5 @@
-// The chunk store of one OSD: one raw block device or one large preallocated file, with its
-// metadata in LevelDB beside it. Format and recovery: osd/FORMAT.md. One reactor thread.
+// The chunk store of one OSD: one raw block device, one large preallocated file or one bucket, with
+// its metadata in a local LevelDB. Format and recovery: osd/FORMAT.md. One reactor thread.
 //
 // Contract
 //  - A completed mutation is durable: it survives a kill and power loss. A mutation is not visible
@@ -16,6 +16,7 @@
 //  - kIo or kCorrupt from the store's own metadata or log stops the store: every later mutation
 //    fails with kIo. Reads continue. The store also stops if the host refuses a write, for example
 //    because its file system is full or read-only.
+//  - While a bucket fails, reads may return kBusyTryLater, and mutations may wait.
 //  - The Env outlives the store.
 #pragma once
 
@@ -37,6 +38,15 @@
 
 namespace cairn::osd {
 
+class ObjectStore;
+
+// See osd/bucket/README.md.
+struct BucketOptions {
+  ObjectStore* objects = nullptr;  // must outlive the store; null if the data is on a local disk
+  uint64_t spoolBytes = kGiB;      // used by create()
+  Duration delay = 30s;            // the setting osd.bucket_delay
+};
+
 struct StoreOptions {
   std::string directory;  // holds `block`, `log`, `meta/`, `ballast` (osd/FORMAT.md)
   // A raw block device that holds the log and the data, instead of the files `block` and `log`.
@@ -57,6 +67,7 @@ struct StoreOptions {
   // only logs the error.
   std::function<Result<void>(const std::string& path, uint64_t bytes, uint64_t spareBytes)>
       reserveAgain = {};
+  BucketOptions bucket = {};
 };
 
 struct Space {
@@ -176,6 +187,11 @@ class Store {
   virtual Task<void> close() = 0;
   // Fails with the cause if the store has stopped. Background work can stop it too.
   [[nodiscard]] virtual Result<void> alive() const = 0;
+  // kUnavailable while the store's bucket fails. The message gives the cause.
+  [[nodiscard]] virtual Result<void> reachable() const { return {}; }
+  // Call when the MDS has accepted this store. Until then, the store removes no object from
+  // its bucket. The reason is that the store might be a copy, whose original needs the objects.
+  virtual void accepted() {}
 
   [[nodiscard]] virtual Uuid uuid() const = 0;
   [[nodiscard]] virtual Uuid cluster() const = 0;

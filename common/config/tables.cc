@@ -183,8 +183,29 @@ constexpr Setting kOsd[] = {
      Unit::kChoice, "never", 0, 0, "never|spared|always"},
     {"osd.size",
      "Size of the store's file when there is no osd.device. It is preallocated when the store is "
-     "created.",
+     "created. With osd.bucket: the capacity of the OSD, which takes no space until it is used.",
      Unit::kBytes, "16GiB", 64 * kMi, 1024 * kTi},
+    {"osd.bucket",
+     "URL of an S3 bucket that holds the data, with an optional prefix: "
+     "https://HOST/BUCKET/PREFIX. "
+     "Set it before the store is created. See cairn-cloud(7). Unset: the data is on a local disk.",
+     Unit::kText, ""},
+    {"osd.bucket_credentials",
+     "File with the access key for osd.bucket, in the format of ~/.aws/credentials. A change of "
+     "the "
+     "file needs no restart.",
+     Unit::kPath, ""},
+    {"osd.bucket_spool",
+     "Local space for data that waits for its upload to osd.bucket. Set when the store is created.",
+     Unit::kBytes, "1GiB", 64 * kMi, 64 * kGi},
+    {"osd.bucket_delay",
+     "How long the OSD waits for further changes before it uploads an incomplete object, or "
+     "removes deleted data from osd.bucket.",
+     Unit::kDuration, "30s", 100 * kMs, 24 * kHour},
+    {"osd.bucket_scrub_interval",
+     "Replaces osd.deep_scrub_interval if osd.bucket is set, because a deep scrub downloads all "
+     "data. 0: only when asked.",
+     Unit::kDuration, "0s", 0, 365 * 24 * kHour},
     {"osd.listen",
      "Address and port where clients and other OSDs are served. Each OSD of a host needs its own "
      "port.",
@@ -219,8 +240,10 @@ constexpr Setting kOsd[] = {
     pollSetting("osd.poll"),
     {"osd.log_level", "Lowest level of the messages that are logged.", Unit::kChoice, "info", 0, 0,
      kLogLevels},
-    {"osd.class", "Class of the device. A pool can be restricted to one class.", Unit::kChoice,
-     "ssd", 0, 0, "ssd|hdd"},
+    {"osd.class",
+     "Class of the device. A pool can be restricted to one class. An OSD with osd.bucket always "
+     "has the class cloud.",
+     Unit::kChoice, "ssd", 0, 0, "ssd|hdd"},
     {"osd.host", "Name of the host as a failure domain. Unset: the host's own name.", Unit::kText,
      ""},
     {"osd.rack", "Name of the rack as a failure domain.", Unit::kText, ""},

@@ -396,7 +396,8 @@ Task<Result<void>> Equalizer::passVersion(GroupRef group, const ChunkTable::Ref&
   if (theirs->exists && theirs->version >= version) co_return Result<void>{};
   auto first = co_await store_.read(chunk.id(), 0, kBlockSize);
   // Send nothing for a damaged block; the chunk is checked again later.
-  if (!first) co_return Result<void>{};
+  if (!first && first.error().code == Errc::kCorrupt) co_return Result<void>{};
+  CO_TRY(first);
   co_return co_await touch(group, chunk.id(), member, first->hole, theirs->exists, version);
 }
 

@@ -55,6 +55,24 @@ Task<Result<ReadData>> Healer::read(GroupRef group, ChunkId chunk, BlockRange ra
   co_return co_await readByBlock(env_, anyCopy, range);
 }
 
+Task<std::optional<ReadData>> Healer::readElsewhere(GroupRef group, ChunkId chunk,
+                                                    BlockRange range) {
+  const PlacementGroup* lists = groups_.lists(group->id);
+  if (group->over || lists == nullptr) co_return std::nullopt;
+  const std::vector<OsdId> others(lists->osds.begin() + 1, lists->osds.end());
+  for (OsdId other : others) {
+    auto copy = co_await members_.fetch(
+        other, group->id, chunk, static_cast<uint32_t>(range.from * kBlockSize),
+        static_cast<uint32_t>((range.to - range.from) * kBlockSize));
+    // The member may have left the group meanwhile. A hole may mean that it has lost the chunk.
+    lists = groups_.lists(group->id);
+    if (group->over || lists == nullptr) break;
+    if (copy && !copy->hole && std::ranges::count(lists->osds, other) != 0)
+      co_return std::move(*copy);
+  }
+  co_return std::nullopt;
+}
+
 Task<Result<ReadData>> Healer::readBlock(const GroupRef& group, ChunkId chunk, uint32_t offset) {
   auto own = co_await store_.read(chunk, offset, kBlockSize);
   if (own || own.error().code != Errc::kCorrupt) co_return own;

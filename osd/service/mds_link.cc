@@ -136,6 +136,7 @@ Task<Result<void>> MdsLink::enroll() {
   map_.setSelf(id);
   mds_.setIdentity({schema::Hello::Role::OSD, store_.cluster(), id.value});
   env_.log.info("registered", {{"osd", id.value}, {"addr", addr_}});
+  store_.accepted();
   enrolled_ = true;
   co_return Result<void>{};
 }

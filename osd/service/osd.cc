@@ -1,6 +1,7 @@
 #include "osd/service/osd.h"
 
 #include "common/logging/log.h"
+#include "osd/bucket/object_store.h"
 
 namespace cairn::osd {
 
@@ -102,8 +103,12 @@ Osd::~Osd() = default;
 MdsLinkOptions Osd::linkOptions() {
   MdsLinkOptions link = options_.link;
   link.onJoined = [this] { settled_.set(); };
-  link.fit = [this] { return disk_.fit(); };
+  link.fit = [this] { return fit(); };
   return link;
+}
+
+Result<void> Osd::fit() const {
+  return disk_.fit() ? store_->reachable() : disk_.fit();
 }
 
 Result<void> Osd::serve(const Addresses& addresses) {
@@ -136,13 +141,15 @@ void Osd::giveUp(const Error& error) {
 
 Result<void> Osd::health() const {
   if (failed_.isSet()) return fail(failure_);
-  TRY(disk_.fit());
+  TRY(fit());
   if (!map_.leased()) return fail(Errc::kUnavailable, "no lease on the cluster map");
   return {};
 }
 
 Task<void> Osd::stop() {
   disk_.stop();
+  // Running operations may wait for a bucket that is down.
+  if (ObjectStore* objects = options_.store.bucket.objects) objects->cancel();
   co_await service_.close();
   co_await link_.close();
   co_await server_.close();

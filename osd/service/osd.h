@@ -67,7 +67,7 @@ class Osd {
   // Set on a fatal error: the store failed, or the cluster rejects this OSD.
   [[nodiscard]] Event& failed() { return failed_; }
   [[nodiscard]] const Error& failure() const { return failure_; }
-  // For /healthz: succeeds if the OSD has not failed, its disk is not stalling (disk_health.h), and
+  // For /healthz: succeeds if the OSD has not failed, its disk and bucket respond, and
   // it holds a lease on the cluster map.
   [[nodiscard]] Result<void> health() const;
 
@@ -94,6 +94,7 @@ class Osd {
                                           std::vector<Endpoint> addresses);
   Result<void> serve(const Addresses& addresses);
   MdsLinkOptions linkOptions();
+  [[nodiscard]] Result<void> fit() const;
   Task<void> keepJoined();
   void giveUp(const Error& error);
 

@@ -24,6 +24,7 @@ Task<Result<std::vector<BlockHash>>> ownHashes(Store& store, ChunkId stored, Blo
   std::vector<BlockHash> hashes;
   for (uint32_t block = range.from; block < range.to; ++block) {
     auto one = co_await readBlocks(store, stored, {block, block + 1});
+    if (!one && one.error().code != Errc::kCorrupt) co_return fail(one.error());
     hashes.push_back(one ? hashesOf(*one, 1).front() : kDamagedHash);
   }
   co_return hashes;
@@ -44,9 +45,11 @@ Task<Result<std::vector<BlockRange>>> unreadable(Store& store, ChunkTable& chunk
     auto data = co_await readBlocks(store, stored, {from, to});
     if (data) continue;
     if (data.error().code != Errc::kCorrupt) co_return fail(data.error());
-    for (uint32_t block = from; block < to; ++block)
-      if (auto one = co_await readBlocks(store, stored, {block, block + 1}); !one)
-        addBlock(lost, block);
+    for (uint32_t block = from; block < to; ++block) {
+      auto one = co_await readBlocks(store, stored, {block, block + 1});
+      if (!one && one.error().code != Errc::kCorrupt) co_return fail(one.error());
+      if (!one) addBlock(lost, block);
+    }
   }
   co_return lost;
 }

@@ -1,5 +1,7 @@
 #include "osd/service/peers.h"
 
+#include "common/cluster/cloud_patience.h"
+
 #include "common/logging/log.h"
 #include "common/schema/osd.capnp.h"
 
@@ -73,6 +75,8 @@ bool Peers::isNearlyFull(OsdId peer) const {
 }
 
 Task<Result<InMessage>> Peers::call(OsdId to, OutMessage message, Duration timeout) {
+  const OsdEntry* entry = map_.map() ? map_.map()->osd(to) : nullptr;
+  if (entry != nullptr) timeout += patienceFor(entry->deviceClass);
   auto answer = co_await attempt(to, std::move(message), timeout);
   const bool away = !answer && answer.error().code == Errc::kUnavailable;
   if (away && !closed_ && suspects_.insert(to).second)

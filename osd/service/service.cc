@@ -218,7 +218,11 @@ Task<Result<OutMessage>> Service::handle(const InMessage& request, RpcPeer& peer
       if (--service.running_ == 0 && service.closed_) service.quiet_.set();
     }
   } running(*this);
-  co_return co_await dispatch(request, peer);
+  auto reply = co_await dispatch(request, peer);
+  // The sender would not repeat a request that ended with kCanceled.
+  if (!reply && closed_ && reply.error().code == Errc::kCanceled)
+    reply.error().code = Errc::kUnavailable;
+  co_return reply;
 }
 
 namespace {

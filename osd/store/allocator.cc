@@ -76,6 +76,19 @@ std::optional<PhysBlock> Allocator::findRun(uint64_t count, PhysBlock hint) {
   return it->first;
 }
 
+std::vector<PhysRun> Allocator::freeRunsIn(PhysRun range) const {
+  const PhysBlock end = range.start + range.count;
+  std::vector<PhysRun> runs;
+  auto it = byStart_.upper_bound(range.start);
+  if (it != byStart_.begin()) --it;
+  for (; it != byStart_.end() && it->first < end; ++it) {
+    const PhysBlock from = std::max(it->first, range.start);
+    const PhysBlock to = std::min(it->first + it->second, end);
+    if (from < to) runs.push_back({from, to - from});
+  }
+  return runs;
+}
+
 void Allocator::take(uint64_t count, PhysBlock hint, std::vector<PhysRun>& out) {
   CAIRN_ASSERT(count <= freeBlocks_, "only free blocks are taken");
   if (count == 0) return;

@@ -27,6 +27,8 @@ class Allocator {
   void take(uint64_t count, PhysBlock hint, std::vector<PhysRun>& out);
   // Returns the first of `count` consecutive free blocks, preferably `hint`. Allocates nothing.
   std::optional<PhysBlock> findRun(uint64_t count, PhysBlock hint);
+  // The free parts of `range`, in ascending order.
+  [[nodiscard]] std::vector<PhysRun> freeRunsIn(PhysRun range) const;
   [[nodiscard]] uint64_t freeBlocks() const { return freeBlocks_; }
   [[nodiscard]] size_t fragments() const { return byStart_.size(); }
 

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <deque>
+#include <functional>
 #include <map>
 #include <utility>
 #include <vector>
@@ -62,6 +63,9 @@ class BlockGuard final : private Timer {
     release();
   }
 
+  // `observer` is called for each run that has gone back to the allocator.
+  void onRelease(std::function<void(PhysRun)> observer) { observer_ = std::move(observer); }
+
   [[nodiscard]] uint64_t retiredBlocks() const { return retiredBlocks_; }
   // Waits until some retired blocks are free. Requires: there are retired blocks.
   Task<void> someReleased() {
@@ -85,6 +89,7 @@ class BlockGuard final : private Timer {
       std::vector<PhysRun>& runs = retired_.front().second;
       for (; budget > 0 && !runs.empty(); --budget, runs.pop_back()) {
         allocator_.add(runs.back());
+        if (observer_) observer_(runs.back());
         retiredBlocks_ -= runs.back().count;
       }
       if (runs.empty()) retired_.pop_front();
@@ -95,6 +100,7 @@ class BlockGuard final : private Timer {
 
   Clock& clock_;
   Allocator& allocator_;
+  std::function<void(PhysRun)> observer_;
   Event released_;
   uint64_t epoch_ = 0;
   std::map<uint64_t, uint32_t> active_;  // number of held tickets, by `epoch_` at their enter()

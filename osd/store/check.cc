@@ -59,6 +59,7 @@ class Checker {
       std::vector<Task<void>> checks;
       for (const auto& group : groups) checks.push_back(checkGroup(group));
       co_await whenAll(env_.reactor, std::move(checks));
+      if (outage_) co_return fail(*outage_);
     }
     if (auto rest = history.rest(); !rest) problem(rest.error().message);
     result_.chunks = scanner.chunks();
@@ -72,7 +73,7 @@ class Checker {
   }
 
   void badBlock(const GroupToCheck& group, uint32_t block, PhysBlock phys, const std::string& why) {
-    if (++result_.badBlocks > kReportedBlocks) return;
+    if (outage_ || ++result_.badBlocks > kReportedBlocks) return;
     report_("bad block: chunk " + std::to_string(group.chunk.value) + " block " +
             std::to_string(group.group * kGroupBlocks + block) + " at offset " +
             std::to_string(files_.superblock.offsetOf(phys)) + " of " + files_.path + ": " + why);
@@ -99,6 +100,14 @@ class Checker {
     co_return {};
   }
 
+  // An outage of the bucket says nothing about the data, so it ends the check.
+  Task<Result<void>> readData(Buffer into, uint64_t offset) {
+    if (outage_) co_return fail(*outage_);
+    auto read = co_await files_.file->read(std::move(into), offset);
+    if (!read && read.error().retryable()) outage_ = read.error();
+    co_return read;
+  }
+
   void countBlock() {
     if (++result_.blocks % kProgressBlocks == 0)
       report_("checked " + std::to_string(result_.blocks * kBlockSize / kGiB) + " GiB");
@@ -108,7 +117,7 @@ class Checker {
     const Blob blob = Blob::of(run.phys);
     Buffer stored = env_.buffers.get(blob.places * kBlockSize);
     Buffer data = env_.buffers.get(blob.blocks * kBlockSize);
-    auto read = co_await files_.file->read(stored, files_.superblock.offsetOf(blob.start));
+    auto read = co_await readData(stored, files_.superblock.offsetOf(blob.start));
     if (read && !decodeBlob(stored.bytes(), data.bytes()))
       read = fail(Errc::kCorrupt, "its compressed data is damaged");
     for (uint32_t i = 0; i < run.count; ++i) {
@@ -132,7 +141,7 @@ class Checker {
       }
       Buffer data = env_.buffers.get(run.count * kBlockSize);
       const uint64_t offset = files_.superblock.offsetOf(run.phys);
-      const bool whole = (co_await files_.file->read(data, offset)).has_value();
+      const bool whole = (co_await readData(data, offset)).has_value();
       for (uint32_t i = 0; i < run.count; ++i) {
         const uint32_t at = run.first + i;
         Buffer block = data.slice(i * kBlockSize, kBlockSize);
@@ -142,7 +151,7 @@ class Checker {
             it != deferred_.end() && crc32c(it->second.data.bytes()) == group.map.crc(at))
           block = it->second.data;
         else if (!whole)
-          read = co_await files_.file->read(block, offset + i * kBlockSize);
+          read = co_await readData(block, offset + i * kBlockSize);
         if (!read)
           badBlock(group, at, run.phys + i, read.error().message);
         else if (crc32c(block.bytes()) != group.map.crc(at))
@@ -160,6 +169,7 @@ class Checker {
   DeferredWrites::Map deferred_;
   Report report_;
   CheckResult result_;
+  std::optional<Error> outage_;
 };
 
 }  // namespace

@@ -36,6 +36,7 @@ ChunkStore::ChunkStore(Env& env, StoreOptions options, StoreFiles files)
       applied_(files_.applied),
       reserveBlocks_(std::min(options_.reserveBytes / kBlockSize,
                               files_.superblock.dataBlocks / kReserveShare)),
+      closing_(env.reactor),
       background_(env.reactor) {}
 
 Task<Result<std::unique_ptr<Store>>> Store::open(Env& env, StoreOptions options) {
@@ -47,11 +48,25 @@ Task<Result<std::unique_ptr<Store>>> Store::open(Env& env, StoreOptions options)
 }
 
 Task<void> ChunkStore::close() {
+  closing_.set();
   co_await background_.join();
   if (!stopped_) {
     if (auto done = co_await checkpoint(); !done) (void)stop(done.error(), "checkpoint");
   }
+  co_await closeFiles();
+}
+
+Task<void> ChunkStore::closeFiles() {
+  if (files_.inBucket) co_await files_.inBucket->uploader().close();
   co_await log_->close();
+}
+
+Result<void> ChunkStore::reachable() const {
+  return files_.inBucket ? files_.inBucket->bucket().health() : Result<void>();
+}
+
+void ChunkStore::accepted() {
+  if (files_.inBucket) files_.inBucket->uploader().allowRemovals();
 }
 
 Task<Result<void>> ChunkStore::recordOsdId(OsdId id) {
@@ -263,6 +278,12 @@ Task<void> ChunkStore::flush() {
   while (!stopped_ && deferred_.bytes() >= kDeferredBytes)
     if (auto done = co_await deferred_.flush(); !done) (void)stop(done.error(), "data");
   flushing_ = false;
+}
+
+// Without this, the last small writes of an idle store would never reach its bucket.
+Task<void> ChunkStore::flushRegularly() {
+  while (!co_await closing_.waitFor(options_.bucket.delay / 2) && !stopped_)
+    if (auto done = co_await deferred_.flush(); !done) (void)stop(done.error(), "data");
 }
 
 void ChunkStore::startCheckpoint() {

@@ -24,6 +24,7 @@
 #include <vector>
 
 #include "common/wal/ring_log.h"
+#include "osd/bucket/bucket_file.h"
 #include "osd/store.h"
 #include "osd/store/allocator.h"
 #include "osd/store/bad_blocks.h"
@@ -46,9 +47,10 @@ struct StoreFiles {
   // directory contains only the path of that device. `record` keeps the file `block` open, in order
   // to hold the lock on that file.
   std::unique_ptr<File> record;
-  std::unique_ptr<File> file;  // superblocks and data; on a raw device, also the log
-  std::unique_ptr<File> log;   // the log, when it is a file of its own
-  std::string path;            // the path of `file`
+  std::unique_ptr<File> file;      // superblocks and data; on a raw device, also the log
+  std::unique_ptr<File> log;       // the log, when it is a file of its own
+  std::string path;                // the path of `file`
+  BucketFile* inBucket = nullptr;  // set if the data is in a bucket; `file` owns it
   Superblock superblock;
   std::unique_ptr<Kv> kv;
   OsdId osdId;
@@ -81,6 +83,8 @@ class ChunkStore final : public Store {
 
   Task<void> close() override;
   Result<void> alive() const override;
+  Result<void> reachable() const override;
+  void accepted() override;
   Uuid uuid() const override { return files_.superblock.store; }
   Uuid cluster() const override { return files_.superblock.cluster; }
   OsdId osdId() const override { return files_.osdId; }
@@ -206,10 +210,13 @@ class ChunkStore final : public Store {
   // ---- Recovery (recovery.cc) ----
   Task<Result<void>> finishRecovery();
   Result<void> scanMaps();
+  Task<Result<void>> startUploader();
 
   // ---- Background ----
+  Task<void> closeFiles();
   void startFlush();
   Task<void> flush();
+  Task<void> flushRegularly();
   void startCheckpoint();
   Task<void> runCheckpoints();
   Task<Result<void>> checkpoint();
@@ -238,6 +245,7 @@ class ChunkStore final : public Store {
   bool recordingBad_ = false;
   bool flushing_ = false;
   bool checkpointing_ = false;
+  Event closing_;
   TaskScope background_;
 };
 

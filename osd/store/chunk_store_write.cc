@@ -89,7 +89,7 @@ std::vector<Piece> planPieces(const ChunkMap& chunk, uint32_t first, uint32_t co
 
 Result<void> ChunkStore::alive() const {
   if (stopped_) return fail(*stopped_);
-  return {};
+  return files_.inBucket ? files_.inBucket->uploader().alive() : Result<void>();
 }
 
 std::unexpected<Error> ChunkStore::stop(const Error& error, const std::string& what) {

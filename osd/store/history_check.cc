@@ -63,6 +63,11 @@ Result<void> HistoryCheck::rest() {
       case keys::kRemovedPrefix:
         removal(key, value);
         break;
+      case keys::kObjectPrefix:
+      case keys::kSpooledPrefix:
+      case keys::kGarbagePrefix:
+        if (!unsealValue(key, value)) problem_("a record about the bucket is damaged");
+        break;
       default:
         problem_("the metadata has an entry of unknown kind");
     }

@@ -4,15 +4,12 @@
 
 namespace cairn::osd {
 
-namespace {
-
-// Values end in a CRC over key and value. LevelDB's own checksums cover only its blocks.
-void seal(std::string_view key, std::string& body) {
+void sealValue(std::string_view key, std::string& body) {
   uint32_t crc = crc32cExtend(crc32c(bytesOf(key)), bytesOf(body));
   body.append(reinterpret_cast<const char*>(&crc), sizeof crc);
 }
 
-std::optional<std::string_view> unseal(std::string_view key, std::string_view value) {
+std::optional<std::string_view> unsealValue(std::string_view key, std::string_view value) {
   if (value.size() < sizeof(uint32_t)) return std::nullopt;
   std::string_view body = value.substr(0, value.size() - sizeof(uint32_t));
   uint32_t stored = Decoder(value.substr(body.size())).get<uint32_t>();
@@ -20,20 +17,18 @@ std::optional<std::string_view> unseal(std::string_view key, std::string_view va
   return body;
 }
 
-}  // namespace
-
 std::string ChunkHeader::encode(std::string_view key) const {
   Encoder e;
   e.put(version.value);
   e.put(blocks);
   e.put(group.pool.value);
   e.put(group.pg.value);
-  seal(key, e.out());
+  sealValue(key, e.out());
   return std::move(e.out());
 }
 
 std::optional<ChunkHeader> ChunkHeader::decode(std::string_view key, std::string_view value) {
-  auto body = unseal(key, value);
+  auto body = unsealValue(key, value);
   if (!body) return std::nullopt;
   Decoder d(*body);
   ChunkHeader h;
@@ -47,12 +42,12 @@ std::optional<ChunkHeader> ChunkHeader::decode(std::string_view key, std::string
 std::string ChangeFlags::encode(std::string_view key) const {
   Encoder e;
   e.put(static_cast<uint8_t>(removed));
-  seal(key, e.out());
+  sealValue(key, e.out());
   return std::move(e.out());
 }
 
 std::optional<ChangeFlags> ChangeFlags::decode(std::string_view key, std::string_view value) {
-  auto body = unseal(key, value);
+  auto body = unsealValue(key, value);
   if (!body) return std::nullopt;
   Decoder d(*body);
   const auto flags = d.get<uint8_t>();
@@ -69,12 +64,12 @@ std::string encodeGroupState(std::string_view key, const GroupState& state) {
     e.put(fill.first);
     e.put(fill.count);
   }
-  seal(key, e.out());
+  sealValue(key, e.out());
   return std::move(e.out());
 }
 
 std::optional<GroupState> decodeGroupState(std::string_view key, std::string_view value) {
-  auto body = unseal(key, value);
+  auto body = unsealValue(key, value);
   if (!body) return std::nullopt;
   Decoder d(*body);
   GroupState state;
@@ -95,12 +90,12 @@ std::optional<GroupState> decodeGroupState(std::string_view key, std::string_vie
 std::string StoreIdentity::encode() const {
   Encoder e;
   for (uint64_t v : {store.hi, store.lo, cluster.hi, cluster.lo}) e.put(v);
-  seal(keys::kIdentity, e.out());
+  sealValue(keys::kIdentity, e.out());
   return std::move(e.out());
 }
 
 std::optional<StoreIdentity> StoreIdentity::decode(std::string_view value) {
-  auto body = unseal(keys::kIdentity, value);
+  auto body = unsealValue(keys::kIdentity, value);
   if (!body) return std::nullopt;
   Decoder d(*body);
   StoreIdentity id;

@@ -22,6 +22,11 @@
 
 namespace cairn::osd {
 
+// Appends a CRC of the key and `body` to `body`. LevelDB's own checksums cover only its blocks.
+void sealValue(std::string_view key, std::string& body);
+// Returns the body of a sealed value; nullopt if the CRC does not match.
+std::optional<std::string_view> unsealValue(std::string_view key, std::string_view value);
+
 // The header of a chunk. Also used as the tombstone of a removed chunk; `blocks` is then 0.
 struct ChunkHeader {
   GroupId group;
@@ -66,6 +71,10 @@ inline constexpr char kChunkPrefix = 'c';
 inline constexpr char kGroupPrefix = 'g';
 inline constexpr char kChangePrefix = 'i';
 inline constexpr char kRemovedPrefix = 'r';
+// These three are used by osd/bucket/segment_records.h.
+inline constexpr char kObjectPrefix = 'o';
+inline constexpr char kSpooledPrefix = 's';
+inline constexpr char kGarbagePrefix = 'x';
 
 // In group() and ChunkKey::group, "group" means an *extent group*, not a placement group. An extent
 // group is a database entry that describes kGroupBlocks blocks of a chunk. A chunk's header and its

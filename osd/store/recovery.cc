@@ -199,7 +199,7 @@ Task<Result<void>> ChunkStore::recover() {
   log_ = std::move(*log);
   applied_ = replayer.applied();
   auto finished = co_await finishRecovery();
-  if (!finished) co_await log_->close();
+  if (!finished) co_await closeFiles();
   co_return finished;
 }
 
@@ -221,10 +221,24 @@ Task<Result<void>> ChunkStore::finishRecovery() {
                        ": one of them was replaced or lost writes; rebuild this store from its "
                        "replicas");
   CO_TRY(scanMaps());
+  if (files_.inBucket) co_return co_await startUploader();
   if (log_->usedBytes() > 0) {
     CO_TRY(co_await checkpoint());
     CO_TRY(co_await log_->checkpoint());
   }
+  co_return {};
+}
+
+// After a killed process, the recovered state may not be durable yet. It must be durable before the
+// uploader discards data because of it.
+Task<Result<void>> ChunkStore::startUploader() {
+  CO_TRY(co_await files_.logFile().sync());
+  CO_TRY(co_await files_.file->sync());
+  Uploader& uploader = files_.inBucket->uploader();
+  guard_.onRelease([&uploader](PhysRun run) { uploader.freed(run); });
+  CO_TRY(uploader.start(allocator_));
+  background_.spawn(flushRegularly());
+  startCheckpoint();  // in the background, because it may wait for the bucket
   co_return {};
 }
 

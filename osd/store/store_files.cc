@@ -98,7 +98,10 @@ Result<void> planned(const StoreOptions& options, uint64_t sizeBytes, StoreFiles
 Task<Result<void>> makeFiles(Env& env, const StoreOptions& options, StoreFiles& files, Undo& undo) {
   CO_TRY(planned(options, options.sizeBytes, files));
   OpenOptions o;
-  o.createBytes = files.superblock.sizeBytes;
+  files.superblock.inBucket = options.bucket.objects != nullptr;
+  o.createBytes = files.superblock.inBucket
+                      ? kHeadBytes + roundUp(options.bucket.spoolBytes, kSegmentBytes)
+                      : files.superblock.sizeBytes;
   o.zeroBytes = files.superblock.dataOffset;
   auto file = co_await env.disk.open(blockPath(options), o);
   if (!file && file.error().code == Errc::kExists)
@@ -152,9 +155,10 @@ void encryptFiles(Env& env, StoreFiles& files, const Secret& secret) {
         std::move(files.log), env.buffers, BlockCipher(secret, "log"), EncryptedFile::Margins{});
 }
 
-// Applies the disk keys to an existing store. If the current key is new, updates the superblock in
-// memory.
-Result<void> unlockFiles(Env& env, const StoreOptions& options, StoreFiles& files, bool writable) {
+// Returns the secret of an existing store; nullopt if it is not encrypted. If the current disk key
+// is new, updates the superblock in memory.
+Result<std::optional<Secret>> unlock(Env& env, const StoreOptions& options, StoreFiles& files,
+                                     bool writable) {
   std::optional<KeyHeader>& key = files.superblock.key;
   if (!key && env.diskKeys != nullptr && writable)
     return fail(Errc::kInvalid,
@@ -164,11 +168,32 @@ Result<void> unlockFiles(Env& env, const StoreOptions& options, StoreFiles& file
   if (!key) return {};
   const auto secret = DiskKeys::unwrap(env.diskKeys, *key, files.path);
   TRY(secret);
-  encryptFiles(env, files, *secret);
-  if (env.diskKeys->isCurrent(*key)) return {};
+  if (env.diskKeys->isCurrent(*key)) return *secret;
   key = env.diskKeys->wrap(*secret);
   files.superblock.old = true;
-  return {};
+  return *secret;
+}
+
+// If the store's data is in a bucket, replaces files.file by a BucketFile.
+Task<Result<void>> attachBucket(Env& env, const StoreOptions& options, StoreFiles& files) {
+  const BucketOptions& bucket = options.bucket;
+  if (files.superblock.inBucket && bucket.objects == nullptr)
+    co_return fail(Errc::kInvalid, options.directory +
+                                       ": the data of this store is in a bucket; "
+                                       "set osd.bucket and osd.bucket_credentials");
+  if (!files.superblock.inBucket && bucket.objects != nullptr)
+    co_return fail(Errc::kInvalid, options.directory +
+                                       ": the data of this store is on a local "
+                                       "disk; unset osd.bucket, or give the bucket a new OSD");
+  if (bucket.objects == nullptr) co_return {};
+  auto file = std::make_unique<BucketFile>(env, std::move(files.file), files.superblock,
+                                           *bucket.objects, *files.kv, bucket.delay);
+  if (auto opened = co_await file->open(); !opened)
+    co_return fail(opened.error().code, options.directory + ": " + opened.error().message);
+  files.path = file->bucket().url();
+  files.inBucket = file.get();
+  files.file = std::move(file);
+  co_return {};
 }
 
 Task<Result<void>> makeStore(Env& env, const StoreOptions& options, Uuid cluster, Undo& undo) {
@@ -204,6 +229,10 @@ Task<Result<void>> makeStore(Env& env, const StoreOptions& options, Uuid cluster
   batch.put(keys::kIdentity, StoreIdentity{layout.store, cluster}.encode());
   CO_TRY((*kv)->write(batch, true));
   CO_TRY(co_await RingLog::format(env, files.logFile(), layout.wal(), layout.store));
+  if (layout.inBucket) {
+    Bucket bucket(env, *options.bucket.objects, layout.store);
+    CO_TRY(co_await bucket.prepare());
+  }
   // The superblocks come last, because they mark the store as complete.
   CO_TRY(co_await writeSuperblocks(env, *files.file, layout));
   if (options.device) {
@@ -229,11 +258,12 @@ Task<Result<void>> makeStore(Env& env, const StoreOptions& options, Uuid cluster
 // Restores the space that a sparse copy has lost, and a removed ballast. It leaves more space free
 // than the ballast has, so it never takes back what an operator freed by removing the ballast.
 // It ends at the first failure, because the later files matter less.
-Result<void> reserveFiles(const StoreOptions& options, const Superblock& layout) {
+Result<void> reserveFiles(const StoreOptions& options, const Superblock& layout,
+                          uint64_t blockFileBytes) {
   const uint64_t spareBytes = ballastBytes(layout) + kMetadataRoom;
   if (layout.ownLogFile()) {
     TRY(options.reserveAgain(logPath(options), layout.walBytes, spareBytes));
-    TRY(options.reserveAgain(blockPath(options), layout.sizeBytes, spareBytes));
+    TRY(options.reserveAgain(blockPath(options), blockFileBytes, spareBytes));
   }
   return options.reserveAgain(ballastPath(options), ballastBytes(layout), spareBytes);
 }
@@ -301,7 +331,8 @@ Task<Result<StoreFiles>> openStoreFiles(Env& env, StoreOptions options, bool wri
     CO_TRY(log);
     out.log = std::move(*log);
   }
-  CO_TRY(unlockFiles(env, options, out, writable));
+  auto secret = unlock(env, options, out, writable);
+  CO_TRY(secret);
 
   auto kv = env.kv.open(env.reactor, metaPath(options), kvOptions(env, writable));
   if (!kv && kv.error().code == Errc::kNotFound)
@@ -338,6 +369,9 @@ Task<Result<StoreFiles>> openStoreFiles(Env& env, StoreOptions options, bool wri
     out.osdId = OsdId(Decoder(*osd).get<uint32_t>());
   else if (osd.error().code != Errc::kNotFound)
     CO_TRY(osd);
+  const uint64_t localBytes = out.superblock.inBucket ? out.file->size() : out.superblock.sizeBytes;
+  CO_TRY(co_await attachBucket(env, options, out));
+  if (*secret) encryptFiles(env, out, **secret);  // so a bucket gets only ciphertext
   // Rewrite the damaged copy. If that fails, the good copy is still enough.
   if (writable && out.damagedSuperblock) {
     auto mended =
@@ -349,7 +383,8 @@ Task<Result<StoreFiles>> openStoreFiles(Env& env, StoreOptions options, bool wri
     CO_TRY(co_await writeSuperblocks(env, *out.file, out.superblock));
   if (writable && options.reserveAgain) {
     Result<void> reserved;
-    co_await offloaded(env.reactor, [&] { reserved = reserveFiles(options, out.superblock); });
+    co_await offloaded(env.reactor,
+                       [&] { reserved = reserveFiles(options, out.superblock, localBytes); });
     if (!reserved)
       env.log.warning("the store's space is not fully reserved: free some space, then restart",
                       {{"reason", reserved.error().message}});

@@ -18,7 +18,8 @@ constexpr uint32_t kOldVersion = 2;
 constexpr uint32_t kDeviceVersion = 1;
 constexpr uint64_t kEncrypted = 1;
 constexpr uint64_t kHasBlobs = 2;
-constexpr uint64_t kKnownIncompat = kEncrypted | kHasBlobs;  // bits this program understands
+constexpr uint64_t kInBucket = 4;
+constexpr uint64_t kKnownIncompat = kEncrypted | kHasBlobs | kInBucket;
 constexpr size_t kMaxDevicePath = 1024;
 
 struct Layout {
@@ -110,6 +111,7 @@ void encodeSuperblock(const Superblock& s, MutBytes block) {
   l.dataOffset = s.dataOffset;
   l.dataBlocks = s.dataBlocks;
   if (s.hasBlobs) l.incompat |= kHasBlobs;
+  if (s.inBucket) l.incompat |= kInBucket;
   if (s.key) {
     l.incompat |= kEncrypted;
     s.key->encode().copy(l.key, sizeof l.key);
@@ -143,6 +145,7 @@ Result<Superblock> decodeSuperblock(Bytes block, const std::string& where) {
   bool sane = l.blockBytes == kBlockSize && partsFollow(s);
   if (!sane) return fail(Errc::kCorrupt, where + " describes an impossible layout");
   s.hasBlobs = (l.incompat & kHasBlobs) != 0;
+  s.inBucket = (l.incompat & kInBucket) != 0;
   if ((l.incompat & kEncrypted) == 0) return s;
   const auto key = KeyHeader::decode({l.key, sizeof l.key});
   if (!key) return fail(Errc::kCorrupt, where + " has no valid key header");
@@ -192,7 +195,7 @@ Task<Result<Superblock>> readSuperblock(Env& env, File& file, const std::string&
     }
   }
   if (!good) co_return fail(std::move(bad->error));
-  if (good->sizeBytes > file.size())
+  if (good->sizeBytes > file.size() && !good->inBucket)
     co_return fail(Errc::kCorrupt, path + " has " + std::to_string(file.size()) +
                                        " bytes, but the store in it was made with " +
                                        std::to_string(good->sizeBytes) +

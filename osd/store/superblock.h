@@ -28,6 +28,7 @@ struct Superblock {
   bool old = false;
   std::optional<KeyHeader> key = {};  // set if the store is encrypted
   bool hasBlobs = false;              // true if the store may hold compressed data
+  bool inBucket = false;  // true if the data blocks are in a bucket (osd/bucket/README.md)
 
   [[nodiscard]] bool ownLogFile() const { return walOffset == 0; }
   [[nodiscard]] RingLog::Region wal() const { return {walOffset, walBytes}; }

@@ -360,6 +360,8 @@ Task<Result<uint64_t>> ShardRebuilder::scrub(GroupRef group, ChunkId chunk, Thro
     if (chunks_.buried(chunk)) co_return written;
     auto read = co_await reader_.rows(group, chunk, reader_.held(group), rows);
     if (!read && read.error().code != Errc::kCorrupt) co_return fail(read.error());
+    if (read && (reader_.held(group) & ~(read->read | read->damaged)) != 0)
+      co_return fail(Errc::kUnavailable, "not all shards can be read now");
     auto wrong = read && read->damaged == 0 ? co_await firstWrong(group, chunk, rows)
                                             : Result<std::optional<uint32_t>>(rows.from);
     CO_TRY(wrong);
@@ -397,11 +399,13 @@ Task<Result<std::vector<BlockRange>>> ShardRebuilder::lost(GroupRef group, Chunk
       auto all = co_await reader_.rows(group, chunk, l.dataShards(), {row, row + 1});
       if (all) continue;
       if (all.error().code != Errc::kCorrupt) co_return fail(all.error());
-      for (uint8_t shard = 0; shard < l.data; ++shard)
-        if (const uint32_t block = l.blockAt(shard, row);
-            block < kBlocksPerChunk &&
-            !co_await reader_.direct(group, chunk, shard, {row, row + 1}))
-          blocks.insert(block);
+      for (uint8_t shard = 0; shard < l.data; ++shard) {
+        const uint32_t block = l.blockAt(shard, row);
+        if (block >= kBlocksPerChunk) continue;
+        auto one = co_await reader_.direct(group, chunk, shard, {row, row + 1});
+        if (!one && one.error().code == Errc::kBusyTryLater) co_return fail(one.error());
+        if (!one) blocks.insert(block);
+      }
     }
   }
   std::vector<BlockRange> ranges;

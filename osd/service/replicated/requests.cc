@@ -99,6 +99,9 @@ Task<Result<OutMessage>> ReplicatedPool::read(Context ctx, ChunkId chunk, uint32
     served = gate_.recheck(ctx, Need::kPrimary, chunk);
     CO_TRY(served);
     data = co_await healer_.read(served->group, chunk, range);
+  } else if (!data && data.error().retryable()) {
+    if (auto copy = co_await healer_.readElsewhere(served->group, chunk, range))
+      data = std::move(*copy);
   }
   CO_TRY(data);
   // Zeros would hide a lost chunk. A written chunk exists on every member until it is removed, even

@@ -12,6 +12,7 @@
 #include "common/crc/crc32c.h"
 #include "common/sim/sim_world.h"
 #include "osd/store.h"
+#include "test/unit/osd/bucket/fake_objects.h"
 
 namespace cairn::osd::test {
 
@@ -92,7 +93,10 @@ class StoreHost {
   void restart() {
     node = &world.addNode(kHost, {.diskKeys = diskKeys});
     env_ = std::make_unique<Env>(node->env());
+    bucket.serve(*node);
   }
+  // Call before create(). The spool has two slots.
+  void useBucket(Duration delay) { options.bucket = {&bucket, 8 * kMiB, delay}; }
   Errc create() {
     Env& env = *env_;
     auto made = world.await(*node, Store::create(env, options, kStoreCluster));
@@ -109,6 +113,7 @@ class StoreHost {
       return opened->error().code;
     }
     store = std::move(**opened);
+    if (accepted) store->accepted();
     return Errc::kOk;
   }
   void mustOpen() {
@@ -204,6 +209,8 @@ class StoreHost {
 
   sim::SimWorld world;
   StoreOptions options;
+  FakeObjects bucket;
+  bool accepted = true;  // if true, open() acts as if an MDS had accepted the store
   Packing packing;       // for write()
   std::string diskKeys;  // of the next process; see NodeOptions
   sim::SimNode* node = nullptr;

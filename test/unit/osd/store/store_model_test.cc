@@ -82,9 +82,12 @@ class StoreModel {
     for (uint32_t g = 0; g < kGroups; ++g) CHECK(drop(host_, idOf(g)) == Errc::kOk);
     CHECK(host_.store->space().usedBytes == 0);
     CHECK(host_.store->compressed().empty());
+    host_.world.run(1s);
+    CHECK(host_.bucket.blocks() == 0);
     host_.stop();
   }
 
+  StoreHost& host() { return host_; }
   // Delays each disk operation by up to `most`.
   void jitterDisk(Duration most) { host_.world.machine(kHost).disk.options.jitter = most; }
 
@@ -571,5 +574,17 @@ TEST_CASE("store: the same when writes take long and end in any order") {
     StoreModel model(seed, options);
     model.jitterDisk(4ms);
     model.run(6, 300);
+  }
+}
+
+TEST_CASE("store: the same with the data in a bucket, and no object leaks") {
+  for (uint64_t seed = 300; seed <= 303; ++seed) {
+    CAPTURE(seed);
+    StoreModel model(seed, smallStore());
+    model.host().useBucket(seed % 3 == 0 ? 20ms : 2ms);
+    model.jitterDisk(seed % 4 < 2 ? 0ms : 2ms);
+    model.run(10, 120);
+    CHECK(model.host().bucket.puts > 50);
+    CHECK(model.host().bucket.gets > 50);
   }
 }

@@ -1,0 +1,147 @@
+#include "osd/bucket/bucket.h"
+
+#include <cinttypes>
+#include <cstdio>
+
+#include "common/logging/log.h"
+#include "common/reactor/reactor.h"
+#include "osd/store/layout.h"
+
+namespace cairn::osd {
+
+namespace {
+
+constexpr Duration kBucketPatience = 2s;
+constexpr const char* kMarkerName = "README";
+constexpr std::string_view kMarkerText =
+    "These objects hold the data of a Cairn OSD. Do not change, archive or remove them.\n";
+
+}  // namespace
+
+Bucket::Requests::Requests(MetricsRegistry& metrics, const char* name)
+    : method(name),
+      sent(metrics.counter("osd_bucket_requests", "Requests to the bucket",
+                           metricLabel("method", name))),
+      failed(metrics.counter("osd_bucket_errors", "Requests that the bucket did not serve",
+                             metricLabel("method", name))) {}
+
+Bucket::Bucket(Env& env, ObjectStore& objects, Uuid store)
+    : env_(env),
+      objects_(objects),
+      prefix_(store.text() + "/"),
+      gets_(env.metrics, "GET"),
+      puts_(env.metrics, "PUT"),
+      deletes_(env.metrics, "DELETE"),
+      downloadedBytes_(
+          env.metrics.counter("osd_bucket_downloaded_bytes", "Bytes read from the bucket")),
+      uploadedBytes_(
+          env.metrics.counter("osd_bucket_uploaded_bytes", "Bytes written to the bucket")) {}
+
+std::string Bucket::nameOf(ObjectId id) const {
+  char name[40];
+  std::snprintf(name, sizeof name, "%010" PRIx64 "-%016" PRIx64, id.segment, id.tag);
+  return prefix_ + name;
+}
+
+template <class T>
+Result<T> Bucket::noted(Requests& requests, Result<T> result) {
+  ++requests.sent;
+  if (result && std::exchange(requests.failure, std::nullopt))
+    env_.log.info("the bucket serves requests again", {{"method", requests.method}});
+  if (result || result.error().code != Errc::kUnavailable) return result;
+  ++requests.failed;
+  result.error().message.insert(0, requests.method + (" " + url()) + ": ");
+  requests.lastFailure = env_.reactor.now();
+  if (!std::exchange(requests.failure, result.error())) {
+    requests.firstFailure = requests.lastFailure;
+    env_.log.warning("a request to the bucket failed", {{"reason", result.error().message}});
+  }
+  return result;
+}
+
+Result<void> Bucket::health() const {
+  for (const Requests* requests : {&gets_, &puts_})
+    if (requests->failure && requests->lastFailure - requests->firstFailure >= kBucketPatience)
+      return fail(Errc::kUnavailable, "its bucket fails: " + requests->failure->message +
+                                          "; check the network, the service and the credentials");
+  return {};
+}
+
+Task<Result<void>> Bucket::prepare() {
+  const auto refused = [&](const std::string& action, const Error& why) {
+    return fail(why.code == Errc::kCanceled ? why.code : Errc::kInvalid,
+                "cannot " + action + " in " + objects_.url() + ": " + why.message +
+                    "; check the URL, the credentials and their rights (cairn-cloud(7))");
+  };
+  const std::string name = prefix_ + kMarkerName;
+  const Buffer text = env_.buffers.copyOf(bytesOf(kMarkerText)), byte = env_.buffers.get(1);
+  if (auto put = co_await objects_.put(name, text); !put)
+    co_return refused("store an object", put.error());
+  auto got = co_await objects_.get(name, 1, byte);
+  if (auto removed = co_await objects_.remove(name); !removed)
+    co_return refused("remove an object", removed.error());
+  if (!got) co_return refused("read an object", got.error());
+  // Without the right to list the bucket, AWS reports a missing object as forbidden.
+  got = co_await objects_.get(name, 1, byte);
+  if (!got && got.error().code != Errc::kNotFound)
+    co_return refused("recognize a missing object", got.error());
+  if (auto put = co_await objects_.put(name, text); !put)
+    co_return refused("store an object", put.error());
+  co_return {};
+}
+
+Task<Result<void>> Bucket::findMarker() {
+  auto got = co_await objects_.get(prefix_ + kMarkerName, 0, env_.buffers.get(1));
+  markerFound_ = got.has_value();
+  const bool missing = !got && got.error().code == Errc::kNotFound;
+  if (missing) got.error().message = std::string("the object ") + kMarkerName + " is missing";
+  if (!got && got.error().code != Errc::kCanceled) got.error().code = Errc::kUnavailable;
+  got = noted(gets_, std::move(got));
+  if (missing) got.error().code = Errc::kNotFound;
+  CO_TRY(got);
+  co_return {};
+}
+
+Task<Result<void>> Bucket::requireMarker() {
+  auto found = co_await findMarker();
+  if (!found && found.error().code == Errc::kNotFound) found.error().code = Errc::kUnavailable;
+  co_return found;
+}
+
+Task<Result<size_t>> Bucket::get(ObjectId id, uint64_t offset, Buffer into) {
+  if (!markerFound_) CO_TRY(co_await requireMarker());
+  auto got = noted(gets_, co_await objects_.get(nameOf(id), offset, into));
+  if (!got && got.error().code == Errc::kNotFound) {
+    // Ask again: the service may have recovered from a fault just before it found the marker.
+    CO_TRY(co_await requireMarker());
+    got = noted(gets_, co_await objects_.get(nameOf(id), offset, into));
+  }
+  if (got) downloadedBytes_ += *got;
+  if (!got) unread_ = id;
+  if (!got && !got.error().retryable())
+    got.error().message.insert(0, objects_.url() + "/" + nameOf(id) + ": ");
+  co_return got;
+}
+
+// The marker alone would not do: a service can refuse single objects, for example archived ones.
+Task<void> Bucket::probe() {
+  if (!gets_.failure) co_return;
+  if (markerFound_)
+    (void)co_await get(unread_, 0, env_.buffers.get(1));
+  else
+    (void)co_await findMarker();
+}
+
+Task<Result<void>> Bucket::put(ObjectId id, Buffer data) {
+  if (!markerFound_) CO_TRY(co_await requireMarker());
+  CO_TRY(noted(puts_, co_await objects_.put(nameOf(id), data)));
+  uploadedBytes_ += data.size();
+  co_return {};
+}
+
+Task<Result<void>> Bucket::remove(ObjectId id) {
+  if (!markerFound_) CO_TRY(co_await requireMarker());
+  co_return noted(deletes_, co_await objects_.remove(nameOf(id)));
+}
+
+}  // namespace cairn::osd

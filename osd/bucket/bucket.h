@@ -1,0 +1,62 @@
+// The objects of one store. Names them, counts the requests, and judges the service's health.
+// One reactor thread.
+//
+// The store has a *marker* object, which never changes. If the marker is missing, the URL is wrong
+// or the service has a fault. All requests then fail with kUnavailable, so no data counts as lost.
+#pragma once
+
+#include <optional>
+
+#include "common/base/env.h"
+#include "common/base/uuid.h"
+#include "common/metrics/metrics.h"
+#include "osd/bucket/object_store.h"
+#include "osd/bucket/segment.h"
+
+namespace cairn::osd {
+
+class Bucket {
+ public:
+  // `env` and `objects` must outlive the Bucket.
+  Bucket(Env& env, ObjectStore& objects, Uuid store);
+
+  // Checks that the service allows every kind of request, and stores the marker.
+  Task<Result<void>> prepare();
+  // Reads the marker. Errors: kNotFound, and those of every ObjectStore request.
+  Task<Result<void>> findMarker();
+
+  // These three have the contracts of ObjectStore.
+  Task<Result<size_t>> get(ObjectId id, uint64_t offset, Buffer into);
+  Task<Result<void>> put(ObjectId id, Buffer data);
+  Task<Result<void>> remove(ObjectId id);
+
+  // kUnavailable if downloads or uploads have kept failing for a few seconds.
+  [[nodiscard]] Result<void> health() const;
+  // If the last download has failed, requests a byte of the same object again.
+  Task<void> probe();
+  [[nodiscard]] std::string url() const { return objects_.url() + "/" + prefix_; }
+
+ private:
+  // The requests of one HTTP method.
+  struct Requests {
+    Requests(MetricsRegistry& metrics, const char* name);
+    const char* method;
+    uint64_t &sent, &failed;
+    std::optional<Error> failure;  // set if the last request has failed
+    TimePoint firstFailure, lastFailure;
+  };
+  template <class T>
+  Result<T> noted(Requests& requests, Result<T> result);
+  Task<Result<void>> requireMarker();
+  [[nodiscard]] std::string nameOf(ObjectId id) const;
+
+  Env& env_;
+  ObjectStore& objects_;
+  const std::string prefix_;
+  bool markerFound_ = false;
+  ObjectId unread_;  // the object of the last failed download
+  Requests gets_, puts_, deletes_;
+  uint64_t &downloadedBytes_, &uploadedBytes_;
+};
+
+}  // namespace cairn::osd

@@ -1,0 +1,11 @@
+osd_sources += files(
+  'bucket.cc',
+  'bucket_file.cc',
+  'recent_downloads.cc',
+  's3_settings.cc',
+  'segment_records.cc',
+  'spool.cc',
+  'uploader.cc',
+)
+# Only the daemon talks to a real service, so simulations need not load libcurl.
+osd_s3_sources = files('s3_request.cc', 's3_store.cc')

@@ -1,0 +1,259 @@
+#include "osd/bucket/uploader.h"
+
+#include <algorithm>
+
+#include "common/logging/log.h"
+
+namespace cairn::osd {
+
+namespace {
+
+constexpr size_t kUploadsAtOnce = 8;
+constexpr size_t kRemovalsAtOnce = 4;
+constexpr size_t kChecksAtOnce = 1024;  // bounds the time that the reactor spends in one round
+constexpr Duration kBucketPause = 1s;
+
+constexpr const char* kStoredGauge = "osd_bucket_stored_bytes";
+constexpr const char* kSpooledGauge = "osd_bucket_spooled_bytes";
+
+}  // namespace
+
+Uploader::Uploader(Env& env, Bucket& bucket, SegmentRecords& records, Spool& spool, Duration delay)
+    : env_(env),
+      bucket_(bucket),
+      records_(records),
+      spool_(spool),
+      delay_(delay),
+      garbage_(env.reactor),
+      wake_(env.reactor),
+      stopped_(env.reactor),
+      tasks_(env.reactor) {}
+
+Result<void> Uploader::start(const Allocator& allocator) {
+  allocator_ = &allocator;
+  env_.log.info("the data is in a bucket", {{"prefix", bucket_.url()}});
+  TRY(records_.forEachObject([&](SegmentId segment, const SegmentObject& object) {
+    storedBytes_ += object.bytes();
+    if (isWasteful(segment, object)) checkLater(segment);
+  }));
+  auto garbage = records_.garbage();
+  TRY(garbage);
+  for (const ObjectId id : *garbage) garbage_.push(id);
+  env_.metrics.gauge(kStoredGauge, "Size of the objects in use",
+                     [this] { return static_cast<double>(storedBytes_); });
+  env_.metrics.gauge(kSpooledGauge, "Data that waits for its upload", [this] {
+    uint64_t blocks = 0;
+    for (const auto& [segment, entry] : spool_.entries()) blocks += entry.blocks.count();
+    return static_cast<double>(blocks * kBlockSize);
+  });
+  tasks_.spawn(schedule());
+  tasks_.spawn(probe());
+  return {};
+}
+
+void Uploader::allowRemovals() {
+  if (std::exchange(removing_, true)) return;
+  for (size_t i = 0; i < kRemovalsAtOnce; ++i) tasks_.spawn(removeGarbage());
+}
+
+Task<void> Uploader::close() {
+  stop(Error(Errc::kCanceled, "the store is closed"));
+  co_await tasks_.join();
+  env_.metrics.removeGauge(kStoredGauge);
+  env_.metrics.removeGauge(kSpooledGauge);
+}
+
+void Uploader::stop(const Error& why) {
+  if (stopped_.isSet()) return;
+  if (why.code != Errc::kCanceled)
+    alive_ = fail(Errc::kIo, "uploads have stopped: " + why.message +
+                                 "; check the local disk, then start the daemon again");
+  spool_.endWaits(alive_ ? why : alive_.error());
+  garbage_.close();
+  stopped_.set();
+  wake_.set();
+}
+
+Task<void> Uploader::handle(Error error) {
+  if (!error.retryable()) stop(error);
+  co_await stopped_.waitFor(kBucketPause);
+}
+
+// ---- Choosing segments ----
+
+void Uploader::written(SegmentId segment) {
+  if (spool_.nearlyFull() || spool_.entry(segment).unsent.all()) wake_.set();
+}
+
+void Uploader::freed(PhysRun run) {
+  const SegmentId last = (run.start + run.count - 1) / kSegmentBlocks;
+  for (SegmentId segment = run.start / kSegmentBlocks; segment <= last; ++segment)
+    checkLater(segment);
+}
+
+void Uploader::checkLater(SegmentId segment) {
+  if (thinned_.insert(segment).second) checks_.emplace_back(env_.reactor.now() + delay_, segment);
+}
+
+BlockMask Uploader::usedBlocks(SegmentId segment) const {
+  BlockMask free;
+  for (const PhysRun& run : allocator_->freeRunsIn({segment * kSegmentBlocks, kSegmentBlocks}))
+    free |= blockMaskOf(run.start % kSegmentBlocks, run.count);
+  return ~free;
+}
+
+bool Uploader::isWasteful(SegmentId segment, const SegmentObject& object) const {
+  return 2 * (object.blocks & usedBlocks(segment)).count() < object.blocks.count();
+}
+
+Task<void> Uploader::schedule() {
+  while (!stopped_.isSet()) {
+    wake_.reset();
+    startUploads();
+    startShrinking();
+    co_await wake_.waitFor(std::min(delay_, kBucketPause));
+  }
+}
+
+void Uploader::startUploads() {
+  if (busy_.size() >= kUploadsAtOnce) return;
+  std::vector<std::pair<TimePoint, SegmentId>> due;
+  const TimePoint now = env_.reactor.now();
+  for (const auto& [segment, entry] : spool_.entries()) {
+    if (busy_.contains(segment) || entry.writers != 0) continue;
+    if (entry.unsent.all() || spool_.nearlyFull() || now - entry.touchedAt >= delay_)
+      due.emplace_back(entry.touchedAt, segment);
+  }
+  const auto count = std::min(due.size(), kUploadsAtOnce - busy_.size());
+  std::ranges::partial_sort(due, due.begin() + static_cast<ptrdiff_t>(count));
+  for (size_t i = 0; i < count; ++i) launch(due[i].second);
+}
+
+void Uploader::startShrinking() {
+  for (size_t i = 0; i < kChecksAtOnce && !checks_.empty() && busy_.size() < kUploadsAtOnce; ++i) {
+    const auto [dueAt, segment] = checks_.front();
+    if (dueAt > env_.reactor.now()) return;
+    checks_.pop_front();
+    thinned_.erase(segment);
+    auto object = records_.object(segment);
+    if (!object) return stop(object.error());
+    if (busy_.contains(segment))
+      checkLater(segment);
+    else if (isWasteful(segment, *object))
+      launch(segment);
+  }
+}
+
+void Uploader::launch(SegmentId segment) {
+  busy_.insert(segment);
+  tasks_.spawn(work(segment));
+}
+
+Task<void> Uploader::work(SegmentId segment) {
+  if (auto done = co_await replaceObject(segment); !done) {
+    checkLater(segment);
+    co_await handle(done.error());
+  }
+  busy_.erase(segment);
+  wake_.set();
+}
+
+// ---- Replacing an object ----
+
+Task<Result<void>> Uploader::replaceObject(SegmentId segment) {
+  auto old = records_.object(segment);
+  CO_TRY(old);
+  auto image = co_await gather(segment, *old);
+  CO_TRY(image);
+  SegmentObject& fresh = image->object;
+  if (fresh.blocks.any()) {
+    fresh.tag = env_.random.next() | 1;
+    // The object counts as garbage until it is in use, so that a crash cannot leak it.
+    CO_TRY(records_.addGarbage({segment, fresh.tag}));
+    CO_TRY(co_await records_.sync());
+    CO_TRY(co_await upload({segment, fresh.tag}, image->data));
+  }
+  CO_TRY(records_.replaceObject(segment, *old, fresh));
+  storedBytes_ += fresh.bytes() - old->bytes();
+  spool_.finishUpload(segment);
+  CO_TRY(co_await spool_.sync());
+  if (old->tag != 0) garbage_.push({segment, old->tag});
+  co_return {};
+}
+
+// Every attempt has the same name and contents, so an attempt that takes effect late is harmless.
+Task<Result<void>> Uploader::upload(ObjectId id, Buffer data) {
+  while (true) {
+    auto put = co_await bucket_.put(id, data);
+    if (put) co_return put;
+    co_await handle(put.error());
+    if (stopped_.isSet()) co_return put;
+  }
+}
+
+Task<Result<Uploader::Image>> Uploader::gather(SegmentId segment, SegmentObject old) {
+  const Spool::Entry entry = spool_.beginUpload(segment);
+  const BlockMask used = usedBlocks(segment);
+  BlockMask kept = used & old.blocks & ~entry.blocks;
+  Buffer oldData;
+  if (kept.any()) {
+    oldData = env_.buffers.get(old.bytes());
+    auto got = co_await bucket_.get({segment, old.tag}, 0, oldData);
+    if (!got && got.error().code != Errc::kNotFound) co_return fail(got.error());
+    if (got.value_or(0) < old.bytes()) {
+      // An administrator may restore the object. Give it up only to get new data out of the spool.
+      if (!entry.slot) co_return fail(Errc::kUnavailable, "the object is incomplete");
+      env_.log.error("an object in the bucket is missing or truncated, and is replaced",
+                     {{"bucket", bucket_.url()}, {"segment", segment}});
+      for (uint32_t block = 0; block < kSegmentBlocks; ++block)
+        if (old.offsetOf(block) + kBlockSize > got.value_or(0)) kept.reset(block);
+    }
+  }
+  const Buffer data = env_.buffers.get(kSegmentBytes);
+  auto spooled = co_await readSpooled(entry.slot, used & entry.blocks, data);
+  CO_TRY(spooled);
+  const SegmentObject fresh{.blocks = kept | *spooled};
+  // Close the gaps. A block only moves down, so it overwrites no block that is still needed.
+  uint8_t* to = data.data();
+  for (uint32_t block = 0; block < kSegmentBlocks; ++block) {
+    if (!fresh.blocks[block]) continue;
+    const uint8_t* from =
+        kept[block] ? oldData.data() + old.offsetOf(block) : data.data() + block * kBlockSize;
+    if (from != to) std::memcpy(to, from, kBlockSize);
+    to += kBlockSize;
+  }
+  co_return Image{fresh, data.slice(0, fresh.bytes())};
+}
+
+Task<Result<BlockMask>> Uploader::readSpooled(Spool::Slot slot, BlockMask wanted, Buffer into) {
+  if (wanted.none() || co_await spool_.read(slot, 0, into)) co_return wanted;
+  for (uint32_t block = 0; block < kSegmentBlocks; ++block) {
+    if (!wanted[block]) continue;
+    auto read = co_await spool_.read(slot, block, into.slice(block * kBlockSize, kBlockSize));
+    if (read) continue;
+    if (read.error().code != Errc::kIo) co_return fail(read.error());
+    env_.log.error("a block in the spool is unreadable", {{"reason", read.error().message}});
+    wanted.reset(block);
+  }
+  co_return wanted;
+}
+
+// ---- Other requests ----
+
+Task<void> Uploader::removeGarbage() {
+  while (const auto id = co_await garbage_.pop()) {
+    if (stopped_.isSet()) break;
+    auto removed = co_await bucket_.remove(*id);
+    if (removed) removed = records_.forgetGarbage(*id);
+    if (removed) continue;
+    co_await handle(removed.error());
+    garbage_.push(*id);
+  }
+}
+
+// An OSD whose bucket fails may get no more reads, so no other request would notice the recovery.
+Task<void> Uploader::probe() {
+  while (!co_await stopped_.waitFor(kBucketPause)) co_await bucket_.probe();
+}
+
+}  // namespace cairn::osd

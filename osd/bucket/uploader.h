@@ -1,0 +1,78 @@
+// The background work of a store in a bucket. Uploads spooled blocks, shrinks the objects that hold
+// many freed blocks, and removes garbage objects. README.md has the rules. One reactor thread.
+#pragma once
+
+#include <deque>
+
+#include "osd/bucket/bucket.h"
+#include "osd/bucket/spool.h"
+#include "osd/store/allocator.h"
+
+namespace cairn::osd {
+
+class Uploader {
+ public:
+  // All references must outlive the Uploader. `delay` is the setting osd.bucket_delay.
+  Uploader(Env& env, Bucket& bucket, SegmentRecords& records, Spool& spool, Duration delay);
+
+  // Begins the work. The data of the allocator's free blocks is not kept. So a block may enter the
+  // allocator only when its release is durable. After a success, call close().
+  Result<void> start(const Allocator& allocator);
+  // No object is removed before this call.
+  void allowRemovals();
+  // Waits for the requests in flight. Spooled blocks stay in the spool.
+  Task<void> close();
+
+  // Call after each write to the spool.
+  void written(SegmentId segment);
+  // Call when `run` has entered the allocator.
+  void freed(PhysRun run);
+  // Fails if an error of the local disk has ended the work.
+  [[nodiscard]] const Result<void>& alive() const { return alive_; }
+
+ private:
+  struct Image {
+    SegmentObject object;
+    Buffer data;
+  };
+  Task<void> schedule();
+  void startUploads();
+  void startShrinking();
+  void checkLater(SegmentId segment);
+  void launch(SegmentId segment);
+  Task<void> work(SegmentId segment);
+  Task<Result<void>> replaceObject(SegmentId segment);
+  Task<Result<void>> upload(ObjectId id, Buffer data);
+  // Collects the blocks of the segment's next object. Leaves out the blocks that are lost.
+  Task<Result<Image>> gather(SegmentId segment, SegmentObject old);
+  // Returns the blocks of `wanted` that the local disk could read.
+  Task<Result<BlockMask>> readSpooled(Spool::Slot slot, BlockMask wanted, Buffer into);
+  Task<void> removeGarbage();
+  Task<void> probe();
+
+  [[nodiscard]] BlockMask usedBlocks(SegmentId segment) const;
+  [[nodiscard]] bool isWasteful(SegmentId segment, const SegmentObject& object) const;
+  // After a fault of the service, pauses. After any other error, ends all work.
+  Task<void> handle(Error error);
+  void stop(const Error& why);
+
+  Env& env_;
+  Bucket& bucket_;
+  SegmentRecords& records_;
+  Spool& spool_;
+  const Duration delay_;
+  const Allocator* allocator_ = nullptr;
+
+  std::set<SegmentId> busy_;  // segments whose object is being replaced
+  // Segments with freed blocks, and when to check them. `thinned_` has the same segments.
+  std::deque<std::pair<TimePoint, SegmentId>> checks_;
+  std::set<SegmentId> thinned_;
+  Queue<ObjectId> garbage_;  // the records of these objects are durable
+  bool removing_ = false;
+  uint64_t storedBytes_ = 0;
+  Result<void> alive_;
+  Event wake_, stopped_;
+  TaskScope tasks_;
+};
+
+}  // namespace cairn::osd

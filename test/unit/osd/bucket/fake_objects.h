@@ -1,0 +1,76 @@
+// An object service in memory, for a simulated process. It outlives that process. Requests take a
+// random time, so they finish in any order.
+#pragma once
+
+#include <doctest/doctest.h>
+
+#include <cstring>
+#include <map>
+
+#include "common/sim/sim_world.h"
+#include "osd/bucket/object_store.h"
+
+namespace cairn::osd::test {
+
+class FakeObjects final : public ObjectStore {
+ public:
+  // Call for each new process.
+  void serve(sim::SimNode& node) {
+    node_ = &node;
+    canceled_ = false;
+  }
+
+  Task<Result<size_t>> get(std::string name, uint64_t offset, Buffer into) override {
+    ++gets;
+    co_await sleepFor(node_->reactor(), std::exchange(nextGetDelay, {}));
+    CO_TRY(co_await travel());
+    if (name == refused) co_return fail(Errc::kUnavailable, "the object is archived");
+    const auto it = objects.find(name);
+    if (it == objects.end()) co_return fail(Errc::kNotFound, "no such object");
+    co_return it->second.copy(reinterpret_cast<char*>(into.data()), into.size(),
+                              std::min(offset, it->second.size()));
+  }
+  Task<Result<void>> put(std::string name, Buffer data) override {
+    ++puts;
+    CO_TRY(co_await travel());
+    const std::string_view bytes(reinterpret_cast<char*>(data.data()), data.size());
+    const bool unchanged = objects.try_emplace(name, bytes).first->second == bytes;
+    CHECK(unchanged);
+    co_return co_await travel();
+  }
+  Task<Result<void>> remove(std::string name) override {
+    CO_TRY(co_await travel());
+    objects.erase(name);
+    co_return co_await travel();
+  }
+  void cancel() override { canceled_ = true; }
+  [[nodiscard]] std::string url() const override { return "fake"; }
+
+  // The total size of the objects. The marker is smaller than a block, so it does not count.
+  [[nodiscard]] uint64_t blocks() const {
+    uint64_t sum = 0;
+    for (const auto& [name, bytes] : objects) sum += bytes.size() / kBlockSize;
+    return sum;
+  }
+
+  std::map<std::string, std::string> objects;
+  bool down = false;
+  std::string refused;  // the name of an object that cannot be read
+  Duration nextGetDelay{};
+  uint64_t gets = 0, puts = 0;
+
+ private:
+  // The way of a request or of its answer.
+  Task<Result<void>> travel() {
+    co_await sleepFor(node_->reactor(), Duration(random_.below(2'000'000)));
+    if (canceled_ || !node_->alive()) co_return fail(Errc::kCanceled);
+    if (down) co_return fail(Errc::kUnavailable, "the service is down");
+    co_return {};
+  }
+
+  sim::SimNode* node_ = nullptr;
+  bool canceled_ = false;
+  SeededRandom random_{1};
+};
+
+}  // namespace cairn::osd::test
