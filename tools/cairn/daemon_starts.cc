@@ -54,6 +54,15 @@ Result<void> startMds(const Embedded& e, const std::string& name, const Endpoint
                        serverStartSec(e));
 }
 
+Words storageArguments(const Embedded& e, const EmbeddedOsd& o) {
+  if (o.bucket.url.empty())
+    return {"--set", "osd.class=" + o.deviceClass, "--set",
+            "osd.size=" + std::to_string(e.osdBytes)};
+  return {"--set", "osd.bucket=" + o.bucket.url,
+          "--set", "osd.bucket_credentials=" + o.bucket.credentials,
+          "--set", "osd.size=" + std::to_string(o.bucket.bytes)};
+}
+
 }  // namespace
 
 // Servers with metadata start first. Without the record, an empty one would make a new cluster.
@@ -93,10 +102,9 @@ Result<void> startOsd(const Embedded& e, const EmbeddedOsd& o) {
   return process.start(
       Words{*binary, "--set", "osd.data=" + e.path(name), "--set", "osd.listen=" + at.text(),
             "--set", "osd.mds=" + endpointsText(e.mdsEndpoints()), "--set", "osd.replace=spared",
-            "--set", "osd.class=" + o.deviceClass, "--set",
-            "osd.size=" + std::to_string(e.osdBytes), "--set", "osd.metrics_listen=" + *metrics,
-            "--set", "osd.advertise=", "--set", "osd.device="} +
-          commonArguments(e, "osd"),
+            "--set", "osd.metrics_listen=" + *metrics, "--set", "osd.advertise=", "--set",
+            "osd.device="} +
+          storageArguments(e, o) + commonArguments(e, "osd"),
       serverStartSec(e));
 }
 

@@ -27,6 +27,7 @@ namespace {
 constexpr int kFormat = 1;
 constexpr int kGroupFormat = 2;  // has `mds_ports`
 constexpr int kEncryptedFormat = 3;
+constexpr int kBucketFormat = 4;  // an OSD has `bucket`
 
 Error noCluster(const std::string& directory) {
   return Error(Errc::kNotFound, quotedName(directory) +
@@ -61,10 +62,10 @@ Result<Embedded> Embedded::load(const std::string& directory) {
         quotedName(file) +
             ": not readable as JSON; restore it from a copy, the data beside it is untouched");
   int format = j.value("format", 0);
-  if (format < kFormat || format > kEncryptedFormat)
+  if (format < kFormat || format > kBucketFormat)
     return fail(Errc::kVersion, quotedName(file) + ": format " + std::to_string(format) +
                                     ", this release knows " + std::to_string(kFormat) + " to " +
-                                    std::to_string(kEncryptedFormat) +
+                                    std::to_string(kBucketFormat) +
                                     "; use the release that made it");
   Embedded e;
   e.directory = directory;
@@ -73,11 +74,14 @@ Result<Embedded> Embedded::load(const std::string& directory) {
     if (e.mdsPorts.empty()) e.mdsPorts.push_back(j.at("mds_port"));
     e.replicas = j.at("replicas");
     e.mount = nameIn(j, "mount");
-    if (format == kEncryptedFormat) e.diskKey = nameIn(j, "disk_key");
+    if (format == kEncryptedFormat || j.contains("disk_key")) e.diskKey = nameIn(j, "disk_key");
     e.cluster = j.value("cluster", "");
     e.osdBytes = j.value("osd_bytes", uint64_t{0});
-    for (const auto& o : j.at("osds"))
+    for (const auto& o : j.at("osds")) {
       e.osds.push_back({o.at("number"), o.at("port"), o.value("class", "ssd")});
+      if (o.contains("bucket"))
+        e.osds.back().bucket = {o.at("bucket"), nameIn(o, "credentials"), o.at("bytes")};
+    }
   } catch (const nlohmann::json::exception& x) {
     return fail(Errc::kCorrupt, quotedName(file) + ": " + x.what());
   }
@@ -107,8 +111,13 @@ Result<void> Embedded::save() const {
   setName(j, "mount", mount);
   if (!cluster.empty()) j["cluster"] = cluster;
   j["osds"] = nlohmann::json::array();
-  for (const auto& o : osds)
+  for (const auto& o : osds) {
     j["osds"].push_back({{"number", o.number}, {"port", o.port}, {"class", o.deviceClass}});
+    if (o.bucket.url.empty()) continue;
+    j["format"] = kBucketFormat;
+    j["osds"].back().update({{"bucket", closestUtf8(o.bucket.url)}, {"bytes", o.bucket.bytes}});
+    setName(j["osds"].back(), "credentials", o.bucket.credentials);
+  }
   std::string file = path("embedded.json"), fresh = file + ".new", text = j.dump(2) + "\n";
   int fd = ::open(fresh.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
   if (fd < 0) return fail(errnoError(errno, fresh));

@@ -23,10 +23,17 @@
 
 namespace cairn::tools {
 
+struct EmbeddedBucket {
+  std::string url;          // "" if the OSD's data is on the local disk
+  std::string credentials;  // an absolute path
+  uint64_t bytes = 0;       // replaces Embedded::osdBytes
+};
+
 struct EmbeddedOsd {
   unsigned number = 0;  // the N in the name of the OSD's directory, osdN
   uint16_t port = 0;
   std::string deviceClass = "ssd";
+  EmbeddedBucket bucket = {};
 };
 
 class Embedded {

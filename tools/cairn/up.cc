@@ -1,4 +1,4 @@
-// `cairn up` creates or starts an embedded cluster and mounts it. `cairn osd add` extends it.
+// `cairn up` creates or starts an embedded cluster and mounts it.
 #include <signal.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
@@ -24,6 +24,7 @@
 #include "tools/cairn/daemon_starts.h"
 #include "tools/cairn/embedded.h"
 #include "tools/cairn/embedded_metrics.h"
+#include "tools/cairn/osd_add.h"
 #include "tools/cairn/spawn.h"
 #include "tools/cairn/volume.h"
 
@@ -36,7 +37,6 @@ using Words = std::vector<std::string>;
 constexpr int kServesSec = 60;
 constexpr int kSettledSec = 5;
 constexpr uint64_t kMaxDefaultOsdBytes = 16 * kGiB;
-constexpr uint64_t kMinOsdBytes = 512 * kMiB;
 
 struct UpOptions {
   std::string data, mount, osdSize, diskKey;
@@ -57,31 +57,6 @@ Result<uint64_t> defaultOsdBytes(const std::string& directory, unsigned osds) {
                                     " OSDs of at least " + formatBytes(kMinOsdBytes) +
                                     "; choose another directory with --data, or fewer --osds");
   return each;
-}
-
-std::string classAt(const Words& classes, size_t position) {
-  return classes.empty() ? "ssd" : classes[position % classes.size()];
-}
-
-// A port that is free, and not in the plan yet.
-Result<uint16_t> newPort(const Embedded& e) {
-  while (true) {
-    auto port = freePort();
-    TRY(port);
-    if (std::ranges::count(e.mdsPorts, *port) == 0 &&
-        std::ranges::count(e.osds, *port, &EmbeddedOsd::port) == 0)
-      return port;
-  }
-}
-
-Result<void> addOsds(Embedded& e, unsigned wanted, const Words& classes) {
-  while (e.osds.size() < wanted) {
-    auto port = newPort(e);
-    TRY(port);
-    unsigned number = e.osds.empty() ? 1 : e.osds.back().number + 1;
-    e.osds.push_back({number, *port, classAt(classes, e.osds.size())});
-  }
-  return {};
 }
 
 // True if the cluster is mounted at `e.mount`. After an unmount, waits for the mount's process,
@@ -148,7 +123,7 @@ Result<Embedded> planned(const UpOptions& o, const std::string& directory) {
                                       std::to_string(e.osds.size()) +
                                       " OSDs; --osds can add OSDs but not remove them");
     for (size_t i = 0; i < e.osds.size() && !o.classes.empty(); ++i)
-      if (e.osds[i].deviceClass != classAt(o.classes, i))
+      if (e.osds[i].bucket.url.empty() && e.osds[i].deviceClass != classAt(o.classes, i))
         return fail(Errc::kInvalid, quotedName(directory) + ": osd" +
                                         std::to_string(e.osds[i].number) + " keeps its class " +
                                         e.osds[i].deviceClass +
@@ -279,12 +254,14 @@ Task<Result<void>> started(Env& env, std::vector<Endpoint> mds, unsigned members
     if (reply) {
       const auto v = ClusterView::read(reply->body<schema::MdsReply>().getStatus());
       const auto up = std::ranges::count_if(v.map.osds, [](const auto& o) { return o.second.up; });
-      uint64_t whole = 0, degraded = 0, unavailable = 0, empty = 0;
+      uint64_t whole = 0, degraded = 0, unavailable = 0, dispensable = 0;
       for (const PoolView& p : v.pools) {
         whole += p.pgs.clean + p.pgs.recovering;
         degraded += p.pgs.degraded;
         // An empty pool may be waiting for OSDs that never existed; it does not block the start.
-        (p.chunks == 0 ? empty : unavailable) += p.pgs.unavailable;
+        // Nor may a bucket keep users from their local files.
+        (p.chunks == 0 || p.deviceClass == "cloud" ? dispensable : unavailable) +=
+            p.pgs.unavailable;
       }
       problems = v.problems;
       if (up < osds)
@@ -294,11 +271,16 @@ Task<Result<void>> started(Env& env, std::vector<Endpoint> mds, unsigned members
                            " metadata servers have joined; see their logs");
       serves = whole + degraded != 0 && unavailable == 0;
       const bool inSync = std::ranges::count_if(v.mds, &ClusterView::Mds::inSync) >= members;
-      if (inSync && up >= osds && serves && degraded + empty == 0) break;
+      if (inSync && up >= osds && serves && degraded + dispensable == 0) break;
       const std::array<uint64_t, 4> state{v.map.epoch.value, static_cast<uint64_t>(up),
                                           v.recovery.chunksLeft, v.recovery.bytesLeft};
       if (std::exchange(last, state) != state) changed = now;
-      if (up >= osds && serves && now - changed > std::chrono::seconds(kSettledSec)) break;
+      // An OSD whose bucket fails may stay down although its process runs.
+      const auto excused = std::ranges::count_if(v.map.osds, [](const auto& o) {
+        return !o.second.up && o.second.deviceClass == schema::DeviceClass::CLOUD;
+      });
+      if (up + excused >= osds && serves && now - changed > std::chrono::seconds(kSettledSec))
+        break;
     } else {
       problems = {reply.error().message};
     }
@@ -369,38 +351,6 @@ void abandon(const Embedded& e) {
   for (const auto& path : contents(e)) std::filesystem::remove_all(path, ec);
 }
 
-// Adds storage daemons to a running cluster. A daemon that fails to start is dropped from the plan.
-Result<void> addRunning(Embedded& e, unsigned count, const Words& classes) {
-  for (; count > 0; --count) {
-    Embedded before = e;
-    TRY(addOsds(e, static_cast<unsigned>(e.osds.size()) + 1, classes));
-    const EmbeddedOsd added = e.osds.back();
-    const std::string name = "osd" + std::to_string(added.number);
-    const bool existed = ::access(e.path(name).c_str(), F_OK) == 0;
-    if (existed)
-      return fail(
-          Errc::kExists,
-          e.path(name) +
-              ": left over from an OSD that was removed; delete or move it, then run this again");
-    TRY(e.save());
-    auto started = updateMetrics(e);
-    if (started) started = startOsd(e, added);
-    if (!started) {
-      std::error_code ec;
-      (void)DaemonProcess(e, name).stop(SIGKILL, kStopSec);
-      std::filesystem::remove_all(e.path(name), ec);
-      TRY(before.save());
-      TRY(updateMetrics(before));
-      return started;
-    }
-    Target cluster;
-    cluster.data = e.directory;
-    printMoves(viewAfterChange(cluster), name + " serves",
-               "; its share of the data moves to it (cairn status --watch).");
-  }
-  return {};
-}
-
 Result<void> upLocked(const UpOptions& o, const std::string& directory) {
   auto plan = planned(o, directory);
   TRY(plan);
@@ -425,11 +375,7 @@ Result<void> upLocked(const UpOptions& o, const std::string& directory) {
                       ? defaultOsdBytes(directory, static_cast<unsigned>(e.osds.size()))
                       : parseBytes(o.osdSize);
       TRY(size);
-      if (*size < kMinOsdBytes)
-        return fail(Errc::kInvalid, "an OSD of " + formatBytes(*size) +
-                                        " is too small: its log alone takes 256 MiB; give it at "
-                                        "least " +
-                                        formatBytes(kMinOsdBytes) + " with --osd-size");
+      TRY(checkOsdSize(*size, "--osd-size"));
       e.osdBytes = *size;
     }
     TRY(makeKey(e, fresh, o.secure));
@@ -491,20 +437,6 @@ Result<void> up(const UpOptions& o) {
   }
 }
 
-Result<void> add(const std::string& data, unsigned count, const std::string& deviceClass) {
-  std::string directory = normalPath(data.empty() ? defaultDataDirectory() : data);
-  auto lock = EmbeddedLock::take(directory);
-  TRY(lock);
-  auto loaded = Embedded::load(directory);
-  TRY(loaded);
-  if (!loaded->anyMdsRuns())
-    return fail(Errc::kUnavailable,
-                quotedName(directory) +
-                    ": this cluster is not running; start it with: cairn up --data " +
-                    quotedName(directory));
-  return addRunning(*loaded, count, {deviceClass});
-}
-
 int reported(const Result<void>& result) {
   if (result) return 0;
   if (result.error().code != Errc::kCanceled) printError(result.error());
@@ -563,26 +495,6 @@ void addUpCommand(CLI::App& app, int& exitCode) {
   c->add_flag("--secure", o->secure,
               "Add a key to a stopped cluster of an older release; new clusters always have one");
   c->callback([o, &exitCode] { exitCode = reported(up(*o)); });
-}
-
-void addOsdAddCommand(CLI::App& osd, int& exitCode) {
-  struct Options {
-    std::string data, deviceClass = "ssd";
-    unsigned count = 1;
-  };
-  auto o = std::make_shared<Options>();
-  auto* c = osd.add_subcommand(
-      "add", "Add an OSD to an embedded cluster; elsewhere, start cairn-osd on the new machine");
-  c->add_option("--data", o->data,
-                "Where its daemons keep everything (default: ~/.local/share/cairn)")
-      ->type_name("DIR");
-  c->add_option("--count", o->count, "How many (default: 1)")
-      ->check(CLI::Range(1, 100))
-      ->type_name("N");
-  c->add_option("--class", o->deviceClass, "Their class: ssd or hdd (default: ssd)")
-      ->check(CLI::IsMember({"ssd", "hdd"}))
-      ->type_name("CLASS");
-  c->callback([o, &exitCode] { exitCode = reported(add(o->data, o->count, o->deviceClass)); });
 }
 
 }  // namespace cairn::tools

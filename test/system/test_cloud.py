@@ -1,0 +1,134 @@
+#!/usr/bin/env python3
+"""OSDs in a bucket. The S3 service is the gateway of a second cluster, so its objects are files that the test can damage."""
+# mypy: allow-untyped-calls
+import glob
+import os
+import shutil
+import subprocess
+
+from harness import CAIRN, CAIRN_OSD, SETTINGS, Cluster, check, eventually, fingerprint, same, say, sh, write
+from s3_tools import gateway, make_certificate
+
+MIB = 1 << 20
+DATA = os.urandom(12 * MIB) + b"words for nobody else" * 1000
+QUICK = SETTINGS.replace("[osd]", '[osd]\nbucket_spool = "64MiB"\nbucket_delay = "200ms"')
+
+
+def write_key(path: str, secret: str) -> None:
+    write(f"{path}.new", f"aws_access_key_id = {service.id}\naws_secret_access_key = {secret}\nca_bundle = {certificate}\n".encode())
+    os.chmod(f"{path}.new", 0o600)
+    os.rename(f"{path}.new", path)
+
+
+def objects(prefix: str = "*") -> list[str]:
+    return sorted(glob.glob(f"{far.mount}/s3/cold/{prefix}/*/0*"))
+
+
+def uploaded() -> bool:
+    used = sum(osd["bytes_used"] for osd in c.status()["osds"] if osd["class"] == "cloud")
+    stored = sum(item["Size"] for item in service.s3.list_objects_v2(Bucket="cold")["Contents"])
+    return bool(len(DATA) < used <= stored)
+
+
+def restart() -> None:
+    """Also empties the caches of the mount and the OSDs."""
+    c.down()
+    c.up()
+    eventually(c.whole, "all groups are whole")
+
+
+def start_reading() -> subprocess.Popen[bytes]:
+    return subprocess.Popen(["dd", f"if={top}/large", "iflag=direct", "bs=1M", "status=none"], stdout=subprocess.PIPE)
+
+
+def check_read(reader: subprocess.Popen[bytes]) -> None:
+    check(reader.communicate(timeout=120)[0] == DATA, "the file has its bytes")
+
+
+def unfit() -> int:
+    return sum("SignatureDoesNotMatch" in problem for problem in c.status()["problems"])
+
+
+def refuses_bad_settings() -> None:
+    write_key(f"{c.root}/wrong", "wrong")
+    for cause, url, key in (("https://HOST/BUCKET", "s3://cold", "a"), ("NoSuchBucket", f"{service.url}/typo", "a"),
+                            ("SignatureDoesNotMatch", f"{service.url}/cold", "wrong"), ("No such file", f"{service.url}/cold", "none")):
+        told = subprocess.run([CAIRN, "osd", "add", "--data", c.data, "--bucket", url, "--credentials", f"{c.root}/{key}", "--size", "1GiB"],
+                              capture_output=True, text=True, check=False)
+        check(told.returncode == 1 and cause in told.stderr, f"the error names {cause}: {told.stderr}")
+    check(c.osd_names() == ["osd1"], "a refused OSD leaves no directory")
+
+
+def moves_files() -> None:
+    shutil.copytree("/usr/include/linux/netfilter", top)
+    write(f"{top}/large", DATA)
+    before = fingerprint(top)
+    c.cairn("snapshot", "create", top, "before")
+    check(not objects(), "the default pool does not use a bucket")
+    c.cairn("tier", "pin", top, "--pool", "archive")
+    c.cairn("tier", "run", top)
+    for name in ("osd2", "osd3", "osd4"):
+        c.kill(name)
+    c.up()
+    eventually(lambda: c.status()["osds"][0]["bytes_used"] == 0, "the local disk is empty")
+    eventually(uploaded, "the data is in the bucket")
+    restart()
+    same(before, fingerprint(top), "files in the bucket")
+    sh(["diff", "-r", top, f"{top}/.snap/before"])
+    check(subprocess.run(["grep", "-qs", "nobody else", *objects()], check=False).returncode != 0, "the objects are encrypted")
+
+
+def survives_outages() -> None:
+    restart()
+    for name in "abc":
+        write_key(f"{c.root}/{name}", "revoked")
+    reader = start_reading()
+    eventually(lambda: unfit() >= 2, "the status gives the service's answer")
+    check(reader.poll() is None, "the reader waits")
+    resting = eventually(lambda: [osd["id"] for osd in c.status()["osds"] if not osd["up"]], "one OSD rests")
+    last = "abc"[resting[0] - 2]
+    for name in set("abc") - {last}:
+        write_key(f"{c.root}/{name}", service.secret)
+    check_read(reader)  # two of the three shards are enough
+    write_key(f"{c.root}/{last}", service.secret)
+    eventually(lambda: unfit() == 0 and c.whole(), "the OSDs are back")
+    check(not any(osd["bad_blocks"] for osd in c.status()["osds"]), "an outage is no damage")
+
+
+def repairs_objects() -> None:
+    second, largest = sorted(objects("a"), key=os.path.getsize)[-2:]
+    sh(f"printf damage | dd of={largest} bs=1 seek={MIB} conv=notrunc,fsync")
+    os.truncate(second, os.path.getsize(second) - 100_000)
+    restart()
+    check_read(start_reading())
+    c.admin("scrub", "start")
+    eventually(lambda: c.status()["osds"][1]["bad_blocks"] and c.status()["scrub"]["groups_left"] == 0, "the scrub ends", 120)
+    c.down()
+    sh([CAIRN_OSD, "--check", f"{c.data}/osd2", "--set", f"osd.bucket={service.url}/cold/a",
+        "--set", f"osd.bucket_credentials={c.root}/a", "--set", f"osd.disk_key={c.root}/disk.key"])
+    c.up()
+
+
+def frees_objects() -> None:
+    c.cairn("snapshot", "rm", top, "before")
+    shutil.rmtree(top)
+    eventually(lambda: not objects(), "the bucket is empty", 60)
+
+
+with Cluster("cloud-service", osds=1, replicas=1) as far:
+    os.makedirs(f"{far.mount}/s3/cold")
+    certificate, private = make_certificate(far.root)
+    c = Cluster("cloud", osds=1, replicas=1, settings=QUICK)
+    c.cairn("key", "new", "--disk", f"{c.root}/disk.key")
+    c.options += ["--disk-key", f"{c.root}/disk.key"]
+    top = f"{c.mount}/top"
+    with gateway(far, s3_certificate=certificate, s3_private_key=private) as service, c:
+        for osd_name in "abc":
+            write_key(f"{c.root}/{osd_name}", service.secret)
+        refuses_bad_settings()
+        for osd_name in "abc":
+            c.admin("osd", "add", "--bucket", f"{service.url}/cold/{osd_name}", "--credentials", f"{c.root}/{osd_name}", "--size", "1GiB")
+        c.admin("pool", "create", "archive", "--class", "cloud", "--ec", "2+1", "--groups", "8")
+        for step in (moves_files, survives_outages, repairs_objects, frees_objects):
+            say(step.__name__)
+            step()

@@ -1,0 +1,146 @@
+#include "tools/cairn/osd_add.h"
+
+#include <signal.h>
+#include <unistd.h>
+
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <filesystem>
+
+#include "common/base/text.h"
+#include "common/config/config.h"
+#include "tools/cairn/cluster_view.h"
+#include "tools/cairn/command.h"
+#include "tools/cairn/daemon_starts.h"
+#include "tools/cairn/embedded_metrics.h"
+
+namespace cairn::tools {
+
+namespace {
+
+struct OsdAddOptions {
+  std::string data, deviceClass = "ssd";
+  std::string bucket, credentials, size = "1TiB";
+  unsigned count = 1;
+};
+
+Result<void> addToEmbedded(const OsdAddOptions& o) {
+  std::string directory = normalPath(o.data.empty() ? defaultDataDirectory() : o.data);
+  auto lock = EmbeddedLock::take(directory);
+  TRY(lock);
+  auto loaded = Embedded::load(directory);
+  TRY(loaded);
+  if (!loaded->anyMdsRuns())
+    return fail(Errc::kUnavailable,
+                quotedName(directory) +
+                    ": this cluster is not running; start it with: cairn up --data " +
+                    quotedName(directory));
+  if (o.bucket.empty() && o.credentials.empty())
+    return addRunning(*loaded, o.count, {o.deviceClass});
+  if (o.bucket.empty() || o.credentials.empty())
+    return fail(Errc::kInvalid,
+                "give both --bucket URL and --credentials FILE; see cairn-cloud(7)");
+  auto bytes = parseBytes(o.size);
+  TRY(bytes);
+  TRY(checkOsdSize(*bytes, "--size"));
+  return addRunning(*loaded, o.count, {"cloud"}, {o.bucket, normalPath(o.credentials), *bytes});
+}
+
+}  // namespace
+
+Result<void> checkOsdSize(uint64_t bytes, const std::string& flag) {
+  if (bytes >= kMinOsdBytes) return {};
+  return fail(Errc::kInvalid, "an OSD of " + formatBytes(bytes) +
+                                  " is too small: its log alone takes 256 MiB; give it at least " +
+                                  formatBytes(kMinOsdBytes) + " with " + flag);
+}
+
+std::string classAt(const std::vector<std::string>& classes, size_t position) {
+  return classes.empty() ? "ssd" : classes[position % classes.size()];
+}
+
+Result<uint16_t> newPort(const Embedded& e) {
+  while (true) {
+    auto port = freePort();
+    TRY(port);
+    if (std::ranges::count(e.mdsPorts, *port) == 0 &&
+        std::ranges::count(e.osds, *port, &EmbeddedOsd::port) == 0)
+      return port;
+  }
+}
+
+Result<void> addOsds(Embedded& e, unsigned wanted, const std::vector<std::string>& classes) {
+  while (e.osds.size() < wanted) {
+    auto port = newPort(e);
+    TRY(port);
+    unsigned number = e.osds.empty() ? 1 : e.osds.back().number + 1;
+    e.osds.push_back({number, *port, classAt(classes, e.osds.size())});
+  }
+  return {};
+}
+
+Result<void> addRunning(Embedded& e, unsigned count, const std::vector<std::string>& classes,
+                        const EmbeddedBucket& bucket) {
+  for (; count > 0; --count) {
+    Embedded before = e;
+    TRY(addOsds(e, static_cast<unsigned>(e.osds.size()) + 1, classes));
+    e.osds.back().bucket = bucket;
+    const EmbeddedOsd added = e.osds.back();
+    const std::string name = "osd" + std::to_string(added.number);
+    const bool existed = ::access(e.path(name).c_str(), F_OK) == 0;
+    if (existed)
+      return fail(
+          Errc::kExists,
+          e.path(name) +
+              ": left over from an OSD that was removed; delete or move it, then run this again");
+    TRY(e.save());
+    auto started = updateMetrics(e);
+    if (started) started = startOsd(e, added);
+    if (!started) {
+      std::error_code ec;
+      (void)DaemonProcess(e, name).stop(SIGKILL, kStopSec);
+      std::filesystem::remove_all(e.path(name), ec);
+      TRY(before.save());
+      TRY(updateMetrics(before));
+      return started;
+    }
+    Target cluster;
+    cluster.data = e.directory;
+    printMoves(viewAfterChange(cluster), name + " serves",
+               bucket.url.empty()
+                   ? "; its share of the data moves to it (cairn status --watch)."
+                   : " the pools of the class cloud (cairn pool create NAME --class cloud).");
+  }
+  return {};
+}
+
+void addOsdAddCommand(CLI::App& osd, int& exitCode) {
+  auto o = std::make_shared<OsdAddOptions>();
+  auto* c = osd.add_subcommand(
+      "add", "Add an OSD to an embedded cluster; elsewhere, start cairn-osd on the new machine");
+  c->add_option("--data", o->data,
+                "Where its daemons keep everything (default: ~/.local/share/cairn)")
+      ->type_name("DIR");
+  c->add_option("--count", o->count, "How many (default: 1)")
+      ->check(CLI::Range(1, 100))
+      ->type_name("N");
+  c->add_option("--class", o->deviceClass, "Their class: ssd or hdd (default: ssd)")
+      ->check(CLI::IsMember({"ssd", "hdd"}))
+      ->type_name("CLASS");
+  c->add_option("--bucket", o->bucket, "Keep their data in this S3 bucket: https://HOST/BUCKET")
+      ->excludes("--class")
+      ->type_name("URL");
+  c->add_option("--credentials", o->credentials,
+                "The bucket's access key, as in ~/.aws/credentials")
+      ->type_name("FILE");
+  c->add_option("--size", o->size, "The capacity of each OSD in the bucket (default: 1TiB)")
+      ->needs("--bucket")
+      ->type_name("SIZE");
+  c->callback([o, &exitCode] {
+    const auto added = addToEmbedded(*o);
+    if (!added && added.error().code != Errc::kCanceled) printError(added.error());
+    exitCode = added ? 0 : 1;
+  });
+}
+
+}  // namespace cairn::tools

@@ -1,0 +1,23 @@
+// Adds OSDs to an embedded cluster, for `cairn up` and `cairn osd add`. The *plan* is the Embedded.
+#pragma once
+
+#include "common/base/units.h"
+#include "tools/cairn/embedded.h"
+
+namespace cairn::tools {
+
+inline constexpr uint64_t kMinOsdBytes = 512 * kMiB;
+// Refuses a size below kMinOsdBytes. The message names `flag`.
+Result<void> checkOsdSize(uint64_t bytes, const std::string& flag);
+
+// The device class of the OSD at `position`. The list repeats; an empty list means ssd.
+std::string classAt(const std::vector<std::string>& classes, size_t position);
+// A port that is free, and not in the plan yet.
+Result<uint16_t> newPort(const Embedded& e);
+// Extends the plan to `wanted` OSDs. Saves and starts nothing.
+Result<void> addOsds(Embedded& e, unsigned wanted, const std::vector<std::string>& classes);
+// Adds `count` OSDs to a running cluster. An OSD that fails to start is dropped from the plan.
+Result<void> addRunning(Embedded& e, unsigned count, const std::vector<std::string>& classes,
+                        const EmbeddedBucket& bucket = {});
+
+}  // namespace cairn::tools
