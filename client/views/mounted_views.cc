@@ -67,7 +67,7 @@ Task<Result<std::optional<MountedViews::Place>>> MountedViews::find(InodeId pare
                                                                     std::string name) {
   auto place = pathAt(parent, name);
   if (!place) co_return fail(Errc::kStale);
-  if (place->path == kStateName) co_return fail(Errc::kNotFound);
+  if (place->path == kViewStateName) co_return fail(Errc::kNotFound);
   View& view = *place->view;
   if (!view.engine)
     co_return fail(Errc::kNotSupported,
@@ -208,7 +208,7 @@ Task<Result<std::vector<DirEntry>>> MountedViews::listing(Place place, InodeId d
     std::unordered_set<std::string_view> derivedNames;
     for (const Listed& l : *derived) derivedNames.insert(l.name);
     std::erase_if(*files, [&](const DirEntry& e) {
-      return e.name == kStateName || place.view->engine->hides(e.name) ||
+      return e.name == kViewStateName || place.view->engine->hides(e.name) ||
              derivedNames.contains(e.name);
     });
     out = std::move(*files);

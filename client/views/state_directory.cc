@@ -4,7 +4,7 @@ namespace cairn::client::views {
 
 Task<Result<InodeId>> stateDirectory(Filesystem& fs, Attr directory) {
   auto state =
-      co_await findOrMakeDirectory(fs, directory.ino, kStateName, 0700, ownerOf(directory));
+      co_await findOrMakeDirectory(fs, directory.ino, kViewStateName, 0700, ownerOf(directory));
   CO_TRY(state);
   co_return state->ino;
 }

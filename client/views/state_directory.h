@@ -5,11 +5,11 @@
 #include <string_view>
 
 #include "client/core/filesystem.h"
+#include "common/base/reserved_names.h"
 #include "common/base/snapshot_inodes.h"
 
 namespace cairn::client::views {
 
-inline constexpr const char* kStateName = ".cairn";
 // Values of the extended attribute kViewMark (views.h). Each value gives the kind of view, followed
 // by the version of its format.
 inline constexpr std::string_view kTimeSeriesKind = "timeseries 2";

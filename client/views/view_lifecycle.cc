@@ -91,7 +91,7 @@ void MountedViews::startEngine(View& view) {
 
 Task<void> MountedViews::reloadIfReplaced(ViewPtr view) {
   // Without this lookup, load() would make the hidden directory of a view that is being removed.
-  auto state = co_await below_->lookup(view->directory, kStateName);
+  auto state = co_await below_->lookup(view->directory, kViewStateName);
   if (!state || state->ino == view->state) co_return;
   view->stateRemoved = true;
   (void)co_await noted(below_->getattr(view->directory));  // the next lookup tries again
@@ -168,7 +168,8 @@ Task<Result<void>> MountedViews::makeView(InodeId directory, std::string kind, C
 Task<Result<Attr>> MountedViews::makeNested(ViewPtr parent, std::string name, uint32_t mode,
                                             Maker maker) {
   const InodeId in = parent->directory;
-  const std::string temporary = std::string(kStateName) + "." + std::to_string(env_.random.next());
+  const std::string temporary =
+      std::string(kViewStateName) + "." + std::to_string(env_.random.next());
   auto made = co_await below_->mkdir(in, temporary, mode, maker);
   CO_TRY(made);
   auto done = co_await below_->setxattr(made->ino, std::string(kViewMark), parent->kind, 0, false,
@@ -192,7 +193,7 @@ Task<Result<void>> MountedViews::removeView(InodeId directory, Caller caller) {
         own.push_back(std::move(e.name));
     co_await view->engine->close();
   }
-  own.emplace_back(kStateName);
+  own.emplace_back(kViewStateName);
   Result<void> done;
   for (size_t i = 0; done && i < own.size(); ++i)
     done = co_await removeTree(*below_, directory, own[i], 2, caller);
@@ -217,7 +218,7 @@ Task<Result<void>> MountedViews::removeIfEmpty(InodeId parent, std::string name,
   CO_TRY(files);
   const auto own = view->engine->ownFiles();
   const bool others = std::ranges::any_of(*files, [&own](const DirEntry& e) {
-    return e.name != kStateName && std::ranges::find(own, e.name) == own.end();
+    return e.name != kViewStateName && std::ranges::find(own, e.name) == own.end();
   });
   if (*holds || others) co_return fail(Errc::kNotEmpty);
   // The rmdir would fail, and leave an ordinary directory.

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/base/access_time.h"
+#include "common/base/reserved_names.h"
 #include "mds/ops/limits.h"
 #include "mds/state/record_version.h"
 #include "mds/state/state.h"
@@ -33,7 +34,7 @@ WallNs ExpiryRule::dueAfter(WallNs usedNs) const {
 }
 
 bool isExemptFromExpiry(std::string_view name) {
-  return name.starts_with(".cairn") || name == ".volumes";
+  return name.starts_with(kViewStateName) || name == kVolumesName;
 }
 
 Result<ExpiryRule> decodeExpiryRule(std::string_view key, std::string_view value) {
@@ -120,10 +121,10 @@ Result<bool> ExpiryRules::isExempt(InodeId dir) {
   for (uint32_t depth = 0; dir != kRootInode; ++depth) {
     auto inode = state_.inode(dir);
     TRY(inode);
-    auto work = state_.dentry(dir, ".cairn-s3");
+    auto work = state_.dentry(dir, kBucketWorkName);
     TRY(work);
     if (!*inode || (*inode)->view || *work || depth == ops::kMaxDepth) return true;
-    for (const char* name : {".volumes", ".cairn"}) {
+    for (const char* name : {kVolumesName, kViewStateName}) {
       auto entry = state_.dentry((*inode)->parent, name);
       TRY(entry);
       if (*entry && (*entry)->ino == dir) return true;

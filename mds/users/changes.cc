@@ -6,6 +6,7 @@
 #include <cstdio>
 
 #include "common/base/rename_flags.h"
+#include "common/base/reserved_names.h"
 #include "mds/ops/xattrs.h"
 #include "mds/users/permissions.h"
 
@@ -68,7 +69,7 @@ class ChangeCheck {
 
   Result<Entry> entry(uint64_t parent, capnp::Data::Reader name) {
     // A view keeps its state under this name, and a new view would adopt a prepared directory.
-    TRY(require(nameOf(name) != ".cairn"));
+    TRY(require(nameOf(name) != kViewStateName));
     auto dir = ctx_.directory(InodeId(parent));
     TRY(dir);
     auto inode = ctx_.child(**dir, nameOf(name));

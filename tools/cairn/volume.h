@@ -5,13 +5,14 @@
 #include <string>
 
 #include "client/core/filesystem.h"
+#include "common/base/reserved_names.h"
 #include "common/config/config.h"
 #include "tools/cairn/command.h"
 #include "tools/cairn/embedded.h"
 
 namespace cairn::tools::volume {
 
-inline constexpr std::string_view kDirectory = ".volumes";
+inline constexpr std::string_view kDirectory = kVolumesName;
 
 // Checks that `name` is valid as a file name, as an NBD export name and as a service name.
 // Errors: kInvalid.

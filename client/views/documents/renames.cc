@@ -13,7 +13,7 @@ namespace {
 constexpr std::string_view kRemovalSuffix = ".delete";
 
 std::string privateName(Collection& c) {
-  return std::string(kStateName) + "." + std::to_string(c.env.random.next());
+  return std::string(kViewStateName) + "." + std::to_string(c.env.random.next());
 }
 
 Task<Result<void>> readSource(Filesystem& fs, InodeId directory, std::string name, Caller caller,

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "client/core/filesystem.h"
+#include "common/base/reserved_names.h"
 #include "tools/gateway/s3/record.h"
 
 namespace cairn::s3 {
@@ -17,7 +18,7 @@ using client::Attr;
 
 // Each bucket may have a directory of this name for the gateway's own files. S3 clients cannot use
 // that directory in a key.
-inline constexpr const char* kWorkDirectory = ".cairn-s3";
+inline constexpr const char* kWorkDirectory = kBucketWorkName;
 
 // An open file. It is closed in the background when the last copy of the pointer is destroyed.
 using File = std::shared_ptr<client::Filesystem::Opened>;
