@@ -377,6 +377,8 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
   const bool takesLeases = sessions_.takesLeases(session);
   if (m.isAllocChunks())
     leases_.progressed(session, InodeId{m.getAllocChunks().getIno()}, env_.reactor.now());
+  if (m.isCommitWrite())
+    leases_.progressed(session, InodeId{m.getCommitWrite().getIno()}, env_.reactor.now());
   // A retry of an applied mutation changes nothing, so it needs no lease.
   const bool repeated = request.getOnlyIfDone() ||
                         (request.getSeq() != 0 && state_.remembers(session, request.getSeq()));

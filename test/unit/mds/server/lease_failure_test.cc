@@ -143,6 +143,18 @@ TEST_CASE("a holder that allocates chunks for the recalled file is given more ti
   CHECK(w.answered(write, 23s));
 }
 
+TEST_CASE("a holder that commits the recalled file is given more time") {
+  World w;
+  REQUIRE(w.b.lease(w.file, true).code() == Errc::kOk);
+  w.b.answers = false;
+  auto write = w.a.startLease(w.file, true);
+  for (int i = 0; i < 3; ++i) {
+    REQUIRE_FALSE(w.answered(write, 15s));
+    REQUIRE(w.b.mutate(changes::commit(w.file, 0)).code() == Errc::kOk);
+  }
+  CHECK(w.answered(write, 23s));
+}
+
 // The client would keep serving cached data while others change it.
 TEST_CASE("nobody loses a lease while it may still trust it") {
   World w;
