@@ -17,6 +17,13 @@ constexpr uint64_t kBusyBytes = 8 * kMiB;
 bool holdsData(const Buffer& part) {
   return std::ranges::any_of(part.bytes(), [](uint8_t byte) { return byte != 0; });
 }
+
+// The run's share of the DirtyBudget.
+uint64_t memoryOf(const DirtyMap::Run& run) {
+  uint64_t bytes = 0;
+  for (const auto& extent : run) bytes += extent->buffer.size();
+  return bytes;
+}
 }  // namespace
 
 uint64_t foreignWrites(const Handle& handle) {
@@ -156,7 +163,9 @@ Task<void> File::flush(std::shared_ptr<File> self, DirtyMap::Run run, SessionId 
   const uint64_t from = run.front()->from, to = run.back()->to;
   {
     auto lock = co_await self->onDisk_.lock(from, to, true);
+    self->core_.flushRate.began(self->core_.env.reactor.now());
     auto stored = co_await self->storeRun(run, session);
+    self->core_.flushRate.ended(self->core_.env.reactor.now(), stored ? memoryOf(run) : 0);
     if (session != self->core_.io.session()) {
       // Lost with the session; loseUnflushed() has recorded the error.
     } else if (stored) {
@@ -208,6 +217,7 @@ Task<Result<void>> File::store(uint64_t offset, std::vector<Buffer> parts, Sessi
     if (stored && !chunk->written && std::ranges::any_of(parts, holdsData))
       chunks_.wrote(index, *chunk);
     if (stored && core_.options.onStored) core_.options.onStored();
+    if (stored) co_await reportProgress(session);
     if (stored || !lookAgain(index, *chunk, stored.error(), tries)) co_return stored;
   }
 }

@@ -46,6 +46,7 @@
 #include "client/core/dirty_map.h"
 #include "client/core/error_seq.h"
 #include "client/core/filesystem.h"
+#include "client/core/flush_rate.h"
 #include "client/core/inode_state.h"
 #include "client/core/kernel_state.h"
 #include "client/core/lease_table.h"
@@ -87,6 +88,7 @@ struct Core {
   uint64_t nameChanges = 0;
   Uuid cluster = {};      // set when a session is opened
   uint64_t timeline = 0;  // likewise; see Filesystem::timeline()
+  FlushRate flushRate{options.writeBufferBytes};
 };
 
 class Handle {
@@ -316,6 +318,12 @@ class File : public std::enable_shared_from_this<File> {
   static Task<Result<void>> storePiece(std::shared_ptr<File> self, uint64_t offset, Buffer data,
                                        SessionId session);
 
+  // file_pace.cc. Both require the write lease.
+  // Waits until a write may add to the buffer without exceeding the allowance (flush_rate.h).
+  Task<void> awaitAllowance();
+  // Call when data was stored. During a long recall, tells the MDS that this client is at work.
+  Task<void> reportProgress(SessionId session);
+
   // file_protect.cc
   [[nodiscard]] Protection protection() const { return state_.server().protection; }
   // Fails if the protection forbids a write at `offset`, and then drops the pages that show it.
@@ -405,7 +413,7 @@ class File : public std::enable_shared_from_this<File> {
   Pulse flushed_;  // fires when a flush ends, or dirty data is lost with the session
   size_t flushesInFlight_ = 0;
   uint64_t flushBytesInFlight_ = 0;
-  TimePoint pendingSince_{}, writtenAt_{};
+  TimePoint pendingSince_{}, writtenAt_{}, progressReportedAt_{};
   MapEpoch dataFence_;           // ServerAttr::dataFence when the lease began
   uint64_t learnedUnder_ = 0;    // LeaseTable::since() when the state was learned
   uint64_t learnedAt_ = 0;       // Core::nameChanges when the state was requested

@@ -50,8 +50,10 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
   const SessionId accepted = core_.io.session();
   CO_TRY(allowsWrite(append ? size() : offset, how));  // a refused write must clear no privileges
   // Waiting write-back of a mapping would fill the kernel's queue, and so hold up all read-ahead.
-  if (!through && !how.fromMapping && core_.throttle.active())
-    co_await core_.throttle.roomToBuffer(ino_);
+  if (!through && !how.fromMapping) {
+    if (core_.throttle.active()) co_await core_.throttle.roomToBuffer(ino_);
+    co_await awaitAllowance();
+  }
   if (how.clearSuid || how.dropCapability) CO_TRY(co_await clearPrivileges(how, accepted));
   // A chmod that protects these bytes must be durable before them.
   if (!how.fromMapping && holds()) CO_TRY(co_await sync(false));

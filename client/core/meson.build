@@ -13,6 +13,7 @@ client_sources += files(
   'file_held.cc',
   'file_locks.cc',
   'file_own.cc',
+  'file_pace.cc',
   'file_protect.cc',
   'file_quota.cc',
   'file_ranges.cc',

@@ -21,6 +21,7 @@ client_tests += files(
   'read_pattern_test.cc',
   'read_test.cc',
   'session_test.cc',
+  'slow_link_test.cc',
   'space_test.cc',
   'succession_test.cc',
   'throttle_test.cc',

@@ -316,8 +316,7 @@ TEST_CASE("throttle: an unmount or a removed limit stores everything at once") {
   }
   SUBCASE("removed") {
     REQUIRE(c.fs->throttle().set({}));
-    c.world.run(1ms);
-    REQUIRE(*written);
+    REQUIRE(c.world.runUntil([&] { return written->has_value(); }, 100ms));
     REQUIRE(c.run(c.fs->fsync(h)));
   }
   CHECK(c.world.now() - start < 100ms);

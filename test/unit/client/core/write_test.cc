@@ -150,11 +150,11 @@ TEST_CASE("write: a direct write comes after buffered ones of the same bytes") {
 TEST_CASE("write: a sequential writer keeps more than 8 MiB on their way") {
   FakeCluster c;
   auto h = c.create("f");
-  c.holdWrites();
   std::string piece = pattern(kMiB, 1);
   for (uint64_t i = 0; i < 64; ++i) REQUIRE(c.write(h, i * kMiB, piece));
+  c.holdWrites();  // a new mount buffers so much only after it has stored some data
   c.world.run(1s);
-  CHECK(c.storage.maxBytesInFlight >= 8 * kMiB);
+  CHECK(c.storage.maxBytesInFlight > 8 * kMiB);
   c.letWrites();
   REQUIRE(c.run(c.fs->fsync(h)));
   // The writes queued behind them were sent four at a time.
