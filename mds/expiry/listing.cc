@@ -24,7 +24,7 @@ Result<DuePage> listDue(StateMachine& state, ExpiryRules rules, InodeId dir, uin
     auto inode = state.inode(entry.ino);
     TRY(inode);
     if (inode->isDirectory() && inode->size != 0) {
-      auto own = rules.own(entry.ino);
+      auto own = rules.hasOwn(entry.ino);
       TRY(own);
       if (!*own) page.subdirectories.push_back(std::move(entry));
       continue;

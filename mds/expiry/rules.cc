@@ -70,6 +70,23 @@ Result<std::optional<ExpiryRule>> ExpiryRules::own(InodeId dir) {
   return *rule;
 }
 
+Result<bool> ExpiryRules::hasOwn(InodeId dir) {
+  if (assumed_ && assumed_->dir == dir) return true;
+  auto value = state_.txn.get(keys::expiryRule(dir));
+  TRY(value);
+  return value->has_value();
+}
+
+Result<std::vector<InodeId>> ExpiryRules::directories() {
+  std::vector<InodeId> dirs;
+  const auto add = [&](std::string_view key, std::string_view) {
+    dirs.emplace_back(keys::be64(key, 2));
+    return true;
+  };
+  TRY(state_.txn.scan(keys::expiryRules(), keys::expiryRules(), add));
+  return dirs;
+}
+
 Result<std::vector<ExpiryRule>> ExpiryRules::list(InodeId after, size_t limit) {
   Result<std::vector<ExpiryRule>> rules;
   const auto add = [&](std::string_view key, std::string_view value) {
@@ -195,7 +212,7 @@ Result<WallNs> ExpiryRules::dueNs(const ExpiryTerms& terms, const Inode& entry) 
   // The MDS does not see the use of a symbolic link, a socket, a FIFO or a device.
   if (!entry.isDirectory() || entry.size != 0 || rule.dirsFrom == 0 || terms.depth < rule.dirsFrom)
     return kNever;
-  auto ownRule = own(entry.ino);
+  auto ownRule = hasOwn(entry.ino);
   TRY(ownRule);
   const auto isTop = [&](const auto& key) { return key.second.realm == entry.ino; };
   if (*ownRule || entry.view || state_.quotas.find(entry.ino) != nullptr ||

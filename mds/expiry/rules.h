@@ -49,6 +49,9 @@ class ExpiryRules {
   explicit ExpiryRules(State& state) : state_(state) {}
 
   Result<std::optional<ExpiryRule>> own(InodeId dir);
+  // These two also count the rules that cannot be decoded.
+  Result<bool> hasOwn(InodeId dir);
+  Result<std::vector<InodeId>> directories();
   // The rules of the directories whose inode numbers are above `after`, ascending.
   Result<std::vector<ExpiryRule>> list(InodeId after = {}, size_t limit = SIZE_MAX);
   // The rule that `args` would store at the time `now`.

@@ -24,10 +24,11 @@ ExpiryService::ExpiryService(Env& env, StateMachine& state, Proposer& proposer, 
 // The rules take turns, one page each, so that a large tree does not hold up a small one.
 Task<void> ExpiryService::run(Event& stopped, std::function<bool()> paused) {
   constexpr Duration kIdle = 500ms, kAfterFailure = 1min, kShortestRest = 1ms;
-  if (auto rules = state_.expiry().list())
-    for (const ExpiryRule& rule : *rules) changed(rule.dir);
+  // An unreadable rule gets a walk too. Its steps fail, and problem() names its directory.
+  if (auto dirs = state_.expiry().directories())
+    for (InodeId dir : *dirs) changed(dir);
   else
-    env_.log.error("cannot read the expiry rules", {{"reason", rules.error().text()}});
+    env_.log.error("cannot read the expiry rules", {{"reason", dirs.error().text()}});
   for (WallNs lastNs = env_.reactor.wallNow(); !stopped.isSet();) {
     // Files get false ages while the clock is behind, so even a short jump must reach the rules.
     const WallNs now = env_.reactor.wallNow();

@@ -1,4 +1,6 @@
 // Expiry removes a file after a whole period without use, and in no other case.
+#include "common/kv/kv.h"
+#include "mds/state/keys.h"
 #include "test/unit/mds/server/lease_world.h"
 
 namespace cairn::mds::test::expiry_test {
@@ -84,6 +86,41 @@ TEST_CASE_FIXTURE(World, "expiry: setting the same rule again, or a crash, postp
   rig.world.run(1s);
   REQUIRE(c.getattr(kRootInode).code() == Errc::kOk);  // acknowledges the file's creation
   CHECK_FALSE(survives(file, 8s));
+}
+
+TEST_CASE_FIXTURE(World, "expiry: an unreadable rule keeps its files, and stops no other rule") {
+  const InodeId inner = inoOf(c.makeDirectory(dir, "inner")), apart = closedFile(other, "apart");
+  InodeId kept = inner;
+  SUBCASE("its directory is empty") {}
+  SUBCASE("its directory has a file") {
+    kept = closedFile(inner, "kept");
+  }
+  set(inner, 0s);
+  for (InodeId at : {dir, other}) set(at, 10s, [](auto rule) { rule.setDirsFrom(1); });
+  const auto reverseRecord = [&] {
+    rig.stopMds();
+    {
+      sim::SimNode& node = rig.world.addNode("mds");
+      auto kv = node.kv().open(node.reactor(), "data/meta", {}).value();
+      std::string record = kv->get(keys::expiryRule(inner)).value();
+      std::ranges::reverse(record);
+      KvBatch batch;
+      batch.put(keys::expiryRule(inner), record);
+      REQUIRE(kv->write(batch, true));
+    }
+    rig.startMds();
+    rig.world.run(1s);
+  };
+  reverseRecord();
+  REQUIRE(c.getattr(kRootInode).code() == Errc::kOk);  // acknowledges the creations
+  CHECK(survives(kept, 20s));
+  CHECK_FALSE(survives(file, 0s));
+  CHECK_FALSE(survives(apart, 0s));
+  const Got status = admin.call([](auto r) { r.setStatus(); });
+  std::string problems;
+  for (auto problem : status.reply().getStatus().getProblems()) problems += problem.cStr();
+  CHECK_MESSAGE(problems.contains("/dir/inner"), problems);
+  reverseRecord();
 }
 
 TEST_CASE_FIXTURE(World, "expiry: a jump of the clock makes all ages begin again") {
