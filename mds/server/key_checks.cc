@@ -118,7 +118,8 @@ Task<Result<void>> Server::awaitRevocation(Caller& caller) {
 // An OSD stores a map before it reports its epoch, and a restore takes the keys from these copies.
 Task<Result<void>> Server::awaitMapAtOsds(Caller& caller) {
   const MapEpoch epoch = state_.map().epoch;
-  co_return co_await waiters_.until(caller, [&] { return osds_.adopted() >= epoch; });
+  co_return co_await waiters_.until(
+      caller, [&] { return osds_.adopted() >= epoch && osds_.allReported(epoch); });
 }
 
 }  // namespace cairn::mds

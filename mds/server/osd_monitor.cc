@@ -78,6 +78,7 @@ Task<Result<void>> OsdMonitor::setState(std::vector<OsdId> ids, bool up) {
 void OsdMonitor::note(Heard& heard, schema::Heartbeat::Reader beat) {
   heard.last = heard.downSince = env_.reactor.now();
   ++heard.beats;
+  heard.reported = MapEpoch{beat.getMapEpoch()};
   heard.progress = std::max(heard.progress, beat.getProgress());
   heard.bytesUsed = beat.getBytesUsed();
   heard.bytesTotal = beat.getBytesTotal();
@@ -295,6 +296,13 @@ MapEpoch OsdMonitor::adopted() const {
   for (const auto& [id, h] : heard_)
     if (h.actsOn) oldest = std::min(oldest, *h.actsOn);
   return oldest;
+}
+
+bool OsdMonitor::allReported(MapEpoch epoch) const {
+  return std::ranges::all_of(state_.map().osds, [&](const auto& entry) {
+    const auto it = heard_.find(entry.first);
+    return !entry.second.up || (it != heard_.end() && it->second.reported >= epoch);
+  });
 }
 
 uint64_t OsdMonitor::beats(OsdId id) const {

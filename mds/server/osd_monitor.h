@@ -96,6 +96,9 @@ class OsdMonitor {
   // epoch of any such OSD is unknown. An OSD's epoch is unknown if the OSD was up when this server
   // started, and has not reported an epoch since.
   [[nodiscard]] MapEpoch adopted() const;
+  // True if every OSD that is up has reported a map of at least this epoch. adopted() does not
+  // imply that: it ignores an OSD without a lease, and counts the first map as soon as it is sent.
+  [[nodiscard]] bool allReported(MapEpoch epoch) const;
   // The number of the OSD's heartbeats since this server started. If the number grows by two after
   // a moment T, the OSD was alive after T. The first of the two heartbeats may have been sent
   // before T, but the OSD sends the second only after the reply to the first.
@@ -143,6 +146,7 @@ class OsdMonitor {
     std::optional<TimePoint> excusedAt;  // when check() last saw the OSD in maintenance
     uint64_t incarnation = 0;
     std::optional<MapEpoch> actsOn;
+    MapEpoch reported;    // in the last heartbeat
     bool judged = false;  // true while a command that marks the OSD down is in flight
     uint64_t beats = 0;
     uint64_t progress = 0;  // the greatest progress that `incarnation` has reported

@@ -82,6 +82,12 @@ TEST_CASE_FIXTURE(KeyedRig, "client keys: a revocation is answered once the OSDs
 
 TEST_CASE_FIXTURE(KeyedRig, "client keys: a creation is answered once the OSDs have stored it") {
   REQUIRE(rig.osds[0]->beat().code() == Errc::kOk);
+  SUBCASE("the OSD has a lease") {}
+  SUBCASE("the OSD has only registered") {
+    rig.world.run(100ms);  // between two heartbeats
+    ++rig.osds[0]->incarnation;
+    REQUIRE(rig.osds[0]->enroll().code() == Errc::kOk);
+  }
   rig.osds[0]->takesMaps = false;
   auto answer = std::make_shared<std::optional<Got>>();
   const auto fill = [](auto r) {
