@@ -168,6 +168,20 @@ def a_protected_volume_stays_whole() -> None:
     sh(["chattr", "-i", outside + "/precious"])
 
 
+def a_snapshot_is_deleted_without_a_list_of_all() -> None:
+    wrapper = Path(c.root, "narrow")
+    wrapper.write_text(f'#!/bin/sh\ncase "$*" in "snapshot ls"*--cluster*) exit 1;; esac\nexec "{CAIRN}" "$@"\n')
+    wrapper.chmod(0o755)
+    narrow = Driver(c.mount, program=str(wrapper))
+    volume = d.create("a")
+    narrow.DeleteSnapshot(m.Id(d.snapshot(volume, "s")))
+    gone = d.snapshot(volume, "gone")
+    c.cairn("snapshot", "rm", os.path.dirname(data(volume)), gone)
+    d.DeleteVolume(m.Id(volume))
+    narrow.DeleteSnapshot(m.Id(gone))
+    narrow.kill()
+
+
 def interrupt(command: str, call: Callable[[Driver], object]) -> None:
     """Kills a second driver after its `cairn COMMAND`, and repeats the call on the first."""
     wrapper = Path(c.root, "killer")
@@ -284,7 +298,7 @@ with c:
     d = Driver(c.mount)
     for case in (volumes_are_limited_and_grow, bad_requests_change_nothing, snapshots_outlive_their_volume,
                  static_volumes_are_only_mounted, deletion_stays_in_the_volume, interrupted_calls_can_be_repeated,
-                 a_protected_volume_stays_whole,
+                 a_protected_volume_stays_whole, a_snapshot_is_deleted_without_a_list_of_all,
                  nomksnap_leaves_snapshots_to_the_driver, a_controller_without_its_lock_changes_no_record,
                  pods_survive_the_driver, a_driver_starts_while_the_mount_waits, a_lost_mount_is_reported,
                  options_are_documented):

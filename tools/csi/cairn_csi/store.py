@@ -86,8 +86,10 @@ class Store:
         """If chattr(1) protects a file, or a snapshot in the volume is locked, fails and leaves the volume whole."""
         self._check_unprotected(volume)
         if volume.ready:
-            # These paths begin at the root of the filesystem, which may lie above the mount.
-            self._check_unlocked(lambda directory, _: f"/{self._site.directory}/trees/{volume.id}/" in directory)
+            # The MDS cannot list the snapshots of a subtree, and it scans all snapshots for each .snap that is read.
+            # So one list of all is cheapest. Its paths begin at the filesystem's root, which may lie above the mount.
+            self._check_unlocked(["--cluster", self._servers],
+                                 lambda directory, _: f"/{self._site.directory}/trees/{volume.id}/" in directory)
         try:
             self._remove_volume(volume)
         except PermissionError:
@@ -106,15 +108,17 @@ class Store:
 
     def remove_snapshot(self, snapshot: Record) -> None:
         if snapshot.ready:
-            self._check_unlocked(lambda path, name: name == snapshot.id and path.endswith("/" + snapshot.from_volume))
+            # An administrator may have removed the snapshot, and the tree has then gone with its volume.
+            with contextlib.suppress(FileNotFoundError), open_below(self._trees, snapshot.from_volume):
+                self._check_unlocked([f"{self._path}/{snapshot.from_volume}"], lambda _, name: name == snapshot.id)
         snapshot.ready = False
         self.snapshots.write(snapshot)
         self._drop_snapshot(snapshot.from_volume, snapshot.id)
         self.snapshots.remove(snapshot)
 
-    def _check_unlocked(self, wanted: Callable[[str, str], bool]) -> None:
-        """`wanted` selects snapshots by their directory and their name."""
-        for each in json.loads(self._cairn("snapshot", "ls", "--json", "--cluster", self._servers)):
+    def _check_unlocked(self, scope: list[str], wanted: Callable[[str, str], bool]) -> None:
+        """`scope` holds arguments of `cairn snapshot ls`. `wanted` selects snapshots by their directory and their name."""
+        for each in json.loads(self._cairn("snapshot", "ls", "--json", *scope)):
             if each.get("locked_until") and wanted(each["dir"], each["name"]):
                 raise Failure(Code.FAILED_PRECONDITION, f"the snapshot {each['name']!r} of {each['dir']!r} is locked; "
                               "wait for the end of the lock, or lift it with: cairn snapshot unlock")
