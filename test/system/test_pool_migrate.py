@@ -132,6 +132,7 @@ def migrate_in_use() -> bytes:
         check(os.pread(nameless.fileno(), len(DATA), 0) == DATA, "the file without a name has changed")
     holders = [{"directory": "/tree", "name": name} for name in ("first", "second")]
     check(done["left"]["snapshots"] == holders and not done["removable"], f"{done}")
+    check(done["left"]["snapshots_complete"] and done["left"]["files_complete"], f"{done}")
     check(pools(tree / "elsewhere/file") == {"other"} and layout(tree / "elsewhere") == "other", "another pool moved")
     check(pools(tree / "pinned") == {"wide"} and "pool=wide" in c.admin("tier", "ls"), "a rule or pin has not followed")
     return writer.result()
@@ -170,6 +171,20 @@ def use_after_restart() -> None:
     c.admin("fsck")
 
 
+def shortened_list() -> None:
+    c.admin("pool", "create", "spare", "--replicas", "2", "--groups", "2")
+    eventually(c.whole, "the pool is ready")
+    for number in range(101):
+        (tree / f"elsewhere/.snap/{number}").mkdir()
+    write(tree / "elsewhere/file", b"")
+
+    def left() -> Any:
+        return json.loads(c.admin("pool", "migrate", "other", "spare", "--dry-run", "--json"))["left"]
+
+    eventually(lambda: len(left()["snapshots"]) == 100, "only the snapshots hold the file's data")
+    check(not left()["snapshots_complete"], "the list is not marked as shortened")
+
+
 with Cluster("pool_migrate") as c:
     top = Path(c.mount)
     tree = top / "tree"
@@ -187,3 +202,5 @@ with Cluster("pool_migrate") as c:
     same(before, fingerprint(tree), "after the migration")
     check(ctimes() == changed, "a ctime has changed")
     check((top / "busy").read_bytes() == written, "a write was lost")
+    say("more snapshots than the report names")
+    shortened_list()

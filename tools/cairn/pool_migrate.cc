@@ -9,6 +9,7 @@
 #include "tools/cairn/command.h"
 #include "tools/cairn/output.h"
 #include "tools/tierd/migration.h"
+#include "tools/tierd/migration_checks.h"
 
 namespace cairn::tools {
 namespace migrate {
@@ -30,6 +31,10 @@ struct Report {
   tiering::PoolSurvey left;
   std::vector<std::pair<std::string, std::string>> failures = {};   // path and reason
   std::vector<std::pair<std::string, std::string>> snapshots = {};  // directory and name
+
+  // A list that has reached its limit may lack entries.
+  [[nodiscard]] bool allFailures() const { return failures.size() < Migration::kMaxFailures; }
+  [[nodiscard]] bool allSnapshots() const { return snapshots.size() < tiering::kMaxNamedSnapshots; }
 };
 
 std::string chunksText(uint64_t n) {
@@ -51,6 +56,8 @@ void printAsJson(const Options& o, const Report& r) {
   nlohmann::json left = usersJson(r.left.users);
   left["snapshot_chunks"] = r.left.heldChunks;
   left["unfreed_chunks"] = r.left.unfreedChunks;
+  left["files_complete"] = r.allFailures();
+  left["snapshots_complete"] = r.allSnapshots();
   left["files"] = left["snapshots"] = nlohmann::json::array();
   for (const auto& [path, why] : r.failures) {
     nlohmann::json& file = left["files"].emplace_back();
@@ -85,16 +92,14 @@ void printAsText(const Options& o, const Report& r) {
   if (r.left.users.count() != 0) std::cout << "  " << usersText(r.left.users) << "\n";
   for (const auto& [path, why] : r.failures)
     std::cout << "    " << shownName(path) << ": " << printable(why) << "\n";
-  if (r.failures.size() == Migration::kMaxFailures)
-    std::cout << "    (further files are not listed)\n";
+  if (!r.allFailures()) std::cout << "    (further files are not listed)\n";
   if (r.left.heldChunks != 0)
     std::cout << "  " << chunksText(r.left.heldChunks)
               << " that only snapshots hold, until these expire or are removed:\n";
   for (const auto& [directory, name] : r.snapshots)
     std::cout << "    cairn snapshot rm " << shownName("MOUNT" + directory) << " "
               << shownName(name) << "\n";
-  if (r.snapshots.size() == tiering::kMaxNamedSnapshots)
-    std::cout << "    (further snapshots are not listed)\n";
+  if (!r.allSnapshots()) std::cout << "    (further snapshots are not listed)\n";
   if (r.left.unfreedChunks != 0)
     std::cout << "  " << chunksText(r.left.unfreedChunks)
               << " that the OSDs have yet to delete; if that stalls, see: cairn status\n";
@@ -166,9 +171,7 @@ Task<Result<void>> run(Link& link, const Options& o) {
   CO_TRY(report);
   (o.json ? printAsJson : printAsText)(o, *report);
   if (report->left.users.count() == 0) co_return Result<void>{};
-  co_return fail(Errc::kBusy,
-                 "files still use pool " + o.from +
-                     "; remove the causes that are listed, and run this command again");
+  co_return fail(tiering::unfinishedMigration(o.from, report->failures.size()));
 }
 
 Task<Result<void>> connectAndRun(Env& env, const Options& o) {

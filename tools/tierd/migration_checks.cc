@@ -61,4 +61,14 @@ Result<void> checkRoomToMigrate(const ClusterMap& map, const Pool& from, const P
   return {};
 }
 
+Error unfinishedMigration(const std::string& from, size_t failedFiles) {
+  if (failedFiles == 0)
+    return Error(Errc::kBusy,
+                 "pool " + from +
+                     " got new data, layouts, rules or pins during the migration; "
+                     "stop the programs that still choose it, and run this command again");
+  return Error(Errc::kBusy, "files still use pool " + from +
+                                "; remove the causes that are listed, and run this command again");
+}
+
 }  // namespace cairn::tiering

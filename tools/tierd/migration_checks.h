@@ -1,4 +1,4 @@
-// Judges whether a pool can take the data of another pool (migration.h). Pure.
+// The reasons for which a migration (migration.h) cannot begin or finish. Pure.
 #pragma once
 
 #include "common/cluster/cluster_map.h"
@@ -13,5 +13,9 @@ Result<void> checkTakesWrites(const ClusterMap& map, const Pool& pool);
 // the moves free in `from` counts. Of the bytes, `doubtfulBytes` may be holes.
 Result<void> checkRoomToMigrate(const ClusterMap& map, const Pool& from, const Pool& to,
                                 uint64_t bytes, uint64_t doubtfulBytes);
+
+// The error of a migration that has left chunks, layouts, rules or pins in the pool `from`. Its
+// report lists `failedFiles` files that could not move.
+Error unfinishedMigration(const std::string& from, size_t failedFiles);
 
 }  // namespace cairn::tiering

@@ -71,4 +71,9 @@ TEST_CASE_FIXTURE(TwoPools, "a migration needs nine whole groups in ten, and no 
   CHECK_FALSE(checkTakesWrites(map, copies));
 }
 
+TEST_CASE("migration: the final error points to the list of causes only if there is one") {
+  CHECK(unfinishedMigration("old", 1).message.contains("listed"));
+  CHECK_FALSE(unfinishedMigration("old", 0).message.contains("listed"));
+}
+
 }  // namespace cairn::tiering
