@@ -1,12 +1,15 @@
-// Fetches small documents from other servers. Any thread.
+// Fetches small documents from other servers, and posts them. Any thread.
 #pragma once
 
+#include <functional>
 #include <string>
 
 #include "common/base/result.h"
 
 namespace cairn::gateway {
 
+// True for a well-formed http or https URL.
+bool isHttpUrl(const std::string& url);
 // True for an https URL, and for an http URL with a loopback address.
 bool isSafeUrl(const std::string& url);
 
@@ -14,5 +17,12 @@ bool isSafeUrl(const std::string& url);
 // and follows no redirection. If `caFile` is not empty, the certificates in that file replace the
 // system's authorities. Errors: kUnavailable.
 Result<std::string> download(const std::string& url, const std::string& caFile);
+
+// Returns a function that posts JSON to `url`, with `token` as a bearer token unless it is empty.
+// The function keeps its connection, serves one thread at a time, and blocks for up to 30 s.
+// Its errors: kUnavailable, also for any status but 2xx.
+std::function<Result<void>(const std::string& json)> jsonPoster(const std::string& url,
+                                                                const std::string& caFile,
+                                                                const std::string& token);
 
 }  // namespace cairn::gateway
