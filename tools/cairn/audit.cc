@@ -93,9 +93,7 @@ int watchAudit(AuditArguments a, bool on) {
     printError(at.error());
     return 1;
   }
-  a.target.cluster.clear();  // the inode number means nothing in another cluster
-  for (const Endpoint& server : at->servers)
-    a.target.cluster += (a.target.cluster.empty() ? "" : ",") + server.text();
+  a.target.cluster = clusterOf(*at);  // the inode number means nothing in another cluster
   return withAuditServer(
       a.target, [&](Env&, MdsConnection& mds) { return setAuditWatch(mds, a.path, at->ino, on); });
 }
@@ -126,6 +124,31 @@ int withAuditServer(const Target& target,
 Task<Result<InMessage>> askAudit(MdsConnection& mds,
                                  std::function<void(schema::AuditRequest::Builder)> fill) {
   return mds.ask([fill](schema::MdsRequest::Builder b) { fill(b.initAudit()); }, kAuditPatience);
+}
+
+Task<Result<audit::Record>> findAuditRecord(
+    MdsConnection& mds, std::function<void(schema::AuditRequest::Search::Builder)> conditions) {
+  for (uint64_t from = 0;;) {
+    auto reply = co_await askAudit(mds, [&](auto request) {
+      auto s = request.initSearch();
+      conditions(s);
+      s.setFrom(from);
+      s.setLimit(1);
+    });
+    CO_TRY(reply);
+    auto page = reply->body<schema::MdsReply>().getAudit();
+    auto found = audit::decodeRun(auditBytes(page.getData()));
+    CO_TRY(found);
+    if (!found->empty()) co_return found->front();
+    if (page.getEnd()) co_return audit::Record();
+    from = page.getNext();
+  }
+}
+
+std::string clusterOf(const MountedPath& path) {
+  std::string text;
+  for (const Endpoint& server : path.servers) text += (text.empty() ? "" : ",") + server.text();
+  return text;
 }
 
 void addAuditCommand(CLI::App& app, int& exitCode) {

@@ -1,8 +1,9 @@
-// Code shared by the subcommands of `cairn audit`. See cairn-audit(7).
+// Code shared by the subcommands of `cairn audit`, and by `cairn watch`. See cairn-audit(7).
 #pragma once
 
 #include <optional>
 
+#include "common/audit/record.h"
 #include "tools/cairn/command.h"
 
 namespace cairn::tools {
@@ -26,6 +27,13 @@ int withAuditServer(const Target& target,
 
 Task<Result<InMessage>> askAudit(MdsConnection& mds,
                                  std::function<void(schema::AuditRequest::Builder)> fill);
+
+// The first record that a search finds. Its number is 0 if there is none.
+Task<Result<audit::Record>> findAuditRecord(
+    MdsConnection& mds, std::function<void(schema::AuditRequest::Search::Builder)> conditions);
+
+// The servers of the path's mount, as a value for Target::cluster.
+std::string clusterOf(const MountedPath& path);
 
 inline std::string_view auditBytes(capnp::Data::Reader data) {
   return {data.asChars().begin(), data.size()};

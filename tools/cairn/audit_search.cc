@@ -64,10 +64,10 @@ class AuditReader {
   // A restore reuses the numbers of lost records, beginning with the record of the restore.
   Task<Result<void>> goBackToRestore(MdsConnection& mds) {
     const uint64_t connection = mds.connections();
-    auto newest = co_await findRecord(mds, [](auto) {});
+    auto newest = co_await findAuditRecord(mds, [](auto) {});
     CO_TRY(newest);
     if (checkedConnection_ != 0) {
-      auto restore = co_await findRecord(mds, [this](auto s) {
+      auto restore = co_await findAuditRecord(mds, [this](auto s) {
         s.initOps(1).set(0, std::string(audit::kRestoreOp));
         s.setSinceNs((checkedUs_ + 1) * 1000);
         s.setOldestFirst(true);
@@ -78,26 +78,6 @@ class AuditReader {
     checkedConnection_ = connection;
     checkedUs_ = newest->timeUs;
     co_return Result<void>{};
-  }
-
-  // The first record that a search finds. Its number is 0 if there is none.
-  static Task<Result<audit::Record>> findRecord(
-      MdsConnection& mds, std::function<void(schema::AuditRequest::Search::Builder)> conditions) {
-    for (uint64_t from = 0;;) {
-      auto reply = co_await askAudit(mds, [&](auto request) {
-        auto s = request.initSearch();
-        conditions(s);
-        s.setFrom(from);
-        s.setLimit(1);
-      });
-      CO_TRY(reply);
-      auto page = reply->body<schema::MdsReply>().getAudit();
-      auto found = audit::decodeRun(auditBytes(page.getData()));
-      CO_TRY(found);
-      if (!found->empty()) co_return found->front();
-      if (page.getEnd()) co_return audit::Record();
-      from = page.getNext();
-    }
   }
 
   void fill(schema::AuditRequest::Search::Builder s) const {
