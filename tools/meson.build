@@ -72,6 +72,13 @@ speed_lib = static_library('cairn_speed',
     'cairn/speed/trace_summary.cc'),
   include_directories: root_inc, dependencies: [dep_client_fuse, dep_json], override_options: command_options)
 
+cairn_sources += files('cairn/watch.cc')
+watch_lib = static_library('cairn_watch',
+  files('cairn/watch/closes.cc', 'cairn/watch/messages.cc', 'cairn/watch/position.cc', 'cairn/watch/receiver.cc',
+    'cairn/watch/trail_reader.cc', 'cairn/watch/translate.cc', 'cairn/watch/watcher.cc', 'gateway/download.cc'),
+  include_directories: root_inc, link_with: speed_lib, dependencies: [dep_audit, dep_curl, dep_http, dep_json],
+  override_options: command_options)
+
 cairn_sources += files('cairn/report.cc')
 report_lib = static_library('cairn_report',
   files('cairn/report/archive.cc', 'cairn/report/parts.cc', 'cairn/report/secrets.cc', 'cairn/report/sources.cc',
@@ -80,6 +87,6 @@ report_lib = static_library('cairn_report',
 
 # One translation unit: nearly all of each file's compilation is CLI11 and JSON.
 cairn_sources += files('cairn/cache.cc', 'cairn/daemon_starts.cc', 'cairn/embedded_metrics.cc', 'cairn/mds_group.cc', 'cairn/osd_add.cc', 'cairn/sync.cc')
-cairn = executable('cairn', cairn_sources, include_directories: root_inc, link_with: [web_page_lib, transfer_lib, mirror_lib, bulk_lib, speed_lib, mapping_lib, report_lib],
+cairn = executable('cairn', cairn_sources, include_directories: root_inc, link_with: [web_page_lib, transfer_lib, mirror_lib, bulk_lib, speed_lib, mapping_lib, report_lib, watch_lib],
   dependencies: [dep_audit, dep_client_fuse, dep_client_views, dep_http, dep_nbd, dep_proof, dep_tierd, dep_cli11, dep_json, dep_libmount, dep_xxhash], install: true,
   override_options: command_options + ['unity_size=100'])

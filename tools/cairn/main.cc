@@ -18,6 +18,7 @@
 #include "tools/cairn/report.h"
 #include "tools/cairn/speed.h"
 #include "tools/cairn/tier.h"
+#include "tools/cairn/watch.h"
 
 namespace {
 
@@ -92,6 +93,7 @@ int main(int argc, char** argv) {
   addExpireCommand(app, exitCode);
   tier::addCommand(app, exitCode);
   addAuditCommand(app, exitCode);
+  watch::addCommand(app, exitCode);
   proof::addProofCommand(app, exitCode);
   proof::addVerifyCommand(app, exitCode);
   addKeyCommand(app, exitCode);

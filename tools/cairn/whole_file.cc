@@ -45,12 +45,13 @@ Result<void> WholeFile::append(std::string_view bytes) {
   return {};
 }
 
-Result<void> WholeFile::finish() {
+Result<void> WholeFile::finish(Name name) {
   if (::fsync(fd_) != 0) return fail(errnoError(errno, fresh_));
   if (::rename(fresh_.c_str(), path_.c_str()) != 0)
     return fail(errnoError(errno, quotedName(path_)));
   // Makes the new name durable, also in a directory that this user may not read.
-  if (::syncfs(fd_) != 0) return fail(errnoError(errno, quotedName(path_)));
+  if (name == Name::kDurable && ::syncfs(fd_) != 0)
+    return fail(errnoError(errno, quotedName(path_)));
   ::close(std::exchange(fd_, -1));
   return {};
 }

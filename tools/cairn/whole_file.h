@@ -17,7 +17,9 @@ class WholeFile {
   enum class IfExists { kReplace, kFail };
   Result<void> open(IfExists ifExists);
   Result<void> append(std::string_view bytes);
-  Result<void> finish();
+  // kUnsynced saves a sync of the whole filesystem. A power cut may then bring the old file back.
+  enum class Name { kDurable, kUnsynced };
+  Result<void> finish(Name name = Name::kDurable);
 
  private:
   const std::string path_, fresh_;

@@ -1,0 +1,26 @@
+// One change below the watched directory. See cairn-watch(7).
+#pragma once
+
+#include <array>
+
+#include "common/audit/record.h"
+
+namespace cairn::tools::watch {
+
+inline constexpr const char *kCreated = "created", *kWritten = "written", *kRemoved = "removed",
+                            *kMoved = "moved", *kMovedIn = "moved-in", *kMovedOut = "moved-out",
+                            *kAttributes = "attributes";
+inline constexpr std::array kKinds = {kCreated, kWritten,  kRemoved,   kMoved,
+                                      kMovedIn, kMovedOut, kAttributes};
+
+struct Change {
+  std::string kind;
+  // Relative to the watched directory, like "/a/b". Empty for that directory itself.
+  std::string path;
+  audit::Record cause;
+  std::string from = {};    // kMoved: the old path
+  uint64_t sizeBytes = 0;   // kWritten
+  bool writerLost = false;  // kWritten: a writer's session expired
+};
+
+}  // namespace cairn::tools::watch

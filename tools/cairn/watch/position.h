@@ -1,0 +1,48 @@
+// All that a watcher must remember, and the file that stores it (README.md). All calls block.
+#pragma once
+
+#include <deque>
+#include <map>
+#include <optional>
+#include <set>
+
+#include "tools/cairn/watch/change.h"
+
+namespace cairn::tools::watch {
+
+// A name with new contents, whose event kWritten waits until the writers have closed the file.
+struct PendingFile {
+  audit::Record cause;
+  std::set<uint64_t> sessions;
+  bool published = false;  // it came from a draft, and has had no event yet
+  bool writerLost = false;
+
+  // The remaining fields are not stored.
+  enum class State : uint8_t { kOpen, kClosed, kNotRegular, kGone };
+  State state = State::kOpen;
+  uint64_t sizeBytes = 0;  // if kClosed
+  uint64_t looks = 0;      // how often the MDS was asked about it
+};
+using PendingFiles = std::map<std::string, PendingFile>;  // by Change::path
+
+// The last record that was read.
+struct TrailMark {
+  uint64_t number = 0;
+  std::string hash;
+};
+
+struct Position {
+  std::string cluster;
+  std::string directory;  // from the root of the filesystem; empty for the root
+  TrailMark mark;
+  PendingFiles pending;
+  std::deque<Change> undelivered;
+};
+
+// Returns nothing if the file does not exist. Errors: kInvalid if it holds no position.
+Result<std::optional<Position>> loadPosition(const std::string& file);
+// A new file is durable when this returns. After a power cut, an existing file may hold the
+// previous position, which only repeats events.
+Result<void> savePosition(const std::string& file, const Position& position);
+
+}  // namespace cairn::tools::watch
