@@ -5,6 +5,7 @@ import base64
 import contextlib
 import http.server
 import json
+import mmap
 import os
 import pathlib
 import signal
@@ -104,6 +105,52 @@ def an_open_file_outlasts_crashes() -> None:
         check(expect("written slow")[0]["size"] == 8, "the size is wrong")
 
 
+def each_way_to_write_waits_for_the_close() -> None:
+    def mapped(fd: int) -> None:
+        with mmap.mmap(fd, 1) as memory:
+            memory[0] = 1
+
+    with watching("--json"), open(IN + "/slow", "rb") as source:
+        for change in (lambda fd: os.write(fd, b"x"), mapped, lambda fd: os.ftruncate(fd, 1), lambda fd: os.posix_fallocate(fd, 0, 8192),
+                       lambda fd: os.copy_file_range(source.fileno(), fd, 2)):
+            with open(IN + "/copy", "r+b") as file:
+                change(file.fileno())
+                os.fsync(file)
+                expect()
+            expect("written copy")
+
+
+def a_change_without_a_path_warns() -> None:
+    with watching("--json"):
+        sh("exec >removed; rm removed; echo x", cwd=c.mount)
+        expect()
+        check("missing" not in ERR.read_text(), ERR.read_text())
+        for depth in (260, 261):
+            os.makedirs(c.mount + "/d" * depth)
+            expect()
+            check(ERR.read_text().count("events may be missing") == 1, ERR.read_text())
+    check(ERR.read_text().count("events may be missing") == 2, ERR.read_text())
+
+
+def a_lost_writer_is_marked_after_a_backlog() -> None:
+    words = ("--json", "--event", "written", "--position", c.root + "/backlog")
+    with watching(*words):
+        pass
+    third = c.root + "/third"
+    os.mkdir(third)
+    c.cairn("mount", c.status()["mds"][0]["addr"] + ":/s3", third)
+    with subprocess.Popen("exec >inbox/lost; printf half; sync inbox/lost; read _", shell=True, cwd=third, stdin=subprocess.PIPE):
+        eventually(lambda: os.path.exists(IN + "/lost") and os.path.getsize(IN + "/lost"), "the file has data")
+        for number in range(600):  # several pages of records
+            os.symlink("x" * 4000, f"{c.mount}/link{number}")
+        client = next(m for m in c.status()["clients"] if m["mount"] == third)
+        os.kill(client["pid"], signal.SIGKILL)
+    sh(["umount", third])
+    c.admin("client", "evict", str(client["id"]))
+    with watching(*words):
+        check("writer_lost" in eventually(OUT.read_text, "the event comes"), OUT.read_text())
+
+
 def a_failed_command_is_repeated() -> None:
     only = ("--event", "written", "--name", "*.jpg", "--exclude", "meanwhile/*")
     with watching(*KEPT, *only, "--exec", "false"):
@@ -181,6 +228,7 @@ with c:
     os.makedirs(IN)
     os.mkdir(c.root + "/second")
     c.cairn("mount", c.status()["mds"][0]["addr"] + ":/s3", c.root + "/second")
-    for test in (changes, an_open_file_outlasts_crashes, a_failed_command_is_repeated, webhook, wrong_use, gaps):
+    for test in (changes, an_open_file_outlasts_crashes, a_failed_command_is_repeated, webhook,
+                 each_way_to_write_waits_for_the_close, a_lost_writer_is_marked_after_a_backlog, a_change_without_a_path_warns, wrong_use, gaps):
         say(test.__name__)
         test()

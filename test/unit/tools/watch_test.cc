@@ -69,6 +69,14 @@ TEST_CASE_FIXTURE(Watched, "watch: a rename between two names of one file is no 
   CHECK(events() == "");
 }
 
+TEST_CASE_FIXTURE(Watched, "watch: a new link waits for the writers of the old name") {
+  record("write", "/top/in/a");
+  p.pending.at("/a").sessions = {5};
+  record("link", "/top/in/a", "/top/in/b");
+  record("unlink", "/top/in/a");
+  CHECK(p.pending.at("/b").sessions.contains(5));
+}
+
 TEST_CASE_FIXTURE(Watched, "watch: the root hides internal names") {
   p.directory = "";
   for (const char* path : {"/.volumes/a", "/v/.cairn", "/b/.cairn-s3/c", "/#7", "#9/a", "/.cairns"})

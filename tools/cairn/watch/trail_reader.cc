@@ -70,4 +70,27 @@ Task<Result<TrailReader::Page>> TrailReader::read(TrailMark& mark) {
   co_return page;
 }
 
+Task<Result<void>> TrailReader::findLostWriters(const TrailMark& mark, PendingFiles& files) {
+  std::erase_if(expiredAhead_, [&](const auto& entry) { return entry.second <= mark.number; });
+  for (bool end = files.empty(); !end;) {
+    auto answer = co_await askAudit(mds_, [&](auto request) {
+      auto search = request.initSearch();
+      search.initOps(1).set(0, "unmount");
+      search.setOldestFirst(true);
+      search.setFrom(std::max(nextAhead_, mark.number + 1));
+    });
+    CO_TRY(answer);
+    const auto reply = answer->body<schema::MdsReply>().getAudit();
+    auto records = audit::decodeRun(auditBytes(reply.getData()));
+    CO_TRY(records);
+    for (const audit::Record& r : *records)
+      if (r.detail == "expired") expiredAhead_[r.session] = r.number;
+    nextAhead_ = reply.getNext();
+    end = reply.getEnd();
+  }
+  for (auto& [path, file] : files)
+    for (uint64_t session : file.sessions) file.writerLost |= expiredAhead_.contains(session);
+  co_return {};
+}
+
 }  // namespace cairn::tools::watch

@@ -21,9 +21,14 @@ class TrailReader {
   // Returns records that follow `mark`, and moves `mark` to the last of them.
   Task<Result<Page>> read(TrailMark& mark);
 
+  // Sets `writerLost` of each file with a session that expired after `mark`.
+  Task<Result<void>> findLostWriters(const TrailMark& mark, PendingFiles& files);
+
  private:
   MdsConnection& mds_;
   uint64_t checkedConnection_ = 0;  // its server is known to have the marked record
+  uint64_t nextAhead_ = 0;          // the first record that findLostWriters() has not searched
+  std::map<uint64_t, uint64_t> expiredAhead_;  // record numbers, by session
 };
 
 }  // namespace cairn::tools::watch

@@ -24,7 +24,7 @@ class Translator {
   void run() {
     const Path path = watched(r_.path);
     if (is({"rename"})) return rename(path, watched(r_.newPath));
-    if (is({"link"})) return arrive(watched(r_.newPath), kCreated);
+    if (is({"link"})) return link(path, watched(r_.newPath));
     if (is({"unmount"}) && r_.detail == "expired")
       for (auto& [name, file] : p_.pending) file.writerLost |= file.sessions.contains(r_.session);
     if (!path) return;
@@ -84,6 +84,12 @@ class Translator {
     if (!published) emit(kind, *path);
   }
 
+  // The new name also waits for the writers of the old name.
+  void link(const Path& from, const Path& to) {
+    if (from && to && p_.pending.contains(*from)) p_.pending[*to] = p_.pending.at(*from);
+    arrive(to, kCreated);
+  }
+
   // Removes the pending files at and below `top`. The keys of the result are relative to `top`.
   PendingFiles take(const Path& top) {
     PendingFiles taken;
@@ -136,6 +142,13 @@ class Translator {
 
 void translate(const audit::Record& record, Position& position) {
   if (record.outcome == Errc::kOk) Translator(record, position).run();
+}
+
+bool lacksPath(const audit::Record& r) {
+  const auto cut = [](const std::string& path) {
+    return path.starts_with('#') && path.contains('/');
+  };
+  return r.outcome == Errc::kOk && r.op != "read" && (cut(r.path) || cut(r.newPath));
 }
 
 void finishPending(Position& position) {

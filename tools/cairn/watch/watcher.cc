@@ -5,6 +5,7 @@
 
 #include <filesystem>
 
+#include "common/audit/block.h"
 #include "common/base/owned_fd.h"
 #include "common/base/snapshot_inodes.h"
 #include "common/base/text.h"
@@ -24,13 +25,37 @@ namespace {
 
 constexpr Duration kPollInterval = 50ms, kReconnectInterval = 250ms;
 constexpr Duration kFirstBackoff = 250ms, kLongestBackoff = 1min;
-constexpr Duration kSaveInterval = 1s, kIdleSaveInterval = 1min;
+constexpr Duration kSaveInterval = 1s, kIdleSaveInterval = 1min, kWarningInterval = 1min;
 constexpr unsigned kStopPatienceSec = 10;
 constexpr int kUsageExit = 2, kGapExit = 3;
 
 void tell(std::string text) {
   printError(Error(Errc::kOk, std::move(text)));
 }
+
+// A change without a path is not a gap. Otherwise one deep tree would stop all watchers.
+class PathlessChanges {
+ public:
+  void add(uint64_t record) {
+    if (first_ == 0) first_ = record;
+    last_ = record;
+  }
+
+  void warnIfDue() {
+    if (std::chrono::steady_clock::now() >= dueAt_) warn();
+  }
+
+  void warn() {
+    if (first_ == 0) return;
+    tell("events may be missing: the audit trail lacks a path in " +
+         audit::recordsText(std::exchange(first_, 0), last_) + "; see LIMITS in cairn-watch(7)");
+    dueAt_ = std::chrono::steady_clock::now() + kWarningInterval;
+  }
+
+ private:
+  uint64_t first_ = 0, last_ = 0;  // record numbers since the last warning
+  std::chrono::steady_clock::time_point dueAt_;
+};
 
 // The receiver and the position file block the reactor, which has no other work.
 class Watcher {
@@ -46,6 +71,7 @@ class Watcher {
     tell("watching " + quotedName(o_.directory) + " after record " +
          std::to_string(position_.mark.number));
     auto followed = co_await follow();
+    pathless_.warn();
     CO_TRY(save());
     CO_TRY(followed);
     co_return gap_;
@@ -94,9 +120,15 @@ class Watcher {
     CO_TRY(co_await findCloses(reactor_, mds_, position_.pending, round));
     auto page = co_await trail_.read(position_.mark);
     CO_TRY(page);
-    for (const audit::Record& record : page->records) translate(record, position_);
+    for (const audit::Record& record : page->records) {
+      translate(record, position_);
+      if (lacksPath(record)) pathless_.add(record.number);
+    }
+    pathless_.warnIfDue();
     gap_ = page->gap;
-    if (gap_.empty()) finishPending(position_);
+    if (!gap_.empty()) co_return page->end;
+    if (!page->end) CO_TRY(co_await trail_.findLostWriters(position_.mark, position_.pending));
+    finishPending(position_);
     co_return page->end;
   }
 
@@ -145,6 +177,7 @@ class Watcher {
   const Receiver receiver_;
   TrailReader trail_;
   Position position_;
+  PathlessChanges pathless_;
   std::string gap_;
   std::chrono::steady_clock::time_point savedAt_;
   bool deliveredSinceSave_ = false;
