@@ -8,6 +8,7 @@
 #include "common/audit/sink.h"
 #include "common/base/text.h"
 #include "tools/cairn/audit_query.h"
+#include "tools/cairn/output.h"
 
 namespace cairn::tools {
 namespace {
