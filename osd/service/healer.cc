@@ -55,6 +55,16 @@ Task<Result<ReadData>> Healer::read(GroupRef group, ChunkId chunk, BlockRange ra
   co_return co_await readByBlock(env_, anyCopy, range);
 }
 
+// A member that has lost part of the chunk returns zeros with valid checksums.
+bool Healer::matchesOwnChecksums(ChunkId chunk, BlockRange range, const ReadData& copy) {
+  for (uint32_t block = range.from; block < range.to; ++block) {
+    const auto own = store_.checksum(chunk, block);
+    const uint32_t theirs = copy.hole ? crc32cZeroBlock() : copy.crcs[block - range.from];
+    if (!own || own->value_or(crc32cZeroBlock()) != theirs) return false;
+  }
+  return true;
+}
+
 Task<std::optional<ReadData>> Healer::readElsewhere(GroupRef group, ChunkId chunk,
                                                     BlockRange range) {
   const PlacementGroup* lists = groups_.lists(group->id);
@@ -64,11 +74,7 @@ Task<std::optional<ReadData>> Healer::readElsewhere(GroupRef group, ChunkId chun
     auto copy = co_await members_.fetch(
         other, group->id, chunk, static_cast<uint32_t>(range.from * kBlockSize),
         static_cast<uint32_t>((range.to - range.from) * kBlockSize));
-    // The member may have left the group meanwhile. A hole may mean that it has lost the chunk.
-    lists = groups_.lists(group->id);
-    if (group->over || lists == nullptr) break;
-    if (copy && !copy->hole && std::ranges::count(lists->osds, other) != 0)
-      co_return std::move(*copy);
+    if (copy && matchesOwnChecksums(chunk, range, *copy)) co_return std::move(*copy);
   }
   co_return std::nullopt;
 }

@@ -52,6 +52,7 @@ class Healer {
   Task<Result<void>> take(GroupRef group, ChunkId chunk, uint32_t block, OsdId member);
 
  private:
+  bool matchesOwnChecksums(ChunkId chunk, BlockRange range, const ReadData& copy);
   Task<Result<ReadData>> readBlock(const GroupRef& group, ChunkId chunk, uint32_t offset);
   Task<Result<ReadData>> goodCopy(const GroupRef& group, ChunkId chunk, uint32_t block);
   Task<Result<void>> repair(const GroupRef& group, ChunkId chunk, uint32_t block, ReadData good);
