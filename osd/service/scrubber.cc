@@ -15,6 +15,7 @@ namespace {
 
 constexpr Duration kLookEvery = 1s;
 constexpr Duration kAfterFailure = 5s;
+constexpr Duration kLongestScrubPause = 24h;
 constexpr std::string_view kAsked = "scrub";
 // Headers that are read in one step.
 constexpr size_t kSizesAtOnce = 256;
@@ -80,6 +81,7 @@ Task<Result<void>> Scrubber::request(bool deep) {
   heedClock();
   WallNs at = now();
   for (const auto& [group, done] : known_) at = std::max({at, done.light + 1, done.deep + 1});
+  for (auto& [group, failure] : failed_) failure.pause = kAfterFailure;
   asked_.light = at;
   if (deep) asked_.deep = at;
   work_.set();
@@ -130,8 +132,8 @@ GroupRef Scrubber::next(Due& what) {
     if (!its) continue;
     // A group whose scrub fails must not block the others, so it counts as due since its failure.
     if (auto at = failed_.find(id); at != failed_.end()) {
-      const Duration ago = env_.reactor.now() - at->second;
-      if (ago < kAfterFailure) continue;
+      const Duration ago = env_.reactor.now() - at->second.at;
+      if (ago < at->second.pause) continue;
       its->since = std::max(its->since, now() - ago.count());
     }
     if (first && std::pair(its->since, its->last) >= std::pair(what.since, what.last)) continue;
@@ -161,7 +163,12 @@ Task<void> Scrubber::run() {
       env_.log.debug("a scrub has to wait", {{"pool", group->id.pool.value},
                                              {"group", group->id.pg.value},
                                              {"reason", done.error().text()}});
-      failed_[group->id] = env_.reactor.now();
+      // Each attempt downloads the group's data again, so the pause grows for a bucket.
+      const Pool* pool = groups_.pool(group->id);
+      const bool costly = pool != nullptr && pool->deviceClass == schema::DeviceClass::CLOUD;
+      Failure& failure = failed_[group->id];
+      failure = {env_.reactor.now(), std::clamp(4 * failure.pause, kAfterFailure,
+                                                costly ? kLongestScrubPause : kAfterFailure)};
       continue;
     }
     failed_.erase(group->id);

@@ -102,7 +102,11 @@ class Scrubber {
   DamageList& damage_;
   Times asked_;
   std::map<GroupId, Times> known_;
-  std::map<GroupId, TimePoint> failed_;  // when each group's scrub last failed
+  struct Failure {
+    TimePoint at;
+    Duration pause{};  // before the next attempt
+  };
+  std::map<GroupId, Failure> failed_;  // the groups whose last scrub has failed
   // Chunks whose copies were found equal although their block counts differ. The value is each
   // member's version and block count at that time.
   std::map<GroupId, std::map<ChunkId, ChunkCopies>> equal_;

@@ -360,7 +360,7 @@ Task<Result<uint64_t>> ShardRebuilder::scrub(GroupRef group, ChunkId chunk, Thro
     if (chunks_.buried(chunk)) co_return written;
     auto read = co_await reader_.rows(group, chunk, reader_.held(group), rows);
     if (!read && read.error().code != Errc::kCorrupt) co_return fail(read.error());
-    if (read && (reader_.held(group) & ~(read->read | read->damaged)) != 0)
+    if (read && read->damaged == 0 && (reader_.held(group) & ~read->read) != 0)
       co_return fail(Errc::kUnavailable, "not all shards can be read now");
     auto wrong = read && read->damaged == 0 ? co_await firstWrong(group, chunk, rows)
                                             : Result<std::optional<uint32_t>>(rows.from);
