@@ -44,13 +44,13 @@ std::string Bucket::nameOf(ObjectId id) const {
 }
 
 template <class T>
-Result<T> Bucket::noted(Requests& requests, Result<T> result) {
+Result<T> Bucket::noted(Requests& requests, const std::string& name, Result<T> result) {
   ++requests.sent;
   if (result && std::exchange(requests.failure, std::nullopt))
     env_.log.info("the bucket serves requests again", {{"method", requests.method}});
   if (result || result.error().code != Errc::kUnavailable) return result;
   ++requests.failed;
-  result.error().message.insert(0, requests.method + (" " + url()) + ": ");
+  result.error().message.insert(0, requests.method + (" " + objects_.url()) + "/" + name + ": ");
   requests.lastFailure = env_.reactor.now();
   if (!std::exchange(requests.failure, result.error())) {
     requests.firstFailure = requests.lastFailure;
@@ -94,9 +94,9 @@ Task<Result<void>> Bucket::findMarker() {
   auto got = co_await objects_.get(prefix_ + kMarkerName, 0, env_.buffers.get(1));
   markerFound_ = got.has_value();
   const bool missing = !got && got.error().code == Errc::kNotFound;
-  if (missing) got.error().message = std::string("the object ") + kMarkerName + " is missing";
+  if (missing) got.error().message = "the object is missing";
   if (!got && got.error().code != Errc::kCanceled) got.error().code = Errc::kUnavailable;
-  got = noted(gets_, std::move(got));
+  got = noted(gets_, prefix_ + kMarkerName, std::move(got));
   if (missing) got.error().code = Errc::kNotFound;
   CO_TRY(got);
   co_return {};
@@ -110,11 +110,11 @@ Task<Result<void>> Bucket::requireMarker() {
 
 Task<Result<size_t>> Bucket::get(ObjectId id, uint64_t offset, Buffer into) {
   if (!markerFound_) CO_TRY(co_await requireMarker());
-  auto got = noted(gets_, co_await objects_.get(nameOf(id), offset, into));
+  auto got = noted(gets_, nameOf(id), co_await objects_.get(nameOf(id), offset, into));
   if (!got && got.error().code == Errc::kNotFound) {
     // Ask again: the service may have recovered from a fault just before it found the marker.
     CO_TRY(co_await requireMarker());
-    got = noted(gets_, co_await objects_.get(nameOf(id), offset, into));
+    got = noted(gets_, nameOf(id), co_await objects_.get(nameOf(id), offset, into));
   }
   if (got) downloadedBytes_ += *got;
   if (!got) unread_ = id;
@@ -134,14 +134,14 @@ Task<void> Bucket::probe() {
 
 Task<Result<void>> Bucket::put(ObjectId id, Buffer data) {
   if (!markerFound_) CO_TRY(co_await requireMarker());
-  CO_TRY(noted(puts_, co_await objects_.put(nameOf(id), data)));
+  CO_TRY(noted(puts_, nameOf(id), co_await objects_.put(nameOf(id), data)));
   uploadedBytes_ += data.size();
   co_return {};
 }
 
 Task<Result<void>> Bucket::remove(ObjectId id) {
   if (!markerFound_) CO_TRY(co_await requireMarker());
-  co_return noted(deletes_, co_await objects_.remove(nameOf(id)));
+  co_return noted(deletes_, nameOf(id), co_await objects_.remove(nameOf(id)));
 }
 
 }  // namespace cairn::osd

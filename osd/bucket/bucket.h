@@ -46,7 +46,7 @@ class Bucket {
     TimePoint firstFailure, lastFailure;
   };
   template <class T>
-  Result<T> noted(Requests& requests, Result<T> result);
+  Result<T> noted(Requests& requests, const std::string& name, Result<T> result);
   Task<Result<void>> requireMarker();
   [[nodiscard]] std::string nameOf(ObjectId id) const;
 

@@ -44,7 +44,8 @@ Task<Result<void>> ChunkStore::readRun(const ReadData& out, DiskRun run, ChunkId
   if (auto done = co_await files_.file->read(into, offset); !done) {
     if (done.error().code != Errc::kIo) co_return fail(done.error());
     // After a longer run fails, the caller reads each block to find the bad ones.
-    if (run.count == 1) foundBad(chunk, first + run.at, run.phys);
+    if (run.count == 1 && out.crcs[run.at] != lostBlockCrc())
+      foundBad(chunk, first + run.at, run.phys);
     co_return cannotRead(chunk, first + run.at, run.count, done.error());
   }
   std::optional<uint32_t> bad;
