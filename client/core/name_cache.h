@@ -48,8 +48,7 @@ class NameCache {
 
   // Create a Change before sending a mutation, and keep it until the reply is read. The Change ends
   // with done() or with its destructor. The cache then forgets the attributes of the affected
-  // inodes. An affected name can stay in the cache only if the caller passes the name's new inode
-  // to done().
+  // inodes. It also forgets each affected name for which done() was given no new inode.
   class Change {
    public:
     struct Name {

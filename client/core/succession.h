@@ -21,7 +21,8 @@ class Succession {
   //   - kBusyTryLater: the obstacle ends by itself if no new operation begins.
   //   - kBusy: refusing new operations would not help.
   virtual Result<void> settle() = 0;
-  // `handles` are the open files that the successor gets. It releases all others, with their locks.
+  // `handles` are the open files that the successor gets. The successor releases all other open
+  // files, and their locks.
   // Requires: settle() has just succeeded. To complete the handover, call Filesystem::abandon()
   // before any other task runs.
   virtual void save(schema::Handover::Builder out, const Handles& handles) const = 0;

@@ -12,9 +12,10 @@
 namespace cairn::client {
 
 struct SuccessorHooks {
-  // Fails if that program could not take over. The mount serves meanwhile.
+  // Tests in advance whether the new program can take over. The mount serves meanwhile.
   std::function<Task<Result<void>>()> check;
-  // Keeps the state and a duplicate of the descriptor for that program. Success is final.
+  // Keeps the state and a duplicate of the descriptor for the new program. Once this call
+  // succeeds, the handover cannot be undone.
   std::function<Result<void>(capnp::MessageBuilder& state, int fuseFd)> keep;
 };
 

@@ -83,7 +83,7 @@ class OpContext {
   }
   // Returns the object that keeps old versions of records for snapshots. Use the object to save a
   // directory entry or an xattr before you change or delete it. This is needed only if a snapshot
-  // contains that record. Example: a record was written after snapshot 3, so its `since` is 3. If
+  // contains that record. Example: a record was written between snapshots 3 and 4. If
   // snapshotOf(ino) is 4 or more, the record must be saved.
   KeptVersions& versions() { return versions_; }
   void putSnapshot(const Snapshot& snapshot) { newSnapshots_[snapshot.number] = snapshot; }

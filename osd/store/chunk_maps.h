@@ -29,8 +29,8 @@ class ChunkMap {
   explicit ChunkMap(ChunkId id) : id_(id) {}
   [[nodiscard]] ChunkId id() const { return id_; }
   [[nodiscard]] bool exists() const { return state_ == State::kExists; }
-  // All zero if the chunk does not exist. Exception: the header of a removed chunk keeps its
-  // placement group and version, until the store forgets the removal (ChunkMaps::trimRemovals()).
+  // All zero if the store does not know the chunk. A removed chunk keeps its placement group and
+  // version here, until the store forgets the removal (ChunkMaps::trimRemovals()).
   [[nodiscard]] const ChunkHeader& header() const { return header_; }
   [[nodiscard]] std::optional<Changed> lastChange() const {
     if (state_ == State::kUnknown) return std::nullopt;

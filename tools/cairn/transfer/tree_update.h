@@ -14,7 +14,7 @@ inline constexpr const char* kKeptPrefix = "before-rollback-";
 // How a directory differs from one of its snapshots.
 struct Change {
   std::string path = {};        // of one changed entry; empty if there is none
-  bool onlyLifted = false;      // flags were lifted, and nothing else has changed
+  bool onlyLifted = false;      // protection flags were cleared, and nothing else has changed
   Result<void> noNewFlag = {};  // fails if an entry has a flag that it lacks in the snapshot
 
   [[nodiscard]] bool allowsReceive() const { return path.empty() || onlyLifted; }
@@ -22,7 +22,8 @@ struct Change {
 
 Task<Result<Change>> findChange(Ledger& ledger, Snapshot snapshot);
 
-// Sets the flags that were lifted since `snapshot` again, on each entry without other changes.
+// Restores the protection flags that were cleared since `snapshot`. Skips each entry that also has
+// other changes.
 Task<Result<void>> restoreFlags(Ledger& ledger, Snapshot snapshot);
 
 // Undoes a partly received stream whose base is `base`: rolls the directory back to that snapshot.
