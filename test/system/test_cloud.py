@@ -2,6 +2,7 @@
 """OSDs in a bucket. The S3 service is the gateway of a second cluster, so its objects are files that the test can damage."""
 # mypy: allow-untyped-calls
 import glob
+import json
 import os
 import shutil
 import subprocess
@@ -24,10 +25,10 @@ def objects(prefix: str = "*") -> list[str]:
     return sorted(glob.glob(f"{far.mount}/s3/cold/{prefix}/*/0*"))
 
 
-def uploaded() -> bool:
+def uploaded(more: int = 0) -> bool:
     used = sum(osd["bytes_used"] for osd in c.status()["osds"] if osd["class"] == "cloud")
     stored = sum(item["Size"] for item in service.s3.list_objects_v2(Bucket="cold")["Contents"])
-    return bool(len(DATA) < used <= stored)
+    return bool(len(DATA) + more < used <= stored)
 
 
 def restart() -> None:
@@ -95,6 +96,21 @@ def survives_outages() -> None:
     check(not any(osd["bad_blocks"] for osd in c.status()["osds"]), "an outage is no damage")
 
 
+def reads_other_copy() -> None:
+    """With min-size 3 no OSD may rest, so the primary itself must fetch the data."""
+    path = f"{top}/copies/file"
+    c.admin("pool", "create", "copies", "--class", "cloud", "--replicas", "3", "--min-size", "3", "--groups", "8")
+    os.mkdir(os.path.dirname(path))
+    c.cairn("layout", "set", os.path.dirname(path), "--pool", "copies")
+    write(path, DATA[:8 * MIB])
+    eventually(lambda: uploaded(more=24 * MIB), "the copies are in the bucket")
+    primary = "abc"[json.loads(c.cairn("stat", "--json", path))["chunks"][0]["osds"][0] - 2]
+    write_key(f"{c.root}/{primary}", "revoked")
+    sh(f"dd if={path} iflag=direct bs=1M | cmp -n {8 * MIB} - {top}/large", timeout=60)
+    eventually(unfit, "the primary's own read has failed")
+    write_key(f"{c.root}/{primary}", service.secret)
+
+
 def repairs_objects() -> None:
     second, largest = sorted(objects("a"), key=os.path.getsize)[-2:]
     sh(f"printf damage | dd of={largest} bs=1 seek={MIB} conv=notrunc,fsync")
@@ -129,6 +145,6 @@ with Cluster("cloud-service", osds=1, replicas=1) as far:
         for osd_name in "abc":
             c.admin("osd", "add", "--bucket", f"{service.url}/cold/{osd_name}", "--credentials", f"{c.root}/{osd_name}", "--size", "1GiB")
         c.admin("pool", "create", "archive", "--class", "cloud", "--ec", "2+1", "--groups", "8")
-        for step in (moves_files, survives_outages, repairs_objects, frees_objects):
+        for step in (moves_files, survives_outages, repairs_objects, reads_other_copy, frees_objects):
             say(step.__name__)
             step()
