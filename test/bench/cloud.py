@@ -22,7 +22,7 @@ from harness import Cluster, eventually, sh, write  # noqa: E402
 from s3_tools import connect  # noqa: E402
 
 PORT, BUCKET, KEY, SECRET = sys.argv[2:6]
-DELAY, ROUNDS, LARGE_BYTES, TREE = 0.02, 3, 256 << 20, "/usr/include/linux"
+DELAY, ROUNDS, LARGE_BYTES, TREE = 0.02, 3, 256 << 20, "/usr/include/linux/netfilter"
 S3 = connect(f"http://127.0.0.1:{PORT}", KEY, SECRET)
 
 
