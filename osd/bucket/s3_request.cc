@@ -1,6 +1,8 @@
 #include "osd/bucket/s3_request.h"
 
 #include <curl/curl.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <openssl/sha.h>
 
 #include <algorithm>
@@ -73,6 +75,14 @@ int isTransferCanceled(void* canceled, curl_off_t, curl_off_t, curl_off_t, curl_
   return static_cast<std::atomic<bool>*>(canceled)->load() ? 1 : 0;
 }
 
+// libcurl sees no progress while the kernel sends from its buffer. On a slow link, a buffer of
+// megabytes would make a healthy upload look silent.
+int limitUnsentBytes(void*, curl_socket_t socket, curlsocktype) {
+  constexpr int kUnsentBytes = 64 * 1024;
+  ::setsockopt(socket, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &kUnsentBytes, sizeof kUnsentBytes);
+  return CURL_SOCKOPT_OK;
+}
+
 // The service compares the body with its signed hash, so a damaged upload fails.
 curl_slist* headersFor(Bytes body, const S3Credentials& credentials) {
   std::string hash(SHA256_DIGEST_LENGTH, '\0');
@@ -114,6 +124,7 @@ Result<size_t> S3Connection::send(const BucketUrl& bucket, const S3Credentials& 
   set(CURLOPT_CONNECTTIMEOUT, kConnectSec);
   set(CURLOPT_LOW_SPEED_LIMIT, 1L);
   set(CURLOPT_LOW_SPEED_TIME, kSilenceSec);
+  set(CURLOPT_SOCKOPTFUNCTION, limitUnsentBytes);
   set(CURLOPT_WRITEFUNCTION, S3Reply::receive);
   set(CURLOPT_WRITEDATA, &reply);
   set(CURLOPT_NOPROGRESS, 0L);
