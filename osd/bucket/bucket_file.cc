@@ -81,7 +81,9 @@ Task<Result<void>> BucketFile::readSegment(SegmentId segment, uint32_t first, Bu
 
 Task<Result<void>> BucketFile::download(SegmentId segment, BlockMask wanted, uint32_t first,
                                         Buffer into) {
-  const auto end = static_cast<uint32_t>(first + into.size() / kBlockSize);
+  auto end = static_cast<uint32_t>(first + into.size() / kBlockSize);
+  // A truncated object may lack only blocks that a repair has put into the spool.
+  while (!wanted[end - 1]) --end;
   const auto lost = [&](const std::string& why) {
     return fail(Errc::kIo,
                 "segment " + std::to_string(segment) + " in " + bucket_.url() + " " + why);

@@ -175,3 +175,10 @@ TEST_CASE_FIXTURE(BucketHost, "bucket: one refused object is reported until it i
   world.run(2s);
   CHECK(store->reachable());
 }
+
+TEST_CASE_FIXTURE(BucketHost, "bucket: a truncated object is readable once its end is spooled") {
+  firstObject()->second.resize(4 * kMiB - 100);
+  REQUIRE(write(4, 255, 4255, 1, 10) == Errc::kOk);
+  reopen();  // moves the block from the log to the spool
+  CHECK(has(4));
+}
