@@ -27,6 +27,9 @@ add_project_arguments(
   '-fpch-instantiate-templates',  # once for a precompiled header, not in each unit that uses it
   language: 'cpp')
 
+# The default of 250 mostly copies string and container code into paths that rarely run (ARCHITECTURE.md, "Inlining").
+add_project_arguments('-mllvm=-inline-threshold=50', language: 'cpp')
+
 # Sanitized builds: -Db_sanitize=address,undefined or -Db_sanitize=thread.
 edge_options = []
 if get_option('b_sanitize') != 'none'
