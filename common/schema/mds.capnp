@@ -75,6 +75,10 @@ struct Reach {
 struct DumpPart {
   name @0 :Text;            # of a dump; empty: create one, of the state at some time after the request
   offset @1 :UInt64;        # the reply has data from this offset; no data marks the end
+  # The next three fields serve `cairn mds backup`. It always sets a name, so that an older server makes no dump.
+  list @2 :Bool;            # instead of data, the reply lists the cluster's files in mds.backup
+  caughtUp @3 :Bool;        # with `list`: the caller has a durable copy of the previous list, and goes on following
+  stored @4 :Bool;          # `name` is any listed file, and the data is not decrypted
 }
 
 struct SeqRange {
@@ -716,6 +720,10 @@ struct DumpReply {
   name @0 :Text;
   bytes @1 :UInt64;           # total size; set only if this request created the dump
   data @2 :Data;              # empty if this request created the dump
+  struct File { name @0 :Text; bytes @1 :UInt64; }
+  files @3 :List(File);       # for DumpPart.list; the newest dump comes last
+  cluster @4 :Text;           # for DumpPart.list
+  problem @5 :Text;           # for DumpPart.list: why the files do not reach the present; empty: they do
 }
 
 struct SnapshotInfo {
@@ -1152,4 +1160,5 @@ struct Command {
   key @12 :UInt64;            # the client key that the connection has proved (ClientKey.id); 0: none
   struct Scarce { osd @0 :UInt32; chance @1 :UInt16; }
   scarce @13 :List(Scarce);   # make, allocChunks, tier: new chunks avoid these OSDs (mds/cluster/scarcity.h)
+  rules @14 :UInt16;          # the leader's kCommandRules; a program with lower rules refuses the command
 }
