@@ -2,19 +2,20 @@
 #include <CLI/CLI.hpp>
 #include <cstdio>
 #include <cstring>
+#include <ctime>
 
 #include "common/daemon/daemon.h"
 #include "common/kv/remedy.h"
 #include "common/logging/log.h"
 #include "common/reactor/uring_reactor.h"
+#include "mds/backup/backups.h"
+#include "mds/backup/restore.h"
 #include "mds/group/enrollment.h"
 #include "mds/group/member.h"
-#include "mds/server/backups.h"
 #include "mds/server/data_directory.h"
 #include "mds/server/inspect.h"
 #include "mds/server/mds.h"
 #include "mds/server/rekey.h"
-#include "mds/server/restore.h"
 
 namespace cairn::mds {
 namespace {
@@ -24,7 +25,8 @@ std::string backupDirectory(const Config& config) {
                                     : config.text("mds.data") + "/backup";
 }
 
-constexpr const char* kRestore = "restore the newest dump: cairn mds restore FILE";
+constexpr const char* kRestore =
+    "restore the backup from the directory mds.backup: cairn mds restore DIR";
 
 // Adds advice if the metadata is damaged.
 Error withRemedy(Error error, const char* remedy = kRestore) {
@@ -134,10 +136,30 @@ Task<Result<int>> serve(Daemon& daemon, Service& mds, const char* remedy) {
   co_return 0;
 }
 
-Task<Result<int>> restore(Daemon& daemon, std::string dump) {
+// The last nanosecond of the second that `text` names.
+std::optional<WallNs> parseUntil(const std::string& text) {
+  std::tm tm{};
+  const char* end = ::strptime(text.c_str(), "%Y-%m-%dT%H:%M:%S%z", &tm);
+  if (end == nullptr || *end != '\0' || tm.tm_year < 70 || tm.tm_year > 300) return std::nullopt;
+  const std::chrono::seconds offset(tm.tm_gmtoff);
+  return Duration(std::chrono::seconds(::timegm(&tm)) - offset + 1s).count() - 1;
+}
+
+void printOrigin(const Rebuilt& rebuilt, const std::string& source) {
+  for (const std::string& warning : rebuilt.warnings)
+    std::fprintf(stderr, "cairn-mds: warning: %s\n", warning.c_str());
+  const std::string time = formatUtc(rebuilt.time);
+  if (rebuilt.dump == source)
+    std::printf("It has the state of %s.\n", time.c_str());
+  else
+    std::printf("It has the state of %s: %s and %s later changes.\n", time.c_str(),
+                rebuilt.dump.c_str(), std::to_string(rebuilt.commands).c_str());
+}
+
+Task<Result<int>> restore(Daemon& daemon, RebuildOptions from) {
   const Config& config = daemon.config();
   CO_TRY(config.require("mds.data"));
-  RestoreOptions o{config.text("mds.data"), std::move(dump),
+  RestoreOptions o{config.text("mds.data"), from,
                    roundDown(config.bytes("mds.log_bytes"), kBlockSize), backupDirectory(config)};
   auto arbiter = arbiterOf(daemon);
   CO_TRY(arbiter);
@@ -150,6 +172,7 @@ Task<Result<int>> restore(Daemon& daemon, std::string dump) {
   auto done = co_await restoreMetadata(daemon.env(), std::move(o));
   CO_TRY(done);
   std::printf("The metadata in %s was restored from the dump.\n", config.text("mds.data").c_str());
+  printOrigin(done->rebuilt, from.source);
   if (!done->replaced.empty())
     std::printf("The previous metadata is now in %s and can be deleted.\n", done->replaced.c_str());
   if (*grouped)
@@ -167,7 +190,7 @@ Task<Result<int>> recover(Daemon& daemon, bool loseData) {
   auto dump = co_await dumpMember(daemon.env(), *options, arbiter->get(), loseData);
   CO_TRY(dump);
   std::printf("This member's metadata was dumped to %s.\n", dump->c_str());
-  co_return co_await restore(daemon, *dump);
+  co_return co_await restore(daemon, {*dump});
 }
 
 Task<Result<int>> inspect(Daemon& daemon, std::string directory) {
@@ -246,27 +269,44 @@ int main(int argc, char** argv) {
   spec.description = "Serves the metadata of a Cairn cluster.";
   spec.section = "mds";
   spec.settings = mdsSettings();
-  std::string dump, inspected;
-  bool recover = false, loseData = false;
+  mds::RebuildOptions from;
+  std::string inspected;
+  bool recover = false;
   spec.addOptions = [&](CLI::App& app) {
-    app.add_option("--restore", dump,
-                   "Restore the metadata from a dump into mds.data and exit; existing metadata is "
-                   "moved aside")
-        ->type_name("FILE");
+    app.add_option("--restore", from.source,
+                   "Restore the metadata from a directory of backups, or from one dump, into "
+                   "mds.data and exit; existing metadata is moved aside")
+        ->type_name("DIR|FILE");
+    app.add_option_function<std::string>(
+           "--until",
+           [&](const std::string& text) {
+             const auto until = mds::parseUntil(text);
+             if (!until)
+               throw CLI::ValidationError("--until",
+                                          text + " is not a time like 2026-01-31T23:59:59Z");
+             from.until = *until;
+           },
+           "Restore no changes after this time")
+        ->type_name("TIME")
+        ->needs("--restore");
     app.add_option("--inspect", inspected,
                    "Print and check the records of a stopped server, and exit")
         ->type_name("DIR")
         ->excludes("--restore");
     app.add_flag("--recover", recover, "End a stopped group, keep this member's metadata, and exit")
         ->excludes("--restore", "--inspect");
-    app.add_flag("--lose-data", loseData, "Recover even if this member may lack the latest changes")
-        ->needs("--recover");
+    app.add_flag("--lose-data", from.loseData,
+                 "Restore or recover even if the latest changes are missing");
+    app.callback([&] {
+      if (from.loseData && !recover && from.source.empty())
+        throw CLI::ValidationError("--lose-data requires --recover or --restore");
+    });
   };
-  spec.isErrand = [&] { return !dump.empty() || !inspected.empty() || recover; };
+  spec.isErrand = [&] { return !from.source.empty() || !inspected.empty() || recover; };
   return runDaemon(argc, argv, spec, [&](Daemon& daemon) {
     if (!inspected.empty()) return mds::inspect(daemon, inspected);
-    if (!dump.empty()) return mds::restore(daemon, dump);
-    if (recover) return mds::recover(daemon, loseData);
+    if (!from.source.empty()) return mds::restore(daemon, from);
+    if (recover) return mds::recover(daemon, from.loseData);
     return daemon.config().text("mds.group").empty() ? mds::runSingle(daemon)
                                                      : mds::runMember(daemon);
   });

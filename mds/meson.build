@@ -10,8 +10,9 @@ subdir('quota')
 subdir('trash')
 subdir('expiry')
 subdir('users')
+subdir('backup')
 mds_lib = static_library('cairn_mds', mds_sources, cpp_pch: '../common/pch/common_pch.h', include_directories: root_inc,
-  dependencies: [dep_audit, dep_xxhash])
+  dependencies: [dep_audit, dep_xxhash, dep_zstd])
 dep_mds = declare_dependency(link_with: mds_lib, dependencies: dep_audit)
 subdir('group')
 cairn_mds = executable('cairn-mds', 'main.cc', dependencies: [dep_mds_group, dep_cli11], include_directories: root_inc,

@@ -80,6 +80,8 @@ watch_lib = static_library('cairn_watch',
   include_directories: root_inc, link_with: speed_lib, dependencies: [dep_audit, dep_curl, dep_http, dep_json],
   override_options: command_options)
 
+cairn_sources += files('cairn/backup_directory.cc', 'cairn/mds_backup.cc')
+
 cairn_sources += files('cairn/report.cc')
 report_lib = static_library('cairn_report',
   files('cairn/report/archive.cc', 'cairn/report/parts.cc', 'cairn/report/secrets.cc', 'cairn/report/sources.cc',

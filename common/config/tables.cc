@@ -140,12 +140,13 @@ constexpr Setting kMds[] = {
      "With less free space, no new files can be created; removals still work.",
      Unit::kBytes, "128MiB", 16 * kMi, 1 * kTi},
     {"mds.backup",
-     "Directory for metadata dumps, preferably on another disk. Unset: the directory backup in "
+     "Directory for backups of the metadata, preferably on another disk. Unset: the directory "
+     "backup in "
      "mds.data.",
      Unit::kPath, ""},
     {"mds.backup_interval",
      "Time between automatic metadata dumps, counted from the newest dump. Each dump also reads "
-     "and verifies every record. 0: no automatic dumps.",
+     "and verifies every record. 0: no automatic dumps, and no backup of changes.",
      Unit::kDuration, "1h", 0, 30 * 24 * kHour},
     {"mds.backup_bytes",
      "Space for all metadata dumps. The server keeps 24 dumps, and one a day for 7 days. If they "

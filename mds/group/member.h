@@ -15,7 +15,7 @@ namespace cairn::mds {
 // The remedy for a member with damaged data.
 inline constexpr const char* kReplaceMember =
     "check that another member is in sync (cairn mds ls), move this data directory away, and start "
-    "again; without such a member, restore the newest dump";
+    "again; without such a member, restore a backup";
 
 class Member final : private RpcHandler {
  public:

@@ -26,13 +26,6 @@ struct LogEntry {
 // Decodes the result of MemberLog::encodeAfter(). Errors: kCorrupt.
 Result<std::vector<LogEntry>> decodeEntries(std::string_view bytes);
 
-inline Bytes asBytes(std::string_view text) {
-  return {reinterpret_cast<const uint8_t*>(text.data()), text.size()};
-}
-inline std::string_view asText(Bytes bytes) {
-  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
-}
-
 class MemberLog final : public LogSpace {
  public:
   // Replaces the file with a log that continues after `base`. Durable when it completes.

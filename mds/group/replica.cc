@@ -6,11 +6,6 @@
 
 namespace cairn::mds {
 
-Result<void> applyCommands(Env& env, StateMachine& state, LogIndex first,
-                           std::span<const Bytes> commands) {
-  return Proposer(env, state, [](auto, const auto&) {}, [] {}).onCommitted(first, commands);
-}
-
 Replica::Replica(Env& env, const MemberOptions& options)
     : env_(env),
       options_(options),

@@ -82,9 +82,4 @@ class Replica {
   TaskScope checkpointing_, dumping_, measuring_;
 };
 
-// Applies `commands` to `state`. Use it for CommandLog::OnCommitted if no request waits for the
-// results.
-Result<void> applyCommands(Env& env, StateMachine& state, LogIndex first,
-                           std::span<const Bytes> commands);
-
 }  // namespace cairn::mds

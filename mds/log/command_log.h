@@ -17,6 +17,15 @@
 
 namespace cairn::mds {
 
+inline Bytes asBytes(std::string_view text) {
+  return {reinterpret_cast<const uint8_t*>(text.data()), text.size()};
+}
+inline std::string_view asText(Bytes bytes) {
+  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
+}
+
+using VisitCommand = std::function<Result<void>(LogIndex index, Bytes command)>;
+
 // Where a single MDS's log is stored, and which cluster and database the log must match.
 struct SingleLogOptions {
   std::string path;     // one file
@@ -24,6 +33,8 @@ struct SingleLogOptions {
   Uuid identity;        // the cluster's UUID; another cluster's log is refused
   LogIndex applied;     // the database holds the effects of every command up to this index
   bool create = false;  // create the file if it is missing and `applied` is zero
+  // Optional. Receives the commands up to `applied` that the log still holds, before the replay.
+  VisitCommand onSkipped;
 };
 
 // Files that the leader writes outside the database, and that its successor needs.
@@ -84,6 +95,9 @@ class CommandLog : public LogSpace {
   // Creates an empty log for an existing database; ignores `applied` and `create`. Durable when it
   // completes. Errors: kExists.
   static Task<Result<void>> makeSingle(Env& env, SingleLogOptions options);
+  // Visits all commands in the log of a stopped MDS, in order. Errors: as for openSingle().
+  static Task<Result<void>> readSingle(Env& env, std::string path, Uuid identity,
+                                       VisitCommand visit);
   // Opens a single MDS's log file. Before the call completes, it passes to `onCommitted` each
   // command whose index is above `applied`. Errors:
   //   - kBusy: another process has the file open.

@@ -141,8 +141,12 @@ class SingleLog final : public CommandLog {
 // Collects replayed commands into groups and checks that they are contiguous with the database.
 class Recovery {
  public:
-  Recovery(std::string path, uint64_t applied, const CommandLog::OnCommitted& onCommitted)
-      : path_(std::move(path)), database_(applied), applied_(applied), onCommitted_(onCommitted) {}
+  Recovery(const SingleLogOptions& options, const CommandLog::OnCommitted& onCommitted)
+      : path_(options.path),
+        database_(options.applied.value),
+        applied_(database_),
+        onSkipped_(options.onSkipped),
+        onCommitted_(onCommitted) {}
 
   Result<void> take(Lsn lsn, Bytes record) {
     if (record.size() <= kIndexBytes)
@@ -158,8 +162,9 @@ class Recovery {
                       ": the database is older than the log; restore both from the same moment");
     last_ = index;
     offset_ = index - lsn;
-    if (index <= applied_) return {};
     auto command = record.subspan(kIndexBytes);
+    if (index <= applied_)
+      return onSkipped_ ? onSkipped_(LogIndex(index), command) : Result<void>{};
     group_.emplace_back(command.begin(), command.end());
     groupBytes_ += command.size();
     if (groupBytes_ >= kGroupBytes) return flush();
@@ -207,6 +212,7 @@ class Recovery {
   uint64_t offset_ = 0;  // index - Lsn
   std::vector<std::vector<uint8_t>> group_;
   size_t groupBytes_ = 0;
+  const VisitCommand& onSkipped_;
   const CommandLog::OnCommitted& onCommitted_;
 };
 
@@ -265,11 +271,27 @@ Task<Result<void>> CommandLog::makeSingle(Env& env, SingleLogOptions options) {
   co_return Result<void>{};
 }
 
+Task<Result<void>> CommandLog::readSingle(Env& env, std::string path, Uuid identity,
+                                          VisitCommand visit) {
+  auto file = co_await openLogFile(env, path);
+  CO_TRY(file);
+  auto ring = co_await RingLog::open(env, **file, {0, roundDown((*file)->size(), kBlockSize)},
+                                     identity, [&visit](Lsn, Bytes record) -> Result<void> {
+                                       if (record.size() <= kIndexBytes)
+                                         return fail(Errc::kCorrupt, "a record is too short");
+                                       return visit(LogIndex(decodeIndex(record)),
+                                                    record.subspan(kIndexBytes));
+                                     });
+  CO_TRY(ring);
+  co_await (*ring)->close();
+  co_return {};
+}
+
 Task<Result<std::unique_ptr<CommandLog>>> CommandLog::openSingle(Env& env, SingleLogOptions options,
                                                                  OnCommitted onCommitted) {
   auto file = co_await openFile(env, options);
   CO_TRY(file);
-  Recovery recovery(options.path, options.applied.value, onCommitted);
+  Recovery recovery(options, onCommitted);
   // A plain function object, not a coroutine: it may refer to the frame.
   auto ring = co_await RingLog::open(
       env, **file, {0, roundDown((*file)->size(), kBlockSize)}, options.identity,

@@ -1,14 +1,18 @@
 #include "mds/server/checkpointer.h"
 
+#include "mds/backup/change_writer.h"
+
 namespace cairn::mds {
 namespace {
 constexpr double kFullness = 0.5;
 constexpr Duration kWriteBackInterval = 1s;
 constexpr int kWriteBacksPerCheckpoint = 30;
+// A hanging disk under mds.backup must not let the log run full.
+constexpr Duration kLongestWaitForChanges = 500ms;
 }  // namespace
 
-Checkpointer::Checkpointer(Env& env, StateMachine& state, LogSpace& log)
-    : state_(state), log_(log), work_(env.reactor) {}
+Checkpointer::Checkpointer(Env& env, StateMachine& state, LogSpace& log, ChangeWriter* changes)
+    : state_(state), log_(log), changes_(changes), work_(env.reactor) {}
 
 void Checkpointer::noteAppended() {
   if (log_.fullness() > kFullness) work_.set();
@@ -35,7 +39,13 @@ Task<Result<void>> Checkpointer::checkpoint() {
   const LogIndex upTo = state_.applied();
   if (upTo == trimmed_) co_return Result<void>{};
   CO_TRY(co_await state_.sync());
-  log_.trim(upTo);
+  if (changes_ != nullptr && changes_->on()) {
+    static_cast<void>(co_await changes_->flush(kLongestWaitForChanges));
+    // The last command stays, as proof that the log continues the change files.
+    log_.trim(LogIndex(upTo.value - 1));
+  } else {
+    log_.trim(upTo);
+  }
   trimmed_ = upTo;
   co_return Result<void>{};
 }

@@ -11,10 +11,13 @@
 
 namespace cairn::mds {
 
+class ChangeWriter;
+
 class Checkpointer {
  public:
-  // `env`, `state` and `log` must outlive this object.
-  Checkpointer(Env& env, StateMachine& state, LogSpace& log);
+  // All arguments must outlive this object. If `changes` is set, it gets time to write the commands
+  // before the log drops them.
+  Checkpointer(Env& env, StateMachine& state, LogSpace& log, ChangeWriter* changes = nullptr);
 
   // Call after commands were applied. Wakes run() if the log is filling up.
   void noteAppended();
@@ -27,6 +30,7 @@ class Checkpointer {
  private:
   StateMachine& state_;
   LogSpace& log_;
+  ChangeWriter* const changes_;
   LogIndex trimmed_;
   Event work_;
   bool stopped_ = false;

@@ -111,7 +111,7 @@ Result<DataDirectory> DataDirectory::open(const std::string& path) {
       !fs::exists(d.at("member"), ec))
     return fail(Errc::kNotFound, path +
                                      ": a restore has not finished; if it was interrupted, run it "
-                                     "again: cairn mds restore FILE");
+                                     "again: cairn mds restore SOURCE");
   const bool ours = fs::exists(d.at("version"), ec) || fs::exists(d.at("making"), ec);
   if (!ours && fs::exists(d.at("cluster"), ec) && fs::exists(d.at("meta"), ec))
     return fail(Errc::kCorrupt, d.at("version") +
@@ -153,8 +153,9 @@ Result<void> DataDirectory::checkEmpty() const {
     if (fs::exists(at("backup"), ec))
       return fail(Errc::kNotFound, path_ +
                                        ": the metadata is missing, only dumps of it are left; put "
-                                       "it back, or restore the newest dump: cairn mds restore "
-                                       "FILE. To start a new cluster, move the directory backup "
+                                       "it back, or restore it: cairn mds restore " +
+                                       at("backup") +
+                                       ". To start a new cluster, move the directory backup "
                                        "away");
     else if (entry.path().filename() != "lock" && entry.path().filename() != "lost+found")
       return fail(Errc::kInvalid, path_ + ": holds something else (" +

@@ -57,7 +57,7 @@ class DataDirectory {
   // Requires: the directory was fresh() when it was opened. Creates and locks it, and clears the
   // remains of an earlier creation. Picks the cluster's UUID, unless one is given.
   Result<void> prepare(Uuid cluster = {});
-  // ---- Replacing the metadata, even if it is damaged (mds/server/restore.h) ----
+  // ---- Replacing the metadata, even if it is damaged (mds/backup/restore.h) ----
   // Locks the directory; creates it if it is missing. Errors: kBusy, kInvalid (it contains
   // unrelated files), kWrongCluster.
   static Result<DataDirectory> openToRestore(const std::string& path, Uuid cluster);

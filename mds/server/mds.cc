@@ -48,6 +48,11 @@ Task<Result<void>> Mds::bringUp() {
   log.identity = options_.cluster;
   log.applied = state_->applied();
   log.create = options_.create;
+  // A crash may have kept these commands from reaching a change file.
+  log.onSkipped = [this](LogIndex index, Bytes command) {
+    server_.changes().add(index, command);
+    return Result<void>{};
+  };
   const LogIndex before = state_->applied();
   auto opened = co_await CommandLog::openSingle(
       env_, std::move(log), [this](LogIndex first, std::span<const Bytes> commands) {

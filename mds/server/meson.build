@@ -1,7 +1,6 @@
 mds_sources += files(
   'access_times.cc',
   'admission.cc',
-  'backups.cc',
   'blockers.cc',
   'clients.cc',
   'caller.cc',
@@ -34,7 +33,6 @@ mds_sources += files(
   'requests.cc',
   'rekey.cc',
   'removed_snapshots.cc',
-  'restore.cc',
   'retention.cc',
   'rights.cc',
   'server.cc',

@@ -63,6 +63,7 @@ Task<Result<std::string>> Proposer::propose(Draft draft) {
   lastTimeNs_ = std::max(lastTimeNs_, now);
   command.setTimeNs(lastTimeNs_);
   command.setRandom(random);
+  command.setRules(kCommandRules);
   auto record = draft.finish(env_.buffers);
   CO_TRY(record);
   ++proposed_;
@@ -83,6 +84,11 @@ Task<Result<std::string>> Proposer::propose(Draft draft) {
   }
   if (applied.code != Errc::kOk) co_return fail(applied.code, std::move(applied.detail));
   co_return std::move(applied.reply);
+}
+
+Result<void> applyCommands(Env& env, StateMachine& state, LogIndex first,
+                           std::span<const Bytes> commands) {
+  return Proposer(env, state, [](auto, const auto&) {}, [] {}).onCommitted(first, commands);
 }
 
 }  // namespace cairn::mds

@@ -81,4 +81,9 @@ class Proposer {
   bool failed_ = false;
 };
 
+// Applies `commands` to `state`. Use it for CommandLog::OnCommitted if no request waits for the
+// results.
+Result<void> applyCommands(Env& env, StateMachine& state, LogIndex first,
+                           std::span<const Bytes> commands);
+
 }  // namespace cairn::mds

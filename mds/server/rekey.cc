@@ -3,16 +3,17 @@
 #include "common/audit/files.h"
 #include "common/kv/rekey.h"
 #include "common/logging/log.h"
+#include "mds/backup/backups.h"
 #include "mds/log/log_file.h"
-#include "mds/server/backups.h"
 
 namespace cairn::mds {
 namespace {
 
-Result<void> rekeyDump(EncryptedEnv& files, const std::string& path, Uuid cluster) {
+Result<void> rekeyBackup(EncryptedEnv& files, const std::string& path, Uuid cluster) {
   const std::string name = path.substr(path.rfind('/') + 1);
   if (name.ends_with(".new") && isBackupName(name.substr(0, name.rfind('.'))))
     static_cast<void>(files.RemoveFile(path));  // its writer was killed
+  if (endOfChangeFile(name, cluster)) return rekeyFile(files, path, files);
   if (!name.ends_with(".dump") || needsRekey(files, path) == false) return {};
   TRY(checkFileKey(*files.target(), path, &files.keys()));
   const auto info = readDumpInfo(files, path);
@@ -61,7 +62,7 @@ Task<Result<void>> rekeyDirectory(Env& env, DataDirectory& directory, std::strin
   rekeyEach(env, directory.path() + "/audit",
             [&](const std::string& path) { return rekeyFile(files, path, files); });
   rekeyEach(env, dumps,
-            [&](const std::string& path) { return rekeyDump(files, path, directory.cluster()); });
+            [&](const std::string& path) { return rekeyBackup(files, path, directory.cluster()); });
   co_return {};
 }
 

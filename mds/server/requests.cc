@@ -487,13 +487,26 @@ Task<Result<void>> Server::redoJournal() {
 Task<Result<OutMessage>> Server::dump(schema::DumpPart::Reader part) {
   OutMessage out;
   auto reply = out.body<schema::MdsReply>().initDump();
-  if (part.getName().size() == 0) {
+  if (part.getList()) {
+    if (part.getCaughtUp()) backupCopied_ = env_.reactor.wallNow();
+    const auto listing = co_await backups_.listFiles();
+    CO_TRY(listing);
+    reply.setCluster(state_.map().cluster.text());
+    reply.setProblem(listing->problem);
+    auto files = reply.initFiles(static_cast<uint32_t>(listing->files.size()));
+    for (uint32_t i = 0; i < files.size(); ++i) {
+      files[i].setName(listing->files[i].name);
+      files[i].setBytes(listing->files[i].bytes);
+    }
+  } else if (part.getName().size() == 0) {
     auto made = co_await backups_.make();
     CO_TRY(made);
     reply.setName(made->name);
     reply.setBytes(made->bytes);
   } else {
-    auto data = co_await backups_.read(part.getName().cStr(), part.getOffset());
+    const std::string name = part.getName().cStr();
+    auto data = co_await (part.getStored() ? backups_.readStored(name, part.getOffset())
+                                           : backups_.read(name, part.getOffset()));
     CO_TRY(data);
     reply.setName(part.getName());
     reply.setData({reinterpret_cast<const uint8_t*>(data->data()), data->size()});

@@ -63,7 +63,8 @@ Server::Server(Env& env, StateMachine& state, ServerOptions options)
       orphans_(env, state, proposer_, sessions_),
       leaks_(env, state, proposer_),
       space_(env, options_.directory, options_.reserve),
-      backups_(env, state, options_.dumps()),
+      changes_(env, options_.dumps(), options_.cluster, state.mark()),
+      backups_(env, state, options_.dumps(), &changes_),
       search_(env, state, proposer_),
       stopped_(env.reactor),
       scope_(env.reactor) {
@@ -88,10 +89,16 @@ Server::~Server() {
   for (std::string_view name : gauges_) env_.metrics.removeGauge(std::string(name));
 }
 
+Result<void> Server::onCommitted(LogIndex first, std::span<const Bytes> commands) {
+  TRY(proposer_.onCommitted(first, commands));
+  for (size_t i = 0; i < commands.size(); ++i) changes_.add(LogIndex(first.value + i), commands[i]);
+  return {};
+}
+
 Task<Result<void>> Server::start(CommandLog& log) {
   log_ = &log;
   proposer_.attach(log);
-  checkpointer_ = std::make_unique<Checkpointer>(env_, state_, log);
+  checkpointer_ = std::make_unique<Checkpointer>(env_, state_, log, &changes_);
   const Uuid found = state_.map().cluster;
   if (found && found != options_.cluster)
     co_return fail(Errc::kWrongCluster, "the metadata belongs to cluster " + found.text() +
@@ -152,6 +159,7 @@ Task<Result<void>> Server::start(CommandLog& log) {
   scope_.spawn(keepSchedules());
   scope_.spawn(fillParents());
   scope_.spawn(checkpoints());
+  writingChanges_.spawn(changes_.run());
   scope_.spawn(backups_.run());
   co_return Result<void>{};
 }
@@ -169,6 +177,8 @@ Task<void> Server::close() {
   endDump();
   co_await garbage_.stop();
   co_await scope_.join();
+  changes_.stop();
+  co_await writingChanges_.join();
   // Spares the next start the replay; the log has it all anyway.
   if (checkpointer_ && serving_) (void)co_await checkpointer_->checkpoint();
 }
@@ -504,6 +514,9 @@ void Server::publishHealth() {
   set("mds_osds", "OSDs in the cluster map, up or down", map.osds.size());
   set("mds_metadata_damaged", "1 if a dump has found damaged metadata", !backups_.damage().empty());
   set("mds_dump_due", "1 while a periodic dump is due and has not succeeded", backups_.due());
+  set("mds_backup_copied_timestamp_seconds",
+      "When cairn mds backup --follow was last up to date; 0: never in this run",
+      static_cast<uint64_t>(Duration(backupCopied_) / 1s));
   for (const char* name :
        {"mds_pool_groups", "mds_pool_used_bytes", "mds_pool_free_bytes", "mds_pool_size_bytes",
         "mds_osd_up", "mds_osd_in_maintenance", "mds_free_bytes", "mds_scrub_age_seconds"})

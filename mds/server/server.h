@@ -21,11 +21,11 @@
 #include "common/wire/rpc.h"
 #include "mds/audit/options.h"
 #include "mds/audit/origin.h"
+#include "mds/backup/backups.h"
 #include "mds/expiry/open_files.h"
 #include "mds/expiry/service.h"
 #include "mds/log/command_log.h"
 #include "mds/quota/service.h"
-#include "mds/server/backups.h"
 #include "mds/server/checkpointer.h"
 #include "mds/server/garbage_collector.h"
 #include "mds/server/group_reports.h"
@@ -87,9 +87,8 @@ class Server final : public RpcHandler {
   Server& operator=(const Server&) = delete;
 
   // For CommandLog::openSingle.
-  Result<void> onCommitted(LogIndex first, std::span<const Bytes> commands) {
-    return proposer_.onCommitted(first, commands);
-  }
+  Result<void> onCommitted(LogIndex first, std::span<const Bytes> commands);
+  [[nodiscard]] ChangeWriter& changes() { return changes_; }
   // Call after the log is replayed. Creates a cluster if the database is empty, loads the existing
   // sessions, and starts the background work. `log` must live until close() completes. Errors:
   // kWrongCluster if the database belongs to another cluster.
@@ -287,7 +286,9 @@ class Server final : public RpcHandler {
   OrphanKeeper orphans_;
   Leaks leaks_;
   SpaceWatch space_;
+  ChangeWriter changes_;
   Backups backups_;
+  WallNs backupCopied_ = 0;
   MapSearch search_;
   QuotaService quotas_{env_, state_, proposer_, leases_};
   TrashExpiry trash_{env_, state_, proposer_, osds_};
@@ -328,6 +329,7 @@ class Server final : public RpcHandler {
   };
   std::map<InodeId, ScheduleRun> scheduleRuns_;
   TaskScope scope_;
+  TaskScope writingChanges_{env_.reactor};  // ends after scope_, whose tasks propose commands
 };
 
 // Wraps `reply`, a serialized MdsReply from the state machine, in a message that can be sent.

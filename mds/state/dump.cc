@@ -3,7 +3,6 @@
 #include <xxhash.h>
 
 #include <algorithm>
-#include <optional>
 
 #include "common/kv/record_file.h"
 #include "mds/audit/keys.h"
@@ -78,7 +77,7 @@ Result<DumpInfo> infoOf(KvIterator& records, WallNs now) {
   TRY(counters);
   if (counters->old)
     return fail(Errc::kVersion, "the metadata is still being upgraded to the current format");
-  return DumpInfo{header->cluster, counters->applied, now, 0};
+  return DumpInfo{header->cluster, {counters->applied, counters->lastRandom}, now, 0};
 }
 
 Result<DumpInfo> readInfo(KvIterator& records, const std::string& path) {
@@ -94,7 +93,7 @@ Result<DumpInfo> readInfo(KvIterator& records, const std::string& path) {
   DumpInfo info;
   info.cluster.hi = in.fixed64();
   info.cluster.lo = in.fixed64();
-  info.applied = LogIndex(in.varint());
+  info.last.index = LogIndex(in.varint());
   info.time = static_cast<WallNs>(in.fixed64());
   if (!in.done()) return fail(noDump(path, "is damaged"));
   records.seekLast();
@@ -104,6 +103,9 @@ Result<DumpInfo> readInfo(KvIterator& records, const std::string& path) {
   Decoder end(last);
   end.u8();
   info.records = end.varint();
+  // Damage here is left for readDump() to report.
+  if (const auto stored = valueAt(records, keys::counters()))
+    info.last.random = decodeCounters(keys::counters(), *stored).value_or(Counters()).lastRandom;
   return info;
 }
 
@@ -131,23 +133,6 @@ uint64_t inodesSince(WallNs then, WallNs now) {
   return std::min(kMost, (seconds + 1) * kASecond);
 }
 
-// nullopt: left out.
-Result<std::optional<std::string>> restored(std::string_view key, std::string_view value,
-                                            const DumpInfo& info, WallNs now) {
-  if (key == kFirstKey || key == kLastKey || key[0] == keys::kSession || key[0] == keys::kReply)
-    return std::nullopt;
-  if (key[0] == keys::kOrphan) return encodeOrphan({});
-  if (key == keys::kAuditHeader) return AuditTrail::restoredHeader(value);
-  if (key != keys::counters()) return std::string(value);
-  auto counters = decodeCounters(key, value);
-  TRY(counters);
-  counters->nextInode += inodesSince(info.time, now);
-  // The OSDs may hold more than the dump knows of.
-  counters->nextChunk = std::max<uint64_t>(counters->nextChunk, 2);
-  counters->stored = true;
-  return encodeCounters(*counters);
-}
-
 }  // namespace
 
 Result<DumpInfo> writeDump(leveldb::Env& files, const std::string& path, KvIterator& records,
@@ -166,7 +151,7 @@ Result<DumpInfo> writeDump(leveldb::Env& files, const std::string& path, KvItera
                          .u8(kDumpVersion)
                          .fixed64(info->cluster.hi)
                          .fixed64(info->cluster.lo)
-                         .varint(info->applied.value)
+                         .varint(info->last.index.value)
                          .fixed64(static_cast<uint64_t>(now))
                          .take()));
   for (records.seek(""); records.valid(); records.next()) {
@@ -190,7 +175,7 @@ Result<DumpInfo> readDumpInfo(leveldb::Env& files, const std::string& path) {
   return readInfo(*records, path);
 }
 
-Result<DumpInfo> readDump(leveldb::Env& files, const std::string& path, Kv& into, WallNs now) {
+Result<DumpInfo> readDump(leveldb::Env& files, const std::string& path, Kv& into) {
   constexpr size_t kBatchBytes = 1u << 20;
   auto file = RecordFile::open(files, path);
   TRY(file);
@@ -200,17 +185,45 @@ Result<DumpInfo> readDump(leveldb::Env& files, const std::string& path, Kv& into
   TRY(checkWhole(*records, path));
   KvBatch batch;
   for (records->seek(""); records->valid(); records->next()) {
-    auto value = restored(records->key(), records->value(), *info, now);
-    TRY(value);
-    if (*value) batch.put(records->key(), **value);
+    if (records->key() == kFirstKey || records->key() == kLastKey) continue;
+    batch.put(records->key(), records->value());
     if (batch.sizeBytes() < kBatchBytes) continue;
     TRY(into.write(batch));
     batch.clear();
   }
   TRY(records->status());
-  batch.put(keys::mapLost(), encodePause());
   TRY(into.write(batch, true));
   return info;
+}
+
+Result<void> markRestored(Kv& database, WallNs then, WallNs now) {
+  const auto records = database.iterate();
+  KvBatch batch;
+  for (const char kind : {keys::kSession, keys::kReply, keys::kOrphan}) {
+    for (records->seek({&kind, 1}); records->valid() && records->key()[0] == kind;
+         records->next()) {
+      if (kind == keys::kOrphan)
+        batch.put(records->key(), encodeOrphan({}));
+      else
+        batch.del(records->key());
+    }
+  }
+  records->seek(keys::kAuditHeader);
+  if (records->valid() && records->key() == keys::kAuditHeader)
+    batch.put(records->key(), AuditTrail::restoredHeader(records->value()));
+  TRY(records->status());
+  const auto stored = valueAt(*records, keys::counters());
+  TRY(stored);
+  auto counters = decodeCounters(keys::counters(), *stored);
+  TRY(counters);
+  counters->lastRandom = 0;
+  counters->nextInode += inodesSince(then, now);
+  // The OSDs may hold more than the database knows of.
+  counters->nextChunk = std::max<uint64_t>(counters->nextChunk, 2);
+  counters->stored = true;
+  batch.put(keys::counters(), encodeCounters(*counters));
+  batch.put(keys::mapLost(), encodePause());
+  return database.write(batch, true);
 }
 
 }  // namespace cairn::mds

@@ -9,12 +9,13 @@
 #include "common/base/uuid.h"
 #include "common/kv/kv.h"
 #include "common/reactor/clock.h"
+#include "mds/state/command_mark.h"
 
 namespace cairn::mds {
 
 struct DumpInfo {
   Uuid cluster;
-  LogIndex applied;  // the last command whose effects the dump holds
+  CommandMark last;  // the last command whose effects the dump holds
   WallNs time = 0;   // when the dump was started
   uint64_t records = 0;
 };
@@ -31,18 +32,20 @@ struct DumpLimits {
 Result<DumpInfo> writeDump(leveldb::Env& files, const std::string& path, KvIterator& records,
                            WallNs now, DumpLimits limits);
 
-// Returns the DumpInfo; reads only the dump's header and trailer. kCorrupt if the file is not a
-// dump, or is truncated.
+// Returns the DumpInfo; reads only a few records. kCorrupt if the file is not a dump, or is
+// truncated.
 Result<DumpInfo> readDumpInfo(leveldb::Env& files, const std::string& path);
 
 // Writes all records of the dump into the empty database `into`, durably. Verifies all checksums of
 // the dump first.
+Result<DumpInfo> readDump(leveldb::Env& files, const std::string& path, Kv& into);
+
+// Durably prepares a database for service, whose records are those of the time `then`.
 //
-// The state of OSDs and mounts may be newer than the dump. So sessions and their stored replies are
-// not restored: mounts open new sessions with empty caches. Also, inode numbers may have been
-// allocated between the dump and `now`. To avoid reusing them, the inode counter is advanced by an
-// estimate: 10,000 for each second, but at most 2^26. If the dump's time is later than `now`, the
-// counter is advanced by 2^26.
-Result<DumpInfo> readDump(leveldb::Env& files, const std::string& path, Kv& into, WallNs now);
+// The state of OSDs and mounts may be newer. So the call deletes the sessions and their stored
+// replies: mounts open new sessions with empty caches. Also, inode numbers may have been allocated
+// between `then` and `now`. To avoid reusing them, the inode counter is advanced by an estimate:
+// 10,000 for each second, but at most 2^26. If `then` is later than `now`, it is advanced by 2^26.
+Result<void> markRestored(Kv& database, WallNs then, WallNs now);
 
 }  // namespace cairn::mds

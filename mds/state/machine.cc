@@ -159,17 +159,26 @@ Result<std::vector<Applied>> Machine::apply(LogIndex first,
                                   ": they belong to different histories"));
   std::vector<Applied> out(commands.size());
   bool any = false;
+  const bool wasMarked = mark().random != 0;
   for (size_t i = 0; i < commands.size(); ++i) {
     LogIndex index(first.value + i);
     if (index <= applied()) continue;
+    if (commands[i].getRules() > kCommandRules)
+      return stop(Error(Errc::kVersion, "command " + std::to_string(index.value) +
+                                            " was logged by a newer cairn-mds; use that release, "
+                                            "and stop it cleanly before a downgrade"));
     auto one = applyOne(commands[i]);
     if (!one) return stop(std::move(one).error());
     out[i] = std::move(*one);
     state_.counters.applied = index;
+    state_.counters.lastRandom = commands[i].getRandom();
     any = true;
   }
   if (!any) return out;
   state_.txn.put(keys::counters(), encodeCounters(state_.counters));
+  // The first mark shuts out older programs, also after a power loss.
+  if (!wasMarked && mark().random != 0)
+    if (auto written = state_.txn.commit(true); !written) return stop(written.error());
   if (state_.txn.changedBytes() >= batchBytes_) TRY(writeBack());
   return out;
 }

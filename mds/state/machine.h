@@ -14,6 +14,9 @@ class Machine final : public StateMachine {
   Result<bool> upgrade() override;
 
   [[nodiscard]] LogIndex applied() const override { return state_.counters.applied; }
+  [[nodiscard]] CommandMark mark() const override {
+    return {applied(), state_.counters.lastRandom};
+  }
   Result<std::vector<Applied>> apply(LogIndex first,
                                      std::span<const schema::Command::Reader> commands) override;
   Result<void> writeBack() override;

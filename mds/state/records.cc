@@ -22,7 +22,10 @@ enum Incompat : uint64_t {
   kVersions = 4,
   // Quotas of users or groups: a program that does not know them would not update their usage.
   kOwnerQuotas = 8,
-  kKnownIncompat = kFences | kVersions | kOwnerQuotas,
+  // The counters end with the last command's random number. A program that does not know this flag
+  // also ignores Command.rules, and could replay the log with other results.
+  kMarked = 16,
+  kKnownIncompat = kFences | kVersions | kOwnerQuotas | kMarked,
   // Only with kOldFormat: some records are already converted (StateMachine::upgrade).
   kUpgrading = 2,
 };
@@ -130,11 +133,13 @@ Result<ReplyRecord> decodeReply(std::string_view key, std::string_view value) {
 std::string encodeCounters(const Counters& c) {
   Encoder out;
   out.u8(c.old ? kOldFormat : kFormatVersion);
-  out.varint(kFences | (c.old ? kUpgrading : kVersions) | (c.ownerQuotas ? kOwnerQuotas : 0));
+  out.varint(kFences | (c.old ? kUpgrading : kVersions) | (c.ownerQuotas ? kOwnerQuotas : 0) |
+             (c.lastRandom != 0 ? kMarked : 0));
   out.varint(c.stored || c.nextChunk == Counters().nextChunk ? 0 : kNothingStored);
   out.varint(c.applied.value).varint(c.nextInode).varint(c.nextChunk).varint(c.nextSession);
   out.varint(c.nextGarbage).varint(c.nextOsd).varint(c.nextPool);
   out.varint(c.counts.inodes).varint(c.counts.chunks).varint(c.counts.garbage);
+  if (c.lastRandom != 0) out.fixed64(c.lastRandom);
   return out.take();
 }
 
@@ -172,6 +177,7 @@ Result<Counters> decodeCounters(std::string_view key, std::string_view value) {
   c.counts.inodes = in.varint();
   c.counts.chunks = in.varint();
   c.counts.garbage = in.varint();
+  if ((incompat & kMarked) != 0) c.lastRandom = in.fixed64();
   if (!in.done()) return fail(damaged(key, kRecordVersion));
   return c;
 }

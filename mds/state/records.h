@@ -17,7 +17,8 @@ namespace cairn::mds {
 // The counters record, written with every batch of commands.
 struct Counters {
   LogIndex applied;
-  uint64_t nextInode = 2;  // 1 is the root
+  uint64_t lastRandom = 0;  // see CommandMark
+  uint64_t nextInode = 2;   // 1 is the root
   uint64_t nextChunk = 1, nextSession = 1, nextGarbage = 1;
   uint32_t nextOsd = 1, nextPool = 1;
   Counts counts;

@@ -41,18 +41,18 @@
 #include "common/schema/mds.capnp.h"
 #include "common/wire/message.h"
 #include "mds/state/changed_directories.h"
+#include "mds/state/command_mark.h"
 #include "mds/state/inode.h"
 
 namespace cairn::mds {
 
 class AuditTrail;
 
-// The version of the set of commands. Members of an MDS group refuse each other if their versions
-// differ. Increase the version with each new kind or field of a command. A new release must not
-// change the result of an existing command. Otherwise the members' states could differ: one member
-// may apply a command under the old release, and another member may catch up later under the new
-// release.
-inline constexpr uint32_t kCommandRules = 13;
+// The version of the set of commands. Increase it with each new kind or field of a command. Members
+// of an MDS group refuse each other if their versions differ, and apply() refuses a command of a
+// higher version. A new release must not change the result of an existing command, because it
+// replays the commands of older releases: after a crash, to catch up with a group, and in a restore.
+inline constexpr uint32_t kCommandRules = 14;
 
 struct Dentry {
   std::string name;
@@ -195,11 +195,13 @@ class StateMachine {
   virtual Result<bool> upgrade() = 0;
 
   [[nodiscard]] virtual LogIndex applied() const = 0;
+  [[nodiscard]] virtual CommandMark mark() const = 0;
   // Applies commands `first`, `first`+1, … in order as one atomic batch. Each command sees the
   // effects of the earlier commands. A command whose index is at or below applied() is skipped, and
-  // its entry in the result is empty. An error means a database failure (kIo, kCorrupt) or a gap in
-  // the log (kCorrupt). The daemon then stops, and every later call fails. The effects are not
-  // durable before sync(); after a crash, the commands are replayed from the log.
+  // its entry in the result is empty. An error means a database failure (kIo, kCorrupt), a gap in
+  // the log (kCorrupt), or a command of a newer release (kVersion). The daemon then stops, and
+  // every later call fails. The effects are not durable before sync(); after a crash, the commands
+  // are replayed from the log.
   virtual Result<std::vector<Applied>> apply(LogIndex first,
                                              std::span<const schema::Command::Reader> commands) = 0;
   // Writes the buffered changes (StateOptions::batchBytes) to the database.

@@ -77,7 +77,7 @@ Result<void> Txn::scan(std::string_view prefix, std::string_view from, const Vis
   return {};
 }
 
-Result<void> Txn::commit() {
+Result<void> Txn::commit(bool durable) {
   undo_.clear();
   changedBytes_ = 0;
   if (pending_.empty()) return {};
@@ -88,7 +88,7 @@ Result<void> Txn::commit() {
     else
       batch.del(key);
   }
-  auto written = kv_.write(batch);
+  auto written = kv_.write(batch, durable);
   if (!written) return fail(failed(std::move(written).error()));
   while (!pending_.empty()) {
     auto node = pending_.extract(pending_.begin());

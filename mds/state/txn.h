@@ -36,7 +36,7 @@ class Txn {
   void mark() { undo_.clear(); }
   void rollback();
   // Writes the batch. After a failure the transaction is unusable.
-  Result<void> commit();
+  Result<void> commit(bool durable = false);
   // The bytes of all keys and values changed since the last commit(), including changes that were
   // later overwritten.
   [[nodiscard]] size_t changedBytes() const { return changedBytes_; }

@@ -191,6 +191,16 @@ groups:
           summary: The periodic dump of the metadata fails, or does not end.
           action: Run `cairn status` for the reason, and check the directory mds.backup.
 
+      - alert: CairnBackupStalled
+        expr: |
+          time() - (max by (cluster) (max_over_time(cairn_mds_backup_copied_timestamp_seconds[7d])) > 0) > 300
+          and on (cluster) cairn_mds_health
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The copy of the metadata was last up to date {{ $value | humanizeDuration }} ago.
+          action: On the machine of the copy, run `systemctl status cairn-mds-backup`.
+
       - alert: CairnAuditStalled
         expr: |
           max by (cluster) (cairn_mds_audit_problems) > 0

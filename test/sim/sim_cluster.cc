@@ -139,9 +139,9 @@ void SimCluster::restoreNow() {
   {
     auto kv = mds_.env->kv.open(mds_.env->reactor, mdsDirectory_ + "/meta", {});
     REQUIRE_MESSAGE(kv.has_value(), kv.error().text());
-    auto read =
-        mds::readDump(mds_.env->kv.secretFiles(), restoreFrom_, **kv, mds_.env->reactor.wallNow());
+    auto read = mds::readDump(mds_.env->kv.secretFiles(), restoreFrom_, **kv);
     REQUIRE_MESSAGE(read.has_value(), read.error().text());
+    REQUIRE(mds::markRestored(**kv, read->time, mds_.env->reactor.wallNow()));
   }
   mds::SingleLogOptions log;
   log.path = mdsDirectory_ + "/log";

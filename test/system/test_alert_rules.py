@@ -24,6 +24,7 @@ DEGRADED = 'cairn_mds_pool_groups{pool="a",state="degraded"}'
 OSD_UP = ['cairn_mds_osd_up{osd="1",host="x"}', 'cairn_mds_osd_up{osd="2",host="x"}']
 MAINTAINED = [series.replace("_up", "_in_maintenance") for series in OSD_UP]
 FREE = ['cairn_mds_pool_free_bytes{pool="a"}', 'cairn_mds_pool_free_bytes{pool="b"}']
+COPIED = "cairn_mds_backup_copied_timestamp_seconds"
 LAG = 'cairn_mirror_lag_seconds{dir="/d"}'
 
 
@@ -39,6 +40,7 @@ HEALTHY: Samples = {(name, series): 1 for series in ("up", "cairn_healthy")
                     for name in ("mds1", "mds2", "osd1", "osd2", "tierd1", "gateway1", "nbd1")}
 HEALTHY |= leader({"cairn_mds_health": 0, "cairn_mds_problems": 0, UNAVAILABLE: 0, DEGRADED: 0, OSD_UP[0]: 1, OSD_UP[1]: 1,
                    FREE[0]: 900, FREE[1]: 900, "cairn_mds_free_bytes": 50 * GIB, "cairn_mds_scrub_age_seconds": 3600})
+HEALTHY |= leader({COPIED: lambda minute: 60 * (BEFORE + minute)})
 for pool in "ab":
     HEALTHY |= leader({f'cairn_mds_pool_size_bytes{{pool="{pool}"}}': 1000, f'cairn_mds_pool_used_bytes{{pool="{pool}"}}': 50})
 HEALTHY |= on("osd1", {"cairn_osd_bad_blocks": 7}) | on("mirror1", {LAG: 100, 'cairn_mirror_interval_seconds{dir="/d"}': 300})
@@ -100,6 +102,7 @@ CASES: list[tuple[str, int, Samples, str]] = [
     ("scrubs catch up after a long stop", 60, NO_SCRUB, ""),
     ("scrubs do not advance", 380, NO_SCRUB, "ScrubOverdue"),
     ("dumps fail", 80, NO_DUMP, "DumpOverdue"),
+    ("the copy of the metadata stops, and the MDS restarts", 40, leader({COPIED: 0}), "BackupStalled"),
     ("audit records are not forwarded", 40, NO_AUDIT, "AuditStalled"),
     ("tiering is busy", 200, TIER_DUE | on("tierd1", {'cairn_tier_moved_bytes_total{pool="b"}': lambda minute: minute}), ""),
     ("tiering moves nothing", 200, TIER_DUE, "TieringStalled"),

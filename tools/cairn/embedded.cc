@@ -193,9 +193,8 @@ Result<void> Embedded::checkMetadata() const {
   if (cluster.empty() && !hadOsds) return {};
   return fail(Errc::kNotFound, mds + ": the metadata of this cluster is missing" +
                                    (cluster.empty() ? "" : " (" + cluster + ")") +
-                                   "; put the directory back, or restore the newest dump in " +
-                                   path("backup") + ": cairn mds restore FILE --data " +
-                                   quotedName(directory) +
+                                   "; put the directory back, or restore it: cairn mds restore " +
+                                   path("backup") + " --data " + quotedName(directory) +
                                    ". The OSDs still hold the data, and nothing was changed");
 }
 

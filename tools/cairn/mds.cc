@@ -1,4 +1,4 @@
-// `cairn mds dump`, `restore` and `recover`: save the metadata to one file, and bring it back.
+// `cairn mds dump`, `backup`, `restore` and `recover`: save the metadata, and bring it back.
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -13,6 +13,7 @@
 #include "common/config/config.h"
 #include "tools/cairn/command.h"
 #include "tools/cairn/embedded.h"
+#include "tools/cairn/mds_backup.h"
 #include "tools/cairn/mds_group.h"
 #include "tools/cairn/output.h"
 #include "tools/cairn/spawn.h"
@@ -63,7 +64,7 @@ Task<Result<void>> dump(Env& env, std::vector<Endpoint> servers, std::string pat
 
 struct RestoreOptions {
   std::string dump;  // empty: recover from `member`
-  std::string data, config, member = "mds";
+  std::string data, config, until, member = "mds";
   bool loseData = false;
 };
 
@@ -112,6 +113,7 @@ Result<int> restore(const RestoreOptions& o) {
   TRY(binary);
   std::vector<std::string> command{*binary, o.dump.empty() ? "--recover" : "--restore"};
   if (!o.dump.empty()) command.push_back(std::filesystem::absolute(o.dump).string());
+  if (!o.until.empty()) command.insert(command.end(), {"--until", o.until});
   if (o.loseData) command.emplace_back("--lose-data");
   if (!o.config.empty()) {
     command.insert(command.end(), {"--config", o.config});
@@ -162,6 +164,16 @@ void addDump(CLI::App& mds, int& exitCode) {
   });
 }
 
+void addBackup(CLI::App& mds, int& exitCode) {
+  auto o = std::make_shared<MdsBackupOptions>();
+  auto* c =
+      mds.add_subcommand("backup", "Copy the newest dump and all later changes to a directory");
+  c->add_option("DIR", o->directory, "A new directory, or that of an earlier run")->required();
+  c->add_flag("--follow", o->follow, "Keep running, and copy new changes each second");
+  addTargetOptions(*c, o->target);
+  c->callback([o, &exitCode] { exitCode = runMdsBackup(*o); });
+}
+
 // The options and the action that `restore` and `recover` share.
 void addRestoring(CLI::App* c, std::shared_ptr<RestoreOptions> o, int& exitCode) {
   auto* data = c->add_option("--data", o->data,
@@ -181,10 +193,16 @@ void addRestoring(CLI::App* c, std::shared_ptr<RestoreOptions> o, int& exitCode)
 void addRestore(CLI::App& mds, int& exitCode) {
   auto o = std::make_shared<RestoreOptions>();
   auto* c = mds.add_subcommand("restore",
-                               "Replace the metadata of a stopped metadata server with a dump");
-  c->add_option("FILE", o->dump, "A dump made by `cairn mds dump` or by the server itself")
+                               "Replace the metadata of a stopped metadata server with a backup");
+  c->add_option(
+       "SOURCE", o->dump,
+       "A directory of backups, for the latest state; or one dump, for the state of that dump")
       ->required()
       ->check([](const std::string& file) { return file.empty() ? "the name is empty" : ""; });
+  c->add_option("--until", o->until,
+                "Restore no changes after this time, such as 2026-01-31T23:59:59Z")
+      ->type_name("TIME");
+  c->add_flag("--lose-data", o->loseData, "Go on even if some changes are missing or damaged");
   addRestoring(c, o, exitCode);
 }
 
@@ -203,11 +221,12 @@ void addRecover(CLI::App& mds, int& exitCode) {
 }  // namespace
 
 void addMdsCommand(CLI::App& app, int& exitCode) {
-  auto* mds =
-      app.add_subcommand("mds", "List and remove metadata servers; dump and restore the metadata");
+  auto* mds = app.add_subcommand(
+      "mds", "List and remove metadata servers; back up and restore the metadata");
   mds->require_subcommand(1);
   addGroupCommands(*mds, exitCode);
   addDump(*mds, exitCode);
+  addBackup(*mds, exitCode);
   addRestore(*mds, exitCode);
   addRecover(*mds, exitCode);
 }

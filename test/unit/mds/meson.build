@@ -8,6 +8,7 @@ test('mds_state', executable('test_mds_state', mds_state_tests, dependencies: de
   timeout: 600)
 
 mds_tests = files()
+subdir('backup')
 subdir('cluster')
 subdir('expiry')
 subdir('server')

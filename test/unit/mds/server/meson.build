@@ -1,7 +1,6 @@
 mds_tests += files(
   'access_times_test.cc',
   'admission_test.cc',
-  'backups_test.cc',
   'claims_test.cc',
   'conditional_removal_test.cc',
   'data_directory_test.cc',

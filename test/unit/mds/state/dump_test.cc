@@ -24,8 +24,9 @@ struct Dumped {
   std::unique_ptr<StateMachine> restored(WallNs now) {
     auto kv = factory->open(reactor, "/restored", {});
     REQUIRE(kv);
-    auto read = readDump(*files, kPath, **kv, now);
+    auto read = readDump(*files, kPath, **kv);
     REQUIRE_MESSAGE(read.has_value(), read.error().text());
+    REQUIRE(markRestored(**kv, read->time, now));
     auto machine = StateMachine::open(std::move(*kv));
     REQUIRE_MESSAGE(machine.has_value(), machine.error().text());
     return std::move(*machine);
@@ -62,7 +63,7 @@ TEST_CASE("dump: what comes back is the namespace as it was, without its session
   Dumped dumped(mds);
   REQUIRE_MESSAGE(dumped.info.has_value(), dumped.info.error().text());
   CHECK(dumped.info->cluster == Mds::kCluster);
-  CHECK(dumped.info->applied == mds->applied());
+  CHECK(dumped.info->last == mds->mark());
   auto info = readDumpInfo(*dumped.files, kPath);
   REQUIRE(info);
   CHECK(info->records == dumped.info->records);
@@ -94,7 +95,7 @@ TEST_CASE("dump: it is of one moment, whatever changes on the way") {
   Dumped later(mds);
   auto info = writeDump(*later.files, kPath, **records, mds.now, {});
   REQUIRE(info);
-  CHECK(info->applied == applied);
+  CHECK(info->last.index == applied);
   CHECK(later.restored(mds.now)->lookup(kRootInode, "f"));
 }
 
@@ -109,7 +110,7 @@ TEST_CASE("dump: one that is damaged, cut short or something else is refused who
     REQUIRE(leveldb::WriteStringToFile(dumped.files.get(), changed, kPath).ok());
     auto kv = dumped.factory->open(dumped.reactor, "/refused", {});
     REQUIRE(kv);
-    auto read = readDump(*dumped.files, kPath, **kv, mds.now);
+    auto read = readDump(*dumped.files, kPath, **kv);
     CHECK_FALSE(read);
     auto it = (*kv)->iterate();
     it->seek("");

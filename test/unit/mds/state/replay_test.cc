@@ -100,6 +100,18 @@ TEST_CASE("replay: the groups do not matter to the state nor to the answers") {
   }
 }
 
+TEST_CASE("replay: a command of a newer release is refused, unless it was applied already") {
+  TestLog log(31, 10);
+  Mds mds(0, {}, 0);
+  const auto firstFive = std::span(log.readers).first(5);
+  REQUIRE(mds->apply(LogIndex(1), firstFive));
+  const auto before = dump(mds.kv());
+  for (auto& c : log.commands) c->getRoot<schema::Command>().setRules(kCommandRules + 1);
+  CHECK(mds->apply(LogIndex(1), firstFive));
+  CHECK(mds->apply(LogIndex(1), log.readers).error().code == Errc::kVersion);
+  CHECK(dump(mds.kv()) == before);
+}
+
 TEST_CASE("replay: what was applied already is skipped, a gap is refused") {
   TestLog log(21, 500);
   SeededRandom random(21);

@@ -21,21 +21,24 @@ struct MovedFile : Rig {
     options.server.backup.interval = Duration::zero();
     useJournal("backup");
     startOsds(3);
-    const Got made = admin.call([](auto r) {
-      auto pool = r.initMutate().initPoolCreate();
-      pool.setName("second");
-      pool.setReplicas(1);
-      pool.setAnyClass(true);
-      pool.setAutoDomain(true);
-      pool.setPgCount(1);
-    });
-    REQUIRE(made.code() == Errc::kOk);
+    createPool("second", 1);
     syncAll();
     Client client(world);
     client.openSession();
     file = inoOf(client.create(kRootInode, "file"));
     REQUIRE(client.allocate(file, 2).code() == Errc::kOk);
     REQUIRE(client.release(file).code() == Errc::kOk);
+  }
+  void createPool(const char* name, uint32_t groups) {
+    const Got made = admin.call([&](auto r) {
+      auto pool = r.initMutate().initPoolCreate();
+      pool.setName(name);
+      pool.setReplicas(1);
+      pool.setAnyClass(true);
+      pool.setAutoDomain(true);
+      pool.setPgCount(groups);
+    });
+    REQUIRE(made.code() == Errc::kOk);
   }
   void useJournal(const char* directory) {
     options.server.backup.directory = directory;
@@ -74,7 +77,8 @@ struct MovedFile : Rig {
     options.directory += "'";
     {
       auto kv = env->kv.open(env->reactor, options.directory + "/meta", {});
-      REQUIRE(readDump(env->kv.files(), path, **kv, env->reactor.wallNow()));
+      const WallNs dumped = readDump(env->kv.files(), path, **kv).value().time;
+      REQUIRE(markRestored(**kv, dumped, env->reactor.wallNow()));
       KvBatch unmark;
       unmark.del(keys::mapLost());
       if (how == kOldCopy) REQUIRE((*kv)->write(unmark));
@@ -96,6 +100,26 @@ struct MovedFile : Rig {
 };
 
 }  // namespace
+
+TEST_CASE_FIXTURE(MovedFile,
+                  "moves: moved chunks avoid an OSD that is far fuller than the others") {
+  const PoolId spread(3);
+  createPool("spread", 32);
+  const auto movesToFirstOsd = [&] {
+    int count = 0;
+    for (int i = 0; i < 24; ++i) {
+      const ChunkId moved(finish(begin(spread)));
+      const Pool& pool = *state().map().pool(spread);
+      count += pool.pgs[pool.pgOf(moved).value].osds.front() == osds[0]->id ? 1 : 0;
+      finish(begin(kSecond));
+    }
+    return count;
+  };
+  CHECK(movesToFirstOsd() > 3);
+  osds[0]->bytesUsed = osds[0]->bytesTotal / 10 * 8;
+  world.run(1s);
+  CHECK(movesToFirstOsd() == 0);
+}
 
 TEST_CASE_FIXTURE(MovedFile, "moves: a repair keeps a chunk that is lent in the restored dump") {
   const uint64_t lent = begin(kSecond);

@@ -8,27 +8,17 @@
 #include <vector>
 
 #include "common/base/env.h"
-#include "common/base/units.h"
 #include "common/reactor/sync.h"
+#include "mds/backup/change_writer.h"
 #include "mds/state/dump.h"
 #include "mds/state/state_machine.h"
 
 namespace cairn::mds {
 
-struct BackupOptions {
-  std::string directory;       // empty: no dumps are written
-  Duration interval = 1h;      // time between dumps; 0: dump only on request
-  uint64_t bytes = 10 * kGiB;  // size limit of all dumps together; the newest is always kept
-  uint64_t reserve = 0;        // bytes that dumps must leave free on the file system
-  std::string remedy = {};     // advice for damaged metadata; empty: restore a dump
-  // Optional. Returns true while this server's metadata may be out of date. No periodic dump is
-  // made during that time.
-  std::function<bool()> mayBeOld = {};
-};
-
 struct Backup {
-  std::string name;  // the dump's file name; names sort by time
+  std::string name;  // the file's name; the names of dumps sort by time
   uint64_t bytes = 0;
+  DumpInfo info = {};
 };
 
 // True for the names that the server gives to its dumps.
@@ -50,8 +40,9 @@ Result<void> checkNoDumps(leveldb::Env& files, const std::string& dumps,
 
 class Backups {
  public:
-  // `env` and `state` must outlive this object.
-  Backups(Env& env, StateMachine& state, BackupOptions options);
+  // `env`, `state` and `changes` must outlive this object. If `changes` is set, a dump is also due
+  // when the change files do not lead from the newest dump to the present state.
+  Backups(Env& env, StateMachine& state, BackupOptions options, ChangeWriter* changes = nullptr);
 
   // Writes the periodic dumps until stop().
   Task<void> run();
@@ -64,6 +55,16 @@ class Backups {
   // Errors: kNotFound; kInvalid if the name is not that of a dump.
   Task<Result<std::string>> read(std::string name, uint64_t offset);
 
+  // The next two functions serve `cairn mds backup`.
+  struct Listing {
+    std::vector<Backup> files;  // change files, journals and dumps; the newest dump comes last
+    std::string problem;        // empty: the files hold all changes from before the call
+  };
+  // Requires: `changes` is set. Errors: kIo; kNotSupported if automatic backups are off.
+  Task<Result<Listing>> listFiles();
+  // Like read(), but for any listed file, and without decryption.
+  Task<Result<std::string>> readStored(std::string name, uint64_t offset);
+
   // For `cairn status`: the metadata damage that a dump found. Empty again once a dump succeeds.
   [[nodiscard]] const std::string& damage() const { return damage_; }
   // For `cairn status`: why a dump failed, if the cause was not damaged metadata. Empty again once
@@ -74,12 +75,15 @@ class Backups {
 
  private:
   Task<Result<Backup>> makeAlone();
-  // Lists the dumps whose names are greater than `after`, sorted by name. Skips a file if it was
-  // named by hand, or if the date in its name is in the future. Also skips a file if its header is
-  // unreadable, or if the dump belongs to another cluster.
-  // run() uses this list to decide whether a dump is due. prune() deletes only dumps in this list.
-  Task<Result<std::vector<Backup>>> list(std::string after);
+  Task<bool> isDue();
+  // True if the change files lead from `dump` to the state `now`.
+  Task<bool> changesLead(DumpInfo dump, CommandMark now);
+  // Lists the newest `most` dumps, sorted by name. Skips a file if it was named by hand, or if the
+  // date in its name is in the future. Also skips a file if its header is unreadable, or if the
+  // dump belongs to another cluster. prune() deletes only dumps in this list.
+  Task<std::vector<Backup>> list(size_t most);
   Task<void> prune();
+  Task<Result<std::string>> readFrom(leveldb::Env& files, std::string name, uint64_t offset);
   void note(const Result<Backup>& made);
   [[nodiscard]] std::string at(const std::string& name) const {
     return options_.directory + "/" + name;
@@ -88,6 +92,11 @@ class Backups {
   Env& env_;
   StateMachine& state_;
   const BackupOptions options_;
+  ChangeWriter* const changes_;
+  // The value of ChangeWriter::gaps() when the change files were last known to continue the newest
+  // dump.
+  std::optional<uint64_t> gapsCovered_;
+  std::string newest_;  // the name of the newest dump
   AsyncMutex turn_;
   Event stopped_;
   std::atomic<bool> stop_ = false;  // tells the worker thread to cancel the dump

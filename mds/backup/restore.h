@@ -1,20 +1,20 @@
-// Restores a dump into the data directory of a stopped MDS. The old metadata is moved aside, not
+// Restores a backup into the data directory of a stopped MDS. The old metadata is moved aside, not
 // deleted.
 #pragma once
 
 #include <string>
 
 #include "common/base/env.h"
-#include "mds/state/dump.h"
+#include "mds/backup/rebuild.h"
 
 namespace cairn::mds {
 
 struct RestoreOptions {
   std::string directory;  // the metadata directory; created if it is missing
-  std::string dump;
+  RebuildOptions from;    // `from.oldLog` is ignored
   uint64_t logBytes = 0;
   // The directory into which the restored server writes its dumps. Any *.moves files that lie
-  // beside `dump` are copied into this directory. These files record the chunks that were moved
+  // beside the dump are copied into this directory. These files record the chunks that were moved
   // between pools.
   std::string backups;
   // Optional. Runs when the new metadata is complete, before it replaces the old.
@@ -22,7 +22,7 @@ struct RestoreOptions {
 };
 
 struct Restored {
-  DumpInfo dump;
+  Rebuilt rebuilt;
   std::string replaced;  // where the earlier metadata was moved; empty: there was none
 };
 
@@ -30,8 +30,7 @@ struct Restored {
 // metadata with it. The replacement takes several renames. An error or a crash before the renames
 // leaves the old metadata in place. After an error or a crash between the renames, the daemon
 // refuses to start until the restore is repeated.
-// Errors: kBusy (a daemon uses the directory), kWrongCluster, kCorrupt (the dump is damaged), any
-// file system error.
+// Errors: kBusy (a daemon uses the directory), kWrongCluster, those of Rebuild::run().
 Task<Result<Restored>> restoreMetadata(Env& env, RestoreOptions options);
 
 }  // namespace cairn::mds

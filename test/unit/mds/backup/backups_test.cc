@@ -1,4 +1,4 @@
-#include "mds/server/backups.h"
+#include "mds/backup/backups.h"
 
 #include <doctest/doctest.h>
 

@@ -1,0 +1,58 @@
+// Builds a new database from a backup: from one dump, or from a directory with dumps and change
+// files. The calls block the reactor thread, so a server must not run on it.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "common/base/env.h"
+#include "mds/state/dump.h"
+
+namespace cairn::mds {
+
+struct RebuildOptions {
+  // A dump, which is used alone. Or a directory: its newest intact dump is used, with the changes
+  // that follow it.
+  std::string source;
+  // The other options apply to a directory.
+  std::string oldLog = {};   // the command log of a single MDS, which may hold still later changes
+  WallNs until = INT64_MAX;  // later dumps and changes are left out
+  bool loseData = false;     // succeed even if there are later changes that cannot be reached
+};
+
+struct Rebuilt {
+  std::string dump;       // the path of the dump that was used
+  uint64_t commands = 0;  // the number of commands that were replayed after it
+  WallNs time = 0;        // the database has the state of this time
+  std::vector<std::string> warnings;
+};
+
+class Rebuild {
+ public:
+  // Finds the dumps, and changes nothing. `env` must outlive the result.
+  static Result<Rebuild> plan(Env& env, RebuildOptions options);
+  [[nodiscard]] Uuid cluster() const { return dumps_.front().info.cluster; }
+  // Creates the database `path`, ready for service (markRestored). Call it once. Errors: kCorrupt
+  // if no dump is intact, or if changes would be lost; any file system error.
+  Task<Result<Rebuilt>> run(std::string path);
+
+ private:
+  struct Dump {
+    std::string path;
+    DumpInfo info;
+  };
+
+  Rebuild(Env& env, RebuildOptions options) : env_(env), options_(std::move(options)) {}
+  Result<void> addDump(const std::string& path);
+  Result<void> findDumps(const std::vector<std::string>& names);
+  Result<DumpInfo> loadNewestIntact(const std::string& path);
+  Task<Result<void>> replay(std::string path, DumpInfo dump);
+
+  Env& env_;
+  RebuildOptions options_;
+  bool fromDirectory_ = false;
+  std::vector<Dump> dumps_;  // the newest first
+  Rebuilt result_;
+};
+
+}  // namespace cairn::mds

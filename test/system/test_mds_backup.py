@@ -1,0 +1,103 @@
+#!/usr/bin/env python3
+# mypy: allow-untyped-calls
+"""The metadata comes back from a dump and the later changes: after the loss of the database, and of the whole machine."""
+import os
+import shutil
+import subprocess
+import time
+from pathlib import Path
+
+from harness import CAIRN, CAIRN_MDS, Cluster, check, eventually, fingerprint, same, say, sh, write
+
+
+def work(name: str) -> None:
+    top = Path(c.mount, name)
+    top.mkdir()
+    for number in range(20):
+        write(top / f"file{number}", os.urandom(5000))
+    os.rename(top / "file0", top / "file1")
+    os.link(top / "file2", top / "link")
+    for number in range(3, 15):  # a change file of more than one reply
+        os.setxattr(top / f"file{number}", "user.noise", os.urandom(60_000))
+    c.cairn("sync", c.mount)
+
+
+def refused(*words: str, why: str) -> None:
+    told = subprocess.run([CAIRN, "mds", *words, "--data", c.data], capture_output=True, text=True, check=False)
+    check(told.returncode != 0 and why in told.stderr, f"{words} is refused: {told}")
+
+
+def drill(*options: str) -> str:
+    """Restores the copy into a scratch directory, as the manual says. Returns its records."""
+    scratch = f"{c.root}/drill"
+    shutil.rmtree(scratch, ignore_errors=True)
+    with_key = [CAIRN_MDS, f"--set=mds.disk_key={key}"]
+    told = subprocess.run([*with_key, "--restore", copy, f"--set=mds.data={scratch}", "--set=mds.log_bytes=4MiB", *options],
+                          capture_output=True, text=True, check=False)
+    return sh([*with_key, "--inspect", scratch]) if told.returncode == 0 else told.stderr
+
+
+def lose(*directories: str, restore_from: str) -> None:
+    before = fingerprint(c.mount)
+    c.kill("mds")
+    for name in directories:
+        shutil.rmtree(f"{c.data}/{name}")
+    say(c.admin("mds", "restore", restore_from))
+    c.up()
+    eventually(lambda: c.status()["clients"], "the mount has a new session")
+    same(before, fingerprint(c.mount), "after the restore")
+
+
+c = Cluster("mds-backup", osds=1, replicas=1, osd_size="512MiB")
+key, copy = f"{c.root}/disk.key", f"{c.root}/copy"
+c.cairn("key", "new", "--disk", key)
+c.options += ["--disk-key", key]
+with c:
+    say("the database is lost; the command log has the changes of the last moment")
+    work("first")
+    lose("mds/meta", restore_from=f"{c.data}/backup")
+    c.admin("audit", "verify")
+
+    say("one copy, and bad arguments")
+    work("second")
+    c.admin("mds", "backup", copy)
+    check("second" in drill(), "the copy has all changes from before the command")
+    refused("backup", f"{c.data}/backup", why="did not write")
+    os.mkdir(foreign := f"{c.root}/foreign")
+    write(f"{foreign}/cluster", b"another")
+    refused("backup", foreign, why="another cluster")
+    check("is not a time like" in drill("--until", "yesterday"), "a bad time is refused")
+    then = time.time()
+
+    say("a running copy follows a crash and a new disk key")
+    with subprocess.Popen([CAIRN, "mds", "backup", copy, "--follow", "--data", c.data], stdout=subprocess.PIPE) as follower:
+        try:
+            check(follower.stdout and b"holds all metadata" in follower.stdout.readline(), "it says when it has caught up")
+            refused("backup", copy, why="another `cairn mds backup`")
+            c.kill("mds")
+            c.cairn("key", "rotate", key)
+            c.up()
+            write(key, next(line for line in Path(key).read_bytes().splitlines() if not line.startswith(b"#")))
+            eventually(lambda: time.time() > then + 1, "a second has passed")
+            work("third")
+            eventually(lambda: "third" in drill(), "the copy opens without the old key")
+        finally:
+            follower.kill()
+    early = drill("--until", time.strftime("%Y-%m-%dT%H:%M:%S+02:00", time.gmtime(then + 7200)))
+    check("second" in early and "third" not in early, "--until leaves out later changes")
+
+    say("the machine of the metadata server is lost")
+    work("fourth")
+    c.admin("mds", "backup", copy)
+    lose("mds", "backup", restore_from=copy)
+    c.admin("fsck")
+
+    say("old files leave the copy only after three new dumps")
+    old = set(os.listdir(copy)) - {"cluster"}
+    for dumps in range(3):
+        check(old <= set(os.listdir(copy)), f"they are kept after {dumps} dumps")
+        newest = max(path.name for path in Path(copy).glob("*.dump"))
+        eventually(lambda: time.strftime("%Y-%m-%dT%H-%M-%SZ.dump", time.gmtime()) > newest, "the next dump gets a new name")
+        c.admin("mds", "dump", f"{c.root}/dump")
+        c.admin("mds", "backup", copy)
+    check(not old & set(os.listdir(copy)) and "fourth" in drill(), "they are gone, and the copy is whole")

@@ -1,0 +1,1 @@
+mds_tests += files('backups_test.cc', 'rebuild_test.cc')

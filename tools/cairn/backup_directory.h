@@ -1,0 +1,53 @@
+// The local directory of `cairn mds backup`. It belongs to one cluster, and one process at a time
+// writes it. All calls block, and their changes are durable when they return.
+#pragma once
+
+#include <optional>
+#include <set>
+#include <string>
+
+#include "common/base/result.h"
+
+namespace cairn::tools {
+
+class BackupDirectory {
+ public:
+  static constexpr const char* kUnfinished = ".part";  // the suffix of a file that is arriving
+
+  explicit BackupDirectory(std::string path) : path_(std::move(path)) {}
+  ~BackupDirectory();
+  BackupDirectory(const BackupDirectory&) = delete;
+  BackupDirectory& operator=(const BackupDirectory&) = delete;
+
+  // Creates and locks the directory. Refuses one that is neither empty nor from an earlier run.
+  Result<void> open();
+  // Gives a new directory to `cluster`. Errors: kWrongCluster.
+  Result<void> claim(const std::string& cluster);
+
+  // nullopt if the file is missing.
+  [[nodiscard]] std::optional<uint64_t> sizeOf(const std::string& name) const;
+  [[nodiscard]] bool holds(const std::string& name, uint64_t offset, std::string_view bytes) const;
+  // Creates the file if it is missing.
+  Result<void> append(const std::string& name, std::string_view bytes);
+  // Gives the unfinished file its name. A journal of that name is set aside instead of replaced:
+  // older dumps may need entries that a restored server lacks.
+  Result<void> finish(const std::string& name);
+  Result<void> remove(const std::string& name);
+  // Deletes each file that is not `listed`, if three dumps have arrived since its last change. So a
+  // server that has lost its files does not empty the copy. Also deletes all unfinished files.
+  Result<void> prune(const std::set<std::string>& listed);
+
+ private:
+  [[nodiscard]] std::string at(const std::string& name) const { return path_ + "/" + name; }
+  // Describes errno.
+  [[nodiscard]] std::unexpected<Error> failure(const std::string& name) const;
+  [[nodiscard]] Result<std::set<std::string>> names() const;
+
+  const std::string path_;
+  int fd_ = -1;
+};
+
+// True for the kinds of names that a server gives to dumps, journals and change files.
+bool isBackupFileName(std::string_view name);
+
+}  // namespace cairn::tools
