@@ -43,6 +43,7 @@ struct OsdRequest {
     recentReads @28 :UInt64; # from tools: chunks that clients read within so many milliseconds
     offer @29 :UInt8;      # from a former member, to the primary: it still has old data of this shard. Answer: needed
     salvage @30 :Salvage;  # from the primary, to any OSD. Answer: read, or checksum if the block is damaged
+    readCopy @32 :Read;    # any in-sync member of a replicated group: its own data, valid only as Referral says
   }
   session @13 :UInt64;     # of the client that asks; 0 for daemons. A fenced one -> kSessionExpired (ClusterMap.fence)
   mapEpoch @14 :UInt64;    # an OSD with an older map gets a newer one before it serves this
@@ -57,6 +58,9 @@ struct Read {
   offset @1 :UInt32;       # multiples of 4 KiB
   length @2 :UInt32;       # at most 4 MiB
   ino @3 :UInt64;          # of the file, for recentReads; 0: the read does not count
+  near @4 :UInt32;         # an in-sync member that the client prefers; the primary may answer with a referral. 0: none
+  nearFailed @5 :Bool;     # the read is repeated because that member gave no valid data
+  nearDamaged @6 :Bool;    # that member answered kCorrupt
 }
 
 struct Write {
@@ -175,6 +179,7 @@ struct OsdReply {
     recentReads @16 :List(RecentRead);
     needed @17 :Bool;      # the group may have lost blocks: keep the data, and offer it again
     checksum @18 :UInt32;  # the CRC32C that the damaged block was written with
+    referral @19 :Referral;
   }
   pgEpoch @6 :UInt64;      # ours, also with kStaleEpoch
   nearlyFull @11 :Bool;    # this store or, from a primary, a member's store is nearly full: do not buffer writes to
@@ -197,6 +202,13 @@ struct ReadReply {
   crcs @0 :Data;
   version @1 :UInt64;
   hole @2 :Bool;           # all zeros: no payload and no crcs were sent
+}
+
+struct Referral {
+  # Describes the data of a read instead of sending it. The client then sends readCopy to Read.near, with the same
+  # pgEpoch. It may use the reply only if both fields match.
+  version @0 :UInt64;      # of the chunk
+  crcs @1 :Data;           # as in ReadReply
 }
 
 struct ExtentsReply {

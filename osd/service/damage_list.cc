@@ -96,6 +96,10 @@ void DamageList::checkAgain(GroupId group) {
   for (auto& [chunk, s] : suspects_) s.due |= s.group == group;
 }
 
+void DamageList::askAgain(GroupId group) {
+  if (groups_.find(group)) reported_.insert(group);
+}
+
 bool DamageList::looked(GroupId group, ChunkId chunk, std::vector<BlockRange> lost) {
   if (lost.empty()) {
     forget(chunk);
@@ -203,7 +207,10 @@ Task<void> DamageList::run(Look look) {
         s.due |= !groups_.find(s.group) && (lists == nullptr || lists->epoch > before);
       }
     const auto led = groups_.all();  // a copy: the table may change while we wait
-    std::erase_if(asked_, [&](const auto& a) { return !led.contains(a.first); });
+    std::erase_if(asked_, [&](const auto& a) {
+      return !led.contains(a.first) || reported_.contains(a.first);
+    });
+    reported_.clear();
     for (const auto& [id, group] : led) {
       if (stopped_) break;
       const PlacementGroup* lists = groups_.lists(id);

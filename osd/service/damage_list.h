@@ -74,6 +74,9 @@ class DamageList {
   void changed(ChunkId chunk);
   // Schedules another check of the group's suspects.
   void checkAgain(GroupId group);
+  // Call when a client reports damage on another member. If this OSD leads the group, it asks the
+  // members for their suspects in its next round.
+  void askAgain(GroupId group);
   // Records the result of the primary's check of the whole chunk. `lost` lists the blocks that the
   // check found to be lost. Returns true if the call adds the chunk to lost().
   bool looked(GroupId group, ChunkId chunk, std::vector<BlockRange> lost);
@@ -118,6 +121,7 @@ class DamageList {
     MapEpoch epoch;  // of the group
   };
   std::map<GroupId, Asked> asked_;
+  std::set<GroupId> reported_;  // see askAgain()
   // True if the list of suspects saved in the store (Store::keepNote) is out of date.
   bool unrecorded_ = false;
   TimePoint recordAt_{};  // earliest time to save that list again

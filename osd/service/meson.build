@@ -43,6 +43,7 @@ osd_sources += files(
   'service.cc',
   'service_client.cc',
   'service_member.cc',
+  'service_near.cc',
   'service_read.cc',
   'sharer.cc',
   'throttle.cc',

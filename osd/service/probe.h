@@ -25,6 +25,12 @@ struct Probe {
         places(m.op("places")),
         forward(m.op("forward")),
         move(m.op("move")),
+        refer(m.op("refer")),
+        bytesReadNear(m.counter("osd_near_read_bytes",
+                                "Bytes of data sent to near clients in place of the primary.")),
+        nearFallbacks(
+            m.counter("osd_near_fallbacks",
+                      "Reads that came back to this primary because the near copy failed.")),
         bytesRead(m.counter("osd_read_bytes", "Bytes of data returned by reads.")),
         bytesWritten(m.counter("osd_written_bytes", "Bytes of data that clients wrote.")),
         bytesCloned(
@@ -49,6 +55,8 @@ struct Probe {
   OpMetrics& places;
   OpMetrics& forward;  // one mutation sent to one replica
   OpMetrics& move;     // a read or write for a move between pools
+  OpMetrics& refer;    // the primary's part of a near read
+  uint64_t &bytesReadNear, &nearFallbacks;
   uint64_t &bytesRead, &bytesWritten, &bytesCloned, &bytesReplicated;
   uint64_t &refusedBusy, &refusedStale, &refusedFenced, &unhealed, &disputed, &healed;
 };

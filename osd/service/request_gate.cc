@@ -17,6 +17,7 @@ KeyRole roleNeeded(schema::OsdRequest::Reader request) {
   using Kind = schema::OsdRequest::Which;
   switch (request.which()) {
     case Kind::READ:
+    case Kind::READ_COPY:
     case Kind::EXTENTS:
     case Kind::STAT:
     case Kind::PING:
@@ -58,6 +59,8 @@ bool hasPermits(const ClientKey& key, schema::OsdRequest::Reader r) {
   switch (r.which()) {
     case Kind::READ:
       return access(r.getPermit(), r.getRead().getChunk()) >= kRead;
+    case Kind::READ_COPY:
+      return access(r.getPermit(), r.getReadCopy().getChunk()) >= kRead;
     case Kind::EXTENTS:
       return access(r.getPermit(), r.getExtents().getChunk()) >= kRead;
     case Kind::STAT:

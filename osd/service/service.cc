@@ -271,9 +271,18 @@ Task<Result<OutMessage>> Service::dispatch(const InMessage& request, RpcPeer& pe
       auto admission = take(std::min<size_t>(r.getLength(), kMaxIoBytes), background);
       CO_TRY(admission);
       recentReads_.note(ChunkId{r.getChunk()}, InodeId{r.getIno()}, clock.now());
+      if (r.getNear() != 0) co_return co_await timed(probe_.refer, clock, fromStore(refer(ctx, r)));
+      if (r.getNearFailed()) ++probe_.nearFallbacks;
+      if (r.getNearDamaged()) damage_.askAgain({ctx.target.pool, ctx.target.pg});
       co_return co_await timed(
           background ? probe_.move : probe_.read, clock,
           fromStore(read(ctx, ChunkId{r.getChunk()}, r.getOffset(), r.getLength())));
+    }
+    case schema::OsdRequest::READ_COPY: {
+      auto r = body.getReadCopy();
+      auto admission = take(std::min<size_t>(r.getLength(), kMaxIoBytes));
+      CO_TRY(admission);
+      co_return co_await timed(probe_.read, clock, fromStore(readCopy(ctx, r)));
     }
     case schema::OsdRequest::WRITE: {
       auto w = body.getWrite();

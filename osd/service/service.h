@@ -141,6 +141,15 @@ class Service final : public RpcHandler {
   // kStaleEpoch if the sender is not the group's primary, or if the sender is this OSD.
   Result<void> checkPrimary(const Placement& at, const Identity& sender) const;
 
+  // ---- Reads from a member near the client (service_near.cc) ----
+  // At the primary: replies with a referral or, if it cannot give one, like read().
+  Task<Result<OutMessage>> refer(Context ctx, schema::Read::Reader what);
+  // At the member. The data may be uncommitted, so the client compares it with the referral.
+  Task<Result<OutMessage>> readCopy(Context ctx, schema::Read::Reader what);
+  // Admits and locks a read. Errors: kInvalid unless `holder` is in sync in a replicated group.
+  Task<Result<MemberRange>> lockCopy(const Context& ctx, schema::Read::Reader what, Need need,
+                                     OsdId holder);
+
   // ---- Requests between the primary and an OSD that need not be a member (salvager.h) ----
   Result<OutMessage> offer(const Context& ctx, uint8_t shard, Identity sender);
   Task<Result<OutMessage>> salvage(Context ctx, schema::Salvage::Reader request, Identity sender);

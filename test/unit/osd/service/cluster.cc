@@ -424,6 +424,13 @@ OutMessage TestCluster::readRequest(uint64_t chunk, uint32_t offset, uint32_t le
   return m;
 }
 
+OutMessage TestCluster::readCopyRequest(uint64_t chunk, uint32_t offset, uint32_t length) {
+  OutMessage m = readRequest(chunk, offset, length);
+  auto r = m.body<schema::OsdRequest>();
+  r.adoptReadCopy(r.disownRead());
+  return m;
+}
+
 OutMessage TestCluster::cloneRequest(uint64_t source, uint32_t from, uint64_t target, uint32_t at,
                                      uint32_t length) {
   OutMessage m = request();

@@ -137,6 +137,7 @@ class TestCluster {
   OutMessage request();  // a request with only the pool, the group and `epoch` filled in
   OutMessage writeRequest(uint64_t chunk, uint32_t offset, const std::vector<uint8_t>& data);
   OutMessage readRequest(uint64_t chunk, uint32_t offset, uint32_t length);
+  OutMessage readCopyRequest(uint64_t chunk, uint32_t offset, uint32_t length);
   OutMessage cloneRequest(uint64_t source, uint32_t from, uint64_t target, uint32_t at,
                           uint32_t length);
   OutMessage replicateRequest(uint64_t chunk, uint32_t offset, const std::vector<uint8_t>& data,

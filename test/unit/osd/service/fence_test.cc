@@ -67,6 +67,7 @@ TEST_CASE("a fenced session is served nothing; whoever lives is, and whoever is 
   auto requests = [&] {
     std::vector<OutMessage> all;
     all.push_back(c.readRequest(42, 0, kB));
+    all.push_back(c.readCopyRequest(42, 0, kB));
     all.push_back(c.writeRequest(42, 0, bytesOf(kB, 2)));
     all.push_back(zeroRequest(c, 42, 0, kB));
     OutMessage allocate = c.request();

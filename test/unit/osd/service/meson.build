@@ -18,6 +18,7 @@ osd_tests += files(
   'scrub_comparison_test.cc',
   'scrub_damage_test.cc',
   'scrub_schedule_test.cc',
+  'service_near_test.cc',
   'service_test.cc',
   'sharer_test.cc',
   'staged_slots_test.cc',

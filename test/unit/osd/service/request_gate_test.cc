@@ -78,6 +78,7 @@ TEST_CASE("keys: an OSD serves a confined key only with the permit for that chun
     const Errc reads = permit == toRead ? Errc::kOk : writes;
     CHECK(ask(c.writeRequest(42, 0, bytesOf(kB, 1)), permit) == writes);
     CHECK(ask(c.readRequest(42, 0, kB), permit) == reads);
+    CHECK(ask(c.readCopyRequest(42, 0, kB), permit) == reads);
     OutMessage from = c.cloneRequest(42, 0, 43, 0, kB), to = c.cloneRequest(43, 0, 42, 0, kB);
     from.body<schema::OsdRequest>().getClone().setSourcePermit(permit);
     CHECK(ask(std::move(from), next) == reads);
