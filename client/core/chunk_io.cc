@@ -47,6 +47,7 @@ ChunkIo::ChunkIo(Env& env, const Options& options, MapCache& maps, OsdLinks& lin
       links_(links),
       throttle_(throttle),
       stop_(stop),
+      near_(env, options.readNear),
       zeros_(env.buffers.zeroed(kPieceSize)) {}
 
 void ChunkIo::sessionOpened(SessionId session) {
@@ -68,6 +69,19 @@ void ChunkIo::noteFull(PoolId pool, std::map<PoolId, TimePoint>& until, const ch
   until[pool] = now + kFullFor;
 }
 
+OutMessage ChunkIo::requestFor(ChunkAddr at, PgIndex pg, MapEpoch pgEpoch) const {
+  OutMessage message;
+  auto request = message.body<schema::OsdRequest>();
+  request.setPool(at.pool.value);
+  request.setPg(pg.value);
+  request.setPgEpoch(pgEpoch.value);
+  request.setSession(session().value);
+  request.setMapEpoch(barrier_.value);
+  request.setWritten(at.written);
+  request.setPermit(at.permit);
+  return message;
+}
+
 Task<Result<InMessage>> ChunkIo::attempt(const ClusterMap& map, ChunkAddr at, const Fill& fill,
                                          const std::vector<Buffer>& payload, Duration timeout) {
   const Pool* pool = map.pool(at.pool);
@@ -84,16 +98,8 @@ Task<Result<InMessage>> ChunkIo::attempt(const ClusterMap& map, ChunkAddr at, co
                                            std::to_string(pg.value) + " of pool " + pool->name);
   auto link = links_.to(*primary);
   CO_TRY(link);
-  OutMessage message;
-  auto request = message.body<schema::OsdRequest>();
-  request.setPool(at.pool.value);
-  request.setPg(pg.value);
-  request.setPgEpoch((*group)->epoch.value);
-  request.setSession(session().value);
-  request.setMapEpoch(barrier_.value);
-  request.setWritten(at.written);
-  request.setPermit(at.permit);
-  fill(request);
+  OutMessage message = requestFor(at, pg, (*group)->epoch);
+  fill(message.body<schema::OsdRequest>());
   for (const Buffer& part : payload) message.addPayload(part);
   auto reply = co_await (*link)->call(std::move(message), timeout);
   links_.note(*primary, reply);
@@ -125,7 +131,12 @@ Task<Result<void>> ChunkIo::ask(SessionId session, ChunkAddr at, Fill fill,
       co_return fail(Errc::kStale, "the chunk's pool was removed");
     if (emptied(*map, at) > began)
       co_return fail(Errc::kStale, "the data of the chunk's placement group was declared lost");
-    auto reply = co_await attempt(*map, at, fill, payload, retry.limit(attemptTimeout(*map, at)));
+    const Duration timeout = retry.limit(attemptTimeout(*map, at));
+    const OsdEntry* near =
+        readBytes != 0 && damaged == 0 ? near_.choose(*map, at.pool, at.chunk) : nullptr;
+    auto call = near != nullptr ? attemptNear(*map, at, fill, *near, timeout)
+                                : attempt(*map, at, fill, payload, timeout);
+    auto reply = co_await std::move(call);
     Error why;
     if (reply) {
       auto taken = decode(*reply, [&](const InMessage& answer) {

@@ -1,5 +1,6 @@
 // Reads and writes chunks at the primary OSD of their placement group. Every payload carries the
 // checksums of its blocks; a damaged payload is sent or requested again.
+// With Options::readNear, the primary may refer a read to a nearer member (chunk_io_near.cc).
 //
 // After a transient failure (no connection, a stale map, an OSD without a lease, a primary that is
 // down), the request is sent again with the same bytes. Such a retry is safe for two reasons:
@@ -34,6 +35,7 @@
 #include <vector>
 
 #include "client/core/map_cache.h"
+#include "client/core/near_copies.h"
 #include "client/core/osd_links.h"
 #include "client/core/throttle.h"
 #include "common/schema/osd.capnp.h"
@@ -70,6 +72,7 @@ class ChunkIo {
   ChunkIo(const ChunkIo&) = delete;
   ChunkIo& operator=(const ChunkIo&) = delete;
 
+  void mapChanged(const ClusterMap& map) { near_.follow(map); }
   // Sets the session in which requests are sent.
   void sessionOpened(SessionId session);
   void sessionLost() { session_.reset(); }
@@ -140,12 +143,20 @@ class ChunkIo {
                          Check take, Recalled recalled = {}, uint32_t readBytes = 0);
   Task<Result<InMessage>> attempt(const ClusterMap& map, ChunkAddr at, const Fill& fill,
                                   const std::vector<Buffer>& payload, Duration timeout);
+  // Like attempt(), for a read. The data comes from `near` if possible, otherwise from the primary.
+  Task<Result<InMessage>> attemptNear(const ClusterMap& map, ChunkAddr at, const Fill& fill,
+                                      const OsdEntry& near, Duration timeout);
+  Task<Result<InMessage>> readCopy(const ClusterMap& map, ChunkAddr at, const Fill& fill,
+                                   const OsdEntry& member, Duration timeout);
+  // A request that lacks only its operation.
+  [[nodiscard]] OutMessage requestFor(ChunkAddr at, PgIndex pg, MapEpoch pgEpoch) const;
   Env& env_;
   const Options& options_;
   MapCache& maps_;
   OsdLinks& links_;
   Throttle& throttle_;
   Event& stop_;
+  NearCopies near_;
   std::optional<SessionId> session_;
   MapEpoch barrier_;
   // An OSD may report that a pool has little space (scarceUntil_) or no space (noneUntil_). These

@@ -28,6 +28,7 @@
 #include <vector>
 
 #include "client/core/caller.h"
+#include "client/core/location.h"
 #include "client/core/rate_limits.h"
 #include "common/base/buffer.h"
 #include "common/base/env.h"
@@ -192,6 +193,8 @@ struct Options {
   // If this is empty, mount() refuses a user key: the program needs the rights of root.
   std::optional<LocalUser> localUser = {};
   RateLimits limits = {};  // at the start; Filesystem::throttle() changes them
+  // If set, the data of reads comes from the copy that is nearest to this location.
+  std::optional<Location> readNear = {};
 };
 
 // How bytes are read.

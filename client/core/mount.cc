@@ -74,7 +74,11 @@ Mount::Mount(Env& env, Options options, MountInfo info)
                            (kernel_.hasInode && kernel_.hasInode(ino));
                   },
           }),
-      maps_(env, session_, stop_, scope_, [this](const ClusterMap& map) { links_.follow(map); }),
+      maps_(env, session_, stop_, scope_,
+            [this](const ClusterMap& map) {
+              links_.follow(map);
+              io_.mapChanged(map);
+            }),
       leases_(env_, stop_, scope_,
               LeaseTable::Hooks{
                   .writeBack = [this](InodeId ino) { return files_.writeBack(ino); },

@@ -56,6 +56,13 @@ constexpr Setting iopsLimitSetting(std::string_view name) {
           1'000'000'000};
 }
 
+constexpr Setting readNearSetting(std::string_view name) {
+  return {name,
+          "Where this client is, so that it can read from the nearest copy: auto (this host), "
+          "host:NAME or rack:NAME; see mount.cairn(8). off: all data comes from the primaries.",
+          Unit::kText, "off"};
+}
+
 constexpr Setting kMds[] = {
     {"mds.data",
      "Directory of the namespace, the cluster map and the command log. One daemon at a time uses "
@@ -293,6 +300,7 @@ constexpr Setting kClient[] = {
      "How far ahead of a sequential reader data is fetched. 0: not at all; a program that reads "
      "the files of a directory in turn then gets no files fetched ahead either.",
      Unit::kBytes, "16MiB", 0, 1 * kGi},
+    readNearSetting("client.read_near"),
     readLimitSetting("client.read_limit"),
     writeLimitSetting("client.write_limit"),
     iopsLimitSetting("client.iops_limit"),
@@ -355,6 +363,7 @@ constexpr Setting kNbd[] = {
      16 * kMi, 1 * kTi},
     {"nbd.readahead_bytes", "How far ahead of a sequential reader data is fetched. 0: not at all.",
      Unit::kBytes, "16MiB", 0, 1 * kGi},
+    readNearSetting("nbd.read_near"),
     readLimitSetting("nbd.read_limit"),
     writeLimitSetting("nbd.write_limit"),
     iopsLimitSetting("nbd.iops_limit"),
@@ -468,6 +477,7 @@ constexpr Setting kGateway[] = {
      "Whether servers without the key are refused. Set it to false only while adding a key to a "
      "cluster that had none.",
      Unit::kBool, "true"},
+    readNearSetting("gateway.read_near"),
     {"gateway.metrics_listen", "Address and port of /metrics and /healthz. Empty: none.",
      Unit::kEndpoint, "127.0.0.1:7711"},
     {"gateway.log_level", "Lowest level of the messages that are logged.", Unit::kChoice, "info", 0,

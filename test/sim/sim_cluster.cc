@@ -346,6 +346,7 @@ void SimCluster::mount(size_t i) {
   o.requestTimeout = options_.requestTimeout;
   o.closeWaits = i % 2 != 0;
   o.readaheadBytes = kMiB;
+  if ((world.seed() + i) % 2 != 0) o.readNear = {.host = "host" + std::to_string(i)};
   if ((world.seed() + i) % 3 != 0) {
     o.diskCache = "/cache";
     o.diskCacheBytes = 16 * kMiB;

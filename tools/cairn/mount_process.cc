@@ -18,6 +18,7 @@
 #include "client/views/views.h"
 #include "common/base/text.h"
 #include "common/config/config.h"
+#include "common/daemon/daemon.h"
 #include "tools/cairn/command.h"
 #include "tools/cairn/exit_note.h"
 #include "tools/cairn/utab.h"
@@ -136,6 +137,9 @@ Result<Serving> applyConfig(const MountRecipe& a, client::MountOptions& o) {
   o.filesystem.limits = {config->bytes("client.read_limit"), config->bytes("client.write_limit"),
                          static_cast<uint64_t>(config->integer("client.iops_limit"))};
   TRY(client::checkLimits(o.filesystem.limits));
+  auto near = client::parseLocation(config->text("client.read_near"), Daemon::hostName());
+  TRY(near);
+  o.filesystem.readNear = *near;
   Serving serving{.recipe = a};
   parseLogLevel(config->text("client.log_level"), serving.level);
   serving.keyFile = config->text("client.key");

@@ -230,6 +230,9 @@ Task<Result<int>> run(Daemon& daemon) {
   CO_TRY(servers);
   client::Options options;
   options.mds = *servers;
+  auto near = client::parseLocation(daemon.config().text("gateway.read_near"), Daemon::hostName());
+  CO_TRY(near);
+  options.readNear = *near;
   if (plan->s3.root.empty() && plan->davRoot.empty()) {
     // The engines of views have caches of their own.
     options.cacheBytes = options.writeBufferBytes = 32 * kMiB;

@@ -32,6 +32,9 @@ Result<VolumeOptions> volumeOptions(const Config& config) {
   o.filesystem.readaheadBytes = config.bytes("nbd.readahead_bytes");
   o.filesystem.limits = {config.bytes("nbd.read_limit"), config.bytes("nbd.write_limit"),
                          static_cast<uint64_t>(config.integer("nbd.iops_limit"))};
+  auto near = client::parseLocation(config.text("nbd.read_near"), Daemon::hostName());
+  TRY(near);
+  o.filesystem.readNear = *near;
   o.filesystem.access.when = client::AccessPolicy::When::kNever;
   o.file = config.text("nbd.file");
   o.host = Daemon::hostName();

@@ -89,7 +89,8 @@ Task<Result<OutMessage>> FakeOsd::handle(const InMessage& message, RpcPeer& peer
 
 Result<OutMessage> FakeOsd::answer(schema::OsdRequest::Reader r, const InMessage& message) {
   auto group = map_.group(PoolId{r.getPool()}, PgIndex{r.getPg()});
-  if (!group || (*group)->epoch.value != r.getPgEpoch() || (*group)->osds.front() != id_)
+  if (!group || (*group)->epoch.value != r.getPgEpoch() ||
+      ((*group)->osds.front() != id_ && !r.isReadCopy()))
     return fail(Errc::kStaleEpoch, "fake");
   OutMessage out;
   auto reply = out.body<schema::OsdReply>();
@@ -101,20 +102,29 @@ Result<OutMessage> FakeOsd::answer(schema::OsdRequest::Reader r, const InMessage
   // A chunk that the client marks as written must exist.
   auto lost = [&](uint64_t chunk) { return r.getWritten() && !storage_.chunks.contains(chunk); };
   switch (r.which()) {
-    case schema::OsdRequest::READ: {
-      auto q = r.getRead();
+    case schema::OsdRequest::READ:
+    case schema::OsdRequest::READ_COPY: {
+      auto q = r.isRead() ? r.getRead() : r.getReadCopy();
       if (storage_.gone.contains(q.getChunk())) return fail(Errc::kStale, "removed");
       ++storage_.reads;
       storage_.readBytes += q.getLength();
       if (lost(q.getChunk())) return fail(Errc::kStale, "not there");
-      if (!storage_.chunks.contains(q.getChunk())) {
-        reply.initRead().setHole(true);
+      reply.initRead().setVersion(version);
+      if (!storage_.chunks.contains(q.getChunk()) || ownCopy == "") {
+        reply.getRead().setHole(true);
         return out;
       }
       auto bytes = storage_.read(q.getChunk(), q.getOffset(), q.getLength());
+      if (ownCopy) bytes.assign(ownCopy->begin(), ownCopy->end());
       auto crcs = blockCrcs(q.getOffset(), bytes);
       Bytes wire = crcBytes(crcs);
-      reply.initRead().setCrcs({wire.data(), wire.size()});
+      if (q.getNear() != 0) {
+        reply.initReferral().setVersion(version);
+        reply.getReferral().setCrcs({wire.data(), wire.size()});
+        return out;
+      }
+      storage_.lastSender = id_;
+      reply.getRead().setCrcs({wire.data(), wire.size()});
       if (damageReads > 0) {
         --damageReads;
         bytes[bytes.size() / 2] ^= 1;

@@ -4,6 +4,7 @@
 
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <vector>
 
@@ -17,6 +18,7 @@ struct FakeStorage {
   std::set<uint64_t> gone;                                              // removed by the MDS
   uint64_t bytesInFlight = 0, maxBytesInFlight = 0;                     // of writes
   uint64_t reads = 0, readBytes = 0;
+  OsdId lastSender;  // of the data of a read
 
   void write(uint64_t chunk, uint32_t offset, Bytes bytes);
   void zero(uint64_t chunk, uint32_t offset, uint32_t length);
@@ -46,6 +48,9 @@ class FakeOsd final : public RpcHandler {
   bool nearlyFull = false;     // reported in replies
   int damageReads = 0;         // number of read replies to corrupt in transit
   uint64_t clientSession = 0;  // the session of the last request
+  uint64_t version = 1;        // of every chunk
+  // If set, reads return this instead of the shared store's data. Empty: a hole.
+  std::optional<std::string> ownCopy;
 
  private:
   Result<OutMessage> answer(schema::OsdRequest::Reader r, const InMessage& message);

@@ -1,6 +1,7 @@
 client_tests += files(
   'access_times_test.cc',
   'block_cache_test.cc',
+  'chunk_io_near_test.cc',
   'chunk_io_test.cc',
   'copy_test.cc',
   'dirty_map_test.cc',
