@@ -47,10 +47,14 @@ Task<Result<uint64_t>> Healer::heal(GroupRef group, ChunkId chunk, BlockRange ra
 
 Task<Result<ReadData>> Healer::read(GroupRef group, ChunkId chunk, BlockRange range) {
   auto healed = co_await heal(group, chunk, range);
-  if (healed)
-    co_return co_await store_.read(chunk, static_cast<uint32_t>(range.from * kBlockSize),
-                                   static_cast<uint32_t>((range.to - range.from) * kBlockSize));
-  if (healed.error().code != Errc::kNoSpace) co_return fail(healed.error());
+  if (healed) {
+    auto own = co_await store_.read(chunk, static_cast<uint32_t>(range.from * kBlockSize),
+                                    static_cast<uint32_t>((range.to - range.from) * kBlockSize));
+    // A failing disk may have damaged the repaired block again.
+    if (own || own.error().code != Errc::kCorrupt) co_return own;
+  } else if (healed.error().code != Errc::kNoSpace) {
+    co_return fail(healed.error());
+  }
   const BlockReader anyCopy = [&](uint32_t at) { return readBlock(group, chunk, at); };
   co_return co_await readByBlock(env_, anyCopy, range);
 }
