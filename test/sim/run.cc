@@ -136,8 +136,8 @@ BlocksRun::BlocksRun(uint64_t seed, ClusterOptions options, SharedBlocks::Option
 
 void BlocksRun::beginOn(size_t mount, uint64_t steps) {
   for (size_t i = mount; i < kAgents; i += cluster.options().clients)
-    cluster.clientNode(mount).spawn(
-        shared_.run(i, mount, cluster.clientEnv(mount), cluster.fs(mount), steps));
+    cluster.clientNode(mount).spawn(shared_.run(
+        i, mount, cluster.clientNode(mount), cluster.clientEnv(mount), cluster.fs(mount), steps));
 }
 
 void BlocksRun::begin(uint64_t steps) {

@@ -154,6 +154,8 @@ Task<bool> SharedBlocks::read(Agent& a, File file, Cells cells) {
   const Noted noted = note(a, "reads cells", BlockHistory::Kind::kRead, file, cells);
   std::vector<uint64_t> numbers;
   if (!co_await readCells(a, file, cells, numbers)) co_return false;
+  // A killed mount has dropped its buffered writes, but its code still answers from the cache.
+  if (a.node != nullptr && !a.node->alive()) co_return false;
   for (const auto& [block, id] : noted) {
     BlockHistory::Content found{};
     uint8_t seen = 0;
@@ -246,10 +248,10 @@ Task<void> SharedBlocks::prepare(Env& env, client::Filesystem& fs) {
   --running_;
 }
 
-Task<void> SharedBlocks::run(size_t agent, size_t mount, Env& env, client::Filesystem& fs,
-                             uint64_t steps) {
+Task<void> SharedBlocks::run(size_t agent, size_t mount, const SimNode& node, Env& env,
+                             client::Filesystem& fs, uint64_t steps) {
   ++running_;
-  Agent a{.env = &env, .fs = &fs, .number = agent, .mount = mount};
+  Agent a{.env = &env, .fs = &fs, .number = agent, .mount = mount, .node = &node};
   bool going = co_await open(a);
   for (uint64_t i = 0; i < steps && going && failure_.empty(); ++i) {
     going = co_await step(a);

@@ -16,6 +16,7 @@
 #include "client/core/filesystem.h"
 #include "common/reactor/clock.h"
 #include "common/reactor/task.h"
+#include "common/sim/sim_node.h"
 #include "test/sim/block_history.h"
 
 namespace cairn::sim::test {
@@ -35,7 +36,8 @@ class SharedBlocks {
   // Creates the files. Call once.
   Task<void> prepare(Env& env, client::Filesystem& fs);
   // Runs `steps` operations of one simulated application (agent). Ends early if its mount dies.
-  Task<void> run(size_t agent, size_t mount, Env& env, client::Filesystem& fs, uint64_t steps);
+  Task<void> run(size_t agent, size_t mount, const SimNode& node, Env& env, client::Filesystem& fs,
+                 uint64_t steps);
   // Call while no agent runs. Extends the second file to its full length, and then reads all blocks
   // of both files. Set `crashed` if all mounts have died after the last operation.
   Task<void> verify(Env& env, client::Filesystem& fs, bool crashed);
@@ -58,6 +60,7 @@ class SharedBlocks {
     Env* env = nullptr;
     client::Filesystem* fs = nullptr;
     size_t number = 0, mount = 0;
+    const SimNode* node = nullptr;  // the mount's process, if it may be killed
     std::array<std::shared_ptr<client::Handle>, 2> files = {};
     bool direct = false;
     bool refused = false;  // its last operation failed with kNoSpace
