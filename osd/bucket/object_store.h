@@ -8,12 +8,23 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "common/base/buffer.h"
 #include "common/base/result.h"
 #include "common/reactor/task.h"
 
 namespace cairn::osd {
+
+struct ListedObject {
+  std::string name;
+  uint64_t bytes = 0;
+};
+
+struct ObjectPage {
+  std::vector<ListedObject> objects;
+  std::string next;  // the token of the next page; empty on the last page
+};
 
 class ObjectStore {
  public:
@@ -26,8 +37,11 @@ class ObjectStore {
   virtual Task<Result<void>> put(std::string name, Buffer data) = 0;
   // Also succeeds if the object does not exist.
   virtual Task<Result<void>> remove(std::string name) = 0;
+  // Lists the objects whose names begin with `prefix`. `token` is empty for the first page.
+  virtual Task<Result<ObjectPage>> list(std::string prefix, std::string token) = 0;
   // Ends the running requests soon, and makes all later requests fail.
   virtual void cancel() = 0;
+  [[nodiscard]] virtual bool canceled() const = 0;
   // The location of the objects, for messages.
   [[nodiscard]] virtual std::string url() const = 0;
 };

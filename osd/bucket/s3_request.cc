@@ -25,6 +25,7 @@ struct S3Reply {
 
   // Some services answer 200 if the range covers the whole object.
   [[nodiscard]] bool hasData() const {
+    if (request.method == S3Request::Method::kList) return http.status() == 200;
     return request.method == S3Request::Method::kGet &&
            (http.status() == 206 || (http.status() == 200 && request.offset == 0));
   }
@@ -89,7 +90,7 @@ void addS3Headers(HttpTransfer& http, Bytes body, const S3Credentials& credentia
 Result<size_t> S3Connection::send(const BucketUrl& bucket, const S3Credentials& credentials,
                                   const S3Request& request, const std::atomic<bool>& canceled) {
   using enum S3Request::Method;
-  http_.prepare(bucket.text + "/" + request.name, credentials.caFile);
+  http_.prepare(request.url, credentials.caFile);
   addS3Headers(http_, request.method == kPut ? request.data : MutBytes(), credentials);
   const std::string& region = credentials.region.empty() ? bucket.region : credentials.region;
   S3Reply reply{http_, request};
@@ -115,7 +116,7 @@ Result<size_t> S3Connection::send(const BucketUrl& bucket, const S3Credentials& 
     http_.set(CURLOPT_CUSTOMREQUEST, "PUT");
     http_.set(CURLOPT_POSTFIELDSIZE_LARGE, static_cast<curl_off_t>(request.data.size()));
     http_.set(CURLOPT_POSTFIELDS, request.data.data());
-  } else {
+  } else if (request.method == kDelete) {
     http_.set(CURLOPT_CUSTOMREQUEST, "DELETE");
   }
   const CURLcode code = http_.perform();

@@ -11,10 +11,10 @@
 namespace cairn::osd {
 
 struct S3Request {
-  enum class Method : uint8_t { kGet, kPut, kDelete };
+  enum class Method : uint8_t { kGet, kPut, kDelete, kList };
   Method method;
-  std::string name;
-  MutBytes data = {};   // kGet: receives the bytes; kPut: the whole object
+  std::string url;
+  MutBytes data = {};   // kGet, kList: receives the bytes; kPut: the whole object
   uint64_t offset = 0;  // kGet only
 };
 

@@ -43,7 +43,20 @@ class FakeObjects final : public ObjectStore {
     objects.erase(name);
     co_return co_await travel();
   }
+  Task<Result<ObjectPage>> list(std::string prefix, std::string token) override {
+    CO_TRY(co_await travel());
+    ObjectPage page;
+    for (auto it = objects.lower_bound(std::max(prefix, token));
+         it != objects.end() && it->first.starts_with(prefix) && page.next.empty(); ++it) {
+      if (page.objects.size() == 5)
+        page.next = it->first;
+      else
+        page.objects.push_back({it->first, it->second.size()});
+    }
+    co_return page;
+  }
   void cancel() override { canceled_ = true; }
+  [[nodiscard]] bool canceled() const override { return canceled_; }
   [[nodiscard]] std::string url() const override { return "fake"; }
 
   // The total size of the objects. The marker is smaller than a block, so it does not count.
