@@ -9,6 +9,7 @@
 #include "common/reactor/uring_reactor.h"
 #include "osd/bucket/s3_store.h"
 #include "osd/device_signature.h"
+#include "osd/rebuild.h"
 #include "osd/service/osd.h"
 
 namespace cairn::osd {
@@ -16,6 +17,7 @@ namespace {
 
 struct Arguments {
   std::string check;  // directory, or none
+  std::optional<std::string> rebuild;
 };
 
 StoreOptions storeOptions(const Config& config, ObjectStore* bucket) {
@@ -28,7 +30,8 @@ StoreOptions storeOptions(const Config& config, ObjectStore* bucket) {
   store.walBytes = config.bytes("osd.wal_bytes");
   store.cacheBytes = config.bytes("osd.cache_bytes");
   store.reserveBytes = config.bytes("osd.reserve");
-  store.bucket = {bucket, config.bytes("osd.bucket_spool"), config.duration("osd.bucket_delay")};
+  store.bucket = {bucket, config.bytes("osd.bucket_spool"), config.duration("osd.bucket_delay"),
+                  config.duration("osd.bucket_point_interval")};
   return store;
 }
 
@@ -130,7 +133,7 @@ struct BootGoesOn final : Timer {
   void fire() override { notifyServiceManager("READY=1"); }
 };
 
-Task<Result<int>> serve(Daemon& daemon, ObjectStore* bucket) {
+Task<Result<int>> serve(Daemon& daemon, ObjectStore* bucket, bool& opened) {
   BootGoesOn boot(daemon.env().reactor);
   auto options = osdOptions(daemon.config(), bucket);
   CO_TRY(options);
@@ -138,6 +141,7 @@ Task<Result<int>> serve(Daemon& daemon, ObjectStore* bucket) {
                                      [&daemon](uint16_t port) { return addresses(daemon, port); });
   if (!started && started.error().code == Errc::kCanceled) co_return 0;
   CO_TRY(started);
+  opened = true;
   Osd& osd = **started;
   daemon.setHealth([&osd] { return osd.health(); });
   Event over(daemon.env().reactor);
@@ -162,10 +166,18 @@ Task<Result<int>> serve(Daemon& daemon, ObjectStore* bucket) {
   co_return 0;
 }
 
-// Opening the store can wait for the bucket, and a signal must end that wait.
-Task<void> cancelWhenStopping(Daemon& daemon, ObjectStore& bucket) {
+Task<Result<int>> rebuild(Daemon& daemon, ObjectStore* bucket, std::string which) {
+  auto options = osdOptions(daemon.config(), bucket);
+  CO_TRY(options);
+  CO_TRY(co_await rebuildOsd(daemon.env(), std::move(*options), which, daemon.stopping()));
+  co_return 0;
+}
+
+// Opening the store can wait for the bucket, and a signal must end that wait. Once the store is
+// open, Osd::stop() limits the waits.
+Task<void> cancelWhenStopping(Daemon& daemon, ObjectStore& bucket, const bool& opened) {
   co_await daemon.stopping().wait();
-  bucket.cancel();
+  if (!opened) bucket.cancel();
 }
 
 Task<Result<int>> run(Daemon& daemon, Arguments arguments) {
@@ -173,8 +185,10 @@ Task<Result<int>> run(Daemon& daemon, Arguments arguments) {
   CO_TRY(bucket);
   if (!arguments.check.empty()) co_return co_await check(daemon, bucket->get(), arguments.check);
   TaskScope scope(daemon.env().reactor);
-  if (*bucket) scope.spawn(cancelWhenStopping(daemon, **bucket));
-  auto outcome = co_await serve(daemon, bucket->get());
+  bool opened = false;
+  if (*bucket) scope.spawn(cancelWhenStopping(daemon, **bucket, opened));
+  auto outcome = co_await (arguments.rebuild ? rebuild(daemon, bucket->get(), *arguments.rebuild)
+                                             : serve(daemon, bucket->get(), opened));
   daemon.stopping().set();
   co_await scope.join();
   co_return outcome;
@@ -195,9 +209,13 @@ int main(int argc, char** argv) {
     app.add_option("--check", arguments.check,
                    "Verify the store of a stopped OSD and exit: 0 clean, 1 with findings")
         ->type_name("DIR");
+    app.add_option("--rebuild", arguments.rebuild,
+                   "Rebuild the lost directory of this OSD from its bucket, and exit")
+        ->excludes("--check")
+        ->type_name("ID");
   };
   spec.registeredBytes = 64 * kMiB;
-  spec.isErrand = [&arguments] { return !arguments.check.empty(); };
+  spec.isErrand = [&arguments] { return !arguments.check.empty() || arguments.rebuild; };
   return runDaemon(argc, argv, spec,
                    [&arguments](Daemon& daemon) { return osd::run(daemon, arguments); });
 }

@@ -4,5 +4,5 @@ subdir('service')
 subdir('bucket')
 osd_lib = static_library('cairn_osd', osd_sources, cpp_pch: '../common/pch/common_pch.h', include_directories: root_inc, dependencies: [dep_audit, dep_blkid, dep_lz4, dep_zstd])
 dep_osd = declare_dependency(link_with: osd_lib, dependencies: [dep_audit, dep_blkid, dep_lz4, dep_zstd])
-cairn_osd = executable('cairn-osd', 'main.cc', osd_s3_sources, dependencies: [dep_osd, dep_cli11, dep_curl, dep_pugixml], include_directories: root_inc, install: true,
+cairn_osd = executable('cairn-osd', 'main.cc', 'rebuild.cc', osd_s3_sources, dependencies: [dep_osd, dep_cli11, dep_curl, dep_pugixml], include_directories: root_inc, install: true,
   override_options: edge_options)

@@ -45,6 +45,18 @@ struct BucketOptions {
   ObjectStore* objects = nullptr;  // must outlive the store; null if the data is on a local disk
   uint64_t spoolBytes = kGiB;      // used by create()
   Duration delay = 30s;            // the setting osd.bucket_delay
+  // The setting osd.bucket_point_interval. Without it, the store saves no recovery points.
+  std::optional<Duration> pointInterval = {};
+  size_t partBytes = 512 * kKiB;  // the average size of a part of a recovery point
+};
+
+struct RebuiltStore {
+  // Store::rebuild() sets this note. It is cleared when the MDS knows that the store is an old
+  // copy.
+  static constexpr std::string_view kNote = "rebuilt";
+  OsdId osd;
+  WallNs pointNs = 0;           // the store has all changes up to this time
+  uint64_t missingObjects = 0;  // their blocks are unreadable
 };
 
 struct StoreOptions {
@@ -176,6 +188,9 @@ class Store {
   // Creates a store for `cluster`, including its directory. A failure leaves nothing behind.
   // kExists if the directory or the device already holds a store.
   static Task<Result<void>> create(Env& env, StoreOptions options, Uuid cluster);
+  // Like create(), but makes the store `store` again from the newest recovery point in its bucket.
+  // Changes nothing in the bucket. kExists if the directory holds any part of a store.
+  static Task<Result<RebuiltStore>> rebuild(Env& env, StoreOptions options, Uuid store);
   // Opens the store and recovers it from its log. Errors:
   //  - kNotFound: the directory holds no store.
   //  - kUnavailable: the store's raw device is missing.
@@ -183,14 +198,15 @@ class Store {
   //  - kBusy: a running daemon uses the store.
   //  - kCorrupt: the store is damaged.
   static Task<Result<std::unique_ptr<Store>>> open(Env& env, StoreOptions options);
-  // Checkpoints and closes. Requires: no other operation is running.
+  // Saves a recovery point if the store has a bucket, checkpoints and closes.
+  // Requires: no other operation is running.
   virtual Task<void> close() = 0;
   // Fails with the cause if the store has stopped. Background work can stop it too.
   [[nodiscard]] virtual Result<void> alive() const = 0;
   // kUnavailable while the store's bucket fails. The message gives the cause.
   [[nodiscard]] virtual Result<void> reachable() const { return {}; }
-  // Call when the MDS has accepted this store. Until then, the store removes no object from
-  // its bucket. The reason is that the store might be a copy, whose original needs the objects.
+  // Call when the MDS has accepted this store. Until then, the store saves no recovery point and
+  // removes no object. It might be a copy, whose original needs the objects.
   virtual void accepted() {}
 
   [[nodiscard]] virtual Uuid uuid() const = 0;
@@ -301,8 +317,8 @@ class Store {
   // Lists the pools that have compressed data here.
   [[nodiscard]] virtual CompressedSizes compressed() const = 0;
   [[nodiscard]] virtual DiskDamage damage() const = 0;
-  // The number of durable log records since the store was created. It grows with each mutation. A
-  // crash does not lower it, and opening the store does not raise it.
+  // The number of durable log records since the store was created or rebuilt. It grows with each
+  // mutation. A crash does not lower it, and opening the store does not raise it.
   [[nodiscard]] virtual uint64_t logged() const = 0;
 
   // Notes are short named texts that other components keep in the store. They are written with the

@@ -187,7 +187,7 @@ constexpr Setting kOsd[] = {
      "Whether an OSD that finds no store in osd.data creates one when another OSD of the cluster "
      "had the same address. The risk is that the old disk is merely not mounted. never: an "
      "administrator must remove the old OSD first (cairn osd rm). spared: only if other OSDs have "
-     "all of the old OSD's data. always: in every case.",
+     "all of the old OSD's data, and it had no bucket. always: in every case.",
      Unit::kChoice, "never", 0, 0, "never|spared|always"},
     {"osd.size",
      "Size of the store's file when there is no osd.device. It is preallocated when the store is "
@@ -210,6 +210,10 @@ constexpr Setting kOsd[] = {
      "How long the OSD waits for further changes before it uploads an incomplete object, or "
      "removes deleted data from osd.bucket.",
      Unit::kDuration, "30s", 100 * kMs, 24 * kHour},
+    {"osd.bucket_point_interval",
+     "Time between two recovery points in osd.bucket. If osd.data is lost, the OSD can be rebuilt "
+     "from the last one. Each point reads the whole local index. An idle OSD saves none.",
+     Unit::kDuration, "5min", 100 * kMs, 24 * kHour},
     {"osd.bucket_scrub_interval",
      "Replaces osd.deep_scrub_interval if osd.bucket is set, because a deep scrub downloads all "
      "data. 0: only when asked.",

@@ -1,5 +1,6 @@
 #include "osd/bucket/bucket.h"
 
+#include <algorithm>
 #include <cinttypes>
 #include <cstdio>
 
@@ -12,6 +13,8 @@ namespace cairn::osd {
 namespace {
 
 constexpr Duration kBucketPatience = 2s;
+// More than any head or part has. Limits the memory that a wrong size can take.
+constexpr uint64_t kLargestWhole = kGiB;
 constexpr const char* kMarkerName = "README";
 constexpr std::string_view kMarkerText =
     "These objects hold the data of a Cairn OSD. Do not change, archive or remove them.\n";
@@ -32,6 +35,9 @@ Bucket::Bucket(Env& env, ObjectStore& objects, Uuid store)
       gets_(env.metrics, "GET"),
       puts_(env.metrics, "PUT"),
       deletes_(env.metrics, "DELETE"),
+      pointGets_(env.metrics, "GET"),
+      pointPuts_(env.metrics, "PUT"),
+      lists_(env.metrics, "LIST"),
       downloadedBytes_(
           env.metrics.counter("osd_bucket_downloaded_bytes", "Bytes read from the bucket")),
       uploadedBytes_(
@@ -41,6 +47,12 @@ std::string Bucket::nameOf(ObjectId id) const {
   char name[40];
   std::snprintf(name, sizeof name, "%010" PRIx64 "-%016" PRIx64, id.segment, id.tag);
   return prefix_ + name;
+}
+
+std::optional<ObjectId> Bucket::idOf(const std::string& name) const {
+  ObjectId id;
+  std::sscanf(name.c_str(), "%10" SCNx64 "-%16" SCNx64, &id.segment, &id.tag);
+  return id.tag != 0 && nameOf(id) == prefix_ + name ? std::optional(id) : std::nullopt;
 }
 
 template <class T>
@@ -85,6 +97,8 @@ Task<Result<void>> Bucket::prepare() {
   got = co_await objects_.get(name, 1, byte);
   if (!got && got.error().code != Errc::kNotFound)
     co_return refused("recognize a missing object", got.error());
+  if (auto listed = co_await objects_.list(prefix_, ""); !listed)
+    co_return refused("list the objects", listed.error());
   if (auto put = co_await objects_.put(name, text); !put)
     co_return refused("store an object", put.error());
   co_return {};
@@ -142,6 +156,49 @@ Task<Result<void>> Bucket::put(ObjectId id, Buffer data) {
 Task<Result<void>> Bucket::remove(ObjectId id) {
   if (!markerFound_) CO_TRY(co_await requireMarker());
   co_return noted(deletes_, nameOf(id), co_await objects_.remove(nameOf(id)));
+}
+
+Task<Result<std::string>> Bucket::getWhole(std::string name, uint64_t bytes) {
+  const Buffer into = env_.buffers.get(std::clamp<uint64_t>(bytes, 1, kLargestWhole));
+  auto got = noted(pointGets_, prefix_ + name, co_await objects_.get(prefix_ + name, 0, into));
+  CO_TRY(got);
+  downloadedBytes_ += *got;
+  co_return std::string(reinterpret_cast<const char*>(into.data()), *got);
+}
+
+Task<Result<void>> Bucket::putWhole(std::string name, std::string bytes) {
+  if (!markerFound_) CO_TRY(co_await requireMarker());
+  const Buffer data = env_.buffers.copyOf(bytesOf(bytes));
+  CO_TRY(noted(pointPuts_, prefix_ + name, co_await objects_.put(prefix_ + name, data)));
+  uploadedBytes_ += data.size();
+  co_return {};
+}
+
+Task<Result<void>> Bucket::remove(std::string name) {
+  co_return noted(deletes_, prefix_ + name, co_await objects_.remove(prefix_ + name));
+}
+
+Task<Result<void>> Bucket::list(std::string prefix, Visit visit) {
+  prefix.insert(0, prefix_);
+  std::string token;
+  do {
+    auto page = noted(lists_, prefix, co_await objects_.list(prefix, token));
+    CO_TRY(page);
+    for (const auto& [name, bytes] : page->objects)
+      if (name.starts_with(prefix)) CO_TRY(visit(ListedObject(name.substr(prefix_.size()), bytes)));
+    token = page->next;
+  } while (!token.empty());
+  co_return {};
+}
+
+Task<Result<Bucket::Sizes>> Bucket::sizes(std::string prefix) {
+  Sizes all;
+  auto listed = co_await list(std::move(prefix), [&](const ListedObject& object) {
+    all[object.name] = object.bytes;
+    return Result<void>();
+  });
+  CO_TRY(listed);
+  co_return all;
 }
 
 }  // namespace cairn::osd

@@ -5,6 +5,8 @@
 // or the service has a fault. All requests then fail with kUnavailable, so no data counts as lost.
 #pragma once
 
+#include <functional>
+#include <map>
 #include <optional>
 
 #include "common/base/env.h"
@@ -29,6 +31,19 @@ class Bucket {
   Task<Result<size_t>> get(ObjectId id, uint64_t offset, Buffer into);
   Task<Result<void>> put(ObjectId id, Buffer data);
   Task<Result<void>> remove(ObjectId id);
+
+  // The requests for recovery points. Names are relative to url(). A failure does not affect
+  // health(), because the store can serve without points.
+  Task<Result<std::string>> getWhole(std::string name, uint64_t bytes);
+  Task<Result<void>> putWhole(std::string name, std::string bytes);
+  Task<Result<void>> remove(std::string name);
+  using Visit = std::function<Result<void>(const ListedObject&)>;
+  Task<Result<void>> list(std::string prefix, Visit visit);
+  using Sizes = std::map<std::string, uint64_t>;  // by name
+  Task<Result<Sizes>> sizes(std::string prefix);
+  // Returns nullopt unless `name` is that of a segment's object.
+  [[nodiscard]] std::optional<ObjectId> idOf(const std::string& name) const;
+  [[nodiscard]] bool canceled() const { return objects_.canceled(); }
 
   // kUnavailable if downloads or uploads have kept failing for a few seconds.
   [[nodiscard]] Result<void> health() const;
@@ -55,7 +70,7 @@ class Bucket {
   const std::string prefix_;
   bool markerFound_ = false;
   ObjectId unread_;  // the object of the last failed download
-  Requests gets_, puts_, deletes_;
+  Requests gets_, puts_, deletes_, pointGets_, pointPuts_, lists_;
   uint64_t &downloadedBytes_, &uploadedBytes_;
 };
 

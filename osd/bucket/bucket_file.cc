@@ -17,19 +17,22 @@ struct SegmentPosition {
 }  // namespace
 
 BucketFile::BucketFile(Env& env, std::unique_ptr<File> local, const Superblock& layout,
-                       ObjectStore& objects, Kv& kv, Duration delay)
+                       const BucketOptions& options, Kv& kv, const std::optional<Secret>& secret)
     : env_(env),
       local_(std::move(local)),
       sizeBytes_(layout.sizeBytes),
-      bucket_(env, objects, layout.store),
+      bucket_(env, *options.objects, layout.store),
       downloads_(env, bucket_),
       records_(kv),
       spool_(env.reactor, *local_, records_),
-      uploader_(env, bucket_, records_, spool_, delay) {}
+      uploader_(env, bucket_, records_, spool_, options.delay),
+      points_(env, bucket_, kv, secret) {}
 
 Task<Result<void>> BucketFile::open() {
   CO_TRY(spool_.load());
   auto found = co_await bucket_.findMarker();
+  if (found) found = co_await points_.checkHeads();
+  if (!found && found.error().code == Errc::kStale) found.error().code = Errc::kInvalid;
   if (found || found.error().retryable()) co_return {};
   if (found.error().code != Errc::kNotFound) co_return found;
   co_return fail(Errc::kInvalid, "the bucket does not hold this store: " + found.error().message +
@@ -40,6 +43,7 @@ Task<Result<void>> BucketFile::write(std::vector<Buffer> parts, uint64_t offset,
   if (offset < kHeadBytes) co_return co_await local_->write(std::move(parts), offset, durable);
   for (auto part = parts.begin(); part != parts.end();) {
     const SegmentPosition at(offset);
+    const uint64_t from = offset;
     std::vector<Buffer> some;
     for (size_t left = at.bytesLeft(); left != 0 && part != parts.end();) {
       const size_t bytes = std::min(left, part->size());
@@ -49,6 +53,7 @@ Task<Result<void>> BucketFile::write(std::vector<Buffer> parts, uint64_t offset,
       left -= bytes;
       offset += bytes;
     }
+    co_await uploader_.beforeWrite(at.segment, blockMaskOf(at.block, (offset - from) / kBlockSize));
     CO_TRY(co_await spool_.write(at.segment, at.block, std::move(some)));
     uploader_.written(at.segment);
   }

@@ -5,21 +5,25 @@
 //  - A read of a block that was never written, or was freed, may fail with kIo.
 //  - While the service is down, reads fail with kBusyTryLater. Writes go on until the spool is
 //    full, and then wait.
+//  - While a recovery point is taken, an overwrite may wait for the upload of its segment.
 #pragma once
 
+#include "osd/bucket/point_writer.h"
 #include "osd/bucket/recent_downloads.h"
 #include "osd/bucket/uploader.h"
+#include "osd/store.h"
 #include "osd/store/superblock.h"
 
 namespace cairn::osd {
 
 class BucketFile final : public File {
  public:
-  // `env`, `objects` and `kv` must outlive all calls. `delay` is the setting osd.bucket_delay.
-  BucketFile(Env& env, std::unique_ptr<File> local, const Superblock& layout, ObjectStore& objects,
-             Kv& kv, Duration delay);
+  // `env` and `kv` must outlive all calls. `secret` is set if the store is encrypted.
+  BucketFile(Env& env, std::unique_ptr<File> local, const Superblock& layout,
+             const BucketOptions& options, Kv& kv, const std::optional<Secret>& secret);
   // Call once, before any other function. Changes nothing. Succeeds if the service is down.
-  // Errors: kInvalid if the bucket does not hold this store; kCorrupt, kIo.
+  // Errors: kInvalid if the bucket does not hold this store, or if the directory is an outdated
+  // copy; kCorrupt, kIo.
   Task<Result<void>> open();
 
   Task<Result<void>> read(Buffer into, uint64_t offset) override;
@@ -29,6 +33,7 @@ class BucketFile final : public File {
 
   [[nodiscard]] const Bucket& bucket() const { return bucket_; }
   [[nodiscard]] Uploader& uploader() { return uploader_; }
+  [[nodiscard]] PointWriter& points() { return points_; }
 
  private:
   Task<Result<void>> readSegment(SegmentId segment, uint32_t first, Buffer into);
@@ -43,6 +48,7 @@ class BucketFile final : public File {
   SegmentRecords records_;
   Spool spool_;
   Uploader uploader_;
+  PointWriter points_;
 };
 
 }  // namespace cairn::osd

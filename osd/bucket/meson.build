@@ -1,6 +1,10 @@
 osd_sources += files(
   'bucket.cc',
   'bucket_file.cc',
+  'point_format.cc',
+  'point_reader.cc',
+  'point_records.cc',
+  'point_writer.cc',
   'recent_downloads.cc',
   's3_settings.cc',
   'segment_records.cc',

@@ -25,13 +25,17 @@ struct SegmentValue {
   BlockMask blocks = {};
 };
 
-void putSegmentValue(KvBatch& batch, const std::string& key, const SegmentValue& value) {
+std::string encodeSegmentValue(const std::string& key, const SegmentValue& value) {
   Encoder out;
   out.put(value.number);
   for (uint32_t at = 0; at < kSegmentBlocks; at += 64)
     out.put<uint64_t>((value.blocks >> at & blockMaskOf(0, 64)).to_ullong());
   sealValue(key, out.out());
-  batch.put(key, out.out());
+  return std::move(out.out());
+}
+
+void putSegmentValue(KvBatch& batch, const std::string& key, const SegmentValue& value) {
+  batch.put(key, encodeSegmentValue(key, value));
 }
 
 Result<SegmentValue> decodeSegmentValue(std::string_view key, std::string_view sealed) {
@@ -71,6 +75,12 @@ Result<void> SegmentRecords::forEachObject(
   return scanSegments(kv_, keys::kObjectPrefix, [&](SegmentId segment, const SegmentValue& value) {
     visit(segment, {value.number, value.blocks});
   });
+}
+
+std::pair<std::string, std::string> SegmentRecords::encodeObject(SegmentId segment,
+                                                                 const SegmentObject& object) {
+  const std::string key = segmentKey(keys::kObjectPrefix, segment);
+  return {key, object.tag == 0 ? "" : encodeSegmentValue(key, {object.tag, object.blocks})};
 }
 
 Result<void> SegmentRecords::replaceObject(SegmentId segment, const SegmentObject& old,

@@ -22,6 +22,9 @@ class SegmentRecords {
 
   Result<SegmentObject> object(SegmentId segment);
   Result<void> forEachObject(const std::function<void(SegmentId, const SegmentObject&)>& visit);
+  // Returns the key and the value of a segment's record. The value is empty if there is no object.
+  static std::pair<std::string, std::string> encodeObject(SegmentId segment,
+                                                          const SegmentObject& object);
   // In one step, `fresh` becomes the segment's object and `old` becomes garbage.
   Result<void> replaceObject(SegmentId segment, const SegmentObject& old,
                              const SegmentObject& fresh);

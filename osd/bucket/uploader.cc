@@ -24,6 +24,8 @@ Uploader::Uploader(Env& env, Bucket& bucket, SegmentRecords& records, Spool& spo
       records_(records),
       spool_(spool),
       delay_(delay),
+      cut_(Cut()),
+      cutMoved_(env.reactor),
       garbage_(env.reactor),
       wake_(env.reactor),
       stopped_(env.reactor),
@@ -38,7 +40,7 @@ Result<void> Uploader::start(const Allocator& allocator) {
   }));
   auto garbage = records_.garbage();
   TRY(garbage);
-  for (const ObjectId id : *garbage) garbage_.push(id);
+  held_.assign(garbage->begin(), garbage->end());
   env_.metrics.gauge(kStoredGauge, "Size of the objects in use",
                      [this] { return static_cast<double>(storedBytes_); });
   env_.metrics.gauge(kSpooledGauge, "Data that waits for its upload", [this] {
@@ -48,12 +50,17 @@ Result<void> Uploader::start(const Allocator& allocator) {
   });
   tasks_.spawn(schedule());
   tasks_.spawn(probe());
+  for (size_t i = 0; i < kRemovalsAtOnce; ++i) tasks_.spawn(removeGarbage());
   return {};
 }
 
 void Uploader::allowRemovals() {
-  if (std::exchange(removing_, true)) return;
-  for (size_t i = 0; i < kRemovalsAtOnce; ++i) tasks_.spawn(removeGarbage());
+  holding_ = false;
+  release(held_.size());
+}
+
+void Uploader::release(size_t count) {
+  for (; count > 0; --count, held_.pop_front()) garbage_.push(held_.front());
 }
 
 Task<void> Uploader::close() {
@@ -69,6 +76,7 @@ void Uploader::stop(const Error& why) {
     alive_ = fail(Errc::kIo, "uploads have stopped: " + why.message +
                                  "; check the local disk, then start the daemon again");
   spool_.endWaits(alive_ ? why : alive_.error());
+  failCut(why);
   garbage_.close();
   stopped_.set();
   wake_.set();
@@ -77,6 +85,54 @@ void Uploader::stop(const Error& why) {
 Task<void> Uploader::handle(Error error) {
   if (!error.retryable()) stop(error);
   co_await stopped_.waitFor(kBucketPause);
+}
+
+// ---- Cuts ----
+
+void Uploader::beginCut() {
+  cut_ = Cut{{}, held_.size()};
+  for (const auto& [segment, entry] : spool_.entries()) uncut_[segment] = {usedBlocks(segment)};
+  if (stopped_.isSet()) failCut(Error(Errc::kCanceled, "uploads have stopped"));
+  wake_.set();
+}
+
+Task<Result<Uploader::Cut>> Uploader::finishCut() {
+  while (!uncut_.empty()) co_await cutMoved_.wait();
+  co_return std::move(cut_);
+}
+
+void Uploader::releaseGarbage(const Cut& cut) {
+  release(cut.garbage);
+}
+
+Uploader::Uncut* Uploader::uncut(SegmentId segment) {
+  const auto it = uncut_.find(segment);
+  return it == uncut_.end() ? nullptr : &it->second;
+}
+
+Task<void> Uploader::beforeWrite(SegmentId segment, BlockMask blocks) {
+  while (Uncut* waiting = uncut(segment)) {
+    if (waiting->gathered || (waiting->needed & blocks).none()) break;
+    waiting->urgent = true;
+    co_await cutMoved_.wait();
+  }
+}
+
+// An upload from before the cut is enough if it has missed no write: the segment has left the
+// spool.
+void Uploader::addToCut(SegmentId segment, const SegmentObject& object) {
+  const Uncut* waiting = uncut(segment);
+  if (waiting == nullptr || (!waiting->begun && spool_.entries().contains(segment))) return;
+  cut_->uploaded[segment] = object;
+  uncut_.erase(segment);
+  cutMoved_.fire();
+}
+
+void Uploader::failCut(const Error& why) {
+  if (uncut_.empty()) return;
+  cut_ = fail(why);
+  uncut_.clear();
+  cutMoved_.fire();
 }
 
 // ---- Choosing segments ----
@@ -120,8 +176,11 @@ void Uploader::startUploads() {
   std::vector<std::pair<TimePoint, SegmentId>> due;
   const TimePoint now = env_.reactor.now();
   for (const auto& [segment, entry] : spool_.entries()) {
-    if (busy_.contains(segment) || entry.writers != 0) continue;
-    if (entry.unsent.all() || spool_.nearlyFull() || now - entry.touchedAt >= delay_)
+    if (busy_.contains(segment)) continue;
+    if (const Uncut* waiting = uncut(segment))
+      due.emplace_back(waiting->urgent ? TimePoint::min() : TimePoint(), segment);
+    else if (entry.writers == 0 &&
+             (entry.unsent.all() || spool_.nearlyFull() || now - entry.touchedAt >= delay_))
       due.emplace_back(entry.touchedAt, segment);
   }
   const auto count = std::min(due.size(), kUploadsAtOnce - busy_.size());
@@ -152,6 +211,7 @@ void Uploader::launch(SegmentId segment) {
 Task<void> Uploader::work(SegmentId segment) {
   if (auto done = co_await replaceObject(segment); !done) {
     checkLater(segment);
+    if (uncut(segment)) failCut(done.error());
     co_await handle(done.error());
   }
   busy_.erase(segment);
@@ -165,6 +225,10 @@ Task<Result<void>> Uploader::replaceObject(SegmentId segment) {
   CO_TRY(old);
   auto image = co_await gather(segment, *old);
   CO_TRY(image);
+  if (Uncut* waiting = uncut(segment); waiting && waiting->begun) {
+    waiting->gathered = true;
+    cutMoved_.fire();
+  }
   SegmentObject& fresh = image->object;
   if (fresh.blocks.any()) {
     fresh.tag = env_.random.next() | 1;
@@ -176,8 +240,10 @@ Task<Result<void>> Uploader::replaceObject(SegmentId segment) {
   CO_TRY(records_.replaceObject(segment, *old, fresh));
   storedBytes_ += fresh.bytes() - old->bytes();
   spool_.finishUpload(segment);
+  addToCut(segment, fresh);
   CO_TRY(co_await spool_.sync());
-  if (old->tag != 0) garbage_.push({segment, old->tag});
+  if (old->tag != 0) held_.push_back({segment, old->tag});
+  if (!holding_) release(held_.size());
   co_return {};
 }
 
@@ -186,6 +252,7 @@ Task<Result<void>> Uploader::upload(ObjectId id, Buffer data) {
   while (true) {
     auto put = co_await bucket_.put(id, data);
     if (put) co_return put;
+    failCut(put.error());
     co_await handle(put.error());
     if (stopped_.isSet()) co_return put;
   }
@@ -193,7 +260,12 @@ Task<Result<void>> Uploader::upload(ObjectId id, Buffer data) {
 
 Task<Result<Uploader::Image>> Uploader::gather(SegmentId segment, SegmentObject old) {
   const Spool::Entry entry = spool_.beginUpload(segment);
-  const BlockMask used = usedBlocks(segment);
+  BlockMask used = usedBlocks(segment);
+  if (Uncut* waiting = uncut(segment)) {
+    waiting->begun = true;
+    used |= waiting->needed;
+    checkLater(segment);  // some of these blocks may be free by now
+  }
   BlockMask kept = used & old.blocks & ~entry.blocks;
   Buffer oldData;
   if (kept.any()) {

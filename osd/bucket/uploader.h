@@ -18,11 +18,27 @@ class Uploader {
   // Begins the work. The data of the allocator's free blocks is not kept. So a block may enter the
   // allocator only when its release is durable. After a success, call close().
   Result<void> start(const Allocator& allocator);
-  // No object is removed before this call.
+  // For a store without recovery points: from this call on, garbage is removed at once.
   void allowRemovals();
   // Waits for the requests in flight. Spooled blocks stay in the spool.
   Task<void> close();
 
+  // A *cut* gets the present contents of all used blocks into objects, while writes go on.
+  struct Cut {
+    // The objects of the segments that were in the spool at beginCut(). Every other segment has
+    // the object that its record named at that time.
+    std::map<SegmentId, SegmentObject> uploaded;
+    size_t garbage = 0;  // this many of the oldest garbage objects are not part of the cut
+  };
+  // One cut runs at a time. A failed upload ends it, so that an outage makes no write wait.
+  void beginCut();
+  Task<Result<Cut>> finishCut();
+  // Garbage is held until this call. Requires: the newest recovery point consists of the last cut.
+  void releaseGarbage(const Cut& cut);
+  [[nodiscard]] bool holdsGarbage() const { return !held_.empty(); }
+
+  // Call before each write to the spool. Waits while the cut needs the old contents of `blocks`.
+  Task<void> beforeWrite(SegmentId segment, BlockMask blocks);
   // Call after each write to the spool.
   void written(SegmentId segment);
   // Call when `run` has entered the allocator.
@@ -35,6 +51,18 @@ class Uploader {
     SegmentObject object;
     Buffer data;
   };
+  // A segment that the running cut waits for.
+  struct Uncut {
+    BlockMask needed;       // the blocks in use at beginCut()
+    bool begun = false;     // the running upload began after beginCut()
+    bool gathered = false;  // that upload has read its blocks
+    bool urgent = false;    // a write waits
+  };
+  Uncut* uncut(SegmentId segment);
+  void addToCut(SegmentId segment, const SegmentObject& object);
+  void failCut(const Error& why);
+  void release(size_t count);
+
   Task<void> schedule();
   void startUploads();
   void startShrinking();
@@ -67,8 +95,13 @@ class Uploader {
   // Segments with freed blocks, and when to check them. `thinned_` has the same segments.
   std::deque<std::pair<TimePoint, SegmentId>> checks_;
   std::set<SegmentId> thinned_;
-  Queue<ObjectId> garbage_;  // the records of these objects are durable
-  bool removing_ = false;
+  std::map<SegmentId, Uncut> uncut_;
+  Result<Cut> cut_;
+  Pulse cutMoved_;
+  // Garbage with durable records, oldest first. A recovery point may need the objects in `held_`.
+  std::deque<ObjectId> held_;
+  Queue<ObjectId> garbage_;
+  bool holding_ = true;
   uint64_t storedBytes_ = 0;
   Result<void> alive_;
   Event wake_, stopped_;

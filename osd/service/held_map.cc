@@ -57,12 +57,17 @@ Task<Result<void>> HeldMap::keep(const ClusterMap& map) {
   const MapEpoch kept = map.epoch;
   CO_TRY(co_await store_.keepNote(std::string(kHeldMap), encoded(map)));
   epoch_ = kept;
+  if (const auto rebuilt = store_.note(RebuiltStore::kNote); rebuilt && !rebuilt->empty())
+    CO_TRY(co_await store_.keepNote(std::string(RebuiltStore::kNote), ""));
   co_return Result<void>{};
 }
 
 // A run may end between its registration and its first map, so the map alone does not tell which
 // incarnation the MDS has.
 Task<Result<std::vector<uint64_t>>> HeldMap::recordRun(uint64_t incarnation) {
+  const auto rebuilt = store_.note(RebuiltStore::kNote);
+  if (!rebuilt && rebuilt.error().code != Errc::kCorrupt) co_return fail(rebuilt.error());
+  if (rebuilt && !rebuilt->empty()) co_return std::vector<uint64_t>(1, incarnation);
   std::vector<uint64_t> runs;
   const auto map = read();
   const auto note = store_.note(kRuns);

@@ -28,7 +28,8 @@ class HeldMap {
   // Durably records the present run of the daemon, whose id is `incarnation`. Call before
   // registering. Returns the incarnations to send in OsdRegister.runs: first the incarnation that
   // the kept map lists for this OSD, then the later ones. If no map is kept, records nothing and
-  // returns an empty list.
+  // returns an empty list. A rebuilt store names no earlier run, so the MDS always takes it for an
+  // old copy.
   Task<Result<std::vector<uint64_t>>> recordRun(uint64_t incarnation);
 
  private:

@@ -27,14 +27,18 @@ Result<void> mayReplace(const ClusterMap& map, const OsdEntry& old, Replace repl
                                  " holds no store: give this OSD an address of its own "
                                  "(osd.advertise, osd.listen)");
   if (replace == Replace::kAlways) return {};
+  // A replacement would download and upload all data again, and leave the old objects behind.
+  const bool inBucket = old.deviceClass == schema::DeviceClass::CLOUD;
+  const std::string remedy = inBucket ? "rebuild the directory from its bucket (cairn-cloud(7))"
+                                      : "put the directory back";
   const std::string missing = directory + " holds no store, but " + name + " served at " +
-                              old.addr + ": mount its disk there, or put the directory back";
+                              old.addr + ": mount its disk there, or " + remedy;
   if (const size_t lost = groupsLostWith(map, old.id); lost > 0)
     return fail(Errc::kExists, missing + ". " + std::to_string(lost) +
                                    " placement groups have their only copy on it; if it is gone "
                                    "for good: cairn osd rm " +
                                    id + " --lose-data");
-  if (replace == Replace::kSpared) return {};
+  if (replace == Replace::kSpared && !inBucket) return {};
   return fail(Errc::kExists, missing + "; if it is gone for good: cairn osd rm " + id +
                                  ", and start this OSD again");
 }

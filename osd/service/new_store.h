@@ -15,7 +15,7 @@ namespace cairn::osd {
 // Whether a new OSD may take over the address of an old OSD that is down but still in the map.
 enum class Replace : uint8_t {
   kNever,   // no; an administrator must remove the old OSD first
-  kSpared,  // yes, if all data can still be read without the old OSD
+  kSpared,  // yes, if all data can still be read without the old OSD, and it had no bucket
   kAlways,
 };
 

@@ -7,6 +7,9 @@ namespace cairn::osd {
 
 namespace {
 
+// Service managers and `cairn down` wait 60 s for a daemon.
+constexpr Duration kLastPointPatience = 20s;
+
 Result<std::vector<Endpoint>> addressesAt(uint16_t port, const OsdOptions& options,
                                           const Osd::Addresses& addresses) {
   if (addresses) return addresses(port);
@@ -146,15 +149,28 @@ Result<void> Osd::health() const {
   return {};
 }
 
+// Running operations and the last recovery point may wait for a bucket that is slow or down.
+Task<void> Osd::limitBucketWaits(ObjectStore& objects, Event& closed) {
+  const TimePoint deadline = env_.reactor.now() + kLastPointPatience;
+  while (!closed.isSet() && !failed_.isSet() && store_->reachable() &&
+         env_.reactor.now() < deadline)
+    co_await closed.waitFor(100ms);
+  objects.cancel();
+}
+
 Task<void> Osd::stop() {
   disk_.stop();
-  // Running operations may wait for a bucket that is down.
-  if (ObjectStore* objects = options_.store.bucket.objects) objects->cancel();
+  Event closed(env_.reactor);
+  TaskScope limit(env_.reactor);
+  if (ObjectStore* objects = options_.store.bucket.objects)
+    limit.spawn(limitBucketWaits(*objects, closed));
   co_await service_.close();
   co_await link_.close();
   co_await server_.close();
   co_await scope_.join();
   co_await store_->close();
+  closed.set();
+  co_await limit.join();
 }
 
 }  // namespace cairn::osd

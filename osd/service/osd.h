@@ -96,6 +96,7 @@ class Osd {
   MdsLinkOptions linkOptions();
   [[nodiscard]] Result<void> fit() const;
   Task<void> keepJoined();
+  Task<void> limitBucketWaits(ObjectStore& objects, Event& closed);
   void giveUp(const Error& error);
 
   const std::unique_ptr<Watched> watched_;

@@ -66,7 +66,11 @@ Result<void> ChunkStore::reachable() const {
 }
 
 void ChunkStore::accepted() {
-  if (files_.inBucket) files_.inBucket->uploader().allowRemovals();
+  if (!files_.inBucket || std::exchange(accepted_, true)) return;
+  if (options_.bucket.pointInterval)
+    background_.spawn(savePointsRegularly());
+  else
+    files_.inBucket->uploader().allowRemovals();
 }
 
 Task<Result<void>> ChunkStore::recordOsdId(OsdId id) {

@@ -212,6 +212,11 @@ class ChunkStore final : public Store {
   Result<void> scanMaps();
   Task<Result<void>> startUploader();
 
+  // ---- Recovery points (chunk_store_point.cc) ----
+  Task<void> savePointsRegularly();
+  // Does nothing if the last point is current.
+  Task<Result<void>> savePoint();
+
   // ---- Background ----
   Task<void> closeFiles();
   void startFlush();
@@ -243,6 +248,8 @@ class ChunkStore final : public Store {
   std::optional<Error> stopped_;
   BadBlocks bad_;
   bool recordingBad_ = false;
+  bool accepted_ = false;
+  std::optional<Lsn> inPoint_;  // the last record in the newest recovery point of this run
   bool flushing_ = false;
   bool checkpointing_ = false;
   Event closing_;

@@ -16,6 +16,15 @@ struct DeferredWrites::Run {
 
 Task<Result<void>> DeferredWrites::flush() {
   auto lock = co_await lock_.lock();
+  co_return co_await writeAll(entries_);
+}
+
+Task<Result<void>> DeferredWrites::flushPresent() {
+  const Map present = entries_;
+  co_return co_await writeAll(present);
+}
+
+Task<Result<void>> DeferredWrites::writeAll(const Map& entries) {
   Semaphore slots(env_.reactor, kConcurrentWrites);
   std::optional<Error> error;
   TaskScope writes(env_.reactor);
@@ -23,14 +32,14 @@ Task<Result<void>> DeferredWrites::flush() {
   while (!error) {
     co_await slots.acquire();
     // The map may have changed while we waited: go on from the address, not from an iterator.
-    auto it = entries_.lower_bound(next);
-    if (it == entries_.end() || error) {
+    auto it = entries.lower_bound(next);
+    if (it == entries.end() || error) {
       slots.release();
       break;
     }
     Run run;
     run.start = it->first;
-    for (; it != entries_.end() && it->first == run.start + run.data.size() &&
+    for (; it != entries.end() && it->first == run.start + run.data.size() &&
            run.data.size() < kMaxRunBlocks;
          ++it) {
       run.data.push_back(it->second.data);

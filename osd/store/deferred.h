@@ -45,9 +45,15 @@ class DeferredWrites {
   // Writes all entries added before the call to their places; the file's next sync makes them
   // durable. Stops at the first error and keeps the unwritten entries.
   Task<Result<void>> flush();
+  // No flush() runs while the guard is held.
+  Task<AsyncMutex::Guard> pause() { return lock_.lock(); }
+  // Like flush(), but writes the entries as they are now, even if they are replaced or dropped
+  // meanwhile. Requires: the caller holds the guard of pause(), and a ticket of the BlockGuard.
+  Task<Result<void>> flushPresent();
 
  private:
   struct Run;
+  Task<Result<void>> writeAll(const Map& entries);
   Task<void> writeRun(Run run, Semaphore& slots, std::optional<Error>& error);
 
   Env& env_;

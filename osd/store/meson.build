@@ -7,6 +7,7 @@ osd_sources += files(
   'chunk_maps.cc',
   'chunk_store.cc',
   'chunk_store_compress.cc',
+  'chunk_store_point.cc',
   'chunk_store_read.cc',
   'chunk_store_write.cc',
   'deferred.cc',

@@ -126,6 +126,8 @@ class Metadata {
   // Writes the buffered changes to the database in one batch. The same batch stores `applied` under
   // keys::kApplied. The batch is not guaranteed to be durable before sync().
   Result<void> flush(Lsn applied);
+  // The present contents of the database, without the buffer.
+  std::unique_ptr<KvIterator> snapshot() { return kv_->iterate(); }
   // Bypasses the buffer. Durable when it completes.
   Task<Result<void>> putDurably(std::string key, std::string value);
   Task<Result<void>> sync();

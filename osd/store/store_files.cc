@@ -1,6 +1,7 @@
 // Making a store and opening its files: superblock, metadata, lock.
 #include "common/disk/encrypted_file.h"
 #include "common/logging/log.h"
+#include "osd/bucket/point_reader.h"
 #include "osd/store/chunk_store.h"
 
 namespace cairn::osd {
@@ -28,9 +29,11 @@ KvOptions kvOptions(Env& env, bool writable) {
   return o;
 }
 
-std::string rebuild(const std::string& directory) {
+std::string remedyForDamage(const StoreOptions& options) {
+  if (options.bucket.objects != nullptr)
+    return "; move " + options.directory + " away, and rebuild it from its bucket (cairn-cloud(7))";
   return "; restore the missing or damaged files, or, if other OSDs have its data, remove " +
-         directory + " and start again: the cluster fills the new store";
+         options.directory + " and start again: the cluster fills the new store";
 }
 
 // The error for a raw device that cannot be used as this store's. The names of disks can change at
@@ -175,7 +178,8 @@ Result<std::optional<Secret>> unlock(Env& env, const StoreOptions& options, Stor
 }
 
 // If the store's data is in a bucket, replaces files.file by a BucketFile.
-Task<Result<void>> attachBucket(Env& env, const StoreOptions& options, StoreFiles& files) {
+Task<Result<void>> attachBucket(Env& env, const StoreOptions& options, StoreFiles& files,
+                                const std::optional<Secret>& secret) {
   const BucketOptions& bucket = options.bucket;
   if (files.superblock.inBucket && bucket.objects == nullptr)
     co_return fail(Errc::kInvalid, options.directory +
@@ -186,8 +190,8 @@ Task<Result<void>> attachBucket(Env& env, const StoreOptions& options, StoreFile
                                        ": the data of this store is on a local "
                                        "disk; unset osd.bucket, or give the bucket a new OSD");
   if (bucket.objects == nullptr) co_return {};
-  auto file = std::make_unique<BucketFile>(env, std::move(files.file), files.superblock,
-                                           *bucket.objects, *files.kv, bucket.delay);
+  auto file = std::make_unique<BucketFile>(env, std::move(files.file), files.superblock, bucket,
+                                           *files.kv, secret);
   if (auto opened = co_await file->open(); !opened)
     co_return fail(opened.error().code, options.directory + ": " + opened.error().message);
   files.path = file->bucket().url();
@@ -196,7 +200,9 @@ Task<Result<void>> attachBucket(Env& env, const StoreOptions& options, StoreFile
   co_return {};
 }
 
-Task<Result<void>> makeStore(Env& env, const StoreOptions& options, Uuid cluster, Undo& undo) {
+// With `point`, the store gets the identity and the contents of that recovery point.
+Task<Result<void>> makeStore(Env& env, const StoreOptions& options, Uuid cluster,
+                             PointReader* point, Undo& undo) {
   auto made = co_await env.disk.makeDirectory(options.directory);
   CO_TRY(made);
   if (*made) undo.file(options.directory);
@@ -208,7 +214,10 @@ Task<Result<void>> makeStore(Env& env, const StoreOptions& options, Uuid cluster
   Superblock& layout = files.superblock;
   layout.store = {env.random.next(), env.random.next()};
   layout.cluster = cluster;
-  if (env.diskKeys != nullptr) {
+  if (point != nullptr) {
+    layout = point->superblock();
+    if (point->secret()) encryptFiles(env, files, *point->secret());
+  } else if (env.diskKeys != nullptr) {
     const Secret secret = env.diskKeys->newSecret();
     layout.key = env.diskKeys->wrap(secret);
     encryptFiles(env, files, secret);
@@ -226,10 +235,14 @@ Task<Result<void>> makeStore(Env& env, const StoreOptions& options, Uuid cluster
   CO_TRY(kv);
   undo.kv();
   KvBatch batch;
+  if (point != nullptr) {
+    CO_TRY(co_await point->copyTo(**kv));
+    batch.put(keys::note(RebuiltStore::kNote), "1");
+  }
   batch.put(keys::kIdentity, StoreIdentity{layout.store, cluster}.encode());
   CO_TRY((*kv)->write(batch, true));
   CO_TRY(co_await RingLog::format(env, files.logFile(), layout.wal(), layout.store));
-  if (layout.inBucket) {
+  if (layout.inBucket && point == nullptr) {
     Bucket bucket(env, *options.bucket.objects, layout.store);
     CO_TRY(co_await bucket.prepare());
   }
@@ -272,9 +285,29 @@ Result<void> reserveFiles(const StoreOptions& options, const Superblock& layout,
 
 Task<Result<void>> Store::create(Env& env, StoreOptions options, Uuid cluster) {
   Undo undo(env, options);
-  auto made = co_await makeStore(env, options, cluster, undo);
+  auto made = co_await makeStore(env, options, cluster, nullptr, undo);
   if (!made) (void)co_await undo.run();
   co_return made;
+}
+
+Task<Result<RebuiltStore>> Store::rebuild(Env& env, StoreOptions options, Uuid store) {
+  auto block = co_await env.disk.open(blockPath(options),
+                                      OpenOptions{.writable = false, .exclusive = false});
+  if (!block && block.error().code != Errc::kNotFound) co_return fail(block.error());
+  if (block || co_await holdsRemains(env, options))
+    co_return fail(Errc::kExists,
+                   options.directory +
+                       " holds a store, or parts of one, which may be newer than the bucket's "
+                       "recovery point; if the OSD cannot start on it, move it away and try again");
+  PointReader point(env, *options.bucket.objects, store);
+  CO_TRY(co_await point.open());
+  options.walBytes = point.superblock().walBytes;
+  options.sizeBytes = point.superblock().sizeBytes + options.walBytes;
+  Undo undo(env, options);
+  auto made = co_await makeStore(env, options, point.superblock().cluster, &point, undo);
+  if (!made) (void)co_await undo.run();
+  CO_TRY(made);
+  co_return RebuiltStore{point.osd(), point.takenNs(), point.missingObjects()};
 }
 
 Task<Result<StoreFiles>> openStoreFiles(Env& env, StoreOptions options, bool writable) {
@@ -286,7 +319,7 @@ Task<Result<StoreFiles>> openStoreFiles(Env& env, StoreOptions options, bool wri
   if (!file && file.error().code == Errc::kNotFound) {
     if (co_await holdsRemains(env, options))
       co_return fail(Errc::kCorrupt, out.path + " is missing, but other parts of the store exist" +
-                                         rebuild(options.directory));
+                                         remedyForDamage(options));
     co_return fail(
         Errc::kNotFound,
         options.directory + " holds no chunk store: create one there, or check the path");
@@ -295,12 +328,12 @@ Task<Result<StoreFiles>> openStoreFiles(Env& env, StoreOptions options, bool wri
   Buffer block = env.buffers.get(kBlockSize);
   if ((*file)->size() < kSuperblockCopies * kBlockSize) {
     if ((*file)->size() < kBlockSize)
-      co_return fail(Errc::kCorrupt, out.path + " is too short" + rebuild(options.directory));
+      co_return fail(Errc::kCorrupt, out.path + " is too short" + remedyForDamage(options));
     CO_TRY(co_await (*file)->read(block, 0));
     auto device = decodeDeviceRecord(block.bytes());
     if (!device)
       co_return fail(Errc::kCorrupt, out.path + " is neither a store nor a reference to a device" +
-                                         rebuild(options.directory));
+                                         remedyForDamage(options));
     out.record = std::move(*file);
     out.path = options.device.value_or(*device);
     file = co_await env.disk.open(out.path, o);
@@ -320,14 +353,14 @@ Task<Result<StoreFiles>> openStoreFiles(Env& env, StoreOptions options, bool wri
     co_return fail(Errc::kCorrupt, out.path +
                                        " has no superblock: its creation was interrupted, or "
                                        "it was overwritten" +
-                                       rebuild(options.directory));
+                                       remedyForDamage(options));
   CO_TRY(superblock);
   out.superblock = *superblock;
   if (out.superblock.ownLogFile()) {
     auto log = co_await env.disk.open(logPath(options), o);
     if (!log && log.error().code == Errc::kNotFound)
       co_return fail(Errc::kCorrupt, "the log of the store is gone: " + log.error().message +
-                                         rebuild(options.directory));
+                                         remedyForDamage(options));
     CO_TRY(log);
     out.log = std::move(*log);
   }
@@ -337,7 +370,7 @@ Task<Result<StoreFiles>> openStoreFiles(Env& env, StoreOptions options, bool wri
   auto kv = env.kv.open(env.reactor, metaPath(options), kvOptions(env, writable));
   if (!kv && kv.error().code == Errc::kNotFound)
     co_return fail(Errc::kCorrupt, "the metadata of the store is gone: " + kv.error().message +
-                                       rebuild(options.directory));
+                                       remedyForDamage(options));
   CO_TRY(kv);
   out.kv = std::move(*kv);
   auto identity = out.kv->get(keys::kIdentity);
@@ -346,7 +379,7 @@ Task<Result<StoreFiles>> openStoreFiles(Env& env, StoreOptions options, bool wri
   if (!id) {
     if (!identity && identity.error().code != Errc::kNotFound) CO_TRY(identity);
     co_return fail(Errc::kCorrupt, metaPath(options) + " does not say which store it belongs to" +
-                                       rebuild(options.directory));
+                                       remedyForDamage(options));
   }
   if (id->store != out.superblock.store && out.record)
     co_return wrongDevice(
@@ -370,7 +403,7 @@ Task<Result<StoreFiles>> openStoreFiles(Env& env, StoreOptions options, bool wri
   else if (osd.error().code != Errc::kNotFound)
     CO_TRY(osd);
   const uint64_t localBytes = out.superblock.inBucket ? out.file->size() : out.superblock.sizeBytes;
-  CO_TRY(co_await attachBucket(env, options, out));
+  CO_TRY(co_await attachBucket(env, options, out, *secret));
   if (*secret) encryptFiles(env, out, **secret);  // so a bucket gets only ciphertext
   // Rewrite the damaged copy. If that fails, the good copy is still enough.
   if (writable && out.damagedSuperblock) {

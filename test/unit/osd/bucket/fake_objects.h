@@ -59,10 +59,11 @@ class FakeObjects final : public ObjectStore {
   [[nodiscard]] bool canceled() const override { return canceled_; }
   [[nodiscard]] std::string url() const override { return "fake"; }
 
-  // The total size of the objects. The marker is smaller than a block, so it does not count.
+  // The total size of the segments' objects.
   [[nodiscard]] uint64_t blocks() const {
     uint64_t sum = 0;
-    for (const auto& [name, bytes] : objects) sum += bytes.size() / kBlockSize;
+    for (const auto& [name, bytes] : objects)
+      if (name.contains("/0")) sum += bytes.size() / kBlockSize;
     return sum;
   }
 

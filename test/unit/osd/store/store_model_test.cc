@@ -582,6 +582,7 @@ TEST_CASE("store: the same with the data in a bucket, and no object leaks") {
     CAPTURE(seed);
     StoreModel model(seed, smallStore());
     model.host().useBucket(seed % 3 == 0 ? 20ms : 2ms);
+    if (seed % 2 == 0) model.host().options.bucket.pointInterval = 20ms;
     model.jitterDisk(seed % 4 < 2 ? 0ms : 2ms);
     model.run(10, 120);
     CHECK(model.host().bucket.puts > 50);

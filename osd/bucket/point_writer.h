@@ -1,0 +1,44 @@
+// Uploads the recovery points of a store, and removes the older ones (README.md). One reactor
+// thread, and one call at a time.
+//
+// Errors: kStale if another copy of the store has saved a point; those of Bucket and Kv.
+#pragma once
+
+#include "osd/bucket/bucket.h"
+#include "osd/bucket/point_format.h"
+#include "osd/bucket/point_records.h"
+
+namespace cairn::osd {
+
+class PointWriter {
+ public:
+  // All references must outlive all calls. `secret` is set if the store is encrypted.
+  PointWriter(Env& env, Bucket& bucket, Kv& kv, const std::optional<Secret>& secret)
+      : env_(env), bucket_(bucket), kv_(kv), codec_(secret) {}
+
+  // Checks that this directory knows all points in the bucket.
+  Task<Result<void>> checkHeads();
+  // After a success, a rebuild uses this point. After a failure, it may use this or an older one.
+  // Requires: checkHeads() has succeeded since the last call.
+  Task<Result<void>> save(PointRecords& records, Superblock superblock, WallNs takenNs);
+  // Removes the heads and parts that the last saved point does not need. If a removal fails, the
+  // next call goes on.
+  Task<void> removeLeftovers();
+
+ private:
+  Task<Result<void>> loadParts();
+  Task<Result<std::vector<PointPart>>> uploadParts(PointRecords& records);
+  Task<Result<PointId>> uploadHead(std::string bytes);
+  void keepOnly(const std::vector<PointPart>& parts);
+
+  Env& env_;
+  Bucket& bucket_;
+  Kv& kv_;
+  const PointCodec codec_;
+  Bucket::Sizes heads_;  // as of the last checkHeads()
+  // The parts that a new point may use. No removal was ever sent for them.
+  std::map<PointDigest, PointPart> parts_;
+  std::vector<std::string> leftovers_;  // removed from the back, where the heads are
+};
+
+}  // namespace cairn::osd
