@@ -6,6 +6,7 @@ import json
 import os
 import re
 import shutil
+import signal
 import subprocess
 
 from harness import CAIRN, CAIRN_OSD, SETTINGS, Cluster, check, eventually, fingerprint, same, say, sh, write
@@ -13,7 +14,7 @@ from s3_tools import gateway, make_certificate
 
 MIB = 1 << 20
 DATA = os.urandom(12 * MIB) + b"words for nobody else" * 1000
-QUICK = SETTINGS.replace("[osd]", '[osd]\nbucket_spool = "64MiB"\nbucket_delay = "200ms"')
+QUICK = SETTINGS.replace("[osd]", '[osd]\nbucket_spool = "64MiB"\nbucket_delay = "200ms"\nbucket_point_interval = "1s"')
 
 
 def write_key(path: str, secret: str) -> None:
@@ -28,7 +29,7 @@ def objects(prefix: str = "*") -> list[str]:
 
 def uploaded(more: int = 0) -> bool:
     used = sum(osd["bytes_used"] for osd in c.status()["osds"] if osd["class"] == "cloud")
-    stored = sum(item["Size"] for item in service.s3.list_objects_v2(Bucket="cold")["Contents"])
+    stored = sum(item["Size"] for item in service.s3.list_objects_v2(Bucket="cold")["Contents"] if re.search("/0[^/]*$", item["Key"]))
     return bool(len(DATA) + more < used <= stored)
 
 
@@ -130,6 +131,40 @@ def repairs_objects() -> None:
     c.up()
 
 
+def lose_directory(number: int, how: signal.Signals) -> None:
+    c.kill(f"osd{number}", how)
+    shutil.rmtree(f"{c.data}/osd{number}")
+
+
+def rebuilds_directory() -> None:
+    single = f"{c.mount}/single"
+    c.admin("pool", "create", "single", "--class", "cloud", "--replicas", "1", "--groups", "8")
+    os.mkdir(single)
+    c.cairn("layout", "set", single, "--pool", "single")
+    write(f"{single}/file", DATA[:MIB])
+    number = json.loads(c.cairn("stat", "--json", f"{single}/file"))["chunks"][0]["osds"][0]
+    lose_directory(number, signal.SIGTERM)  # a clean stop saves a point
+    c.admin("osd", "rebuild", str(number))
+    eventually(c.whole, "the rebuilt OSD is in sync")
+    sh(f"dd if={single}/file iflag=direct bs=1M | cmp -n {MIB} - {top}/large", timeout=60)
+
+    # Without its key the OSD saves no point, so the second rebuild lacks these writes.
+    key = f"{c.root}/{'abc'[number - 2]}"
+    write_key(key, "revoked")
+    for directory in (single, f"{top}/copies"):
+        sh(f"dd if={top}/large of={directory}/file bs=1M seek=1 count=1 conv=notrunc,fsync")
+    lose_directory(number, signal.SIGKILL)
+    write_key(key, service.secret)
+    advice = next(line for line in c.admin("osd", "rebuild", str(number)).splitlines() if "cairn fsck" in line).split()[1:]
+    eventually(c.whole, "the rebuilt OSD has caught up")
+    sh(f"dd if={top}/copies/file iflag=direct bs=1M skip=1 count=1 | cmp -n {MIB} - {top}/large", timeout=60)
+    for words, reason in ((advice, "the file changed"), ([*advice[:-1], "2100-01-01T00:00:00Z"], "has holes")):
+        told = subprocess.run([CAIRN, *words, "--data", c.data], capture_output=True, text=True, check=False)
+        check(re.search(f"doubtful: /single/file.*{reason}", told.stdout), f"fsck names the file: {told.stdout}{told.stderr}")
+    check(told.stdout.count("doubtful") == 1, f"no other file has holes: {told.stdout}")
+    shutil.rmtree(single)
+
+
 def frees_objects() -> None:
     c.cairn("snapshot", "rm", top, "before")
     shutil.rmtree(top)
@@ -137,6 +172,7 @@ def frees_objects() -> None:
     with open(f"{c.data}/targets.json", encoding="utf-8") as f:
         address = next(group["targets"][0] for group in json.load(f) if group["labels"]["instance"] == "osd2")
     served = sh(["curl", "-sf", "--noproxy", "*", f"http://{address}/metrics"])
+    check("cairn_osd_bucket_point_overdue_seconds " in served, "the alert finds the state of recovery points")
     for name in ("requests", "errors"):
         check(f'cairn_osd_bucket_{name}_total{{method="DELETE"}}' in served, f"the alert finds the {name} of removals")
 
@@ -155,6 +191,6 @@ with Cluster("cloud-service", osds=1, replicas=1) as far:
         for osd_name in "abc":
             c.admin("osd", "add", "--bucket", f"{service.url}/cold/{osd_name}", "--credentials", f"{c.root}/{osd_name}", "--size", "1GiB")
         c.admin("pool", "create", "archive", "--class", "cloud", "--ec", "2+1", "--groups", "8")
-        for step in (moves_files, survives_outages, repairs_objects, reads_other_copy, frees_objects):
+        for step in (moves_files, survives_outages, repairs_objects, reads_other_copy, rebuilds_directory, frees_objects):
             say(step.__name__)
             step()

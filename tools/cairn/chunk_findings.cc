@@ -102,6 +102,8 @@ const char* troubleName(Trouble trouble) {
       return "wrong group";
     case Trouble::kUnclear:
       return "unclear";
+    case Trouble::kDoubtful:
+      return "doubtful";
     case Trouble::kDamaged:
       return "damaged";
   }

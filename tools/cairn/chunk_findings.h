@@ -59,6 +59,7 @@ enum class Trouble : uint8_t {
   kWrongGroup,  // an OSD stores the chunk under a group that does not match the chunk's id and pool
   kDamaged,     // the last scrub found unrepairable bytes; reading them fails with EIO
   kUnclear,     // a finding that rechecks could neither confirm nor dismiss (second_look.h)
+  kDoubtful,    // a rebuilt OSD may have an older state of the chunk (osd_doubts.h)
 };
 const char* troubleName(Trouble trouble);  // "leaked", ...
 

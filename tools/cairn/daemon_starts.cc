@@ -6,6 +6,7 @@
 
 #include "common/base/text.h"
 #include "tools/cairn/embedded_metrics.h"
+#include "tools/cairn/spawn.h"
 
 namespace cairn::tools {
 namespace {
@@ -106,6 +107,18 @@ Result<void> startOsd(const Embedded& e, const EmbeddedOsd& o) {
             "osd.device="} +
           storageArguments(e, o) + commonArguments(e, "osd"),
       serverStartSec(e));
+}
+
+Result<void> rebuildStore(const Embedded& e, const EmbeddedOsd& o, const std::string& store) {
+  auto binary = siblingBinary("cairn-osd");
+  TRY(binary);
+  const std::string directory = e.path("osd" + std::to_string(o.number));
+  const int code = runAndWait(
+      Words{*binary, "--rebuild", store, "--set", "osd.data=" + directory, "--set", "osd.device="} +
+      storageArguments(e, o) + commonArguments(e, "osd"));
+  if (code == 127) return fail(Errc::kIo, *binary + " did not finish; run this command again");
+  if (code != 0) return fail(Errc::kCanceled);
+  return {};
 }
 
 Result<void> startTierd(const Embedded& e) {

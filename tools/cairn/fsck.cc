@@ -25,7 +25,9 @@
 #include "tools/cairn/command.h"
 #include "tools/cairn/fsck_repair.h"
 #include "tools/cairn/osd_calls.h"
+#include "tools/cairn/osd_doubts.h"
 #include "tools/cairn/output.h"
+#include "tools/cairn/parsed_option.h"
 #include "tools/cairn/second_look.h"
 #include "tools/cairn/snapshot_list.h"
 #include "tools/cairn/stored_chunks.h"
@@ -37,6 +39,8 @@ namespace {
 struct FsckOptions {
   Target target;
   bool json = false, repair = false;
+  uint32_t rebuilt = 0;
+  WallNs sinceNs = 0;
 };
 
 struct KnownChunks {
@@ -129,7 +133,8 @@ class Daemons : public SecondLook::Witnesses {
 
 // Checks all chunks, then rechecks the suspects.
 Task<Result<Checked>> compare(Env& env, MdsConnection& connection, OsdCalls& calls,
-                              const ClusterMap& map, const KnownChunks& known) {
+                              const ClusterMap& map, const KnownChunks& known,
+                              RebuildDoubts doubts) {
   Checked out;
   const std::set<OsdId> up = upOsds(map);
   std::vector<StoredWalk> walks;
@@ -155,6 +160,7 @@ Task<Result<Checked>> compare(Env& env, MdsConnection& connection, OsdCalls& cal
     if (end) break;
     ++out.stored;
     const KnownChunk* chunk = next != known.chunks.end() && next->id == id ? &*next++ : nullptr;
+    if (chunk != nullptr) doubts.add(*chunk, stored);
     if (chunk == nullptr && known.foreign.contains(id.value))
       ++out.foreign;
     else if (chunk != nullptr || id < known.below)
@@ -164,6 +170,9 @@ Task<Result<Checked>> compare(Env& env, MdsConnection& connection, OsdCalls& cal
   CO_TRY(co_await second.look());
   out.findings = std::move(second.standing());
   out.more = second.more();
+  auto doubtful = co_await doubts.findings(connection, map);
+  CO_TRY(doubtful);
+  std::ranges::move(*doubtful, std::back_inserter(out.findings));
   co_return out;
 }
 
@@ -369,7 +378,8 @@ Task<Result<void>> checkAll(Env& env, MdsConnection& connection, OsdCalls& calls
   CO_TRY(map);
   auto known = co_await askKnown(connection);
   CO_TRY(known);
-  auto checked = co_await compare(env, connection, calls, *map, *known);
+  auto checked =
+      co_await compare(env, connection, calls, *map, *known, {OsdId(o.rebuilt), o.sinceNs});
   CO_TRY(checked);
   map = co_await askMap(connection);  // minutes may have passed: refresh which OSDs are up
   CO_TRY(map);
@@ -408,6 +418,11 @@ void addFsckCommand(CLI::App& app, int& exitCode) {
                                "Compare the chunks that files have with those that the OSDs store");
   addTargetOptions(*c, o->target);
   c->add_flag("--repair", o->repair, "Repair the findings where possible, and list the rest");
+  auto* rebuilt = c->add_option("--rebuilt", o->rebuilt,
+                                "Also list what this OSD may lack after its rebuild from a bucket");
+  auto* since = addParsed(*c, "--since", "TIME", o->sinceNs, tiering::parseUtc,
+                          "The time of the OSD's recovery point");
+  rebuilt->type_name("ID")->check(CLI::Range(1U, UINT32_MAX))->needs(since->needs(rebuilt));
   c->add_flag("--json", o->json, "Print JSON");
   c->callback([o, &exitCode] {
     auto servers = o->target.endpoints();

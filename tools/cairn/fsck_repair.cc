@@ -25,6 +25,8 @@ Repair untouched(Trouble trouble) {
       return {false, "the origin of this copy is unknown; clients do not read it from that group"};
     case Trouble::kDamaged:
       return {false, "no valid copy is left: write the bytes again, or delete the file"};
+    case Trouble::kDoubtful:
+      return {false, "compare the file with another copy of it"};
     case Trouble::kUnclear:
       return {false, "the finding could not be confirmed: run cairn fsck again"};
     case Trouble::kStray:

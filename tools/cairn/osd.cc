@@ -6,6 +6,7 @@
 
 #include "tools/cairn/cluster_view.h"
 #include "tools/cairn/command.h"
+#include "tools/cairn/daemon_starts.h"
 #include "tools/cairn/embedded.h"
 #include "tools/cairn/embedded_metrics.h"
 
@@ -136,6 +137,50 @@ const EmbeddedOsd* daemonOf(const Embedded& e, const ClusterMap& map, const OsdE
   for (const auto& o : e.osds)
     if (osd.addr.ends_with(":" + std::to_string(o.port))) return &o;
   return nullptr;
+}
+
+Result<void> rebuildEmbedded(OsdOptions o) {
+  o.target.data = normalPath(o.target.data.empty() ? defaultDataDirectory() : o.target.data);
+  auto lock = EmbeddedLock::take(o.target.data);
+  TRY(lock);
+  auto e = Embedded::load(o.target.data);
+  TRY(e);
+  if (!e->anyMdsRuns())
+    return fail(
+        Errc::kUnavailable,
+        quotedName(e->directory) +
+            ": this cluster is not running; start its other daemons with: cairn up --data " +
+            quotedName(e->directory));
+  ClusterMap map;
+  const auto keepMap = [&](const ClusterView& v) {
+    map = v.map;
+    return Result<void>();
+  };
+  if (withClusterView(o.target, keepMap) != 0) return fail(Errc::kCanceled);  // printed already
+  const OsdEntry* osd = map.osd(OsdId(o.id));
+  const EmbeddedOsd* daemon = osd == nullptr ? nullptr : daemonOf(*e, map, *osd);
+  if (daemon == nullptr || daemon->bucket.url.empty())
+    return fail(Errc::kInvalid, osdName(o.id) + " is not an OSD in a bucket; see: cairn osd ls");
+  if (const auto pid = DaemonProcess(*e, "osd" + std::to_string(daemon->number)).running())
+    return fail(Errc::kBusy,
+                osdName(o.id) + " still runs; stop it first: kill " + std::to_string(*pid));
+  TRY(rebuildStore(*e, *daemon, osd->uuid.text()));
+  return startOsd(*e, *daemon);
+}
+
+void addRebuildCommand(CLI::App& osd, int& exitCode) {
+  auto o = std::make_shared<OsdOptions>();
+  auto* c = osd.add_subcommand("rebuild",
+                               "Rebuild the lost directory of an embedded OSD from its bucket; "
+                               "elsewhere, run cairn-osd --rebuild");
+  c->add_option("--data", o->target.data, "The embedded cluster (default: ~/.local/share/cairn)")
+      ->type_name("DIR");
+  c->add_option("ID", o->id, "Number of the OSD, from `cairn osd ls`")->required();
+  c->callback([o, &exitCode] {
+    const auto done = rebuildEmbedded(*o);
+    if (!done && done.error().code != Errc::kCanceled) printError(done.error());
+    exitCode = done ? 0 : 1;
+  });
 }
 
 bool listed(const ClusterMap& map, OsdId id) {
@@ -300,6 +345,7 @@ void addOsdAdminCommands(CLI::App& osd, int& exitCode) {
       ->required();
   weigh->callback([o = weighOptions, &exitCode] { exitCode = reweight(*o); });
   addRebalanceCommand(osd, exitCode);
+  addRebuildCommand(osd, exitCode);
 }
 
 void addPoolAdminCommands(CLI::App& pool, int& exitCode) {
