@@ -274,6 +274,14 @@ groups:
           summary: The OSD {{ $labels.instance }} cannot remove objects from its bucket.
           action: Run `journalctl -u 'cairn-osd@*'` for the service's answer. The key needs the right s3:DeleteObject.
 
+      - alert: CairnBucketPointOverdue
+        expr: cairn_osd_bucket_point_overdue_seconds > 20 * 60
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The OSD {{ $labels.instance }} has no recent recovery point in its bucket.
+          action: Run `journalctl -u 'cairn-osd@*'` for the reason. If it has none, check the speed of the link to the bucket.
+
       # For example, a snapshot schedule fails, or a client cannot reach an OSD.
       - alert: CairnOtherProblem
         expr: |

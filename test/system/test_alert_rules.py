@@ -112,6 +112,7 @@ CASES: list[tuple[str, int, Samples, str]] = [
     ("Prometheus cannot reach an OSD that is up", 40, dead("osd1"), "DaemonUnhealthy"),
     ("a gateway fails requests", 40, ERRORS, "RequestsFail"),
     ("a bucket refuses removals", 40, NO_DELETES, "BucketKeepsGarbage"),
+    ("an OSD saves no recovery point", 40, on("osd1", {"cairn_osd_bucket_point_overdue_seconds": lambda minute: 60 * minute}), "BucketPointOverdue"),
 ]
 
 
