@@ -70,7 +70,11 @@ std::string whatFollows(const ClusterMap& map, const PoolCounts& counts, OsdId i
                   : "; start cairn-osd there again";
   // An OSD that was remade at another address is not recognized, so removal is always offered.
   const std::string removal = "cairn osd rm " + std::to_string(id.value);
-  const std::string orRemove = rests ? "" : ", or, if its disk is gone for good: " + removal;
+  const std::string ifGone =
+      osd.deviceClass == schema::DeviceClass::CLOUD
+          ? "directory is gone, rebuild it (see cairn-cloud(7)); only if its objects are gone too: "
+          : "disk is gone for good: ";
+  const std::string orRemove = rests ? "" : ", or, if its " + ifGone + removal;
   size_t needing = 0;
   std::string pools;
   for (const auto& [poolId, pool] : map.pools) {
