@@ -96,7 +96,7 @@ with Cluster("metadata_files", osds=1, replicas=1, osd_size="512MiB") as c:
     started = subprocess.run([CAIRN_MDS, *settings], capture_output=True, text=True, timeout=20, check=False)
     check(started.returncode == 1 and "cairn mds restore" in started.stderr and "new cluster" in started.stderr, f"refused: {started}")
     check(not os.listdir(new_disk), "no cluster is made")
-    sh([CAIRN_MDS, *settings, "--restore", f"{c.data}/backup/{max(os.listdir(f'{c.data}/backup'))}"])
+    sh([CAIRN_MDS, *settings, "--restore", f"{c.data}/backup"])
 
     say("with the metadata of another cluster")
     os.rename(mds, aside)

@@ -142,6 +142,7 @@ TEST_CASE_FIXTURE(BackedUp, "rebuild: a gap is refused, and the next start close
 }
 
 TEST_CASE_FIXTURE(BackedUp, "rebuild: the histories before and after a restore do not mix") {
+  dump();  // with the OSDs
   for (int i = 0; i < 3; ++i) workAndWait();
   const Records abandoned = live();
   const WallNs then = env->reactor.wallNow();
