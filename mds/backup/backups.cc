@@ -25,16 +25,6 @@ constexpr Duration kFlushPatience = 10s;
 constexpr uint64_t kCommandsPerDump = 1u << 24;
 constexpr WallNs kNsPerSecond = 1'000'000'000;
 
-// 2026-01-31T23-59-59Z.dump: the time at which it was begun.
-std::string backupName(WallNs now) {
-  char text[64];
-  const time_t seconds = now / kNsPerSecond;
-  std::tm tm{};
-  ::gmtime_r(&seconds, &tm);
-  std::strftime(text, sizeof text, "%Y-%m-%dT%H-%M-%SZ", &tm);
-  return std::string(text) + std::string(kSuffix);
-}
-
 std::string_view dayOf(const Backup& backup) {
   return std::string_view(backup.name).substr(0, 10);
 }
@@ -46,6 +36,15 @@ bool isPartOfBackup(std::string_view name, Uuid cluster) {
 }
 
 }  // namespace
+
+std::string backupName(WallNs now) {
+  char text[64];
+  const time_t seconds = now / kNsPerSecond;
+  std::tm tm{};
+  ::gmtime_r(&seconds, &tm);
+  std::strftime(text, sizeof text, "%Y-%m-%dT%H-%M-%SZ", &tm);
+  return std::string(text) + std::string(kSuffix);
+}
 
 bool isBackupName(std::string_view name) {
   return std::ranges::equal(name, backupName(0), [](char c, char model) {
@@ -99,6 +98,7 @@ Backups::Backups(Env& env, StateMachine& state, BackupOptions options, ChangeWri
       options_(std::move(options)),
       changes_(changes),
       turn_(env.reactor),
+      serving_(env.reactor),
       stopped_(env.reactor) {}
 
 void Backups::stop() {
@@ -249,6 +249,11 @@ Task<void> Backups::prune() {
   });
 }
 
+Task<void> Backups::serve(std::function<void()> work) {
+  const auto turn = co_await serving_.lock();
+  co_await offloaded(env_.reactor, std::move(work), Blocks::kElsewhere);
+}
+
 Task<Result<Backups::Listing>> Backups::listFiles() {
   if (!options_.automatic())
     co_return fail(Errc::kNotSupported,
@@ -259,7 +264,7 @@ Task<Result<Backups::Listing>> Backups::listFiles() {
   const bool covered = gapsCovered_ == changes_->gaps();
   const std::string newest = newest_;
   const Uuid cluster = state_.map().cluster;
-  co_await offloaded(env_.reactor, [&] {
+  co_await serve([&] {
     std::vector<std::string> names;
     static_cast<void>(env_.kv.files().GetChildren(options_.directory, &names));  // no dump then
     std::ranges::sort(names, {}, [&](const std::string& name) {
@@ -292,7 +297,7 @@ Task<Result<std::string>> Backups::readStored(std::string name, uint64_t offset)
 Task<Result<std::string>> Backups::readFrom(leveldb::Env& files, std::string name,
                                             uint64_t offset) {
   Result<std::string> data;
-  co_await offloaded(env_.reactor, [&] {
+  co_await serve([&] {
     const auto size = audit::sizeOfFile(files, at(name));
     if (!size)
       data = fail(Errc::kNotFound, at(name) + ": is gone; run this again");

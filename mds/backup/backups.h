@@ -21,6 +21,8 @@ struct Backup {
   DumpInfo info = {};
 };
 
+// The name of a dump that begins at `now`, such as 2026-01-31T23-59-59Z.dump.
+std::string backupName(WallNs now);
 // True for the names that the server gives to its dumps.
 bool isBackupName(std::string_view name);
 
@@ -84,6 +86,9 @@ class Backups {
   Task<std::vector<Backup>> list(size_t most);
   Task<void> prune();
   Task<Result<std::string>> readFrom(leveldb::Env& files, std::string name, uint64_t offset);
+  // Runs the blocking work of requests, one at a time and apart from the database's threads.
+  // Otherwise repeated requests to a hanging disk would stop the checkpoints.
+  Task<void> serve(std::function<void()> work);
   void note(const Result<Backup>& made);
   [[nodiscard]] std::string at(const std::string& name) const {
     return options_.directory + "/" + name;
@@ -97,7 +102,7 @@ class Backups {
   // dump.
   std::optional<uint64_t> gapsCovered_;
   std::string newest_;  // the name of the newest dump
-  AsyncMutex turn_;
+  AsyncMutex turn_, serving_;
   Event stopped_;
   std::atomic<bool> stop_ = false;  // tells the worker thread to cancel the dump
   std::string damage_, problem_;

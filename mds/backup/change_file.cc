@@ -148,7 +148,7 @@ Result<void> ChangeChain::offer(CommandMark before, Bytes command) {
   const LogIndex index(end_.index.value + 1);
   TRY(visit_(index, command));
   end_ = markOfCommand(index, command);
-  time_ = std::max(time_, time);
+  time_ = std::max(dump_.time, time);
   return {};
 }
 

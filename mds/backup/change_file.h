@@ -48,10 +48,10 @@ class ChangeChain {
   Result<void> offer(CommandMark before, Bytes command);
 
   [[nodiscard]] CommandMark end() const { return end_; }
-  // The latest time of the dump and of the commands in the chain.
+  // The time of the chain's last command, or of the dump if that is later.
   [[nodiscard]] WallNs time() const { return time_; }
   // The latest time, up to `until`, of any command that was seen. If it is after time(), the chain
-  // has ended at a gap.
+  // has ended at a gap, or the server's clock was set back.
   [[nodiscard]] WallNs latestSeen() const { return latestSeen_; }
   // Describes each file that the chain may need, and that could not be read at all.
   [[nodiscard]] const std::vector<std::string>& unreadable() const { return unreadable_; }

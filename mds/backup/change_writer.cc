@@ -33,8 +33,7 @@ void ChangeWriter::add(LogIndex index, Bytes command) {
   }
   if (pending_.empty() || pending_.back().commands.size() >= kChangeBlockBytes) {
     if (pending_.size() == kMaxPendingBlocks) {
-      env_.log.warning("changes were left out of the backup; the next dump covers them");
-      pending_.clear();
+      pending_.pop_front();
       ++gaps_;
     }
     pending_.push_back({before});
@@ -92,6 +91,17 @@ Task<Result<void>> ChangeWriter::write(const ChangeBlock& block) {
   if (free && *free < options_.reserve)
     co_return fail(Errc::kNoSpace, options_.directory + " has less than " +
                                        std::to_string(options_.reserve / kMiB) + " MiB free");
+  if (file_) {
+    Result<uint64_t> size;
+    co_await offloaded(env_.reactor, [&] {
+      size = audit::sizeOfFile(env_.kv.secretFiles(), options_.directory + "/" + file_->name);
+    });
+    // If the file was deleted, a new one of the same name would replace the good copies.
+    if (size != file_->bytes) {
+      file_.reset();
+      ++gaps_;
+    }
+  }
   const LogIndex first(block.before.index.value + 1);
   if (!file_ || file_->bytes >= kChangeFileBytes ||
       first.value + block.count > file_->first.value + kCommandsPerChangeFile)

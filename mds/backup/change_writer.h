@@ -1,7 +1,7 @@
 // Appends the applied commands to change files (change_file.h), once a second. No command waits for
 // this. While the files cannot be written, commands stay in memory up to a limit. Above the limit
-// they are dropped, which leaves a *gap* in the files. One reactor thread; the files are written on
-// a worker thread.
+// the oldest are dropped, which leaves a *gap* in the files. One reactor thread; the files are
+// written on a worker thread.
 #pragma once
 
 #include <deque>
@@ -30,7 +30,7 @@ class ChangeWriter {
   // durable. Returns false after a failed write, or after `patience`.
   Task<bool> flush(Duration patience);
 
-  // The number of gaps that this writer has left.
+  // Grows whenever the files may have got a gap.
   [[nodiscard]] uint64_t gaps() const { return gaps_; }
   // For `cairn status`: why the last write failed. Empty if it succeeded.
   [[nodiscard]] const std::string& problem() const { return problem_; }

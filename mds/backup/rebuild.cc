@@ -6,6 +6,7 @@
 #include "common/kv/rekey.h"
 #include "common/logging/log.h"
 #include "leveldb/env.h"
+#include "mds/backup/backups.h"
 #include "mds/backup/change_file.h"
 #include "mds/server/proposer.h"
 
@@ -45,8 +46,11 @@ Result<void> Rebuild::addDump(const std::string& path) {
 Result<void> Rebuild::findDumps(const std::vector<std::string>& names) {
   for (const std::string& name : names) {
     if (!name.ends_with(".dump")) continue;
-    if (const auto added = addDump(options_.source + "/" + name); !added)
-      result_.warnings.push_back("skipped " + added.error().message);
+    const auto added = addDump(options_.source + "/" + name);
+    if (added) continue;
+    result_.warnings.push_back("skipped " + added.error().message);
+    if (isBackupName(name) && name <= backupName(options_.until))
+      unreadable_ = std::max(unreadable_, name);
   }
   std::erase_if(dumps_, [this](const Dump& dump) {
     const bool future = Duration(dump.info.time - env_.reactor.wallNow()) > kClockDifference;
@@ -103,15 +107,14 @@ Task<Result<void>> Rebuild::replay(std::string path, DumpInfo dump) {
     return applyCommands(env_, **state, index, {&command, 1});
   });
   CO_TRY(chain.followFiles(env_.kv.secretFiles(), options_.source));
-  if (!options_.oldLog.empty()) {
+  for (const std::string& log : options_.oldLogs) {
     CommandMark before;
     const auto read = co_await CommandLog::readSingle(
-        env_, options_.oldLog, dump.cluster, [&](LogIndex index, Bytes command) {
+        env_, log, dump.cluster, [&](LogIndex index, Bytes command) {
           return chain.offer(std::exchange(before, markOfCommand(index, command)), command);
         });
     if (!read && read.error().code != Errc::kNotFound)
-      result_.warnings.push_back(options_.oldLog +
-                                 " was not read to its end: " + read.error().message);
+      result_.warnings.push_back(log + " was not read to its end: " + read.error().message);
   }
   CO_TRY(co_await (*state)->sync());  // also fails if a command of the old log could not be applied
   result_.commands = chain.end().index.value - dump.last.index.value;
@@ -127,6 +130,8 @@ Task<Result<void>> Rebuild::replay(std::string path, DumpInfo dump) {
         "there are changes of " + formatUtc(chain.latestSeen()) + ", but earlier ones are missing";
   else if (const Dump& newest = dumps_.front(); newest.info.last.index > chain.end().index)
     loss = "the changes end before the damaged dump " + newest.path;
+  else if (unreadable_ > backupName(chain.time()))
+    loss = "the changes end before the unreadable dump " + unreadable_;
   if (loss.empty()) co_return {};
   if (!options_.loseData)
     co_return fail(Errc::kCorrupt, withWarnings(options_.source + ": " + loss, result_.warnings) +

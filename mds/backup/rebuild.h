@@ -15,9 +15,9 @@ struct RebuildOptions {
   // that follow it.
   std::string source;
   // The other options apply to a directory.
-  std::string oldLog = {};   // the command log of a single MDS, which may hold still later changes
-  WallNs until = INT64_MAX;  // later dumps and changes are left out
-  bool loseData = false;     // succeed even if there are later changes that cannot be reached
+  std::vector<std::string> oldLogs = {};  // of a single MDS; they may hold still later changes
+  WallNs until = INT64_MAX;               // later dumps and changes are left out
+  bool loseData = false;  // succeed even if there are later changes that cannot be reached
 };
 
 struct Rebuilt {
@@ -52,6 +52,7 @@ class Rebuild {
   RebuildOptions options_;
   bool fromDirectory_ = false;
   std::vector<Dump> dumps_;  // the newest first
+  std::string unreadable_;   // the name of the newest dump up to `until` whose header is unreadable
   Rebuilt result_;
 };
 

@@ -1,5 +1,6 @@
 #include "mds/backup/restore.h"
 
+#include "leveldb/env.h"
 #include "mds/log/command_log.h"
 #include "mds/server/data_directory.h"
 #include "mds/server/rekey.h"
@@ -8,7 +9,13 @@
 namespace cairn::mds {
 
 Task<Result<Restored>> restoreMetadata(Env& env, RestoreOptions options) {
-  options.from.oldLog = options.directory + "/log";
+  options.from.oldLogs = {options.directory + "/log"};
+  // An earlier restore, perhaps an interrupted one, has moved its log aside.
+  std::vector<std::string> names;
+  static_cast<void>(env.kv.files().GetChildren(options.directory, &names));  // it may be missing
+  for (const std::string& name : names)
+    if (name.starts_with("replaced-"))
+      options.from.oldLogs.push_back(options.directory + "/" + name + "/log");
   auto rebuild = Rebuild::plan(env, options.from);
   CO_TRY(rebuild);
   auto directory = DataDirectory::openToRestore(options.directory, rebuild->cluster());

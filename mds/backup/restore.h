@@ -11,7 +11,7 @@ namespace cairn::mds {
 
 struct RestoreOptions {
   std::string directory;  // the metadata directory; created if it is missing
-  RebuildOptions from;    // `from.oldLog` is ignored
+  RebuildOptions from;    // `from.oldLogs` is ignored
   uint64_t logBytes = 0;
   // The directory into which the restored server writes its dumps. Any *.moves files that lie
   // beside the dump are copied into this directory. These files record the chunks that were moved

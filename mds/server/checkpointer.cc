@@ -40,7 +40,8 @@ Task<Result<void>> Checkpointer::checkpoint() {
   if (upTo == trimmed_) co_return Result<void>{};
   CO_TRY(co_await state_.sync());
   if (changes_ != nullptr && changes_->on()) {
-    static_cast<void>(co_await changes_->flush(kLongestWaitForChanges));
+    const bool written = co_await changes_->flush(kLongestWaitForChanges);
+    if (!written && log_.fullness() < kFullness) co_return Result<void>{};
     // The last command stays, as proof that the log continues the change files.
     log_.trim(LogIndex(upTo.value - 1));
   } else {

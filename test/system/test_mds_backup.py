@@ -42,7 +42,8 @@ def lose(*directories: str, restore_from: str) -> None:
     c.kill("mds")
     for name in directories:
         shutil.rmtree(f"{c.data}/{name}")
-    say(c.admin("mds", "restore", restore_from))
+    for _ in range(2):  # a repetition must find the log that the first run has moved
+        say(c.admin("mds", "restore", restore_from))
     c.up()
     eventually(lambda: c.status()["clients"], "the mount has a new session")
     same(before, fingerprint(c.mount), "after the restore")

@@ -39,6 +39,7 @@ class BackupCopier {
   std::set<std::string> compared_;  // files that were compared over this connection
   uint64_t connection_ = 0;
   bool caughtUp_ = false;
+  bool overtaken_ = false;  // the server made a new dump while the last one was copied
 };
 
 Task<Result<void>> BackupCopier::run() {
@@ -83,6 +84,7 @@ Task<Result<bool>> BackupCopier::copyAll() {
 
   std::set<std::string> listed;
   std::map<std::string, uint64_t> dumps;
+  Result<void> others;  // one unreadable file must not hold up the rest
   for (const auto file : listing.getFiles()) {
     const std::string name = file.getName().cStr();
     if (!isBackupFileName(name)) continue;
@@ -93,7 +95,8 @@ Task<Result<bool>> BackupCopier::copyAll() {
     }
     Result<Copy> copied = Copy::kPartial;
     while (copied == Copy::kPartial) copied = co_await copyFile(name, file.getBytes());
-    CO_TRY(copied);
+    if (!copied && copied.error().retryable()) co_return fail(copied.error());
+    if (!copied) others = fail(copied.error());
   }
   if (!dumps.empty()) {
     // Finish one dump before the next, or a slow link would never complete any.
@@ -106,8 +109,14 @@ Task<Result<bool>> BackupCopier::copyAll() {
     CO_TRY(copied);
     if (copied == Copy::kPartial) co_return false;
     CO_TRY(directory_.prune(listed));
-    if (std::exchange(dump_, "") != newest) co_return false;
+    const bool again = std::exchange(overtaken_, std::exchange(dump_, "") != newest);
+    if (overtaken_ && again)
+      co_return fail(Errc::kBusy,
+                     "the server makes dumps faster than they can be copied; raise "
+                     "mds.backup_interval, or use a faster link");
+    if (overtaken_) co_return false;
   }
+  CO_TRY(others);
   std::erase_if(compared_, [&](const std::string& name) { return !listed.contains(name); });
   if (listing.getProblem().size() != 0)
     co_return fail(Errc::kBusy, quotedName(options_.directory) +

@@ -155,6 +155,20 @@ TEST_CASE_FIXTURE(BackedUp, "rebuild: the histories before and after a restore d
   CHECK(rebuilt().error().code == Errc::kCorrupt);
 }
 
+TEST_CASE_FIXTURE(BackedUp,
+                  "rebuild: a deleted change file causes a dump, and keeps its name free") {
+  const std::string deleted = files(".changes").back();
+  REQUIRE(env->kv.files().RemoveFile(deleted).ok());
+  work();
+  REQUIRE(until([&] { return files(".dump").size() == 2; }, 70s));
+  CHECK_FALSE(env->kv.files().FileExists(deleted));
+  checkRebuilt(live());
+
+  for (const std::string& path : files(".changes")) REQUIRE(env->kv.files().RemoveFile(path).ok());
+  volume.find(files(".dump").back())->bytes.resize(100);
+  CHECK(rebuilt().error().message.contains("before the unreadable dump"));
+}
+
 TEST_CASE("change writer: failed writes lose nothing up to the limit of memory") {
   sim::SimWorld world(1);
   Peer host(world, "writer", {});
@@ -193,7 +207,7 @@ TEST_CASE("change writer: failed writes lose nothing up to the limit of memory")
 
   faults.appendError = 1;
   CHECK_FALSE(add(70, kMiB / 8));
-  CHECK(writer.gaps() == 1);
+  CHECK(writer.gaps() > 0);
   CHECK(writer.problem().contains("not backed up"));
   writer.stop();
   CHECK(world.await(host.node, running.join()));
