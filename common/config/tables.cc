@@ -212,8 +212,9 @@ constexpr Setting kOsd[] = {
      Unit::kDuration, "30s", 100 * kMs, 24 * kHour},
     {"osd.bucket_point_interval",
      "Time between two recovery points in osd.bucket. If osd.data is lost, the OSD can be rebuilt "
-     "from the last one. Each point reads the whole local index. An idle OSD saves none.",
-     Unit::kDuration, "5min", 100 * kMs, 24 * kHour},
+     "from the last one. Each point reads the whole local index. An idle OSD saves none. 0: no "
+     "recovery points.",
+     Unit::kDuration, "5min", 0, 24 * kHour},
     {"osd.bucket_scrub_interval",
      "Replaces osd.deep_scrub_interval if osd.bucket is set, because a deep scrub downloads all "
      "data. 0: only when asked.",

@@ -21,7 +21,7 @@ Task<Result<void>> PointWriter::checkHeads() {
 }
 
 Task<Result<void>> PointWriter::save(PointRecords& records, Superblock superblock, WallNs takenNs) {
-  if (parts_.empty()) CO_TRY(co_await loadParts());
+  if (parts_.empty()) co_await loadParts();
   auto stored = co_await bucket_.sizes(kPartPrefix);
   CO_TRY(stored);
   // A part that the bucket has lost is uploaded again.
@@ -31,6 +31,7 @@ Task<Result<void>> PointWriter::save(PointRecords& records, Superblock superbloc
   });
   auto parts = co_await uploadParts(records);
   CO_TRY(parts);
+  CO_TRY(co_await checkHeads());  // the uploads may have taken long enough for a rebuild
   auto id = co_await uploadHead(codec_.encodeHead(superblock, {takenNs, *parts}));
   CO_TRY(id);
 
@@ -43,13 +44,12 @@ Task<Result<void>> PointWriter::save(PointRecords& records, Superblock superbloc
   co_return {};
 }
 
-// If the newest head is damaged, the next point uploads all its parts.
-Task<Result<void>> PointWriter::loadParts() {
-  if (heads_.empty()) co_return {};
+// If the newest head is unreadable, the next point uploads all its parts.
+Task<void> PointWriter::loadParts() {
+  if (heads_.empty()) co_return;
   auto object = co_await bucket_.getWhole(heads_.rbegin()->first, heads_.rbegin()->second);
-  CO_TRY(object);
+  if (!object) co_return;
   if (auto head = codec_.decodeHead(*object)) keepOnly(head->parts);
-  co_return {};
 }
 
 void PointWriter::keepOnly(const std::vector<PointPart>& parts) {

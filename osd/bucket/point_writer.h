@@ -26,7 +26,7 @@ class PointWriter {
   Task<void> removeLeftovers();
 
  private:
-  Task<Result<void>> loadParts();
+  Task<void> loadParts();
   Task<Result<std::vector<PointPart>>> uploadParts(PointRecords& records);
   Task<Result<PointId>> uploadHead(std::string bytes);
   void keepOnly(const std::vector<PointPart>& parts);

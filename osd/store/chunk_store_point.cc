@@ -27,7 +27,8 @@ Task<void> ChunkStore::savePointsRegularly() {
       stopped_ = Error(Errc::kIo, options_.directory + ": " + saved.error().message);
       log_->cancel();
     } else {
-      env_.log.warning("no recovery point was saved", {{"reason", saved.error().message}});
+      env_.log.warning("no recovery point was saved, so deleted data stays in the bucket",
+                       {{"reason", saved.error().message}});
     }
     co_await closing_.waitFor(saved ? interval : std::min(interval, kPointRetry));
   }

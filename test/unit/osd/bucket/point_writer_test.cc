@@ -267,6 +267,17 @@ TEST_CASE_FIXTURE(SavedPoint, "point: a rebuilt store registers as an old copy, 
   CHECK(join(second, 9) == range(8, 2));
 }
 
+TEST_CASE_FIXTURE(SavedPoint, "point: without points, space is freed without an upload") {
+  first.options.bucket.pointInterval.reset();
+  first.reopen();
+  first.bucket.puts = 0;
+  REQUIRE(first.remove(range(1, 300), 301) == Errc::kOk);
+  first.world.run(1min);
+  CHECK(first.named("/0").empty());
+  CHECK(first.bucket.puts == 0);
+  CHECK(rebuild().value().missingObjects != 0);
+}
+
 TEST_CASE_FIXTURE(SavedPoint, "point: an outage makes it overdue") {
   const auto onTime = [&] {
     return first.node->env().metrics.render().contains("point_overdue_seconds 0\n");
