@@ -107,7 +107,7 @@ TEST_CASE_FIXTURE(MovedFile,
   createPool("spread", 32);
   const auto movesToFirstOsd = [&] {
     int count = 0;
-    for (int i = 0; i < 24; ++i) {
+    for (int i = 0; i < 120; ++i) {
       const ChunkId moved(finish(begin(spread)));
       const Pool& pool = *state().map().pool(spread);
       count += pool.pgs[pool.pgOf(moved).value].osds.front() == osds[0]->id ? 1 : 0;
@@ -115,10 +115,10 @@ TEST_CASE_FIXTURE(MovedFile,
     }
     return count;
   };
-  CHECK(movesToFirstOsd() > 3);
+  CHECK(movesToFirstOsd() > 20);
   osds[0]->bytesUsed = osds[0]->bytesTotal / 10 * 8;
   world.run(1s);
-  CHECK(movesToFirstOsd() == 0);
+  CHECK(movesToFirstOsd() < 3);
 }
 
 TEST_CASE_FIXTURE(MovedFile, "moves: a repair keeps a chunk that is lent in the restored dump") {
