@@ -130,12 +130,19 @@ Task<Result<ReadData>> Healer::goodCopy(const GroupRef& group, ChunkId chunk, ui
     co_return fail(Errc::kStaleEpoch, "not the primary any more");
   const std::vector<OsdId> others(lists->osds.begin() + 1, lists->osds.end());
   std::optional<Error> unheard;
+  // A last resort: this OSD's checksum may belong to a write that no other member received.
+  std::optional<ReadData> differing;
   for (OsdId other : others) {
     auto good = co_await fetch(group, chunk, block, other);
-    if (good) co_return good;
+    if (good) {
+      if (matchesOwnChecksums(chunk, {block, block + 1}, *good)) co_return good;
+      if (!differing) differing = std::move(*good);
+      continue;
+    }
     const Errc code = good.error().code;
     if (code != Errc::kCorrupt && code != Errc::kIo) unheard = std::move(good).error();
   }
+  if (differing) co_return std::move(*differing);
   if (ShardRows found = co_await salvager_.salvage(group, chunk, block); !found.empty())
     co_return std::move(found.at(0));
   const std::string what = "block " + std::to_string(block) + " of chunk " +

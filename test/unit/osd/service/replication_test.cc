@@ -424,6 +424,14 @@ TEST_CASE("a damaged block of the primary is read from another member and writte
   CHECK(c.read(1, 42, 0, 4 * kB));
 }
 
+TEST_CASE("a repair prefers an intact copy to the zeros of a member that has lost the block") {
+  TestCluster c(3);
+  REQUIRE(c.write(1, 42, 0, bytesOf(4 * kB, 1)));
+  c.disk(1).chunks[kChunk].blocks[2].bytes[17] ^= 1;
+  c.disk(2).chunks[kChunk].blocks.erase(2);
+  CHECK(c.read(1, 42, 0, 4 * kB).value().data == bytesOf(4 * kB, 1));
+}
+
 TEST_CASE("damage on either side does not keep a group from being served") {
   TestCluster c(2);
   REQUIRE(c.write(1, 42, 0, bytesOf(4 * kB, 1)));
