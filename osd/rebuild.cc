@@ -67,6 +67,11 @@ Task<Result<void>> rebuildOsd(Env& env, OsdOptions options, std::string which, E
     co_return fail(Errc::kInvalid,
                    "osd.bucket is not set, and only an OSD in a bucket can be rebuilt; give the "
                    "OSD's settings with --config");
+  if (!options.store.bucket.pointInterval)
+    co_return fail(
+        Errc::kInvalid,
+        "osd.bucket_point_interval is 0, so the last recovery point may be old, and a rebuilt OSD "
+        "deletes all newer objects; to accept that, set an interval and keep it");
   Result<Uuid> store;
   if (const auto uuid = parseStoreUuid(which))
     store = *uuid;
