@@ -47,7 +47,9 @@ Task<void> ChangeWriter::run() {
     work_.reset();
     last = stopped_;
     const auto ended = std::exchange(roundEnded_, std::make_shared<Event>(env_.reactor));
+    roundBegan_ = env_.reactor.now();
     const auto written = co_await writePending();
+    roundBegan_.reset();
     if (!written && problem_.empty())
       env_.log.error("changes cannot be backed up", {{"reason", written.error().message}});
     if (written && !problem_.empty()) env_.log.info("changes are backed up again");

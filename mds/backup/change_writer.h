@@ -34,6 +34,10 @@ class ChangeWriter {
   [[nodiscard]] uint64_t gaps() const { return gaps_; }
   // For `cairn status`: why the last write failed. Empty if it succeeded.
   [[nodiscard]] const std::string& problem() const { return problem_; }
+  // True if the running round of writes has taken over 10 s.
+  [[nodiscard]] bool stalled() const {
+    return roundBegan_ && env_.reactor.now() - *roundBegan_ > 10s;
+  }
 
  private:
   struct OpenFile {
@@ -55,6 +59,7 @@ class ChangeWriter {
   uint64_t gaps_ = 0;
   std::string problem_;
   Event work_;
+  std::optional<TimePoint> roundBegan_;
   std::shared_ptr<Event> roundEnded_;  // set at the end of the next round of writes that begins
   bool stopped_ = false;
 };

@@ -49,7 +49,9 @@ Result<void> Rebuild::findDumps(const std::vector<std::string>& names) {
     const auto added = addDump(options_.source + "/" + name);
     if (added) continue;
     result_.warnings.push_back("skipped " + added.error().message);
-    if (isBackupName(name) && name <= backupName(options_.until))
+    if (isBackupName(name) &&
+        name <=
+            backupName(std::min(options_.until, env_.reactor.wallNow() + kClockDifference.count())))
       unreadable_ = std::max(unreadable_, name);
   }
   std::erase_if(dumps_, [this](const Dump& dump) {

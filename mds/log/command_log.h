@@ -34,7 +34,7 @@ struct SingleLogOptions {
   LogIndex applied;     // the database holds the effects of every command up to this index
   bool create = false;  // create the file if it is missing and `applied` is zero
   // Optional. Receives the commands up to `applied` that the log still holds, before the replay.
-  VisitCommand onSkipped;
+  VisitCommand onSkipped = {};
 };
 
 // Files that the leader writes outside the database, and that its successor needs.

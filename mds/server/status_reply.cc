@@ -53,6 +53,9 @@ Health Server::health(const ClusterMap& map) {
     if (health.text == "ok") health.text = "degraded";
   }
   if (!backups_.problem().empty()) health.problems.push_back(backups_.problem());
+  if (changes_.stalled())
+    health.problems.push_back("the metadata is not backed up: a write to " +
+                              options_.backup.directory + " hangs; check its disk");
   if (!changes_.problem().empty()) health.problems.push_back(changes_.problem());
   if (!space_.problem().empty()) health.problems.push_back(space_.problem());
   for (const std::string& problem : auditor_->problems()) health.problems.push_back(problem);

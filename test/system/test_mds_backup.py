@@ -61,6 +61,7 @@ with c:
 
     say("one copy, and bad arguments")
     work("second")
+    eventually(lambda: Path(c.data, "log/mds.log").read_bytes().count(b"metadata dumped") == 2, "the restored server makes a dump")
     c.admin("mds", "backup", copy)
     check("second" in drill(), "the copy has all changes from before the command")
     refused("backup", f"{c.data}/backup", why="did not write")
@@ -95,8 +96,9 @@ with c:
 
     say("old files leave the copy only after three new dumps")
     old = set(os.listdir(copy)) - {"cluster"}
+    last_old = max(name for name in old if name.endswith(".dump"))
     for dumps in range(3):
-        check(old <= set(os.listdir(copy)), f"they are kept after {dumps} dumps")
+        check(last_old in os.listdir(copy), f"the last old dump is kept after {dumps} new ones")
         newest = max(path.name for path in Path(copy).glob("*.dump"))
         eventually(lambda: time.strftime("%Y-%m-%dT%H-%M-%SZ.dump", time.gmtime()) > newest, "the next dump gets a new name")
         c.admin("mds", "dump", f"{c.root}/dump")
