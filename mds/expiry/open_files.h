@@ -1,6 +1,6 @@
-// Marks the files that clients open or keep open, so that they do not expire (README.md). A mark
-// is at most ExpiryRule::slack() older than the file's last use. Runs at the leader, on one reactor
-// thread.
+// Marks the files that clients open or keep open, so that they do not expire (README.md). A *mark*
+// is a stored time of use. It lags behind the file's last use by at most ExpiryRule::slack().
+// Runs at the leader, on one reactor thread.
 #pragma once
 
 #include <set>
@@ -38,7 +38,8 @@ class OpenFileMarker {
   StateMachine& state_;
   Proposer& proposer_;
   const Sessions& sessions_;
-  std::optional<Duration> shortestSlack_;  // of the rules that count opens; empty: there is none
+  // The shortest slack among the rules that treat an open as a use. Empty if no rule does.
+  std::optional<Duration> shortestSlack_;
   std::set<InodeId> pending_;
 };
 

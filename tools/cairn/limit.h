@@ -14,7 +14,7 @@ namespace cairn::tools {
 struct LimitFlags {
   std::optional<std::string> read, write, iops;
   [[nodiscard]] bool any() const { return read || write || iops; }
-  // A limit that was not given is `otherwise`. Errors: kInvalid.
+  // Parses the flags. Each limit that was not given gets the value `otherwise`. Errors: kInvalid.
   [[nodiscard]] Result<client::RateLimits> parse(uint64_t otherwise) const;
 };
 // Adds --read, --write and --iops, each with `suffix` appended to its name.

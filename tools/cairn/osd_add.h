@@ -1,4 +1,5 @@
-// Adds OSDs to an embedded cluster, for `cairn up` and `cairn osd add`. The *plan* is the Embedded.
+// Adds OSDs to an embedded cluster, for `cairn up` and `cairn osd add`. The *plan* is the list of
+// the cluster's daemons and their ports, held in an `Embedded` object (embedded.h).
 #pragma once
 
 #include "common/base/units.h"

@@ -53,7 +53,8 @@ inline bool sameTime(const statx_timestamp& a, const statx_timestamp& b) {
   return a.tv_sec == b.tv_sec && a.tv_nsec == b.tv_nsec;
 }
 
-// The error of a system call that has just failed. `what` needs no memory, so errno is intact.
+// Returns the error of a system call that has just failed, taken from errno. `what` is a C string
+// because building a std::string could allocate memory, which may change errno.
 std::unexpected<Error> callFailed(const char* what);
 
 }  // namespace cairn::tools::bulk
