@@ -1,5 +1,5 @@
-// A *change file* holds consecutive commands in compressed blocks (README.md, mds/FORMAT.md). A dump
-// and the commands that follow it give a later state. Any thread; calls with `files` block.
+// A *change file* holds consecutive commands in compressed blocks (README.md, mds/FORMAT.md). A
+// dump and the commands that follow it give a later state. Any thread; calls with `files` block.
 #pragma once
 
 #include <optional>

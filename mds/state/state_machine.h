@@ -51,7 +51,7 @@ class AuditTrail;
 // The version of the set of commands. Increase it with each new kind or field of a command. Members
 // of an MDS group refuse each other if their versions differ, and apply() refuses a command of a
 // higher version. A new release must not change the result of an existing command, because it
-// replays the commands of older releases: after a crash, to catch up with a group, and in a restore.
+// replays older releases' commands: after a crash, to catch up with a group, and in a restore.
 inline constexpr uint32_t kCommandRules = 14;
 
 struct Dentry {

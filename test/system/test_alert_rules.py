@@ -40,7 +40,7 @@ HEALTHY: Samples = {(name, series): 1 for series in ("up", "cairn_healthy")
                     for name in ("mds1", "mds2", "osd1", "osd2", "tierd1", "gateway1", "nbd1")}
 HEALTHY |= leader({"cairn_mds_health": 0, "cairn_mds_problems": 0, UNAVAILABLE: 0, DEGRADED: 0, OSD_UP[0]: 1, OSD_UP[1]: 1,
                    FREE[0]: 900, FREE[1]: 900, "cairn_mds_free_bytes": 50 * GIB, "cairn_mds_scrub_age_seconds": 3600})
-HEALTHY |= leader({COPIED: lambda minute: 60 * (BEFORE + minute)})
+HEALTHY |= leader({COPIED: lambda minute: 1 + 60 * (BEFORE + minute)})  # 0 would mean never
 for pool in "ab":
     HEALTHY |= leader({f'cairn_mds_pool_size_bytes{{pool="{pool}"}}': 1000, f'cairn_mds_pool_used_bytes{{pool="{pool}"}}': 50})
 HEALTHY |= on("osd1", {"cairn_osd_bad_blocks": 7}) | on("mirror1", {LAG: 100, 'cairn_mirror_interval_seconds{dir="/d"}': 300})
