@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# mypy: allow-untyped-calls
 """Reads through new mounts with and without read_near. One of two copies is behind a link of 200 Mbit/s.
 
 usage: test/bench/near_reads.py BUILD-DIR

@@ -238,7 +238,7 @@ def completion():
         return sh(["bash", "-c", ask, script, CAIRN, *words]).split()
 
     check("status" in completed("st") and "stat" in completed("st"), "commands")
-    check(completed("osd", "reb") == ["rebalance"] and completed("osd", "rebalance", "") == ["pause", "resume"], "commands of commands")
+    check(completed("osd", "reba") == ["rebalance"] and completed("osd", "rebalance", "") == ["pause", "resume"], "commands of commands")
     check("--check" in completed("status", "--"), "options")
 
 

@@ -34,7 +34,7 @@ def drill(*options: str) -> str:
     with_key = [CAIRN_MDS, f"--set=mds.disk_key={key}"]
     told = subprocess.run([*with_key, "--restore", copy, f"--set=mds.data={scratch}", "--set=mds.log_bytes=16MiB", *options],
                           capture_output=True, text=True, check=False)
-    return sh([*with_key, "--inspect", scratch]) if told.returncode == 0 else told.stderr
+    return str(sh([*with_key, "--inspect", scratch])) if told.returncode == 0 else told.stderr
 
 
 def lose(*directories: str, restore_from: str) -> None:

@@ -1,4 +1,5 @@
 #!/usr/bin/env python3
+# mypy: allow-untyped-calls
 """With read_near, data does not cross the far link. Reads stay right when the near OSD is damaged, stopped or killed."""
 import mmap
 import os
@@ -27,7 +28,7 @@ with TwoSites("near_reads", "size=512MiB", "wal_bytes=32MiB", "poll=0s") as c:
         for name in names:
             with open(os.open(f"{c.mounts[mount]}/{name}", os.O_RDONLY | os.O_DIRECT), "rb", 0) as f, mmap.mmap(-1, SIZE) as got:
                 check(f.readinto(got) == SIZE and got[:] == files[name], f"{mount}: the contents of {name}")
-        return c.cable_bytes() - before
+        return int(c.cable_bytes() - before)
 
     say("the near copy sends the data")
     store(*map(str, range(24)))

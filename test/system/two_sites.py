@@ -1,3 +1,4 @@
+# mypy: allow-untyped-calls
 """A cluster with one copy at each end of a cable, for the test and the benchmark of near reads."""
 import json
 import re
