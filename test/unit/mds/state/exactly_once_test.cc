@@ -241,6 +241,7 @@ TEST_CASE("exactly once: a malformed command is an answer, not the end") {
     } catch (const kj::Exception&) {
       continue;
     }
+    if (c.getRules() > kCommandRules) continue;  // looks like a newer release; see replay_test.cc
     auto applied = mds->apply(LogIndex(mds->applied().value + 1), {&c, 1});
     REQUIRE_MESSAGE(applied.has_value(), applied.error().text());
     refused += (*applied)[0].code == Errc::kBadMessage;
