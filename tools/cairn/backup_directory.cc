@@ -26,10 +26,6 @@ bool isBackupFileName(std::string_view name) {
   return suffix == "Z.dump" || suffix == ".moves" || suffix == ".changes";
 }
 
-BackupDirectory::~BackupDirectory() {
-  if (fd_ >= 0) ::close(fd_);
-}
-
 std::unexpected<Error> BackupDirectory::failure(const std::string& name) const {
   const int code = errno;
   return fail(errnoError(code, quotedName(name.empty() ? path_ : at(name))));
@@ -46,9 +42,9 @@ Result<std::set<std::string>> BackupDirectory::names() const {
 
 Result<void> BackupDirectory::open() {
   if (::mkdir(path_.c_str(), 0700) != 0 && errno != EEXIST) return failure("");
-  fd_ = ::open(path_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (fd_ < 0) return failure("");
-  if (::flock(fd_, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
+  opened_.emplace(::open(path_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (opened_->fd < 0) return failure("");
+  if (::flock(opened_->fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
     return fail(
         Errc::kBusy,
         quotedName(path_) +
@@ -83,28 +79,29 @@ std::optional<uint64_t> BackupDirectory::sizeOf(const std::string& name) const {
 
 bool BackupDirectory::holds(const std::string& name, uint64_t offset,
                             std::string_view bytes) const {
-  const int fd = ::open(at(name).c_str(), O_RDONLY | O_CLOEXEC);
-  if (fd < 0) return bytes.empty();
+  const OwnedFd file(::open(at(name).c_str(), O_RDONLY | O_CLOEXEC));
+  if (file.fd < 0) return bytes.empty();
   std::string found(bytes.size(), '\0');
-  const ssize_t got = ::pread(fd, found.data(), found.size(), static_cast<off_t>(offset));
-  ::close(fd);
+  const ssize_t got = ::pread(file.fd, found.data(), found.size(), static_cast<off_t>(offset));
   return got == std::ssize(bytes) && found == bytes;
 }
 
 Result<void> BackupDirectory::append(const std::string& name, std::string_view bytes) {
-  const int fd =
-      ::open(at(name).c_str(), O_WRONLY | O_CREAT | O_APPEND | O_NOFOLLOW | O_CLOEXEC, 0600);
-  if (fd < 0) return failure(name);
+  const OwnedFd file(
+      ::open(at(name).c_str(), O_WRONLY | O_CREAT | O_APPEND | O_NOFOLLOW | O_CLOEXEC, 0600));
+  if (file.fd < 0) return failure(name);
+  const off_t before = ::lseek(file.fd, 0, SEEK_END);
   Result<void> done;
   while (done && !bytes.empty()) {
-    const ssize_t written = ::write(fd, bytes.data(), bytes.size());
+    const ssize_t written = ::write(file.fd, bytes.data(), bytes.size());
     if (written >= 0)
       bytes.remove_prefix(static_cast<size_t>(written));
     else if (errno != EINTR)
       done = failure(name);
   }
-  if (done && ::fdatasync(fd) != 0) done = failure(name);
-  ::close(fd);
+  if (done && ::fdatasync(file.fd) != 0) done = failure(name);
+  // Otherwise the next round would count these bytes as copied, although they are not durable.
+  if (!done && ::ftruncate(file.fd, before) != 0) return failure(name);
   return done;
 }
 
@@ -113,13 +110,13 @@ Result<void> BackupDirectory::finish(const std::string& name) {
     const std::string aside = name + ".replaced-" + std::to_string(std::time(nullptr));
     if (::rename(at(name).c_str(), at(aside).c_str()) != 0) return failure(aside);
   }
-  if (::rename(at(name + kUnfinished).c_str(), at(name).c_str()) != 0 || ::fsync(fd_) != 0)
+  if (::rename(at(name + kUnfinished).c_str(), at(name).c_str()) != 0 || ::fsync(opened_->fd) != 0)
     return failure(name);
   return {};
 }
 
 Result<void> BackupDirectory::remove(const std::string& name) {
-  if (::unlink(at(name).c_str()) != 0 || ::fsync(fd_) != 0) return failure(name);
+  if (::unlink(at(name).c_str()) != 0 || ::fsync(opened_->fd) != 0) return failure(name);
   return {};
 }
 

@@ -6,6 +6,7 @@
 #include <set>
 #include <string>
 
+#include "common/base/owned_fd.h"
 #include "common/base/result.h"
 
 namespace cairn::tools {
@@ -15,9 +16,6 @@ class BackupDirectory {
   static constexpr const char* kUnfinished = ".part";  // the suffix of a file that is arriving
 
   explicit BackupDirectory(std::string path) : path_(std::move(path)) {}
-  ~BackupDirectory();
-  BackupDirectory(const BackupDirectory&) = delete;
-  BackupDirectory& operator=(const BackupDirectory&) = delete;
 
   // Creates and locks the directory. Refuses one that is neither empty nor from an earlier run.
   Result<void> open();
@@ -44,7 +42,7 @@ class BackupDirectory {
   [[nodiscard]] Result<std::set<std::string>> names() const;
 
   const std::string path_;
-  int fd_ = -1;
+  std::optional<OwnedFd> opened_;
 };
 
 // True for the kinds of names that a server gives to dumps, journals and change files.
