@@ -5,6 +5,7 @@
 #include "common/base/text.h"
 #include "common/base/units.h"
 #include "tools/cairn/backup_directory.h"
+#include "tools/cairn/output.h"
 
 namespace cairn::tools {
 namespace {
