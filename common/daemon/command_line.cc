@@ -17,6 +17,8 @@ std::variant<CommandLine, int> parseCommandLine(int argc, char** argv, const Dae
   app.add_option("--set", settings, "One setting, instead of the file's; may be given many times")
       ->type_name("SECTION.KEY=VALUE")
       ->allow_extra_args(false);
+  app.add_flag("--check-config", line.checkConfig,
+               "Check the names and values of the settings, and exit");
   app.add_option("--ready-fd", line.readyFd,
                  "Where the line \"ready HOST:PORT\" is written when the daemon serves; "
                  "1, standard output, unless given")

@@ -15,6 +15,7 @@ struct CommandLine {
   std::optional<std::string> configFile;
   std::map<std::string, std::string> settings;  // "section.key" -> text
   int readyFd = 1;
+  bool checkConfig = false;
 };
 
 // Returns the parsed command line, or an exit code: 0 after --help or --version, 2 after a usage

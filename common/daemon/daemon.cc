@@ -124,6 +124,7 @@ Result<int> runIn(const DaemonSpec& spec, const CommandLine& line,
                   const std::function<Task<Result<int>>(Daemon&)>& main) {
   auto config = Config::load(spec.settings, line.configFile, line.settings);
   if (!config) return fail(Errc::kInvalid, config.error().message);
+  if (line.checkConfig) return 0;
   const bool errand = spec.isErrand && spec.isErrand();
   BufferPool buffers(kKeptBufferBytes, errand ? 0 : spec.registeredBytes);
   auto made = UringReactor::create();

@@ -3,6 +3,7 @@
 //
 //   --config FILE            settings in TOML (see cairn.conf(5))
 //   --set section.key=value  one setting; repeatable; wins over the file
+//   --check-config           check the settings, and exit
 //   --version, --help
 //   --ready-fd N             where to write the readiness line (default: standard output)
 // DaemonSpec::addOptions may add more options.
