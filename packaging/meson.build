@@ -7,7 +7,7 @@ foreach unit : ['cairn-docker.service', 'cairn-gateway.service', 'cairn-mirror@.
   configure_file(input: 'systemd' / unit + '.in', output: unit, configuration: unit_values,
     install: true, install_dir: unit_dir)
 endforeach
-install_data('systemd/cairn-docker.socket', 'systemd/cairn-unmount.service', install_dir: unit_dir)
+install_data('systemd/cairn-docker.socket', 'systemd/cairn-etcd.service', 'systemd/cairn-unmount.service', install_dir: unit_dir)
 install_symlink('cairn-unmount.service', install_dir: unit_dir / 'remote-fs.target.wants',
   pointing_to: '../cairn-unmount.service')
 # A user and directories for each daemon's package: the same lines, each package its own file.

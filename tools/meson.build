@@ -1,4 +1,5 @@
 subdir('csi')
+subdir('deploy')
 subdir('docker')
 subdir('tls')
 subdir('gateway')

@@ -1,0 +1,203 @@
+#!/usr/bin/env python3
+"""cairn-deploy takes a cluster through its life, with real ssh, apt and systemd, while a program keeps a file open."""
+# mypy: allow-untyped-calls
+import atexit
+import json
+import os
+import subprocess
+import tempfile
+from typing import Any
+
+from booted_hosts import SOURCE, BootedHosts, make_packages
+from harness import BUILD, check, say, sh, skip
+
+DEPLOY = str(SOURCE / "tools/deploy/cairn-deploy")
+FILE = """\
+packages = "packages"
+[mds]
+poll = "0s"
+log_bytes = "16MiB"
+client_lease = "2s"
+[osd]
+poll = "0s"
+wal_bytes = "16MiB"
+size = "256MiB"
+[hosts.a]
+roles = ["mds", "tierd"]
+disks = ["DEVICE"]
+[hosts.b]
+roles = ["web"]
+disks = [{ data = "/srv/b" }]
+[hosts.c]
+address = "192.0.2.4"
+roles = ["backup"]
+disks = [{ data = "/srv/c" }]
+[hosts.d]
+mount = "/mnt/my-files"
+"""
+WRITER = """\
+import os, time
+fd, count = os.open("/mnt/my-files/log", os.O_CREAT | os.O_WRONLY), 0
+while not os.path.exists("/srv/end"):
+    count += 1
+    os.write(fd, b"%d\\n" % count)
+    os.fsync(fd)
+    time.sleep(0.2)
+print(count)
+"""
+
+
+def bad_files() -> None:
+    good = FILE.replace("DEVICE", "/dev/x")
+    cases = [(good.replace(old, new).encode(), words) for old, new, words in [
+        ("disks = [\"", "disk = [\"", "did you mean 'disks'"), ('"web"', '"mds"', "2 hosts have the role mds"),
+        ('"mds", ', "", "no host keeps the metadata"), ('["web"]', '"web"', "must be a list"),
+        ("hosts.d]", "hosts.d.example]", "name with dots"), ("/dev/x", "/srv/x", "is no disk"),
+        ("192.0.2.4", "c:7700", "without a port"), ("192.0.2.4", "b", "b and c have the address"),
+        ("my-files", "my files", "absolute path"), ("size =", "listen =", "HOST:PORT"), ("[osd]", "[osd", "line 6")]]
+    # A file that is understood gets as far as its last table.
+    cases += [((good + "mont = 1").replace("\n", "\r\n").encode(coding), "'mount'") for coding in ("utf-8-sig", "utf-16")]
+    for content, words in cases:
+        done = subprocess.run([DEPLOY, "plan", "--ssh-config", "/nonexistent", "/dev/stdin"], input=content,
+                              capture_output=True, check=False)
+        check(done.returncode == 1 and words in done.stderr.decode(), f"{words}: {done.stderr!r}")
+
+
+class Site:
+    def __init__(self, hosts: BootedHosts, text: str) -> None:
+        self.hosts, self.text = hosts, text
+
+    def command(self, verb: str, *words: str) -> list[str]:
+        path = self.hosts.root / "cluster.toml"
+        path.write_text(self.text)
+        return [*self.hosts.machines.on("admin"), DEPLOY, verb, "--ssh-config", str(self.hosts.ssh_config),
+                *([] if verb == "init" else [str(path)]), *words]
+
+    def deploy(self, *words: str, code: int = 0) -> str:
+        say(" ".join(words))
+        lines = []
+        with subprocess.Popen(self.command(*words), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                              stderr=subprocess.STDOUT, text=True) as process:
+            try:
+                for line in process.stdout or ():
+                    say("  " + line.rstrip())
+                    lines.append(line)
+                check(process.wait() == code, f"exit code {process.returncode}, not {code}")
+            finally:
+                process.kill()
+        return "".join(lines)
+
+    def change(self, old: str, new: str) -> None:
+        check(old in self.text, f"the file has {old}")
+        self.text = self.text.replace(old, new)
+
+    def refuses(self, old: str, new: str, words: str) -> None:
+        text = self.text
+        self.change(old, new)
+        check(words in self.deploy("apply", "--yes", code=1), f"the refusal says: {words}")
+        self.text = text
+
+    def ask(self, words: str) -> Any:
+        return json.loads(self.hosts.run("b", f"cairn {words} --json"))
+
+    def invocations(self) -> set[str]:
+        command = "systemctl show --value -p InvocationID cairn-mds 'cairn-osd@*' cairn-tierd"
+        return {word for host in "abc" for word in self.hosts.run(host, command).split()}
+
+
+def create(site: Site, device: str) -> None:
+    check(f'# "{device}"' in site.deploy("init", "a", "root@b", "c"), "init offers the empty device")
+    sh(["mkswap", device])
+    check("it holds swap" in site.deploy("apply", "--yes", code=1), "a device with a signature is refused")
+    sh(["wipefs", "--all", device])
+    check("add --yes" in site.deploy("apply", code=1) and not site.hosts.path("a", "etc/cairn").exists(),
+          "nothing changes without consent")
+    site.deploy("apply", "--yes")
+    site.deploy("plan")
+    status = site.ask("status")
+    check(status["pools"][0]["failure_domain"] == "host" and len(status["osds"]) == 3, "one copy on each host")
+    check("cairn1:" not in site.hosts.path("d", "etc/cairn/key").read_text(), "a client lacks the cluster's key")
+
+
+def wrong_changes(site: Site) -> None:
+    site.refuses("wal_bytes", "wal_byte", "osd.wal_byte")
+    site.refuses("[mds]", '[mds]\ndata = "/srv/other"', "mds.data cannot change")
+    site.refuses('{ data = "/srv/c" }', "", "The OSDs are as they were")
+    site.refuses("[osd]", '[osd]\ndisk_key = "/missing"', "runs with its previous settings")
+    check(all(osd["in"] for osd in site.ask("status")["osds"]), "all OSDs are in")
+
+
+def grow(site: Site) -> None:
+    site.change('"web"', '"mds", "web"')
+    site.change('"backup"', '"mds", "backup"')
+    site.change("/srv/c", "/srv/new")
+    site.deploy("apply", "--yes")
+    check([member["in_sync"] for member in site.ask("mds ls")] == [True] * 3, "a group of three")
+    check([osd["id"] for osd in site.ask("status")["osds"]] == [1, 2, 4], "the disk is replaced")
+
+
+def interrupted_upgrade(site: Site) -> None:
+    make_packages(site.hosts.root / "packages", "second")
+    before = site.invocations()
+    with subprocess.Popen(site.command("apply", "--yes"), stdout=subprocess.PIPE, text=True) as first:
+        reached = any("] b: restart 1 OSD" in line for line in first.stdout or ())
+        first.kill()
+    check(reached, "the upgrade reaches the second host")
+    for host in "abcd":
+        site.hosts.run(host, "flock /run/cairn-deploy.lock true")  # its last call has ended
+    told = site.deploy("apply", "--yes")
+    check("metadata server" not in told and "a: restart 1 OSD" not in told, "finished steps are not repeated")
+    check("reload /mnt/my-files (new release)" in told and not before & site.invocations(), "all run the new release")
+    check(not any(osd["maintenance_ends"] for osd in site.ask("status")["osds"]), "no maintenance is left")
+
+
+def lose_the_first_host(site: Site, device: str) -> None:
+    site.hosts.power_off("a")
+    site.hosts.install("a")
+    site.hosts.boot("a")
+    site.hosts.run("b", "until cairn osd rm 1; do sleep 0.5; done")  # refused until the OSD counts as down
+    site.change(f'"{device}"', '{ data = "/srv/a" }')
+    told = site.deploy("apply", "--yes")
+    check("new, empty" not in told and [m["in_sync"] for m in site.ask("mds ls")] == [True] * 3, "the host joins again")
+
+
+def main() -> None:
+    bad_files()
+    with tempfile.NamedTemporaryFile(dir=BUILD) as image:
+        image.truncate(256 << 20)
+        made = subprocess.run(["losetup", "--find", "--show", image.name], capture_output=True, text=True, check=False)
+    if made.returncode:
+        skip("no loop device can be made here: run as root")
+    device = made.stdout.strip()
+    atexit.register(sh, ["losetup", "--detach", device])
+    hosts = BootedHosts("deploy", list("abcd"))
+    number = os.stat(device).st_rdev
+    hosts.run("a", f"mknod -m 660 {device} b {os.major(number)} {os.minor(number)} && chgrp disk {device}")
+    make_packages(hosts.root / "packages", "first")
+    site = Site(hosts, FILE.replace("DEVICE", device))
+    create(site, device)
+
+    hosts.run("d", "cp -a /usr/include/linux/netfilter /mnt/my-files")
+    hosts.path("d", "srv/writer").write_text(WRITER)
+    writer = subprocess.Popen(hosts.ssh("d", "python3 /srv/writer"), stdout=subprocess.PIPE, text=True)
+    atexit.register(writer.kill)
+    wrong_changes(site)
+    grow(site)
+    interrupted_upgrade(site)
+    lose_the_first_host(site, device)
+    before = site.invocations()
+    site.deploy("reboot", "c", "--yes")
+    check(len(before - site.invocations()) == 2, "the daemons of one host have started again")
+    check("busy" in site.deploy("stop", "--yes", code=1), "a mount in use prevents a stop")
+    hosts.path("d", "srv/end").touch()
+    count = writer.communicate(timeout=60)[0].strip()
+    check(writer.returncode == 0, "the writer saw no error")
+
+    site.deploy("stop", "--yes")
+    site.deploy("apply", "--yes")
+    hosts.run("d", f"seq {count} | cmp - /mnt/my-files/log && diff -r /usr/include/linux/netfilter /mnt/my-files/netfilter")
+    check(list(hosts.path("c", "var/lib/cairn-mds-backup").glob("*.dump")), "the role backup has copied a dump")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,1 @@
+"""Sets up and changes a cluster over ssh; see README.md."""

@@ -1,0 +1,146 @@
+"""Runs on a host, as root: reads one call a line, as JSON, and answers it.
+
+host.py sends this source over ssh, so it imports only Python's own modules. It makes no decisions.
+"""
+import base64
+import contextlib
+import fcntl
+import glob
+import grp
+import json
+import os
+import shutil
+import socket
+import stat
+import subprocess
+import sys
+from collections.abc import Callable
+from typing import Any
+
+CALLS: dict[str, Callable[..., Any]] = {}
+
+
+def call(function: Callable[..., Any]) -> Callable[..., Any]:
+    CALLS[function.__name__] = function
+    return function
+
+
+@call
+def run(words: list[str], given: str = "") -> tuple[int, str, str]:
+    done = subprocess.run(words, input=given, capture_output=True, encoding="utf-8", errors="replace", check=False)
+    return done.returncode, done.stdout, done.stderr
+
+
+@call
+def lock() -> bool:
+    """Holds the lock until the agent ends."""
+    try:
+        fcntl.flock(os.open("/run/cairn-deploy.lock", os.O_CREAT | os.O_RDWR, 0o600), fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except BlockingIOError:
+        return False
+    return True
+
+
+@call
+def read(patterns: list[str]) -> dict[str, str]:
+    files = {}
+    for path in (path for pattern in patterns for path in glob.glob(pattern) if os.path.isfile(path)):
+        with open(path, encoding="utf-8-sig", errors="replace") as file:
+            files[path] = file.read()
+    return files
+
+
+@call
+def write(path: str, encoded: str, mode: int, group: str) -> None:
+    """Replaces the file atomically and durably."""
+    directory, draft = os.path.dirname(path), path + ".cairn-deploy"
+    os.makedirs(directory, exist_ok=True)
+    remove(draft)
+    with open(os.open(draft, os.O_CREAT | os.O_EXCL | os.O_WRONLY, 0o600), "wb") as file:
+        file.write(base64.b64decode(encoded))
+        file.flush()
+        os.fchown(file.fileno(), 0, grp.getgrnam(group).gr_gid)
+        os.fchmod(file.fileno(), mode)
+        os.fsync(file.fileno())
+    os.rename(draft, path)
+    parent = os.open(directory, os.O_RDONLY)
+    os.fsync(parent)
+    os.close(parent)
+
+
+@call
+def remove(path: str) -> None:
+    with contextlib.suppress(FileNotFoundError):
+        os.unlink(path)
+
+
+@call
+def entries(directory: str) -> list[str] | None:
+    """None if the directory does not exist."""
+    try:
+        return [name for name in os.listdir(directory) if name != "lost+found"]
+    except FileNotFoundError:
+        return None
+
+
+@call
+def real_path(path: str) -> str:
+    return os.path.realpath(path)
+
+
+@call
+def device_use(path: str) -> str:
+    """Why the device is not free; empty if it is."""
+    try:
+        if not stat.S_ISBLK(os.stat(path).st_mode):
+            return "it is not a block device"
+        os.close(os.open(path, os.O_RDWR | os.O_EXCL))
+    except OSError as error:
+        return str(error.strerror)
+    code, found, complaint = run(["wipefs", "--no-act", "--noheadings", "--output", "TYPE", path])
+    return str(complaint.strip() if code else found and "it holds " + ", ".join(sorted(set(found.split()))))
+
+
+@call
+def addresses(name: str) -> list[str]:
+    try:
+        return [str(found[4][0]) for found in socket.getaddrinfo(name, None)]
+    except (OSError, UnicodeError):
+        return []
+
+
+@call
+def outdated_units() -> list[str]:
+    """The units with a process whose program was replaced after its start."""
+    units = set()
+    for process in glob.glob("/proc/[0-9]*"):
+        with contextlib.suppress(OSError):  # it has ended, or is a thread of the kernel
+            if os.readlink(process + "/exe").endswith(" (deleted)"):
+                with open(process + "/cgroup", encoding="utf-8", errors="replace") as file:
+                    units |= {os.path.basename(line.strip()) for line in file}
+    return sorted(units)
+
+
+@call
+def system() -> dict[str, Any]:
+    return {"hostname": socket.gethostname(),
+            "suitable": os.path.isdir("/run/systemd/system") and shutil.which("apt-get") is not None}
+
+
+def serve() -> None:
+    os.environ.update(PATH="/usr/sbin:/usr/bin:/sbin:/bin", LC_ALL="C.UTF-8", DEBIAN_FRONTEND="noninteractive",
+                      NEEDRESTART_SUSPEND="1")  # needrestart(1) would restart the daemons of all hosts at once
+    os.umask(0o022)
+    os.chdir("/")
+    print("\ncairn-deploy ready", flush=True)
+    for line in sys.stdin:
+        name, arguments = json.loads(line)
+        try:
+            answer = {"value": CALLS[name](*arguments)}
+        except (OSError, KeyError) as error:
+            answer = {"error": str(error)}
+        print(json.dumps(answer), flush=True)
+
+
+if __name__ == "__main__":
+    serve()

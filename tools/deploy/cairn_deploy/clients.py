@@ -1,0 +1,101 @@
+"""The units that use the cluster: mounts, and the daemons of all roles but mds."""
+from collections.abc import Iterator
+from functools import partial
+
+from .cluster import Cluster
+from .host import KEY, UNITS, Host
+from .packages import ROLE_PACKAGES, Packages
+from .service import Service, is_managed, metrics_at, settings_file
+from .steps import Failure, Step
+
+DAEMONS = {"backup": "cairn-mds-backup.service", "tierd": "cairn-tierd.service", "gateway": "cairn-gateway.service",
+           "web": "cairn-web.service"}
+# The roles that have a section of settings.
+METRICS_PORTS = {"tierd": 7721, "gateway": 7711}
+CLIENT_CONF = "/etc/cairn/client.conf"
+MOUNT_UNIT = """\
+[Unit]
+Description=Cairn filesystem
+
+[Mount]
+What={servers}
+Where={directory}
+Type=cairn
+Options={options}
+
+[Install]
+WantedBy=remote-fs.target
+"""
+
+
+def file_of(role: str) -> str:
+    return f"/etc/cairn/{role}.conf" if role in METRICS_PORTS else f"{UNITS}/{DAEMONS[role]}.d/deploy.conf"
+
+
+class Clients:
+    def __init__(self, cluster: Cluster) -> None:
+        self.cluster = cluster
+        self.mounts = [self.mount_on(host) for host in cluster.hosts if host.spec.mount]
+        self.daemons = [self.daemon_on(host, role) for role in DAEMONS for host in cluster.hosts if role in host.spec.roles]
+
+    def daemon_on(self, host: Host, role: str) -> Service:
+        spec = self.cluster.spec
+        if role in METRICS_PORTS:
+            settings = {"mds": spec.servers, "key": KEY} | metrics_at(spec, host, METRICS_PORTS[role])
+            files = settings_file(host, file_of(role), role, settings | host.spec.settings[role])
+        else:
+            files = {file_of(role): f"[Service]\nEnvironment=CAIRN_CLUSTER={spec.servers}\n"}
+        return Service(host, DAEMONS[role], ROLE_PACKAGES[role], files)
+
+    def mount_on(self, host: Host) -> Service:
+        directory = host.spec.mount
+        unit = host.run("systemd-escape", "--path", "--suffix=mount", directory).strip()
+        path = f"{UNITS}/{unit}"
+        options = f"_netdev,bg,{host.spec.mount_options}".rstrip(",")
+        files = {path: MOUNT_UNIT.format(servers=self.cluster.spec.servers, directory=directory, options=options)}
+        files |= settings_file(host, CLIENT_CONF, "client", {"key": KEY} | host.spec.settings["client"])
+        service = Service(host, unit, "cairn-tools", files)
+        if not is_managed(host, path):
+            if path in host.files or service.state()["SourcePath"] or service.runs():
+                raise Failure(f"{host.name}: a mount on {directory} was set up by hand; leave mount out of the file, "
+                              "or unmount it and remove its unit or its line in /etc/fstab")
+            if host.call("entries", directory):
+                raise Failure(f"{host.name}: a mount would hide the files in {directory}; choose an empty directory")
+        return service
+
+    def start(self, service: Service) -> None:
+        self.cluster.ask("status")
+        # With the option bg, a mount succeeds even if this host has a wrong key, or cannot reach the servers.
+        service.host.run(*self.cluster.command("df"))
+        service.start()
+
+    @staticmethod
+    def reload(service: Service) -> None:
+        service.configure()
+        if complaint := service.host.attempt("cairn", "reload", service.host.spec.mount).complaint:
+            service.restore_files()
+            raise Failure(f"{service.host.name}: {complaint}")
+        service.configured()
+
+    def steps(self, packages: Packages) -> Iterator[Step]:
+        for service in self.mounts:
+            directory = service.host.spec.mount
+            if not service.runs():
+                yield service.step(f"mount {directory}", partial(self.start, service))
+            elif reason := service.restart_reason(packages.names(service.host)):
+                later = "; servers and options change at the next mount" if set(service.changed_files()) - {CLIENT_CONF} else ""
+                yield service.step(f"reload {directory} ({reason}){later}", partial(self.reload, service))
+        for service in self.daemons:
+            if not service.runs():
+                yield service.step(f"start {service.unit}", partial(self.start, service))
+            elif reason := service.restart_reason(packages.names(service.host)):
+                yield service.step(f"restart {service.unit} ({reason})", partial(self.start, service))
+
+    def removals(self) -> Iterator[Step]:
+        for host in self.cluster.hosts:
+            kept = [path for service in self.mounts + self.daemons if service.host is host for path in service.files]
+            units = {file_of(role): unit for role, unit in DAEMONS.items()}
+            units |= {path: path.rpartition("/")[2] for path in host.files if path.endswith(".mount")}
+            for path, unit in units.items():
+                if is_managed(host, path) and path not in kept:
+                    yield Step(host.name, f"stop and remove {unit}", partial(Service(host, unit).remove, path))

@@ -1,0 +1,157 @@
+"""The etcd that holds the record of a group of metadata servers: one member beside each server.
+
+It starts with one member and grows by one at a time. So a first setup, an added host and a replaced host take one path.
+"""
+import ipaddress
+import json
+from collections.abc import Iterator
+from functools import partial
+from typing import Any
+
+from .cluster import Cluster
+from .host import Done, Host
+from .service import Service
+from .steps import Failure, Step, wait_while
+
+UNIT = "cairn-etcd.service"
+# These paths and the client port are also in the unit file.
+SETTINGS = "/etc/cairn/etcd/settings"
+CA, CA_KEY = "/etc/cairn/etcd/ca.pem", "/etc/cairn/etcd/ca.key"
+CERTIFICATE, PRIVATE_KEY = "/etc/cairn/etcd/member.pem", "/etc/cairn/etcd/member.key"
+JOIN = "/run/cairn-etcd.join"
+DATA = "/var/lib/cairn/etcd/member"
+URL = "https://127.0.0.1:7702"
+PEER_PORT = 7703
+
+MDS_SETTINGS = {"etcd": URL, "etcd_ca": CA, "etcd_cert": CERTIFICATE, "etcd_key": PRIVATE_KEY}
+NEW_KEY = ("openssl", "genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256")
+NEW_CERTIFICATE = ("openssl", "req", "-x509", "-days", "36500")
+
+
+def peer_url(host: Host) -> str:
+    return "https://" + host.spec.endpoint(PEER_PORT)
+
+
+def control(host: Host, *words: str) -> Done:
+    done = host.attempt("etcdctl", "--endpoints", URL, "--cacert", CA, "--cert", CERTIFICATE, "--key", PRIVATE_KEY,
+                        "--dial-timeout=1s", "--command-timeout=2s", *words)
+    # Its other lines are a log in JSON.
+    return done._replace(errors=f"etcd on {host.name}: " + done.errors.strip().rpartition("\n")[2])
+
+
+def unhealthy(host: Host) -> str:
+    complaint = control(host, "endpoint", "health").complaint
+    return complaint and f"{complaint}; is port {PEER_PORT} open between the hosts, and do their clocks agree?"
+
+
+class Etcd:
+    def __init__(self, cluster: Cluster) -> None:
+        self.hosts = cluster.hosts
+        self.services = [self.service_on(host) for host in cluster.mds_hosts] if cluster.spec.runs_etcd else []
+        wanted = [service.host for service in self.services]
+        self.present = [host for host in cluster.hosts if SETTINGS in host.files and host.call("entries", DATA + "/wal")]
+        self.retired = [host for host in cluster.hosts if SETTINGS in host.files and host not in wanted]
+        # Changes of the membership go through this host.
+        self.anchor = max(wanted, key=lambda host: host in self.present, default=cluster.admin)
+        if self.present and (self.anchor not in self.present or not wanted):
+            raise Failure("no member of the group's etcd would stay; keep the role mds on one of these hosts: "
+                          + ", ".join(host.name for host in self.present))
+
+    @staticmethod
+    def service_on(host: Host) -> Service:
+        advertised = f"ETCD_INITIAL_ADVERTISE_PEER_URLS={peer_url(host)}\n"
+        return Service(host, UNIT, files={SETTINGS: f"ETCD_NAME={host.name}\n{advertised}"
+                                                    f"ETCD_LISTEN_PEER_URLS=https://{host.spec.listen(PEER_PORT)}\n"})
+
+    def members(self) -> dict[str, Any]:
+        """By peer URL. A member that has never started has no name. Needs no majority while the anchor runs."""
+        done = control(self.anchor, "member", "list", "-wjson")
+        if done.code:
+            raise Failure(f"{done.complaint}; if most of its members are lost, see cairn-deploy(8)")
+        return {member["peerURLs"][0]: member for member in json.loads(done.output)["members"]}
+
+    # etcd refuses a change of its membership until its members have been connected for five seconds.
+    def add_member(self, host: Host) -> None:
+        wait_while(lambda: "" if peer_url(host) in self.members() else
+                   control(self.anchor, "member", "add", host.name, "--peer-urls", peer_url(host)).complaint)
+
+    def remove_member(self, url: str) -> None:
+        def refusal() -> str:
+            member = self.members().get(url)
+            return control(self.anchor, "member", "remove", f"{member['ID']:x}").complaint if member else ""
+        wait_while(refusal)
+
+    def certify(self, host: Host) -> None:
+        """Each member has the authority's key, so any of them can be lost."""
+        if host is not self.anchor:
+            host.write(CA_KEY, self.anchor.read(CA_KEY), 0o600)
+            host.write(CA, self.anchor.read(CA))
+        elif CA not in host.files:
+            host.write(CA_KEY, host.run(*NEW_KEY), 0o600)
+            host.write(CA, host.run(*NEW_CERTIFICATE, "-key", CA_KEY, "-subj", "/O=cairn/CN=etcd authority"))
+        try:
+            name = f"IP:{ipaddress.ip_address(host.spec.address)}"
+        except ValueError:
+            name = f"DNS:{host.spec.address}"
+        host.write(PRIVATE_KEY, host.run(*NEW_KEY), 0o640, "cairn")
+        host.write(CERTIFICATE, host.run(*NEW_CERTIFICATE, "-key", PRIVATE_KEY, "-CA", CA, "-CAkey", CA_KEY,
+                                         "-subj", "/O=cairn", "-addext", "basicConstraints=CA:FALSE",
+                                         "-addext", f"subjectAltName=IP:127.0.0.1,{name}"))
+
+    def join(self, service: Service) -> None:
+        host = service.host
+        service.stop()
+        self.certify(host)
+        names = {peer_url(host): host.name}
+        if host is not self.anchor:
+            if "name" in self.members().get(peer_url(host), {}):  # it has lost its data, and so its votes
+                self.remove_member(peer_url(host))
+            host.run("rm", "-rf", DATA)
+            self.add_member(host)
+            names = {url: f"{member['ID']:x}" for url, member in self.members().items()} | names
+        host.write(JOIN, f"ETCD_INITIAL_CLUSTER={','.join(f'{name}={url}' for url, name in names.items())}\n"
+                         f"ETCD_INITIAL_CLUSTER_STATE={'new' if host is self.anchor else 'existing'}\n")
+        service.start()
+        service.wait_while(partial(unhealthy, host))
+        host.call("remove", JOIN)
+
+    def wait_healthy(self) -> None:
+        for service in self.services:
+            wait_while(partial(unhealthy, service.host))
+
+    def restart(self, service: Service) -> None:
+        self.wait_healthy()
+        service.start()
+        self.wait_healthy()
+
+    def steps(self) -> Iterator[Step]:
+        if not self.services:
+            return
+        running = [s.host for s in self.services if s.host in self.present and s.runs()]
+        answering = [host for host in running if control(host, "member", "list").code == 0]
+        self.anchor = answering[0] if answering else self.anchor
+        listed = self.members() if answering else {}
+        # A host that returns after its removal has data, but is no member.
+        members = [s for s in self.services if s.host in self.present and (not listed or peer_url(s.host) in listed)]
+        for service in members:
+            if service.host not in running:
+                yield service.step("start etcd", service.start)
+        for url in sorted(listed.keys() - {peer_url(host) for host in self.hosts}):
+            yield Step("cluster", f"remove the lost member {url} from etcd", partial(self.remove_member, url))
+        for service in sorted(self.services, key=lambda s: peer_url(s.host) not in listed):
+            if service not in members:
+                yield service.step("set up etcd", partial(self.join, service))
+        for service in members:
+            if service.host in running and (reason := service.restart_reason([])):
+                yield service.step(f"restart etcd ({reason})", partial(self.restart, service))
+
+    def retire(self, host: Host) -> None:
+        if self.services:
+            self.remove_member(peer_url(host))
+        Service(host, UNIT).stop()
+        host.run("rm", "-rf", DATA)
+        Service(host, UNIT).remove(JOIN, CA, CA_KEY, CERTIFICATE, PRIVATE_KEY, SETTINGS)
+
+    def removals(self) -> Iterator[Step]:
+        for host in self.retired:
+            yield Step(host.name, "remove etcd", partial(self.retire, host))

@@ -1,0 +1,64 @@
+"""Gives servers the cluster's key, and each other host a client key of its own (cairn-keys(7))."""
+from collections.abc import Iterator
+from functools import partial
+
+from .cluster import Cluster
+from .host import KEY, Host
+from .steps import Failure, Step
+
+DRAFT = "/run/cairn-deploy.key"
+
+
+def cluster_keys(host: Host) -> set[str]:
+    return {line.strip() for line in host.files.get(KEY, "").splitlines() if line.startswith("cairn1:")}
+
+
+def store(host: Host, key: str) -> None:
+    # The packages of the daemons create the group.
+    host.write(KEY, key, *((0o640, "cairn") if host.spec.roles or host.spec.disks else (0o600, "root")))
+
+
+def take_draft(host: Host, *command: str) -> str:
+    host.call("remove", DRAFT)
+    host.run(*command)
+    key = host.read(DRAFT)
+    host.call("remove", DRAFT)
+    return key
+
+
+def server_steps(cluster: Cluster, is_new: bool) -> Iterator[Step]:
+    holders = [host for host in cluster.hosts if cluster_keys(host)]
+    source = cluster.admin if cluster.admin in holders or not holders else holders[0]
+    for host in holders:
+        if not cluster_keys(host) & cluster_keys(source):
+            raise Failure(f"{source.name} and {host.name} have different keys in {KEY}, so they belong to different "
+                          "clusters; remove one of the hosts from the file")
+    if not holders and not is_new:
+        raise Failure(f"the cluster has data, but no host has its key; put the key into {KEY} on {source.name}")
+
+    def create() -> None:
+        store(source, take_draft(source, "cairn", "key", "new", DRAFT))
+
+    def copy(origin: Host, host: Host) -> None:
+        store(host, origin.read(KEY))
+
+    for host in sorted(cluster.hosts, key=lambda host: host is not source):
+        if host.spec.is_server and host not in holders:
+            if KEY in host.files:
+                raise Failure(f"{host.name} has a client key, but needs the cluster's; "
+                              f"unmount Cairn there, stop its gateway, and remove {KEY}")
+            yield (Step(host.name, "create the key of a new cluster", create) if host is source else
+                   Step(host.name, "copy the cluster's key", partial(copy, source, host)))
+        elif KEY in host.files and (host.spec.roles or host.spec.disks):
+            if host.attempt("setpriv", "--reuid=cairn", "--regid=cairn", "--clear-groups", "test", "-r", KEY).code:
+                yield Step(host.name, "let the daemons read the key", partial(copy, host, host))
+
+
+def client_steps(cluster: Cluster) -> Iterator[Step]:
+    def create(host: Host) -> None:
+        exists = any(key["name"] == host.name and not key["revoked"] for key in cluster.ask("key", "ls"))
+        store(host, take_draft(cluster.admin, *cluster.command("key", "export" if exists else "create", host.name, DRAFT)))
+
+    for host in cluster.hosts:
+        if (host.spec.mount or host.spec.roles) and not host.spec.is_server and KEY not in host.files:
+            yield Step(host.name, f"install the client key '{host.name}'", partial(create, host))

@@ -1,0 +1,106 @@
+"""The command line."""
+import argparse
+import os
+import sys
+
+from . import power, spec
+from .cluster import Cluster
+from .draft import draft
+from .plan import Plan
+from .steps import Failure, Step, say
+
+DIFFERS = 3
+
+
+def parse_arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="cairn-deploy", description="Sets up and changes a Cairn cluster over ssh.",
+                                     epilog="cairn-deploy(8) describes the cluster file.")
+    commands = parser.add_subparsers(dest="command", required=True, metavar="COMMAND")
+    for name, text in {"init": "print a cluster file for these hosts",
+                       "plan": "show the steps that apply would take",
+                       "apply": "create, change, upgrade or start the cluster, so that it matches the file",
+                       "reboot": "reboot the servers one at a time, while the cluster stays in use",
+                       "stop": "unmount and stop the whole cluster; the data stays"}.items():
+        command = commands.add_parser(name, help=text, description=text[0].upper() + text[1:] + ".")
+        command.add_argument("--ssh-config", metavar="FILE", help="use this file instead of ~/.ssh/config")
+        if name == "init":
+            command.add_argument("hosts", metavar="[USER@]HOST", nargs="+")
+            command.add_argument("--packages", metavar="DIR", help="the directory with the .deb files")
+            continue
+        command.add_argument("file", metavar="FILE", help="the cluster file")
+        if name == "reboot":
+            command.add_argument("hosts", metavar="HOST", nargs="*", help="only these hosts")
+        if name != "plan":
+            command.add_argument("-y", "--yes", action="store_true", help="do not ask before the first step")
+    return parser.parse_args()
+
+
+def show(steps: list[Step]) -> None:
+    width = max(len(step.where) for step in steps)
+    for step in steps:
+        say(f"{step.where:{width}}  {step.text}")
+        for line in step.details:
+            say(f"{'':{width}}    {line}")
+
+
+def confirm() -> None:
+    if not sys.stdin.isatty():
+        raise Failure("nothing was changed; to take these steps without a terminal, add --yes")
+    print("\nTake these steps? [y/N] ", end="", flush=True)
+    if sys.stdin.readline().strip().lower() not in ("y", "yes"):
+        raise Failure("nothing was changed")
+
+
+def take(steps: list[Step]) -> None:
+    say("")
+    for number, step in enumerate(steps, 1):
+        say(f"[{number}/{len(steps)}] {step.where}: {step.text}")
+        try:
+            step.run()
+        except Failure as failure:
+            raise Failure(f"{failure}\nThe remaining steps were not taken. Remove the cause, and repeat the command.") from None
+
+
+def report(plan: Plan) -> None:
+    status = plan.cluster.ask("status")
+    say(f"The cluster at {plan.cluster.spec.servers} matches the file. Health: {status['health']}.")
+    for line in [*status["problems"], *status["notices"], *plan.storage.notices(status)]:
+        say(f"  {line}")
+
+
+def run(arguments: argparse.Namespace) -> int:
+    ssh = ["ssh", "-F", arguments.ssh_config] if arguments.ssh_config else ["ssh"]
+    command = arguments.command
+    if command == "init":
+        say(draft(list(dict.fromkeys(arguments.hosts)), arguments.packages, ssh))
+        return 0
+    wanted = spec.load(arguments.file)
+    if command == "reboot":
+        spec.check_known(f"the hosts of {arguments.file}", arguments.hosts, [host.name for host in wanted.hosts])
+    plan = Plan(Cluster(wanted, ssh, locked=command != "plan"))
+    if command == "reboot":
+        steps = power.reboot_steps(plan, arguments.hosts)
+    else:
+        steps = power.stop_steps(plan) if command == "stop" else plan.steps()
+    if steps:
+        show(steps)
+        if command == "plan":
+            return DIFFERS
+        if not arguments.yes:
+            confirm()
+        take(steps)
+    if command == "stop":
+        say("The cluster is stopped. `cairn-deploy apply` starts it, and so does a boot of its hosts.")
+    else:
+        report(plan)
+    return 0
+
+
+def main() -> None:
+    try:
+        sys.exit(run(parse_arguments()))
+    except (Failure, OSError) as failure:
+        sys.exit(f"cairn-deploy: {failure}")
+    except KeyboardInterrupt:
+        print("\ncairn-deploy: interrupted; repeat the command to continue", file=sys.stderr, flush=True)
+        os._exit(130)  # does not wait for the threads that call hosts

@@ -1,0 +1,168 @@
+"""The metadata servers: a single one, or a group (cairn-mds-group(7))."""
+import json
+from collections.abc import Iterator
+from functools import partial
+from typing import Any
+
+from . import etcd
+from .cluster import Cluster
+from .host import KEY, Host
+from .packages import Packages
+from .service import Service, check_directory, is_managed, metrics_at, settings_file
+from .spec import Settings, port_of
+from .steps import Failure, Step, wait_while
+
+UNIT = "cairn-mds.service"
+CONF = "/etc/cairn/mds.conf"
+# The words of mds/group/follower.cc.
+OTHER_RELEASE = "its release applies commands differently"
+
+
+def old_endpoint(host: Host) -> str:
+    old = host.settings(CONF, "mds")
+    listen = old.get("listen", "0.0.0.0:")
+    wildcard = listen.startswith(("0.0.0.0:", "[::]:"))
+    return str(old.get("advertise") or (f"{host.hostname}:{port_of(old, 7700)}" if wildcard else listen))
+
+
+def lagging(members: list[Any], ignored: str = "") -> str:
+    """Why the group cannot do without the member at `ignored`; empty if it can."""
+    problems = [problem for member in members for problem in member["problems"]]
+    for member in members:
+        # A restarted member may refuse the old leader. Only restarting the other members ends that.
+        excused = any(OTHER_RELEASE in problem and member["addr"] in problem for problem in problems)
+        if member["addr"] != ignored and not excused and (member["role"] == "down" or not member["in_sync"]):
+            return "; ".join(problems) or f"the metadata server {member['addr']} is not in sync"
+    if not any(member["role"] == "leader" for member in members):
+        return "; ".join(["no metadata server leads", *problems])
+    return ""
+
+
+class Metadata:
+    def __init__(self, cluster: Cluster) -> None:
+        self.cluster = cluster
+        self.is_group = len(cluster.mds_hosts) > 1
+        self.services = [self.service_on(host) for host in cluster.mds_hosts]
+        self.retired = [host for host in cluster.hosts if CONF in host.files and host not in cluster.mds_hosts]
+        filled = [host for host in cluster.mds_hosts + self.retired if self.has_data(host)]
+        # Data without settings is that of a former member, unless it is the only data: then it was restored.
+        self.holders = [host for host in filled if CONF in host.files] or filled
+        self.check_holders()
+
+    def settings_on(self, host: Host) -> Settings:
+        spec = self.cluster.spec
+        settings = {"data": "/var/lib/cairn/mds", "listen": host.spec.listen(7700), "advertise": host.spec.mds_endpoint,
+                    "key": KEY, "replicas": 3} | metrics_at(spec, host, 7701)
+        if self.is_group:
+            settings |= {"group": "main"} | (etcd.MDS_SETTINGS if spec.runs_etcd else {})
+        return settings | host.spec.settings["mds"]
+
+    def has_data(self, host: Host) -> bool:
+        directory = (self.settings_on(host) | host.settings(CONF, "mds"))["data"]
+        return bool(set(host.call("entries", directory) or []) - {"backup", "lock"})
+
+    def service_on(self, host: Host) -> Service:
+        old, new = host.settings(CONF, "mds"), self.settings_on(host)
+        files = settings_file(host, CONF, "mds", new)
+        if old and self.has_data(host):
+            if "group" in old and "group" not in new:
+                raise Failure("a group of metadata servers cannot shrink to one; give the role mds to three hosts")
+            fixed = {"data": old.get("data"), "advertise": old_endpoint(host)}
+            if "group" in old:
+                fixed |= {"group": old["group"], "etcd": old.get("etcd", "http://127.0.0.1:2379")}
+            for key, value in fixed.items():
+                if new.get(key) != value:
+                    raise Failure(f"{host.name}: mds.{key} cannot change from {value} to {new.get(key)}; "
+                                  f"set {'address' if key == 'advertise' else key} in the file to match the old value")
+        if old.get("data") == new["data"]:
+            return Service(host, UNIT, "cairn-mds", files)
+        check_directory(host, new["data"])
+        return Service(host, UNIT, "cairn-mds", files, new["data"])
+
+    def check_holders(self) -> None:
+        names = ", ".join(host.name for host in self.holders)
+        for host in self.retired:
+            if not is_managed(host, CONF):
+                raise Failure(f"{host.name} has a metadata server that was set up by hand; give the host the role mds")
+        if self.holders and all(host in self.retired for host in self.holders):
+            raise Failure(f"the metadata is on {names}; keep the role mds there until other hosts have it too")
+        if len(self.holders) > 1 and any("group" not in host.settings(CONF, "mds") for host in self.holders):
+            raise Failure(f"{names} have metadata, but are not one group; move the outdated data directories away")
+
+    def members(self) -> list[Any]:
+        return list(self.cluster.ask("mds", "ls"))
+
+    def wait_in_sync(self, ignored: str = "") -> None:
+        wait_while(lambda: lagging(self.members(), ignored), None)
+
+    def wait_joined(self, service: Service) -> None:
+        def absence() -> str:
+            members, address = self.members(), service.host.spec.mds_endpoint
+            if not any(member["addr"] == address for member in members):
+                return f"{address} has not joined the group:\n{service.log()}"
+            return lagging([member for member in members if member["addr"] == address or member["role"] == "leader"])
+        service.wait_while(absence, None)
+
+    def add(self, service: Service, founds: bool) -> None:
+        if not founds:  # without a leader and its record, an empty server would create a second filesystem
+            wait_while(lambda: lagging([member for member in self.members() if member["role"] == "leader"]))
+        service.start()
+        self.wait_joined(service)
+
+    def restart(self, service: Service) -> None:
+        self.wait_in_sync(service.host.spec.mds_endpoint)
+        service.start()
+        self.wait_joined(service)
+
+    def forget(self, address: str) -> None:
+        def refusal() -> str:  # the leader must first notice that the member is down
+            ids = [member["id"] for member in self.members() if member["addr"] == address]
+            return self.cluster.attempt("mds", "rm", str(ids[0])).complaint if ids else ""
+        wait_while(refusal)
+
+    def listed(self) -> list[Any]:
+        """The members before the first step; empty if no server answers."""
+        if not self.is_group or not any(service.runs() for service in self.services):
+            return []
+        done = self.cluster.attempt("mds", "ls", "--json")
+        return list(json.loads(done.output)) if done.code == 0 else []
+
+    def steps(self, packages: Packages) -> Iterator[Step]:
+        listed = self.listed()
+        named = {host.spec.mds_endpoint for host in self.cluster.mds_hosts} | set(map(old_endpoint, self.retired))
+        leaders = [member["addr"] for member in listed if member["role"] == "leader"]
+        old = sorted((s for s in self.services if s.host in self.holders), key=lambda s: s.host.spec.mds_endpoint in leaders)
+        restarts = []
+        for service in old:
+            if not service.runs():
+                yield service.step("start the metadata server", service.start)
+            elif reason := service.restart_reason(packages.names(service.host)):
+                pause = "" if len(old) > 1 else "; clients pause meanwhile"
+                restarts.append(service.step(f"restart the metadata server ({reason}){pause}", partial(self.restart, service)))
+        for member in listed:
+            if member["addr"] not in named:
+                if member["role"] != "down":
+                    raise Failure(f"the metadata server {member['addr']} runs, but its host is not in the file; "
+                                  "to remove the server, list the host without the role")
+                yield Step("cluster", f"forget the lost metadata server {member['addr']}", partial(self.forget, member["addr"]))
+        additions = []
+        for service in self.services:
+            if service not in old:
+                founds = not old and service is self.services[0]
+                additions.append(service.step("create a new, empty filesystem" if founds else "add a metadata server",
+                                              partial(self.add, service, founds)))
+        # A single server must found the group first. In a group, a member that lost its data must return first.
+        in_group = any("group" in host.settings(CONF, "mds") for host in self.holders)
+        yield from additions + restarts if in_group else restarts + additions
+
+    def retire(self, host: Host) -> None:
+        service = Service(host, UNIT)
+        gone = set(map(old_endpoint, self.retired))
+        wait_while(lambda: lagging([m for m in self.members() if m["addr"] not in gone or m["role"] == "leader"]), None)
+        service.stop()
+        self.forget(old_endpoint(host))
+        service.remove(CONF)
+
+    def removals(self) -> Iterator[Step]:
+        for host in self.retired:
+            yield Step(host.name, "remove the metadata server; its directory stays", partial(self.retire, host))

@@ -1,0 +1,75 @@
+"""Stops a whole cluster, or reboots its hosts one at a time."""
+import contextlib
+from functools import partial
+
+from .host import Host
+from .plan import Plan
+from .service import Service
+from .steps import Failure, Step, wait_while
+
+BOOT_ID = "/proc/sys/kernel/random/boot_id"
+BOOT_SECONDS = 1800
+
+
+def unmount(service: Service) -> None:
+    service.host.run("cairn", "sync", service.host.spec.mount)
+    service.stop()
+
+
+def stop_steps(plan: Plan) -> list[Step]:
+    """Mounts come first: one that is in use then ends the run before any daemon has stopped.
+
+    The metadata servers stop before the OSDs, so that all OSDs remain in sync.
+    """
+    daemons = [*plan.clients.daemons, *plan.metadata.services,
+               *(disk.service for disk in plan.storage.disks + plan.storage.retired), *plan.etcd.services]
+    return ([Step(s.host.name, f"unmount {s.host.spec.mount}", partial(unmount, s)) for s in plan.clients.mounts if s.runs()]
+            + [Step(s.host.name, f"stop {s.unit}", s.stop) for s in daemons if s.state()["ActiveState"] not in ("inactive", "failed")])
+
+
+def wait_for_boot(host: Host, old_boot: str) -> None:
+    def absence() -> str:
+        try:
+            if host.process.poll() is not None:
+                host.connect()
+            return f"{host.name} is shutting down" if host.read(BOOT_ID) == old_boot else ""
+        except Failure:
+            return f"{host.name} does not answer"
+    wait_while(absence, BOOT_SECONDS)
+    host.lock()
+    host.attempt("systemctl", "is-system-running", "--wait")
+
+
+def reboot(plan: Plan, host: Host) -> None:
+    def inactive() -> str:
+        return "\n".join(f"{s.unit} does not run:\n{s.log()}" for s in plan.services if s.host is host and not s.runs())
+
+    def wait_for_metadata() -> None:
+        plan.etcd.wait_healthy()
+        plan.metadata.wait_in_sync()
+
+    with plan.storage.maintenance(host, plan.storage.on(host)):
+        wait_for_metadata()
+        boot = host.read(BOOT_ID)
+        complaint = ""
+        with contextlib.suppress(Failure):  # the connection can end before the answer
+            done = host.attempt("systemctl", "reboot")
+            complaint = done.complaint if done.code > 0 else ""
+        if complaint:
+            raise Failure(f"{host.name}: {complaint}")
+        wait_for_boot(host, boot)
+        wait_while(inactive)
+        wait_for_metadata()
+
+
+def reboot_steps(plan: Plan, names: list[str]) -> list[Step]:
+    hosts = [host for host in plan.cluster.hosts if (host.name in names if names else host.spec.is_server)]
+    if plan.steps():
+        raise Failure("the cluster differs from the file; run `cairn-deploy apply` first")
+    with contextlib.suppress(FileNotFoundError), open(BOOT_ID, encoding="ascii") as file:
+        own_boot = file.read()
+        for host in hosts:
+            if host.read(BOOT_ID) == own_boot:
+                raise Failure(f"{host.name} is this machine; name only the other hosts, or run the command elsewhere")
+    return [Step(host.name, "reboot" + ("; clients pause meanwhile" if plan.cluster.mds_hosts == [host] else ""),
+                 partial(reboot, plan, host)) for host in hosts]

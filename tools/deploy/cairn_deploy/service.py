@@ -1,0 +1,148 @@
+"""A systemd unit on a host, with the files that it should have."""
+import json
+import re
+from collections.abc import Callable
+from dataclasses import dataclass, field
+
+from .host import KEY, NOTES, Host
+from .spec import DERIVED, Settings, Spec
+from .steps import Failure, Step, wait_while
+
+HEADER = "# Written by cairn-deploy(8). Change the cluster file instead of this one.\n"
+
+
+def is_managed(host: Host, path: str) -> bool:
+    return host.files.get(path, "").startswith(HEADER)
+
+
+def literal(value: object) -> str:
+    return json.dumps(value, ensure_ascii=False)
+
+
+def settings_file(host: Host, path: str, section: str, settings: Settings) -> dict[str, str]:
+    """Returns {path: text}. Refuses to replace a handwritten file if one of its settings would change."""
+    if path in host.files and not is_managed(host, path):
+        old = host.settings(path, section)
+        lost = [f"{key} = {literal(value)}" for key, value in old.items()
+                if settings.get(key) != value and (key not in DERIVED or key == "rack")]
+        if old.get("key", KEY) != KEY or (section == "mds" and "key" not in old):
+            raise Failure(f"{host.name}: {path} does not name the key {KEY}; set that up first, see cairn-mds(8)")
+        if lost:
+            raise Failure(f"{host.name}: {path} was written by hand, and has settings that the cluster file lacks; "
+                          f"add them there: {', '.join(lost)}")
+    return {path: f"[{section}]\n" + "".join(f"{key} = {literal(value)}\n" for key, value in sorted(settings.items()))}
+
+
+def metrics_at(spec: Spec, host: Host, port: int) -> Settings:
+    return {"metrics_listen": host.spec.listen(port) if spec.metrics else f"127.0.0.1:{port}"}
+
+
+def check_directory(host: Host, directory: str) -> None:
+    """Refuses a new data directory that the daemon could not use, or that holds other files."""
+    parent = directory.rpartition("/")[0] or "/"
+    if re.match(r"/(home|root|tmp|var/tmp|usr|etc|boot|dev|run)(/|$)", host.call("real_path", directory)):
+        raise Failure(f"{host.name}: the daemons cannot keep data in {directory}; choose a directory below /srv")
+    if parent != "/var/lib/cairn" and host.call("entries", parent) is None:
+        raise Failure(f"{host.name}: {parent} does not exist; mount its disk, or create the directory")
+    if host.call("entries", directory) and host.run("stat", "-L", "-c%U", directory).strip() != "cairn":
+        raise Failure(f"{host.name}: {directory} is not empty; name a new directory below it. "
+                      f"If it is the data of this daemon, run: chown -R cairn: {directory}")
+
+
+@dataclass
+class Service:
+    host: Host
+    unit: str
+    package: str = ""
+    files: dict[str, str] = field(default_factory=dict)  # without the header
+    directory: str = ""  # to be created for the user cairn
+
+    def state(self) -> dict[str, str]:
+        names = "ActiveState,SubState,UnitFileState,InvocationID,SourcePath,Job"
+        return dict(line.split("=", 1) for line in self.host.run("systemctl", "show", "-p", names, self.unit).splitlines())
+
+    def runs(self) -> bool:
+        return self.state()["ActiveState"] == "active"
+
+    def changed_files(self) -> list[str]:
+        return [path for path, text in self.files.items() if self.host.files.get(path) != HEADER + text]
+
+    def differences(self) -> list[str]:
+        lines = []
+        for path in self.changed_files():
+            if path in self.host.files:
+                old, new = self.host.files[path].splitlines(), self.files[path].splitlines()
+                lines += [f"{path}: - {line}" for line in old if line and line[0] != "#" and line not in new]
+                lines += [f"{path}: + {line}" for line in new if line and line not in old]
+        return lines
+
+    def restart_reason(self, upgraded: list[str]) -> str:
+        """Why the running unit needs a restart; empty if it needs none. `upgraded`: packages to be installed."""
+        state = self.state()
+        if self.package in upgraded or self.unit in self.host.call("outdated_units"):
+            return "new release"
+        if self.changed_files() or self.host.files.get(f"{NOTES}/{self.unit}") == state["InvocationID"]:
+            return "new settings"
+        return "" if state["UnitFileState"] == "enabled" else "not enabled"
+
+    def step(self, text: str, run: Callable[[], object]) -> Step:
+        return Step(self.host.name, text, run, self.differences())
+
+    def configure(self) -> None:
+        """Writes the files, and enables the unit. Call configured() when the unit has read them."""
+        self.host.write(f"{NOTES}/{self.unit}", self.state()["InvocationID"])
+        if self.directory:
+            self.host.run("install", "-d", "-o", "cairn", "-g", "cairn", "-m", "700", self.directory)
+        for path in self.changed_files():
+            self.host.write(path, HEADER + self.files[path])
+        self.host.run("systemctl", "enable", self.unit)  # also reloads the unit files
+
+    def configured(self) -> None:
+        self.host.call("remove", f"{NOTES}/{self.unit}")
+
+    def restore_files(self) -> None:
+        for path in self.changed_files():
+            if path in self.host.files:
+                self.host.write(path, self.host.files[path])
+        self.host.run("systemctl", "daemon-reload")
+
+    def start(self) -> None:
+        """Starts or restarts the unit. If a unit that ran fails with its new files, it gets the old ones back."""
+        ran = self.runs()
+        self.configure()
+        self.host.attempt("systemctl", "reset-failed", self.unit)
+        if self.host.attempt("systemctl", "restart", self.unit).code == 0:
+            self.configured()
+            return
+        text = f"{self.host.name}: {self.unit} does not start:\n{self.log()}"
+        if ran and self.changed_files():
+            self.restore_files()
+            if self.host.attempt("systemctl", "restart", self.unit).code == 0:
+                text += "\nIt runs with its previous settings again."
+        raise Failure(text)
+
+    def log(self) -> str:
+        self.host.attempt("journalctl", "--sync")
+        return self.host.attempt("journalctl", "-q", "-ocat", "-n6", "-u", self.unit).output.rstrip()
+
+    def wait_while(self, obstacle: Callable[[], str], seconds: float | None = 120) -> None:
+        """Like steps.wait_while(), but fails as soon as the unit has ended."""
+        def watched() -> str:
+            reason = obstacle()
+            if reason and not self.runs():
+                raise Failure(f"{self.host.name}: {self.unit} has ended:\n{self.log()}")
+            return reason
+        wait_while(watched, seconds)
+
+    def stop(self) -> None:
+        if self.host.attempt("systemctl", "stop", self.unit).code and self.runs():
+            raise Failure(f"{self.host.name}: {self.unit} does not stop:\n{self.log()}")
+
+    def remove(self, *paths: str) -> None:
+        """Name the file by which a plan finds the unit last, so that an interrupted removal is repeated."""
+        self.stop()
+        self.host.attempt("systemctl", "disable", self.unit)
+        self.host.attempt("systemctl", "reset-failed", self.unit)
+        for path in (f"{NOTES}/{self.unit}", *paths):
+            self.host.call("remove", path)
+        self.host.run("systemctl", "daemon-reload")

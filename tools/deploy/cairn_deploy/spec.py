@@ -1,0 +1,202 @@
+"""Reads the cluster file, and checks all that can be checked without the hosts."""
+import codecs
+import difflib
+import ipaddress
+import os
+import re
+import tomllib
+from collections.abc import Collection
+from dataclasses import dataclass
+from typing import Any, TypeVar
+
+from .steps import Failure
+
+Settings = dict[str, Any]
+Value = TypeVar("Value")
+
+ROLES = ("mds", "backup", "tierd", "gateway", "web")
+SECTIONS = ("mds", "osd", "client", "tierd", "gateway")
+# These settings follow from the rest of the file.
+DERIVED = ("mds", "key", "advertise", "host", "rack")
+PER_DISK = ("device", "data", "bucket", "listen", "metrics_listen")
+NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]*")
+# Paths go into unit files, where blanks, quotes, backslashes and "%" have a meaning.
+PATH = re.compile(r"(/[\w.:+=@,-]+)+/?", re.ASCII)
+
+
+@dataclass
+class HostSpec:
+    name: str
+    address: str
+    ssh: str
+    rack: str
+    roles: list[str]
+    disks: list[Settings]
+    mount: str
+    mount_options: str
+    settings: dict[str, Settings]  # by section; includes the settings for all hosts
+
+    def endpoint(self, port: int) -> str:
+        return f"[{self.address}]:{port}" if ":" in self.address else f"{self.address}:{port}"
+
+    def listen(self, port: int) -> str:
+        return f"[::]:{port}" if ":" in self.address else f"0.0.0.0:{port}"
+
+    @property
+    def mds_endpoint(self) -> str:
+        return self.endpoint(port_of(self.settings["mds"], 7700))
+
+    @property
+    def is_server(self) -> bool:
+        """Whether the host needs the cluster's key."""
+        return bool(self.disks or set(self.roles) - {"gateway"})
+
+
+@dataclass
+class Spec:
+    packages: str  # a directory; empty if the hosts' repositories have the packages
+    metrics: bool
+    hosts: list[HostSpec]
+
+    @property
+    def mds_hosts(self) -> list[HostSpec]:
+        return [host for host in self.hosts if "mds" in host.roles]
+
+    @property
+    def servers(self) -> str:
+        return ",".join(sorted(host.mds_endpoint for host in self.mds_hosts))
+
+    @property
+    def runs_etcd(self) -> bool:
+        return len(self.mds_hosts) > 1 and "etcd" not in self.mds_hosts[0].settings["mds"]
+
+
+def port_of(settings: Settings, default: int) -> int:
+    return int(settings["listen"].rpartition(":")[2]) if "listen" in settings else default
+
+
+def check_known(where: str, words: Collection[str], known: Collection[str]) -> None:
+    for word in words:
+        if word not in known:
+            near = difflib.get_close_matches(str(word).lower(), known, 1)
+            remedy = f"did you mean '{near[0]}'?" if near else "use " + ", ".join(known)
+            raise Failure(f"{where}: {word!r} is unknown; {remedy}")
+
+
+def value_of(where: str, table: Settings, key: str, default: Value) -> Value:
+    value = table.get(key, default)
+    if not isinstance(value, type(default)):
+        kinds = {str: "text in quotes", list: "a list in brackets", dict: "a table", bool: "true or false"}
+        raise Failure(f"{where}: {key} must be {kinds[type(default)]}")
+    return value
+
+
+def path_of(where: str, path: object) -> str:
+    if not isinstance(path, str) or not PATH.fullmatch(path) or os.path.normpath(path) == "/":
+        raise Failure(f"{where}: {path!r} cannot be used; give an absolute path of letters, digits and ._-:+=@,")
+    return os.path.normpath(path)
+
+
+def settings_of(where: str, table: Settings) -> Settings:
+    for key, value in table.items():
+        if key in DERIVED:
+            raise Failure(f"{where}: {key} follows from the hosts' names, addresses, racks and roles; remove it")
+        if not re.fullmatch(r"\w+", key, re.ASCII) or not isinstance(value, str | int | float):
+            raise Failure(f"{where}: {key!r} is no setting with text, a number or a flag; see cairn.conf(5)")
+        if key == "listen" and not re.fullmatch(r".+:[1-9][0-9]*", str(value)):
+            raise Failure(f"{where}: listen must be HOST:PORT")
+    return {key: path_of(where, value) if key in ("data", "device") else value for key, value in table.items()}
+
+
+def sections_of(prefix: str, table: Settings) -> dict[str, Settings]:
+    sections = {name: settings_of(f"[{prefix}{name}]", value_of(prefix + name, table, name, {})) for name in SECTIONS}
+    for key in PER_DISK:
+        if key in sections["osd"]:
+            raise Failure(f"[{prefix}osd]: each disk needs its own {key}; move it to an entry of disks")
+    return sections
+
+
+def disk_of(where: str, entry: object, shared: Settings) -> Settings:
+    if isinstance(entry, str) and entry.startswith("/dev/"):
+        entry = {"device": entry}
+    if not isinstance(entry, dict) or not ("device" in entry or ("data" in entry and "size" in shared | entry)):
+        raise Failure(f'{where}: {entry!r} is no disk; write "/dev/disk/by-id/NAME" for a whole device, '
+                      'or { data = "/srv/cairn", size = "200GiB" } for a directory')
+    return shared | settings_of(where, entry)
+
+
+def is_address(text: str) -> bool:
+    try:
+        ipaddress.ip_address(text)
+    except ValueError:
+        return bool(NAME.fullmatch(text))
+    return "%" not in text
+
+
+def host_of(name: str, table: Settings, shared: dict[str, Settings]) -> HostSpec:
+    where = f"[hosts.{name}]"
+    if not NAME.fullmatch(name):
+        raise Failure(f"{where}: a host's name consists of letters, digits and ._-")
+    if any(isinstance(value, dict) and not difflib.get_close_matches(key, SECTIONS) for key, value in table.items()):
+        raise Failure(f'{where}: only {", ".join(SECTIONS)} are tables; put a name with dots in quotes: [hosts."a.b"]')
+    check_known(where, table, ("address", "ssh", "rack", "roles", "disks", "mount", "mount_options", *SECTIONS))
+    settings = {section: shared[section] | own for section, own in sections_of(f"hosts.{name}.", table).items()}
+    address = value_of(where, table, "address", name)
+    host = HostSpec(
+        name=name, address=address, ssh=value_of(where, table, "ssh", address),
+        rack=value_of(where, table, "rack", ""), roles=value_of(where, table, "roles", list[str]()),
+        disks=[disk_of(where, entry, settings["osd"]) for entry in value_of(where, table, "disks", list[object]())],
+        mount=path_of(where, table["mount"]) if "mount" in table else "",
+        mount_options=value_of(where, table, "mount_options", ""), settings=settings)
+    check_known(f"{where} roles", host.roles, ROLES)
+    if not is_address(address):
+        raise Failure(f"{where}: the address {address!r} must be a host name or an IP address, without a port")
+    if re.search(r"[\s%\\]", host.mount_options):
+        raise Failure(f"{where}: separate mount_options by commas, without blanks, '%' or backslashes")
+    if set(host.roles) == {"web"} and not host.disks:
+        raise Failure(f"{where}: the role web runs as the user of the daemons; move it to a host that has one")
+    return host
+
+
+def check_cluster(spec: Spec) -> None:
+    members = spec.mds_hosts
+    if not members:
+        raise Failure('no host keeps the metadata; add roles = ["mds"] to one host, or to three')
+    if len(members) > 9 or (len(members) == 2 and spec.runs_etcd):
+        raise Failure(f"{len(members)} hosts have the role mds; give it to one host, or to three to nine, "
+                      "because a takeover needs a majority")
+    if len({("etcd" in host.settings["mds"], host.settings["mds"].get("group")) for host in members}) > 1:
+        raise Failure("the metadata servers differ in group or etcd; set these in [mds], for all hosts")
+    names: dict[str, str] = {}
+    for host in spec.hosts:
+        if names.setdefault(host.address, host.name) != host.name:
+            raise Failure(f"{names[host.address]} and {host.name} have the address {host.address}; correct one")
+
+
+def parse(content: bytes, directory: str) -> Spec:
+    try:
+        wide = content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
+        table = tomllib.loads(re.sub(r"\r\n?", "\n", content.decode("utf-16" if wide else "utf-8-sig")))
+    except UnicodeDecodeError:
+        raise Failure("the encoding is unknown; save the file as UTF-8") from None
+    except tomllib.TOMLDecodeError as error:
+        raise Failure(f"this is not TOML in UTF-8: {error}; cairn-deploy(8) has an example") from None
+    where = "before the first table"
+    check_known("at the top level", table, ("packages", "metrics", "hosts", *SECTIONS))
+    shared = sections_of("", table)
+    hosts: Settings = value_of(where, table, "hosts", Settings())
+    packages = os.path.expanduser(value_of(where, table, "packages", ""))
+    spec = Spec(packages=packages and os.path.join(directory, packages), metrics=value_of(where, table, "metrics", False),
+                hosts=[host_of(name, value_of("[hosts]", hosts, name, Settings()), shared) for name in hosts])
+    check_cluster(spec)
+    return spec
+
+
+def load(path: str) -> Spec:
+    try:
+        with open(path, "rb") as file:
+            return parse(file.read(), os.path.dirname(os.path.abspath(path)))
+    except OSError as error:
+        raise Failure(f"{path}: {error.strerror}; `cairn-deploy init HOST...` prints a cluster file") from None
+    except Failure as failure:
+        raise Failure(f"{path}: {failure}") from None
