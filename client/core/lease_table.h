@@ -72,9 +72,9 @@ class LeaseTable {
     // Whether to keep the lease even if it is unused. True if the inode is open or has buffered
     // changes.
     std::function<bool(InodeId)> keep;
-    // Called when the MDS has not replied for half a lease period. Dropping many of the kernel's
-    // pages takes a long time. Return true if the drop must therefore start before the leases
-    // lapse. The table then calls the hook `lapsed` (below) right away. If the whole period passes
+    // Called when the MDS has not replied for half a lease period. The kernel's pages must be gone
+    // when the leases lapse. Return true if there are so many that dropping them must start now.
+    // The table then calls the hook `lapsed` (below) right away. If the whole period passes
     // without a reply, the table calls `lapsed` a second time.
     std::function<bool()> lapsesEarly;
     // Called when the leases lapse: the MDS has not replied for a whole lease period. Nothing

@@ -48,9 +48,9 @@ constexpr uint64_t kKeepLimit = UINT64_MAX;
 // An ioctl(2) on any file or directory: Filesystem::awaitDiskCache(). Errors: ENOTTY as above.
 constexpr unsigned kAwaitDiskCache = _IO(0xCA, 8);
 
-// An ioctl(2) on any file or directory: FuseEdge::reload(). The new program sends the answer,
-// unless that is a refusal. Errors: EPERM unless the caller is root or the user of the mount's
-// process; ENOTTY as above.
+// An ioctl(2) on any file or directory. It replaces the mount's running program; see
+// FuseEdge::reload(). On success, the new program sends the answer.
+// Errors: EPERM unless the caller is root or the user of the mount's process; ENOTTY as above.
 struct ReloadAnswer {
   uint32_t pausedMs = 0;
   char version[124] = {};   // of the new program

@@ -1,4 +1,4 @@
-// The stored expiry rules, and the time at which they make a name due (README.md).
+// Stores the expiry rules, and computes when a directory entry expires (README.md).
 #pragma once
 
 #include <algorithm>
@@ -34,7 +34,8 @@ struct ExpiryRule {
 
 // The terms on which the entries of one directory expire.
 struct ExpiryTerms {
-  // The nearest rule. Its `sinceNs` is raised to the latest mark on the path below it.
+  // The nearest rule. Directories between the rule's directory and the entries can have a mark (see
+  // mark()). If a mark is later than `rule.sinceNs`, it replaces that time.
   ExpiryRule rule;
   uint32_t depth = 0;  // of the entries; 1 in the rule's own directory
 
@@ -49,7 +50,7 @@ class ExpiryRules {
   explicit ExpiryRules(State& state) : state_(state) {}
 
   Result<std::optional<ExpiryRule>> own(InodeId dir);
-  // These two also count the rules that cannot be decoded.
+  // hasOwn() and directories() do not decode the rules, so they include damaged ones.
   Result<bool> hasOwn(InodeId dir);
   Result<std::vector<InodeId>> directories();
   // The rules of the directories whose inode numbers are above `after`, ascending.
@@ -68,7 +69,8 @@ class ExpiryRules {
   Result<WallNs> recordedUse(const Inode& file);
 
   void put(const ExpiryRule& rule);
-  // Records that the inode's age, and all ages below it, count from `timeNs` at the earliest.
+  // Stores a *mark*: the inode counts as used at `timeNs`. A directory's mark also covers those
+  // descendants whose rule is above that directory. `ignoreReads` ignores a file's own mark.
   void mark(InodeId ino, WallNs timeNs);
   // Deletes the inode's rule and its mark.
   Result<void> drop(const Inode& inode);
