@@ -102,6 +102,16 @@ Result<std::unique_ptr<Arbiter>> arbiterOf(Daemon& daemon) {
                           config.text("mds.etcd_cert"), config.text("mds.etcd_key")});
 }
 
+Result<void> mayCreateFilesystem(const Config& config) {
+  if (config.boolean("mds.create")) return {};
+  return fail(Errc::kInvalid,
+              config.text("mds.data") + ": holds no metadata, and mds.create is false; " +
+                  (config.text("mds.group").empty()
+                       ? "mount its disk, or restore a backup: see cairn-mds-backup(7)"
+                       : "the group has no record to join: check mds.group and mds.etcd, or see "
+                         "RECOVERY in cairn-mds-group(7)"));
+}
+
 // Call before anything is created.
 Result<void> checkCanListen(Daemon& daemon, const Endpoint& at) {
   auto probe = daemon.env().network.listen(at);
@@ -212,7 +222,8 @@ Task<Result<int>> runMember(Daemon& daemon) {
   CO_TRY(checkCanListen(daemon, options->mds.listen));
   CO_TRY(co_await rekeyDirectory(daemon.env(), *directory, backupDirectory(daemon.config())));
   const char* remedy = directory->isMember() ? kReplaceMember : kRestore;
-  auto enrolled = co_await enroll(daemon.env(), *options, **arbiter, *directory, daemon.stopping());
+  auto enrolled = co_await enroll(daemon.env(), *options, **arbiter, *directory,
+                                  mayCreateFilesystem(daemon.config()), daemon.stopping());
   if (!enrolled) {
     if (directory->fresh()) directory->discard();
     co_return fail(withRemedy(enrolled.error(), remedy));
@@ -236,6 +247,7 @@ Task<Result<int>> runSingle(Daemon& daemon) {
   if (directory->fresh()) {
     CO_TRY(checkNoDumps(daemon.env().kv.files(), options->server.backup.directory,
                         options->directory));
+    CO_TRY(mayCreateFilesystem(daemon.config()));
     CO_TRY(checkCanListen(daemon, options->listen));
     if (auto ok = directory->prepare(); !ok) {
       directory->discard();

@@ -97,6 +97,10 @@ constexpr Setting kMds[] = {
     pollSetting("mds.poll"),
     {"mds.log_level", "Lowest level of the messages that are logged.", Unit::kChoice, "info", 0, 0,
      kLogLevels},
+    {"mds.create",
+     "Whether a server that finds no metadata may create a new, empty filesystem. Set it to false "
+     "once the cluster exists. An empty server can still join a group.",
+     Unit::kBool, "true"},
     {"mds.replicas",
      "Number of copies of each chunk in the first pool, which is created with the cluster. "
      "Changing this setting later has no effect.",

@@ -106,7 +106,7 @@ Task<Result<std::string>> dumpWholeLog(Env& env, const MemberOptions& options, M
 }  // namespace
 
 Task<Result<void>> enroll(Env& env, const MemberOptions& options, Arbiter& arbiter,
-                          DataDirectory& directory, Event& stop) {
+                          DataDirectory& directory, Result<void> mayCreate, Event& stop) {
   if (directory.isMember()) {
     CO_TRY(checkMemberFiles(env, directory.path()));
     co_return Result<void>{};
@@ -128,6 +128,7 @@ Task<Result<void>> enroll(Env& env, const MemberOptions& options, Arbiter& arbit
   }
   if (fresh) {
     CO_TRY(checkNoDumps(env.kv.files(), options.mds.server.backup.directory, directory.path()));
+    CO_TRY(mayCreate);
     CO_TRY(directory.prepare());
   } else {
     CO_TRY(directory.completeFiles(env.diskKeys));

@@ -12,12 +12,12 @@ namespace cairn::mds {
 // Prepares `directory` for Member::start(). Durable when it completes.
 //   - The directory of a member is only checked.
 //   - With an empty directory, the server joins the group. If there is no record, the server founds
-//     a new cluster.
+//     a new cluster, or fails with the error in `mayCreate`.
 //   - With the directory of a single MDS, the server founds a group. There must be no record.
 // In the last two cases, the call waits for the arbiter. Errors: kCanceled if `stop` is set
 // meanwhile.
 Task<Result<void>> enroll(Env& env, const MemberOptions& options, Arbiter& arbiter,
-                          DataDirectory& directory, Event& stop);
+                          DataDirectory& directory, Result<void> mayCreate, Event& stop);
 
 // Reads the record from both the directory and the arbiter, and contacts each member that either
 // copy lists. Fails with kBusy if a member answers. `arbiter` may be null. Returns false if
