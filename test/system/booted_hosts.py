@@ -7,17 +7,19 @@ import atexit
 import hashlib
 import os
 import pathlib
+import re
 import shutil
 import signal
 import subprocess
 
-from harness import BUILD, eventually, need, sh, skip
-from namespaces import Machines
+from harness import BUILD, check, eventually, need, sh, skip
+from namespaces import Machines, libc
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
 PROGRAMS = {"cairn": "tools", "cairn-mds": "mds", "cairn-osd": "osd", "cairn-tierd": "tools/tierd"}
 # The overlay has the files of these packages.
 PRESENT = ("etcd-server", "etcd-client", "openssl")
+CLONE_NEWNS, MNT_DETACH = 0x20000, 2
 REBOOTED = 133  # the exit code of systemd-nspawn
 
 
@@ -65,6 +67,16 @@ def own_cgroups() -> list[str]:
     return [directory for directory in found if os.access(directory + "/cgroup.procs", os.W_OK)]
 
 
+def hide_other_mounts() -> None:
+    """A container copies the table of mounts, which would keep the filesystems of other tests from ending."""
+    check(libc.unshare(CLONE_NEWNS) == 0, "this process gets its own table of mounts")
+    sh(["mount", "--make-rprivate", "/"])
+    mounts = [line.split() for line in pathlib.Path("/proc/self/mounts").read_bytes().splitlines()]
+    for _, directory, kind, *_ in reversed(mounts):
+        if kind == b"fuse.cairn" or directory.startswith(os.fsencode(BUILD + "/")):
+            libc.umount2(re.sub(rb"\\(\d{3})", lambda code: bytes([int(code[1], 8)]), directory), MNT_DETACH)
+
+
 class BootedHosts:
     """Commands that reach the hosts run on the machine "admin", with `ssh_config`."""
 
@@ -73,6 +85,7 @@ class BootedHosts:
         self.machines = Machines(["admin", *hosts])
         if not own_cgroups():
             skip("containers need a writable /sys/fs/cgroup")
+        hide_other_mounts()
         self.root = pathlib.Path(BUILD, "system", name)
         self.names = hosts
         self.running: dict[str, subprocess.Popen[bytes]] = {}

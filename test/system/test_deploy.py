@@ -105,6 +105,11 @@ class Site:
         return {word for host in "abc" for word in self.hosts.run(host, command).split()}
 
 
+def attach(hosts: BootedHosts, device: str) -> None:
+    number = os.stat(device).st_rdev
+    hosts.run("a", f"mknod -m 660 {device} b {os.major(number)} {os.minor(number)} && chgrp disk {device}")
+
+
 def create(site: Site, device: str) -> None:
     check(f'# "{device}"' in site.deploy("init", "a", "root@b", "c"), "init offers the empty device")
     sh(["mkswap", device])
@@ -156,7 +161,9 @@ def lose_the_first_host(site: Site, device: str) -> None:
     site.hosts.install("a")
     site.hosts.boot("a")
     site.hosts.run("b", "until cairn osd rm 1; do sleep 0.5; done")  # refused until the OSD counts as down
-    site.change(f'"{device}"', '{ data = "/srv/a" }')
+    attach(site.hosts, device)
+    check("holds the store of an OSD" in site.deploy("plan", code=1), "the old store is not overwritten")
+    site.hosts.run("a", f"dd if=/dev/zero of={device} bs=1M count=1 conv=fsync")
     told = site.deploy("apply", "--yes")
     check("new, empty" not in told and [m["in_sync"] for m in site.ask("mds ls")] == [True] * 3, "the host joins again")
 
@@ -171,8 +178,7 @@ def main() -> None:
     device = made.stdout.strip()
     atexit.register(sh, ["losetup", "--detach", device])
     hosts = BootedHosts("deploy", list("abcd"))
-    number = os.stat(device).st_rdev
-    hosts.run("a", f"mknod -m 660 {device} b {os.major(number)} {os.minor(number)} && chgrp disk {device}")
+    attach(hosts, device)
     make_packages(hosts.root / "packages", "first")
     site = Site(hosts, FILE.replace("DEVICE", device))
     create(site, device)
@@ -194,7 +200,8 @@ def main() -> None:
     check(writer.returncode == 0, "the writer saw no error")
 
     site.deploy("stop", "--yes")
-    site.deploy("apply", "--yes")
+    hosts.run("a", f"rm {device}")
+    check("cairn-osd@0.service does not start" in site.deploy("apply", "--yes", code=1), "all but a failed disk starts")
     hosts.run("d", f"seq {count} | cmp - /mnt/my-files/log && diff -r /usr/include/linux/netfilter /mnt/my-files/netfilter")
     check(list(hosts.path("c", "var/lib/cairn-mds-backup").glob("*.dump")), "the role backup has copied a dump")
 

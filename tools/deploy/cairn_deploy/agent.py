@@ -9,6 +9,7 @@ import glob
 import grp
 import json
 import os
+import pwd
 import shutil
 import socket
 import stat
@@ -17,6 +18,7 @@ import sys
 from collections.abc import Callable
 from typing import Any
 
+HOLDS_STORE = "it holds the store of an OSD"
 CALLS: dict[str, Callable[..., Any]] = {}
 
 
@@ -32,13 +34,15 @@ def run(words: list[str], given: str = "") -> tuple[int, str, str]:
 
 
 @call
-def lock() -> bool:
-    """Holds the lock until the agent ends."""
+def lock() -> str:
+    """Takes the lock until the agent ends, or returns the process id of its holder."""
+    file = os.open("/run/cairn-deploy.lock", os.O_CREAT | os.O_RDWR, 0o600)
     try:
-        fcntl.flock(os.open("/run/cairn-deploy.lock", os.O_CREAT | os.O_RDWR, 0o600), fcntl.LOCK_EX | fcntl.LOCK_NB)
+        fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
-        return False
-    return True
+        return os.read(file, 10).decode().strip() or "unknown"
+    os.write(file, b"%-10d" % os.getpid())
+    return ""
 
 
 @call
@@ -69,6 +73,18 @@ def write(path: str, encoded: str, mode: int, group: str) -> None:
 
 
 @call
+def make_data_directory(path: str) -> None:
+    """Gives an empty directory to the user cairn. Follows no link in the last name, which that user may control."""
+    os.makedirs(path, exist_ok=True)
+    directory = os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)
+    if set(os.listdir(directory)) <= {"lost+found"}:
+        user = pwd.getpwnam("cairn")
+        os.fchown(directory, user.pw_uid, user.pw_gid)
+        os.fchmod(directory, 0o700)
+    os.close(directory)
+
+
+@call
 def remove(path: str) -> None:
     with contextlib.suppress(FileNotFoundError):
         os.unlink(path)
@@ -94,7 +110,10 @@ def device_use(path: str) -> str:
     try:
         if not stat.S_ISBLK(os.stat(path).st_mode):
             return "it is not a block device"
-        os.close(os.open(path, os.O_RDWR | os.O_EXCL))
+        with open(path, "rb") as device:
+            if device.read(8) == b"CairnOSD":  # osd/FORMAT.md; wipefs does not know it
+                return HOLDS_STORE
+        os.close(os.open(path, os.O_RDONLY | os.O_EXCL))
     except OSError as error:
         return str(error.strerror)
     code, found, complaint = run(["wipefs", "--no-act", "--noheadings", "--output", "TYPE", path])

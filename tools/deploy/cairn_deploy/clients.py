@@ -81,13 +81,13 @@ class Clients:
         for service in self.mounts:
             directory = service.host.spec.mount
             if not service.runs():
-                yield service.step(f"mount {directory}", partial(self.start, service))
+                yield service.start_step(f"mount {directory}", partial(self.start, service))
             elif reason := service.restart_reason(packages.names(service.host)):
                 later = "; servers and options change at the next mount" if set(service.changed_files()) - {CLIENT_CONF} else ""
                 yield service.step(f"reload {directory} ({reason}){later}", partial(self.reload, service))
         for service in self.daemons:
             if not service.runs():
-                yield service.step(f"start {service.unit}", partial(self.start, service))
+                yield service.start_step(f"start {service.unit}", partial(self.start, service))
             elif reason := service.restart_reason(packages.names(service.host)):
                 yield service.step(f"restart {service.unit} ({reason})", partial(self.start, service))
 

@@ -8,6 +8,10 @@ from .spec import HostSpec, Spec
 from .steps import Failure, in_parallel, wait_while
 
 
+class NoAnswer(Failure):
+    """No metadata server answers."""
+
+
 class Cluster:
     def __init__(self, spec: Spec, ssh: list[str], locked: bool) -> None:
         def reach(wanted: HostSpec) -> Host:
@@ -47,5 +51,8 @@ class Cluster:
         def silence() -> str:
             answers.append(self.attempt(*words, "--json"))
             return answers[-1].complaint
-        wait_while(silence)
+        try:
+            wait_while(silence)
+        except Failure as failure:
+            raise NoAnswer(str(failure)) from None
         return json.loads(answers[-1].output)

@@ -6,6 +6,7 @@ import itertools
 import re
 from dataclasses import dataclass
 
+from .agent import HOLDS_STORE
 from .host import KEY, UNITS, Host
 from .service import Service, check_directory, is_managed, metrics_at, settings_file
 from .spec import Settings, Spec, port_of
@@ -56,7 +57,15 @@ def device_class(host: Host, settings: Settings) -> str:
 def check_new(host: Host, settings: Settings) -> None:
     check_directory(host, settings["data"])
     if "device" in settings and not host.call("entries", settings["data"]):
-        if use := host.call("device_use", settings["device"]):
+        use = host.call("device_use", settings["device"])
+        if use == HOLDS_STORE:
+            raise Failure(f"{host.name}: {settings['device']} holds the store of an OSD. If the device has only changed "
+                          "its name, correct device in that OSD's /etc/cairn/osd-N.conf. If the cluster has removed "
+                          "that OSD, erase the first MiB of the device with dd(1)")
+        if re.fullmatch(r"/dev/(sd[a-z]+\d*|nvme\w+)", settings["device"]):
+            raise Failure(f"{host.name}: {settings['device']} can be another disk after a boot; "
+                          "use its name in /dev/disk/by-id or /dev/disk/by-path")
+        if use:
             raise Failure(f"{host.name}: {settings['device']} cannot become an OSD: {use}; name an empty device "
                           "(`wipefs --all` empties one, and destroys its data)")
 

@@ -8,12 +8,13 @@ from .service import literal
 from .spec import SECTIONS, host_of
 from .steps import in_parallel
 
-BY_ID = "/dev/disk/by-id"
+STABLE_NAMES = ("/dev/disk/by-path", "/dev/disk/by-id")  # the last one is preferred
 
 
 def empty_disks(host: Host) -> list[str]:
     """Lines for the list `disks`. They are comments: only an administrator knows that a disk is unused."""
-    links = [f"{BY_ID}/{name}" for name in sorted(host.call("entries", BY_ID) or [], reverse=True)]
+    links = [f"{place}/{name}" for place in STABLE_NAMES
+             for name in sorted(host.call("entries", place) or [], reverse=True)]
     stable = {host.call("real_path", link): link for link in links}
     devices = json.loads(host.run("lsblk", "--json", "--nodeps", "--output", "PATH,SIZE,ROTA"))["blockdevices"]
     return [f"  # {literal(stable.get(d['path'], d['path']))},  # {d['size']}, {'hdd' if d['rota'] else 'ssd'}"

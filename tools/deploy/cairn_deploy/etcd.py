@@ -53,6 +53,9 @@ class Etcd:
         self.retired = [host for host in cluster.hosts if SETTINGS in host.files and host not in wanted]
         # Changes of the membership go through this host.
         self.anchor = max(wanted, key=lambda host: host in self.present, default=cluster.admin)
+        # A setup that failed half-way may have left etcd without a majority. While it is unused, it can begin anew.
+        if not any(host.settings("/etc/cairn/mds.conf", "mds").get("etcd") == URL for host in cluster.hosts):
+            self.present = []
         if self.present and (self.anchor not in self.present or not wanted):
             raise Failure("no member of the group's etcd would stay; keep the role mds on one of these hosts: "
                           + ", ".join(host.name for host in self.present))
@@ -100,19 +103,19 @@ class Etcd:
 
     def join(self, service: Service) -> None:
         host = service.host
-        service.stop()
+        for other in self.services if host is self.anchor else [service]:
+            other.stop()
+            other.host.run("rm", "-rf", DATA)
         self.certify(host)
         names = {peer_url(host): host.name}
         if host is not self.anchor:
             if "name" in self.members().get(peer_url(host), {}):  # it has lost its data, and so its votes
                 self.remove_member(peer_url(host))
-            host.run("rm", "-rf", DATA)
             self.add_member(host)
             names = {url: f"{member['ID']:x}" for url, member in self.members().items()} | names
         host.write(JOIN, f"ETCD_INITIAL_CLUSTER={','.join(f'{name}={url}' for url, name in names.items())}\n"
                          f"ETCD_INITIAL_CLUSTER_STATE={'new' if host is self.anchor else 'existing'}\n")
-        service.start()
-        service.wait_while(partial(unhealthy, host))
+        service.start(partial(unhealthy, host))
         host.call("remove", JOIN)
 
     def wait_healthy(self) -> None:
@@ -131,14 +134,16 @@ class Etcd:
         answering = [host for host in running if control(host, "member", "list").code == 0]
         self.anchor = answering[0] if answering else self.anchor
         listed = self.members() if answering else {}
+        if listed and peer_url(self.anchor) not in listed:
+            raise Failure(f"etcd on {self.anchor.name} is not a member as {peer_url(self.anchor)}; restore the host's address")
         # A host that returns after its removal has data, but is no member.
         members = [s for s in self.services if s.host in self.present and (not listed or peer_url(s.host) in listed)]
         for service in members:
             if service.host not in running:
-                yield service.step("start etcd", service.start)
+                yield service.start_step("start etcd", service.start)
         for url in sorted(listed.keys() - {peer_url(host) for host in self.hosts}):
             yield Step("cluster", f"remove the lost member {url} from etcd", partial(self.remove_member, url))
-        for service in sorted(self.services, key=lambda s: peer_url(s.host) not in listed):
+        for service in sorted(self.services, key=lambda s: (s.host is not self.anchor, peer_url(s.host) not in listed)):
             if service not in members:
                 yield service.step("set up etcd", partial(self.join, service))
         for service in members:

@@ -87,9 +87,9 @@ class Host:
         return answer["value"]
 
     def lock(self) -> None:
-        if not self.call("lock"):
-            raise Failure(f"{self.name}: another cairn-deploy works there, or the file names this machine twice; "
-                          "wait for that run, or correct the file")
+        if holder := self.call("lock"):
+            raise Failure(f"{self.name}: cairn-deploy already works there (process {holder}); wait for it or end it, "
+                          "and check that the file names this machine only once")
 
     def survey(self) -> None:
         self.files = self.call("read", SURVEYED)

@@ -33,6 +33,9 @@ def server_steps(cluster: Cluster, is_new: bool) -> Iterator[Step]:
         if not cluster_keys(host) & cluster_keys(source):
             raise Failure(f"{source.name} and {host.name} have different keys in {KEY}, so they belong to different "
                           "clusters; remove one of the hosts from the file")
+    if is_new and source not in cluster.mds_hosts:
+        raise Failure(f"{source.name} has the key of a cluster, but no host in the file has metadata; "
+                      f"add that cluster's servers to the file, or remove {KEY} there to begin a new cluster")
     if not holders and not is_new:
         raise Failure(f"the cluster has data, but no host has its key; put the key into {KEY} on {source.name}")
 
@@ -56,7 +59,9 @@ def server_steps(cluster: Cluster, is_new: bool) -> Iterator[Step]:
 
 def client_steps(cluster: Cluster) -> Iterator[Step]:
     def create(host: Host) -> None:
-        exists = any(key["name"] == host.name and not key["revoked"] for key in cluster.ask("key", "ls"))
+        exists = [key for key in cluster.ask("key", "ls") if key["name"] == host.name and not key["revoked"]]
+        if any((key["role"], key["dir"], key["uid"]) != ("mount", "/", None) for key in exists):
+            raise Failure(f"a key '{host.name}' with other rights exists; rename the host, or put a key into its {KEY}")
         store(host, take_draft(cluster.admin, *cluster.command("key", "export" if exists else "create", host.name, DRAFT)))
 
     for host in cluster.hosts:

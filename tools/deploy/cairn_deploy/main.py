@@ -2,9 +2,10 @@
 import argparse
 import os
 import sys
+from collections.abc import Callable
 
 from . import power, spec
-from .cluster import Cluster
+from .cluster import Cluster, NoAnswer
 from .draft import draft
 from .plan import Plan
 from .steps import Failure, Step, say
@@ -30,6 +31,8 @@ def parse_arguments() -> argparse.Namespace:
         command.add_argument("file", metavar="FILE", help="the cluster file")
         if name == "reboot":
             command.add_argument("hosts", metavar="HOST", nargs="*", help="only these hosts")
+        if name in ("apply", "reboot"):
+            command.add_argument("--allow-pause", action="store_true", help="also restart OSDs that a pool cannot do without")
         if name != "plan":
             command.add_argument("-y", "--yes", action="store_true", help="do not ask before the first step")
     return parser.parse_args()
@@ -51,14 +54,25 @@ def confirm() -> None:
         raise Failure("nothing was changed")
 
 
-def take(steps: list[Step]) -> None:
+def take(steps: list[Step], remedy: Callable[[list[Step]], str]) -> None:
+    """`remedy` gets the steps from the failed one on."""
+    failures: dict[int, Failure] = {}
     say("")
-    for number, step in enumerate(steps, 1):
-        say(f"[{number}/{len(steps)}] {step.where}: {step.text}")
+    for position, step in enumerate(steps):
+        if failures and not step.resumes:
+            continue
+        say(f"[{position + 1}/{len(steps)}] {step.where}: {step.text}")
         try:
             step.run()
+        except KeyboardInterrupt:
+            failures[position] = Failure("interrupted")
+            break
         except Failure as failure:
-            raise Failure(f"{failure}\nThe remaining steps were not taken. Remove the cause, and repeat the command.") from None
+            failures[position] = failure
+            if not step.resumes or isinstance(failure, NoAnswer):
+                break
+    if failures:
+        raise Failure("\n".join([*map(str, failures.values()), remedy(steps[min(failures):])]))
 
 
 def report(plan: Plan) -> None:
@@ -77,7 +91,7 @@ def run(arguments: argparse.Namespace) -> int:
     wanted = spec.load(arguments.file)
     if command == "reboot":
         spec.check_known(f"the hosts of {arguments.file}", arguments.hosts, [host.name for host in wanted.hosts])
-    plan = Plan(Cluster(wanted, ssh, locked=command != "plan"))
+    plan = Plan(Cluster(wanted, ssh, locked=command != "plan"), getattr(arguments, "allow_pause", False))
     if command == "reboot":
         steps = power.reboot_steps(plan, arguments.hosts)
     else:
@@ -88,7 +102,7 @@ def run(arguments: argparse.Namespace) -> int:
             return DIFFERS
         if not arguments.yes:
             confirm()
-        take(steps)
+        take(steps, power.remaining_reboots if command == "reboot" else lambda _: "To continue, repeat the command.")
     if command == "stop":
         say("The cluster is stopped. `cairn-deploy apply` starts it, and so does a boot of its hosts.")
     else:
@@ -99,8 +113,6 @@ def run(arguments: argparse.Namespace) -> int:
 def main() -> None:
     try:
         sys.exit(run(parse_arguments()))
-    except (Failure, OSError) as failure:
-        sys.exit(f"cairn-deploy: {failure}")
-    except KeyboardInterrupt:
-        print("\ncairn-deploy: interrupted; repeat the command to continue", file=sys.stderr, flush=True)
-        os._exit(130)  # does not wait for the threads that call hosts
+    except (Failure, OSError, KeyboardInterrupt) as failure:
+        print(f"cairn-deploy: {str(failure) or 'interrupted'}", file=sys.stderr, flush=True)
+        os._exit(1)  # does not wait for the threads that call hosts

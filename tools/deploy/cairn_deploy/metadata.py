@@ -1,6 +1,7 @@
 """The metadata servers: a single one, or a group (cairn-mds-group(7))."""
+import dataclasses
 import json
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from functools import partial
 from typing import Any
 
@@ -8,13 +9,14 @@ from . import etcd
 from .cluster import Cluster
 from .host import KEY, Host
 from .packages import Packages
-from .service import Service, check_directory, is_managed, metrics_at, settings_file
+from .service import HEADER, Service, check_directory, is_managed, metrics_at, settings_file
 from .spec import Settings, port_of
 from .steps import Failure, Step, wait_while
 
 UNIT = "cairn-mds.service"
 CONF = "/etc/cairn/mds.conf"
-# The words of mds/group/follower.cc.
+# Words of the problems that mds/group reports.
+NO_TAKEOVER = "etcd"
 OTHER_RELEASE = "its release applies commands differently"
 
 
@@ -25,13 +27,20 @@ def old_endpoint(host: Host) -> str:
     return str(old.get("advertise") or (f"{host.hostname}:{port_of(old, 7700)}" if wildcard else listen))
 
 
-def lagging(members: list[Any], ignored: str = "") -> str:
-    """Why the group cannot do without the member at `ignored`; empty if it can."""
+def cannot_lead(member: Any) -> str:
+    # The leader also repeats the problems of its followers, after their names.
+    return "; ".join(p for p in member["problems"] if NO_TAKEOVER in p and not p.startswith("mds."))
+
+
+def lagging(members: list[Any], ignored: Collection[str] = ()) -> str:
+    """Why the group cannot do without the members at the `ignored` addresses; empty if it can."""
     problems = [problem for member in members for problem in member["problems"]]
     for member in members:
         # A restarted member may refuse the old leader. Only restarting the other members ends that.
         excused = any(OTHER_RELEASE in problem and member["addr"] in problem for problem in problems)
-        if member["addr"] != ignored and not excused and (member["role"] == "down" or not member["in_sync"]):
+        if member["addr"] in ignored:
+            continue
+        if cannot_lead(member) or (not excused and (member["role"] == "down" or not member["in_sync"])):
             return "; ".join(problems) or f"the metadata server {member['addr']} is not in sync"
     if not any(member["role"] == "leader" for member in members):
         return "; ".join(["no metadata server leads", *problems])
@@ -52,14 +61,18 @@ class Metadata:
     def settings_on(self, host: Host) -> Settings:
         spec = self.cluster.spec
         settings = {"data": "/var/lib/cairn/mds", "listen": host.spec.listen(7700), "advertise": host.spec.mds_endpoint,
-                    "key": KEY, "replicas": 3} | metrics_at(spec, host, 7701)
+                    "key": KEY, "replicas": 3, "create": False} | metrics_at(spec, host, 7701)
         if self.is_group:
             settings |= {"group": "main"} | (etcd.MDS_SETTINGS if spec.runs_etcd else {})
         return settings | host.spec.settings["mds"]
 
+    def stored_on(self, host: Host) -> set[str]:
+        """The names in the data directory; see mds/server/data_directory.h."""
+        return set(host.call("entries", (self.settings_on(host) | host.settings(CONF, "mds"))["data"]) or [])
+
     def has_data(self, host: Host) -> bool:
-        directory = (self.settings_on(host) | host.settings(CONF, "mds"))["data"]
-        return bool(set(host.call("entries", directory) or []) - {"backup", "lock"})
+        names = self.stored_on(host)
+        return "making" not in names and bool(names - {"backup", "lock"})
 
     def service_on(self, host: Host) -> Service:
         old, new = host.settings(CONF, "mds"), self.settings_on(host)
@@ -92,27 +105,40 @@ class Metadata:
     def members(self) -> list[Any]:
         return list(self.cluster.ask("mds", "ls"))
 
-    def wait_in_sync(self, ignored: str = "") -> None:
-        wait_while(lambda: lagging(self.members(), ignored), None)
+    def wait_in_sync(self, *ignored: str) -> None:
+        wait_while(lambda: lagging(self.members(), [*ignored, *map(old_endpoint, self.retired)]), None)
 
-    def wait_joined(self, service: Service) -> None:
+    def start(self, service: Service) -> None:
+        """Returns when the server is in sync."""
+        address = service.host.spec.mds_endpoint
+
         def absence() -> str:
-            members, address = self.members(), service.host.spec.mds_endpoint
-            if not any(member["addr"] == address for member in members):
-                return f"{address} has not joined the group:\n{service.log()}"
-            return lagging([member for member in members if member["addr"] == address or member["role"] == "leader"])
-        service.wait_while(absence, None)
+            done = self.cluster.attempt("mds", "ls", "--json")
+            own = [m for m in json.loads("[]" if done.code else done.output) if m["addr"] == address and m["role"] != "down"]
+            return cannot_lead(own[0]) if own else f"{address} does not answer as a member:\n{service.log()}"
 
-    def add(self, service: Service, founds: bool) -> None:
-        if not founds:  # without a leader and its record, an empty server would create a second filesystem
-            wait_while(lambda: lagging([member for member in self.members() if member["role"] == "leader"]))
-        service.start()
-        self.wait_joined(service)
+        def lag() -> str:
+            members = self.members()
+            return lagging(members, {member["addr"] for member in members} - {address})
+        service.start(absence)
+        service.wait_while(lag, None)
+
+    def create(self, service: Service) -> None:
+        """Only this one start may create a filesystem."""
+        files = settings_file(service.host, CONF, "mds", self.settings_on(service.host) | {"create": True})
+        self.start(dataclasses.replace(service, files=files))
+        service.host.write(CONF, HEADER + service.files[CONF])
+
+    def add(self, service: Service) -> None:
+        def no_record() -> str:
+            leaders = [member for member in self.members() if member["role"] == "leader"]
+            return cannot_lead(leaders[0]) if leaders else "no metadata server leads; see cairn-mds-group(7)"
+        wait_while(no_record)
+        self.start(service)
 
     def restart(self, service: Service) -> None:
         self.wait_in_sync(service.host.spec.mds_endpoint)
-        service.start()
-        self.wait_joined(service)
+        self.start(service)
 
     def forget(self, address: str) -> None:
         def refusal() -> str:  # the leader must first notice that the member is down
@@ -135,7 +161,7 @@ class Metadata:
         restarts = []
         for service in old:
             if not service.runs():
-                yield service.step("start the metadata server", service.start)
+                yield service.start_step("start the metadata server", service.start)
             elif reason := service.restart_reason(packages.names(service.host)):
                 pause = "" if len(old) > 1 else "; clients pause meanwhile"
                 restarts.append(service.step(f"restart the metadata server ({reason}){pause}", partial(self.restart, service)))
@@ -145,20 +171,18 @@ class Metadata:
                     raise Failure(f"the metadata server {member['addr']} runs, but its host is not in the file; "
                                   "to remove the server, list the host without the role")
                 yield Step("cluster", f"forget the lost metadata server {member['addr']}", partial(self.forget, member["addr"]))
-        additions = []
-        for service in self.services:
-            if service not in old:
-                founds = not old and service is self.services[0]
-                additions.append(service.step("create a new, empty filesystem" if founds else "add a metadata server",
-                                              partial(self.add, service, founds)))
+        new = [service for service in self.services if service not in old]
+        if not old:
+            founder = new.pop(0)
+            yield founder.step("create a new, empty filesystem", partial(self.create, founder))
+        additions = [service.step("add a metadata server", partial(self.add, service)) for service in new]
         # A single server must found the group first. In a group, a member that lost its data must return first.
-        in_group = any("group" in host.settings(CONF, "mds") for host in self.holders)
+        in_group = not any("log" in self.stored_on(host) for host in self.holders)
         yield from additions + restarts if in_group else restarts + additions
 
     def retire(self, host: Host) -> None:
         service = Service(host, UNIT)
-        gone = set(map(old_endpoint, self.retired))
-        wait_while(lambda: lagging([m for m in self.members() if m["addr"] not in gone or m["role"] == "leader"]), None)
+        self.wait_in_sync()
         service.stop()
         self.forget(old_endpoint(host))
         service.remove(CONF)

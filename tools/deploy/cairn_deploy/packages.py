@@ -82,6 +82,9 @@ class Packages:
                 missing[name] = None
         if f"{NOTES}/etcd-server" in host.files:
             missing["etcd-server"] = None
+        elif "etcd-server" in missing and host.attempt("systemctl", "cat", "etcd.service").code == 0:
+            raise Failure(f"{host.name} has an etcd.service that Debian's etcd-server would disturb; "
+                          "install that package yourself, or name an existing etcd in mds.etcd")
         return missing
 
     @staticmethod

@@ -12,12 +12,12 @@ from .storage import Storage
 
 
 class Plan:
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: Cluster, may_pause: bool) -> None:
         in_parallel(cluster.check_addresses, cluster.hosts)
         self.cluster = cluster
         self.metadata = Metadata(cluster)
         self.etcd = Etcd(cluster)
-        self.storage = Storage(cluster)
+        self.storage = Storage(cluster, may_pause)
         self.clients = Clients(cluster)
         # In the order in which they start.
         self.services = [*self.etcd.services, *self.metadata.services, *(disk.service for disk in self.storage.disks),

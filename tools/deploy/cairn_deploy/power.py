@@ -1,7 +1,9 @@
 """Stops a whole cluster, or reboots its hosts one at a time."""
 import contextlib
+import json
 from functools import partial
 
+from .cluster import Cluster
 from .host import Host
 from .plan import Plan
 from .service import Service
@@ -16,15 +18,28 @@ def unmount(service: Service) -> None:
     service.stop()
 
 
+def check_unused(cluster: Cluster) -> None:
+    def users() -> str:
+        done = cluster.attempt("status", "--json")
+        clients = [] if done.code else json.loads(done.output)["clients"]  # a stop must work without a leader too
+        names = ", ".join(f"{client['mount']} on {client['host']}" for client in clients)
+        return names and f"these clients may have buffered data: {names}; end them, or see `cairn client evict`"
+    wait_while(users, 10)  # the process of a mount ends shortly after umount(8)
+
+
 def stop_steps(plan: Plan) -> list[Step]:
     """Mounts come first: one that is in use then ends the run before any daemon has stopped.
 
     The metadata servers stop before the OSDs, so that all OSDs remain in sync.
     """
-    daemons = [*plan.clients.daemons, *plan.metadata.services,
-               *(disk.service for disk in plan.storage.disks + plan.storage.retired), *plan.etcd.services]
-    return ([Step(s.host.name, f"unmount {s.host.spec.mount}", partial(unmount, s)) for s in plan.clients.mounts if s.runs()]
-            + [Step(s.host.name, f"stop {s.unit}", s.stop) for s in daemons if s.state()["ActiveState"] not in ("inactive", "failed")])
+    def stops(services: list[Service]) -> list[Step]:
+        return [Step(service.host.name, f"stop {service.unit}", service.stop) for service in services
+                if service.state()["ActiveState"] not in ("inactive", "failed")]
+    steps = [Step(s.host.name, f"unmount {s.host.spec.mount}", partial(unmount, s)) for s in plan.clients.mounts if s.runs()]
+    steps += stops(plan.clients.daemons)
+    if metadata := stops(plan.metadata.services):
+        steps += [Step("cluster", "check that no client is left", partial(check_unused, plan.cluster)), *metadata]
+    return steps + stops([disk.service for disk in plan.storage.disks + plan.storage.retired] + plan.etcd.services)
 
 
 def wait_for_boot(host: Host, old_boot: str) -> None:
@@ -48,8 +63,9 @@ def reboot(plan: Plan, host: Host) -> None:
         plan.etcd.wait_healthy()
         plan.metadata.wait_in_sync()
 
+    wait_for_metadata()
     with plan.storage.maintenance(host, plan.storage.on(host)):
-        wait_for_metadata()
+        wait_for_metadata()  # the wait for the OSDs can have been long
         boot = host.read(BOOT_ID)
         complaint = ""
         with contextlib.suppress(Failure):  # the connection can end before the answer
@@ -60,6 +76,10 @@ def reboot(plan: Plan, host: Host) -> None:
         wait_for_boot(host, boot)
         wait_while(inactive)
         wait_for_metadata()
+
+
+def remaining_reboots(steps: list[Step]) -> str:
+    return "To continue, run `cairn-deploy apply`, and then reboot: " + " ".join(step.where for step in steps)
 
 
 def reboot_steps(plan: Plan, names: list[str]) -> list[Step]:

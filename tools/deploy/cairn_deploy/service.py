@@ -58,7 +58,7 @@ class Service:
     directory: str = ""  # to be created for the user cairn
 
     def state(self) -> dict[str, str]:
-        names = "ActiveState,SubState,UnitFileState,InvocationID,SourcePath,Job"
+        names = "ActiveState,UnitFileState,InvocationID,SourcePath"
         return dict(line.split("=", 1) for line in self.host.run("systemctl", "show", "-p", names, self.unit).splitlines())
 
     def runs(self) -> bool:
@@ -88,11 +88,14 @@ class Service:
     def step(self, text: str, run: Callable[[], object]) -> Step:
         return Step(self.host.name, text, run, self.differences())
 
+    def start_step(self, text: str, run: Callable[[], object]) -> Step:
+        return Step(self.host.name, text, run, self.differences(), resumes=not self.changed_files())
+
     def configure(self) -> None:
         """Writes the files, and enables the unit. Call configured() when the unit has read them."""
         self.host.write(f"{NOTES}/{self.unit}", self.state()["InvocationID"])
         if self.directory:
-            self.host.run("install", "-d", "-o", "cairn", "-g", "cairn", "-m", "700", self.directory)
+            self.host.call("make_data_directory", self.directory)
         for path in self.changed_files():
             self.host.write(path, HEADER + self.files[path])
         self.host.run("systemctl", "enable", self.unit)  # also reloads the unit files
@@ -106,20 +109,25 @@ class Service:
                 self.host.write(path, self.host.files[path])
         self.host.run("systemctl", "daemon-reload")
 
-    def start(self) -> None:
-        """Starts or restarts the unit. If a unit that ran fails with its new files, it gets the old ones back."""
+    def start(self, absence: Callable[[], str] = str) -> None:
+        """Starts or restarts the unit, and waits while `absence` returns a reason.
+
+        If a unit that ran fails with its new files, it gets the old ones back.
+        """
         ran = self.runs()
         self.configure()
         self.host.attempt("systemctl", "reset-failed", self.unit)
-        if self.host.attempt("systemctl", "restart", self.unit).code == 0:
-            self.configured()
-            return
-        text = f"{self.host.name}: {self.unit} does not start:\n{self.log()}"
-        if ran and self.changed_files():
-            self.restore_files()
-            if self.host.attempt("systemctl", "restart", self.unit).code == 0:
-                text += "\nIt runs with its previous settings again."
-        raise Failure(text)
+        try:
+            if self.host.attempt("systemctl", "restart", self.unit).code:
+                raise Failure(f"{self.host.name}: {self.unit} does not start:\n{self.log()}")
+            self.wait_while(absence)
+        except Failure as failure:
+            if ran and self.changed_files():
+                self.restore_files()
+                if self.host.attempt("systemctl", "restart", self.unit).code == 0:
+                    raise Failure(f"{failure}\nIt runs with its previous settings again.") from None
+            raise
+        self.configured()
 
     def log(self) -> str:
         self.host.attempt("journalctl", "--sync")

@@ -16,8 +16,9 @@ Value = TypeVar("Value")
 
 ROLES = ("mds", "backup", "tierd", "gateway", "web")
 SECTIONS = ("mds", "osd", "client", "tierd", "gateway")
+HOST_KEYS = ("address", "ssh", "rack", "roles", "disks", "mount", "mount_options", *SECTIONS)
 # These settings follow from the rest of the file.
-DERIVED = ("mds", "key", "advertise", "host", "rack")
+DERIVED = ("mds", "key", "advertise", "host", "rack", "create")
 PER_DISK = ("device", "data", "bucket", "listen", "metrics_listen")
 NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]*")
 # Paths go into unit files, where blanks, quotes, backslashes and "%" have a meaning.
@@ -100,7 +101,7 @@ def path_of(where: str, path: object) -> str:
 def settings_of(where: str, table: Settings) -> Settings:
     for key, value in table.items():
         if key in DERIVED:
-            raise Failure(f"{where}: {key} follows from the hosts' names, addresses, racks and roles; remove it")
+            raise Failure(f"{where}: cairn-deploy sets {key} from the hosts' names, addresses, racks and roles; remove it")
         if not re.fullmatch(r"\w+", key, re.ASCII) or not isinstance(value, str | int | float):
             raise Failure(f"{where}: {key!r} is no setting with text, a number or a flag; see cairn.conf(5)")
         if key == "listen" and not re.fullmatch(r".+:[1-9][0-9]*", str(value)):
@@ -137,9 +138,9 @@ def host_of(name: str, table: Settings, shared: dict[str, Settings]) -> HostSpec
     where = f"[hosts.{name}]"
     if not NAME.fullmatch(name):
         raise Failure(f"{where}: a host's name consists of letters, digits and ._-")
-    if any(isinstance(value, dict) and not difflib.get_close_matches(key, SECTIONS) for key, value in table.items()):
+    if any(isinstance(value, dict) and not difflib.get_close_matches(key, HOST_KEYS) for key, value in table.items()):
         raise Failure(f'{where}: only {", ".join(SECTIONS)} are tables; put a name with dots in quotes: [hosts."a.b"]')
-    check_known(where, table, ("address", "ssh", "rack", "roles", "disks", "mount", "mount_options", *SECTIONS))
+    check_known(where, table, HOST_KEYS)
     settings = {section: shared[section] | own for section, own in sections_of(f"hosts.{name}.", table).items()}
     address = value_of(where, table, "address", name)
     host = HostSpec(
@@ -167,6 +168,8 @@ def check_cluster(spec: Spec) -> None:
                       "because a takeover needs a majority")
     if len({("etcd" in host.settings["mds"], host.settings["mds"].get("group")) for host in members}) > 1:
         raise Failure("the metadata servers differ in group or etcd; set these in [mds], for all hosts")
+    if not NAME.fullmatch(str(members[0].settings["mds"].get("group", "main"))):
+        raise Failure("mds.group must be a name of letters, digits and ._-")
     names: dict[str, str] = {}
     for host in spec.hosts:
         if names.setdefault(host.address, host.name) != host.name:

@@ -19,6 +19,8 @@ class Step:
     text: str
     run: Callable[[], object]
     details: list[str] = field(default_factory=list)
+    # It starts a unit that has run before. If that fails, other such steps are still taken.
+    resumes: bool = False
 
 
 def say(text: str) -> None:

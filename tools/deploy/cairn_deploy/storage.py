@@ -8,7 +8,7 @@ from .cluster import Cluster
 from .disks import Disk, conf_of, disks_on, drop_in_of
 from .host import NOTES, Host
 from .packages import Packages
-from .steps import Failure, Step, in_parallel, say, wait_while
+from .steps import Failure, Step, in_parallel, wait_while
 
 # The ids of the host's OSDs whose maintenance a run has begun, and not ended.
 MAINTENANCE = f"{NOTES}/maintenance"
@@ -21,12 +21,14 @@ def osds_of(disks: list[Disk], status: Any) -> list[Any]:
 def unfinished_moves(status: Any) -> str:
     groups = sum(count for pool in status["pools"] for state, count in pool["pgs"].items() if state != "clean")
     left = f"{groups} placement groups are not complete, {status['recovery']['bytes_left'] >> 20} MiB are left to move"
-    return "; ".join([left, *status["problems"]]) if groups else ""
+    paused = ["moves are paused until `cairn osd rebalance resume`"] if status["rebalance_paused"] else []
+    return "; ".join([left, *paused, *status["problems"]]) if groups else ""
 
 
 class Storage:
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: Cluster, may_pause: bool) -> None:
         self.cluster = cluster
+        self.may_pause = may_pause
         disks = [disk for found in in_parallel(partial(disks_on, cluster.spec), cluster.hosts) for disk in found]
         self.disks = [disk for disk in disks if disk.new]
         self.retired = [disk for disk in disks if not disk.new]
@@ -39,8 +41,7 @@ class Storage:
             osds = osds_of([disk], self.cluster.ask("status"))
             return "" if any(osd["up"] for osd in osds) else f"the OSD {disk.new['advertise']} is down:\n{disk.service.log()}"
         self.cluster.ask("status")
-        disk.service.start()
-        disk.service.wait_while(absence)
+        disk.service.start(absence)
 
     def maintain(self, *words: str) -> str:
         """Waits up to 10 s in the command, because each new attempt adds an audit record. Returns the obstacle."""
@@ -65,7 +66,10 @@ class Storage:
             except Failure as refusal:
                 if "(min-size)" not in str(refusal):
                     raise
-                say(f"    a pool cannot do without {host.name}, so its clients pause meanwhile")
+                if not self.may_pause:
+                    host.call("remove", MAINTENANCE)
+                    raise Failure(f"{host.name}: {str(refusal).partition(';')[0].removeprefix('cairn: ')}; "
+                                  "to let that pool's clients wait meanwhile, add --allow-pause") from None
                 wait_while(lambda: unfinished_moves(self.cluster.ask("status")), None)
                 self.cluster.run("osd", "maintenance", "begin", *ids, "--force")
         yield
@@ -82,13 +86,13 @@ class Storage:
             text = f"start the OSD on {disk.place}" if disk.old else f"add an OSD on {disk.place} ({disk.new['class']})"
             if not disk.old and "device" in disk.new:
                 text += "; THIS OVERWRITES THE DEVICE"
-            yield disk.service.step(text, partial(self.start, disk))
+            yield disk.service.start_step(text, partial(self.start, disk))
         for host in self.cluster.hosts:
             if MAINTENANCE in host.files:
                 yield Step(host.name, "end the maintenance that an earlier run began", partial(self.end_maintenance, host))
         # A failed disk must be replaced before the cluster can do without another host.
         if self.retired:
-            yield Step("cluster", "move all data off these OSDs, and remove them", self.retire,
+            yield Step("cluster", "remove these OSDs; those that run first hand over their data", self.retire,
                        [f"{disk.service.host.name}: {disk.place}" for disk in self.retired])
         for host in self.cluster.hosts:
             reasons = [(disk, disk.service.restart_reason(packages.names(host))) for disk in self.on(host) if disk not in stopped]
@@ -114,9 +118,15 @@ class Storage:
             if disk.service.runs() and not osds_of([disk], status):
                 raise Failure(f"{disk.service.host.name}: {disk.service.unit} runs, but the cluster does not list it "
                               f"as {disk.old.get('advertise')}; restart it, or stop it if it has never joined")
-        if osds := osds_of(self.retired, status):
-            self.drain(osds)
-        for disk in self.retired:
+        # An OSD that is down cannot hand over its data. `cairn osd rm` refuses it if the others lack some.
+        failed = [disk for disk in self.retired if not any(osd["up"] for osd in osds_of([disk], status))]
+        self.remove(failed, status)
+        if working := [disk for disk in self.retired if disk not in failed]:
+            self.drain(osds_of(working, status))
+            self.remove(working, status)
+
+    def remove(self, disks: list[Disk], status: Any) -> None:
+        for disk in disks:
             disk.service.stop()
             wait_while(partial(self.still_up, disk))
             for osd in osds_of([disk], status):
