@@ -208,6 +208,10 @@ class Store {
   // Call when the MDS has accepted this store. Until then, the store saves no recovery point and
   // removes no object. It might be a copy, whose original needs the objects.
   virtual void accepted() {}
+  // Asks for a recovery point that includes the log record `record` (see logged()). Returns true
+  // while that point is pending; the caller must then ask again. Returns false if the store saves
+  // no points. Errors: kUnavailable after several failed attempts in a row, with the cause.
+  virtual Result<bool> requestPoint(uint64_t /*record*/) { return false; }
 
   [[nodiscard]] virtual Uuid uuid() const = 0;
   [[nodiscard]] virtual Uuid cluster() const = 0;

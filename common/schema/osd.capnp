@@ -44,6 +44,7 @@ struct OsdRequest {
     offer @29 :UInt8;      # from a former member, to the primary: it still has old data of this shard. Answer: needed
     salvage @30 :Salvage;  # from the primary, to any OSD. Answer: read, or checksum if the block is damaged
     readCopy @32 :Read;    # any in-sync member of a replicated group: its own data, valid only as Referral says
+    point @33 :Point;      # from movers: asks for a recovery point in the bucket; answered at once
   }
   session @13 :UInt64;     # of the client that asks; 0 for daemons. A fenced one -> kSessionExpired (ClusterMap.fence)
   mapEpoch @14 :UInt64;    # an OSD with an older map gets a newer one before it serves this
@@ -153,6 +154,12 @@ struct Salvage {
   shard @2 :UInt8;         # 0 in replicated pools
 }
 
+struct Point {
+  # The sender repeats this request until the point is saved. kUnavailable while the OSD fails to save points.
+  incarnation @0 :UInt64;  # the run of the OSD that received the data. Any other run may have lost it -> kStale
+  record @1 :UInt64;       # the log record that the point must include; 0: the newest
+}
+
 struct Inventory {
   after @0 :UInt64;        # chunk id
   limit @1 :UInt32;
@@ -180,10 +187,16 @@ struct OsdReply {
     needed @17 :Bool;      # the group may have lost blocks: keep the data, and offer it again
     checksum @18 :UInt32;  # the CRC32C that the damaged block was written with
     referral @19 :Referral;
+    point @20 :PointReply;
   }
   pgEpoch @6 :UInt64;      # ours, also with kStaleEpoch
   nearlyFull @11 :Bool;    # this store or, from a primary, a member's store is nearly full: do not buffer writes to
                            # this pool
+}
+
+struct PointReply {
+  record @0 :UInt64;       # for the next request
+  pending @1 :Bool;        # false if a point includes the record, or if this OSD saves no points
 }
 
 struct RecentRead {

@@ -35,6 +35,7 @@ KeyRole roleNeeded(schema::OsdRequest::Reader request) {
     case Kind::SCRUB:
     case Kind::SEALS:
     case Kind::RECENT_READS:
+    case Kind::POINT:
       return KeyRole::ADMIN;
     case Kind::REMOVE:
     case Kind::REPLICATE:

@@ -389,6 +389,8 @@ Task<Result<OutMessage>> Service::dispatch(const InMessage& request, RpcPeer& pe
     case schema::OsdRequest::SALVAGE:
       co_return co_await timed(probe_.fetch, clock,
                                fromStore(salvage(ctx, body.getSalvage(), peer.identity())));
+    case schema::OsdRequest::POINT:
+      co_return point(body.getPoint());
     case schema::OsdRequest::AWAITED:
       co_return awaited(ctx);
     case schema::OsdRequest::RECENT_READS: {

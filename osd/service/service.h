@@ -161,6 +161,7 @@ class Service final : public RpcHandler {
   // Lists the group's chunks that have unreadable blocks on this OSD. The group's primary asks for
   // this list.
   Result<OutMessage> suspects(const Context& ctx, schema::Inventory::Reader what);
+  Result<OutMessage> point(schema::Point::Reader what);
   Result<OutMessage> ping();
   Result<OutMessage> awaited(const Context& ctx);
 

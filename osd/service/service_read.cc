@@ -124,6 +124,19 @@ Result<OutMessage> Service::awaited(const Context& ctx) {
   return out;
 }
 
+Result<OutMessage> Service::point(schema::Point::Reader what) {
+  if (what.getIncarnation() != options_.incarnation)
+    return fail(Errc::kStale, "the OSD has restarted");
+  const uint64_t record = what.getRecord() != 0 ? what.getRecord() : store_.logged();
+  const auto pending = store_.requestPoint(record);
+  TRY(pending);
+  OutMessage out;
+  auto reply = out.body<schema::OsdReply>().initPoint();
+  reply.setRecord(record);
+  reply.setPending(*pending);
+  return out;
+}
+
 // Says whether this OSD would serve.
 Result<OutMessage> Service::ping() {
   if (!map_.leased())

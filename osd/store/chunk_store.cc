@@ -36,6 +36,7 @@ ChunkStore::ChunkStore(Env& env, StoreOptions options, StoreFiles files)
       applied_(files_.applied),
       reserveBlocks_(std::min(options_.reserveBytes / kBlockSize,
                               files_.superblock.dataBlocks / kReserveShare)),
+      pointWanted_(env.reactor),
       closing_(env.reactor),
       background_(env.reactor) {}
 
@@ -49,6 +50,7 @@ Task<Result<std::unique_ptr<Store>>> Store::open(Env& env, StoreOptions options)
 
 Task<void> ChunkStore::close() {
   closing_.set();
+  pointWanted_.set();
   co_await background_.join();
   if (!stopped_) {
     if (auto done = co_await checkpoint(); !done) (void)stop(done.error(), "checkpoint");

@@ -85,6 +85,7 @@ class ChunkStore final : public Store {
   Result<void> alive() const override;
   Result<void> reachable() const override;
   void accepted() override;
+  Result<bool> requestPoint(uint64_t record) override;
   Uuid uuid() const override { return files_.superblock.store; }
   Uuid cluster() const override { return files_.superblock.cluster; }
   OsdId osdId() const override { return files_.osdId; }
@@ -250,8 +251,11 @@ class ChunkStore final : public Store {
   bool recordingBad_ = false;
   bool accepted_ = false;
   std::optional<Lsn> inPoint_;  // the last record in the newest recovery point of this run
+  int failedPoints_ = 0;        // failed attempts since that point
+  std::string pointFailure_;    // the cause of the last one
   bool flushing_ = false;
   bool checkpointing_ = false;
+  Event pointWanted_;
   Event closing_;
   TaskScope background_;
 };

@@ -1,5 +1,7 @@
 // When a store in a bucket saves a recovery point, and how it finds a consistent state for it. See
 // osd/bucket/README.md.
+#include <algorithm>
+
 #include "common/logging/log.h"
 #include "osd/store/chunk_store.h"
 
@@ -7,8 +9,18 @@ namespace cairn::osd {
 
 namespace {
 constexpr Duration kPointRetry = 30s;
+// Services refuse single requests now and then, and one such refusal ends an attempt.
+constexpr int kFailedPointsToReport = 3;
 constexpr const char* kOverdueGauge = "osd_bucket_point_overdue_seconds";
 }  // namespace
+
+Result<bool> ChunkStore::requestPoint(uint64_t record) {
+  if (!files_.inBucket || !options_.bucket.pointInterval || inPoint_ >= record) return false;
+  TRY(alive());
+  pointWanted_.set();
+  if (failedPoints_ >= kFailedPointsToReport) return fail(Errc::kUnavailable, pointFailure_);
+  return true;
+}
 
 Task<void> ChunkStore::savePointsRegularly() {
   const Duration interval = *options_.bucket.pointInterval;
@@ -20,6 +32,8 @@ Task<void> ChunkStore::savePointsRegularly() {
   for (bool last = false; !last && alive();) {
     last = closing_.isSet();
     const auto saved = co_await savePoint();
+    pointWanted_.reset();  // a request that this point does not satisfy is repeated
+    failedPoints_ = saved ? 0 : failedPoints_ + 1;
     if (saved) {
       dueAt = env_.reactor.now() + interval;
       co_await files_.inBucket->points().removeLeftovers();
@@ -27,10 +41,15 @@ Task<void> ChunkStore::savePointsRegularly() {
       stopped_ = Error(Errc::kIo, options_.directory + ": " + saved.error().message);
       log_->cancel();
     } else {
+      pointFailure_ = saved.error().message;
       env_.log.warning("no recovery point was saved, so deleted data stays in the bucket",
                        {{"reason", saved.error().message}});
     }
-    co_await closing_.waitFor(saved ? interval : std::min(interval, kPointRetry));
+    // A request shortens the pause, but less so with each failure.
+    const Duration longest = saved ? interval : std::min(interval, kPointRetry);
+    const Duration shortest = std::min<Duration>(failedPoints_ * 1s, longest);
+    co_await closing_.waitFor(shortest);
+    if (!closing_.isSet()) co_await pointWanted_.waitFor(longest - shortest);
   }
   env_.metrics.removeGauge(kOverdueGauge);
 }

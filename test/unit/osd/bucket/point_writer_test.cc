@@ -290,3 +290,31 @@ TEST_CASE_FIXTURE(SavedPoint, "point: an outage makes it overdue") {
   first.world.run(1min);
   CHECK(onTime());
 }
+
+TEST_CASE_FIXTURE(SavedPoint, "point: a request is pending until a rebuild has its record") {
+  first.options.bucket.pointInterval = 1h;
+  first.reopen();
+  first.world.run(4ms);  // the first point is under way, and will lack the write
+  REQUIRE(first.write(400, 0, 7, 20, 400) == Errc::kOk);
+  const auto request = [&] { return first.store->requestPoint(first.store->logged()); };
+  SUBCASE("with a working bucket") {}
+  SUBCASE("after an outage") {
+    first.bucket.down = true;
+    CHECK_FALSE(first.world.runUntil([&] { return request() != true; }, 2s));
+    REQUIRE(first.world.runUntil([&] { return !request(); }, 5s));
+    CHECK(request().error().message.contains("the service is down"));
+    first.bucket.down = false;
+  }
+  REQUIRE(first.world.runUntil([&] { return request() == false; }, 10s));
+  REQUIRE(rebuild());
+  second.mustOpen();
+  CHECK(second.tags(400, 0, 20) == range(7, 20));
+}
+
+TEST_CASE("point: a store without points lets no request wait") {
+  StoreHost host(1);
+  host.useBucket(1s);
+  host.createAndOpen();
+  REQUIRE(host.write(1, 0, 1, 1, 1) == Errc::kOk);
+  CHECK(host.store->requestPoint(host.store->logged()) == false);
+}
