@@ -165,6 +165,26 @@ def rebuilds_directory() -> None:
     shutil.rmtree(single)
 
 
+def moved_files_survive() -> None:
+    """Only the mover's request can cause a point here."""
+    moved = f"{c.mount}/moved"
+    shutil.copytree("/usr/include/linux/netfilter", moved)
+    write(f"{moved}/file", DATA[:MIB])
+    before = fingerprint(moved)
+    write(f"{c.data}/cairn.conf", QUICK.replace('interval = "1s"', 'interval = "1h"').encode())
+    c.kill("osd2", signal.SIGTERM)
+    c.up()
+    eventually(c.whole, "the OSD is back")
+    write(f"{c.data}/cairn.conf", QUICK.encode())
+    c.cairn("tier", "pin", moved, "--pool", "single")
+    c.cairn("tier", "run", moved)
+    lose_directory(2, signal.SIGKILL)
+    c.admin("osd", "rebuild", "2")
+    eventually(c.whole, "the rebuilt OSD is in sync")
+    same(before, fingerprint(moved), "moved files")  # the move has emptied the mount's cache
+    shutil.rmtree(moved)
+
+
 def frees_objects() -> None:
     c.cairn("snapshot", "rm", top, "before")
     shutil.rmtree(top)
@@ -191,6 +211,7 @@ with Cluster("cloud-service", osds=1, replicas=1) as far:
         for osd_name in "abc":
             c.admin("osd", "add", "--bucket", f"{service.url}/cold/{osd_name}", "--credentials", f"{c.root}/{osd_name}", "--size", "1GiB")
         c.admin("pool", "create", "archive", "--class", "cloud", "--ec", "2+1", "--groups", "8")
-        for step in (moves_files, survives_outages, repairs_objects, reads_other_copy, rebuilds_directory, frees_objects):
+        for step in (moves_files, survives_outages, repairs_objects, reads_other_copy, rebuilds_directory, moved_files_survive,
+                     frees_objects):
             say(step.__name__)
             step()

@@ -1,6 +1,7 @@
 #include "tools/tierd/mover.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "tools/tierd/migration_checks.h"
 #include "tools/tierd/room.h"
@@ -12,6 +13,11 @@ namespace {
 constexpr int kCopiesBeforeHold = 3;
 // From a write to the map that shows it: a heartbeat of the OSD, and Link::refresh.
 constexpr Duration kUsageDelay = 1500ms;
+// Limits the files that wait for recovery points, for all daemons together. The MDS allows twice as
+// many moves, which leaves room for a command.
+constexpr size_t kUnfinishedFiles = 512;
+// The time between two renewals of such a file's move.
+constexpr Duration kWaitingRenewal = 5s;
 
 bool mustMove(const Move& move) {
   return move.reason == Reason::kPin || move.reason == Reason::kMigration;
@@ -32,6 +38,7 @@ Mover::Mover(Link& link, Event& stop, Options options)
       stop_(stop),
       options_(std::move(options)),
       pacer_(link, stop, options_.sharePercent),
+      points_(link, stop),
       oneDone_(reactor_) {}
 
 bool Mover::wanted() const {
@@ -41,37 +48,71 @@ bool Mover::wanted() const {
 Task<void> Mover::run(std::span<const Move> moves) {
   TaskScope scope(reactor_);
   stalledSince_.reset();
+  const size_t movers = options_.daemon ? std::max<size_t>(link_.cluster().daemons.size(), 1) : 1;
   for (const Move& move : moves) {
-    while (moving_ >= (move.urgent ? Pacer::kMaxFiles : pacer_.files())) {
+    while (unfinished_ >= std::max(kUnfinishedFiles / movers, Pacer::kMaxFiles)) {
       oneDone_.reset();
-      co_await oneDone_.waitFor(1s);  // the clients may become idle
+      co_await oneDone_.wait();
     }
-    if (!wanted()) break;
-    ++moving_;
-    scope.spawn(moveAndTell(move));
+    Turn turn;
+    co_await take(turn, move);
+    if (!wanted()) {
+      release(turn);
+      break;
+    }
+    ++unfinished_;
+    scope.spawn(moveAndTell(move, turn));
   }
   co_await scope.join();
+  co_await points_.join();
 }
 
-Task<void> Mover::moveAndTell(const Move& move) {
-  const Result<void> outcome = co_await moveFile(move);
-  if (options_.done) options_.done(move, outcome);
+Task<void> Mover::take(Turn& turn, const Move& move) {
+  if (turn.taken) co_return;
+  ++queued_;
+  while (moving_ >= (move.urgent ? Pacer::kMaxFiles : pacer_.files())) {
+    oneDone_.reset();
+    co_await oneDone_.waitFor(1s);  // the clients may become idle
+  }
+  --queued_;
+  ++moving_;
+  turn.taken = true;
+}
+
+void Mover::release(Turn& turn) {
+  if (!std::exchange(turn.taken, false)) return;
   --moving_;
+  if (moving_ + queued_ == 0) points_.sendNow();  // no further copy could share the points
   oneDone_.set();
 }
 
-Task<Result<void>> Mover::moveFile(const Move& move) {
+Task<void> Mover::moveAndTell(const Move& move, Turn turn) {
+  const Result<void> outcome = co_await moveFile(move, turn);
+  if (options_.done) options_.done(move, outcome);
+  release(turn);
+  --unfinished_;
+  oneDone_.set();
+}
+
+size_t Mover::chunksPerBatch(const Move& move) const {
+  // In a bucket, each batch costs a recovery point.
+  const Pool* target = link_.map().pool(move.to.pool);
+  if (target != nullptr && target->deviceClass == schema::DeviceClass::CLOUD) return kChunksPerMove;
+  if (move.urgent) return 1;
+  // Beside clients a batch takes long, and a writer would spoil all of it.
+  return pacer_.clientsBusy() ? 4 : kChunksPerMove;
+}
+
+Task<Result<void>> Mover::moveFile(const Move& move, Turn& turn) {
   int lost = 0;
   bool singly = false;
   Result<void> outcome;
   for (std::span<const FileChunk> left = move.file.chunks; !left.empty();) {
+    co_await take(turn, move);
     if (!wanted()) co_return fail(Errc::kCanceled);
     const bool hold = lost >= kCopiesBeforeHold;
-    // Beside clients a batch takes long, and a writer would spoil all of it.
-    const size_t count = hold || singly || move.urgent ? 1
-                         : pacer_.clientsBusy()        ? 4
-                                                       : kChunksPerMove;
-    Batch batch{move, left.first(std::min(count, left.size())), hold};
+    const size_t count = hold || singly ? 1 : chunksPerBatch(move);
+    Batch batch{move, turn, left.first(std::min(count, left.size())), hold};
     auto done = co_await moveBatch(batch);
     const Errc code = done ? Errc::kOk : done.error().code;
     // These concern one chunk, or its group: the other chunks can move.
@@ -120,7 +161,6 @@ Task<Result<void>> Mover::moveBatch(Batch& batch) {
   batch.id = begun.getId();
   if (batch.id == 0) co_return Result<void>{};
   auto done = co_await copyAndSwitch(batch, begun);
-  showing_.emplace_back(reactor_.now() + kUsageDelay, std::move(batch.reserved));
   // If this request is lost, the MDS drops the move with the connection.
   if (!done) (void)co_await link_.ask([&](auto request) { request.setDropMove(batch.id); });
   (void)co_await pacer_.rest(reactor_.now() - batch.rested, moving_, batch.move.urgent);
@@ -133,17 +173,21 @@ Task<Result<void>> Mover::copyAndSwitch(Batch& batch, schema::TierReply::Move::R
     co_return fail(Errc::kInterrupted, "it was used or changed after it was selected to move");
   std::vector<ChunkCopy> copies;
   for (auto copy : begun.getCopies()) copies.emplace_back(link_, copy, file.size);
+  auto holders = co_await points_.holdersOf(batch.move.to.pool, copies);
+  CO_TRY(holders);
   auto copied = co_await reserve(batch, copies);
   for (ChunkCopy& copy : copies) {
     const auto pieceBytes =
         static_cast<uint32_t>(pacer_.clientsBusy() && !batch.hold ? kMiB : kMaxIoBytes);
     if (copied) copied = co_await copy.run(pieceBytes, [&] { return step(batch); });
   }
+  showing_.emplace_back(reactor_.now() + kUsageDelay, std::move(batch.reserved));
   if (!copied && copied.error().code == Errc::kStale) {
     CO_TRY(co_await renew(batch));  // tells a truncated or removed file from a lost chunk
     co_return fail(Errc::kCorrupt, copied.error().message + "; run: cairn fsck");
   }
   CO_TRY(copied);
+  if (!holders->inBuckets.empty()) CO_TRY(co_await awaitPoints(batch, std::move(*holders)));
   CO_TRY(co_await link_.ask([&](auto request) {
     auto args = request.initFinishMove();
     args.setMove(batch.id);
@@ -185,6 +229,23 @@ Task<Result<void>> Mover::reserve(Batch& batch, std::vector<ChunkCopy>& copies) 
   }
   for (auto [member, bytes] : needed) reserved_[member] += bytes;
   batch.reserved = std::move(needed);
+  co_return Result<void>{};
+}
+
+Task<Result<void>> Mover::awaitPoints(Batch& batch, RecoveryPoints::Holders holders) {
+  auto requests = points_.request(holders);
+  if (batch.hold) points_.sendNow();  // clients wait for the file
+  release(batch.turn);
+  const TimePoint began = reactor_.now();
+  auto saved = co_await points_.wait(std::move(holders), std::move(requests),
+                                     [&] { return stepWhileWaiting(batch); });
+  batch.rested += reactor_.now() - began;  // waiting is no work
+  co_return saved;
+}
+
+Task<Result<void>> Mover::stepWhileWaiting(Batch& batch) {
+  if (stop_.isSet() || (options_.daemon && link_.cluster().paused)) co_return fail(Errc::kCanceled);
+  if (reactor_.now() - batch.renewed >= kWaitingRenewal) CO_TRY(co_await renew(batch));
   co_return Result<void>{};
 }
 

@@ -9,6 +9,7 @@
 #include "tools/tierd/chunk_copy.h"
 #include "tools/tierd/decision.h"
 #include "tools/tierd/pacer.h"
+#include "tools/tierd/recovery_points.h"
 
 namespace cairn::tiering {
 
@@ -44,21 +45,32 @@ class Mover {
   Task<void> run(std::span<const Move> moves);
 
  private:
+  // A file needs a *turn* while its data is copied. The Pacer limits the number of turns.
+  struct Turn {
+    bool taken = false;
+  };
   // Chunks of one file that are replaced by their copies in one step.
   struct Batch {
     const Move& move;
+    Turn& turn;
     std::span<const FileChunk> chunks;
     bool hold = false;
     uint64_t id = 0;
     TimePoint rested{}, renewed{};
     std::map<OsdId, uint64_t> reserved = {};
   };
-  Task<void> moveAndTell(const Move& move);
-  Task<Result<void>> moveFile(const Move& move);
+  // Both do nothing if the turn is in that state already.
+  Task<void> take(Turn& turn, const Move& move);
+  void release(Turn& turn);
+  Task<void> moveAndTell(const Move& move, Turn turn);
+  Task<Result<void>> moveFile(const Move& move, Turn& turn);
+  [[nodiscard]] size_t chunksPerBatch(const Move& move) const;
   Task<Result<void>> moveBatch(Batch& batch);
   Task<Result<void>> copyAndSwitch(Batch& batch, schema::TierReply::Move::Reader begun);
   Task<Result<void>> reserve(Batch& batch, std::vector<ChunkCopy>& copies);
+  Task<Result<void>> awaitPoints(Batch& batch, RecoveryPoints::Holders holders);
   Task<Result<void>> step(Batch& batch);
+  Task<Result<void>> stepWhileWaiting(Batch& batch);
   Task<Result<void>> renew(Batch& batch);
   [[nodiscard]] bool wanted() const;
 
@@ -67,13 +79,16 @@ class Mover {
   Event& stop_;
   const Options options_;
   Pacer pacer_;
-  size_t moving_ = 0;
-  Event oneDone_;
+  RecoveryPoints points_;
+  size_t unfinished_ = 0;                  // files whose move has started
+  size_t moving_ = 0;                      // files that have a turn
+  size_t queued_ = 0;                      // files that wait for a turn
+  Event oneDone_;                          // set when a turn or a move ends
   std::optional<TimePoint> stalledSince_;  // the first temporary error since a batch has moved
   // For each OSD, the bytes reserved for this mover's copies. The cluster map may not show these
   // bytes as used yet.
   std::map<OsdId, uint64_t> reserved_;
-  // The reservations of finished batches. Each entry has a time: by then, the cluster map will show
+  // The reservations of copied batches. Each entry has a time: by then, the cluster map will show
   // the reserved bytes as used. After that time, the bytes are subtracted from `reserved_`.
   std::deque<std::pair<TimePoint, std::map<OsdId, uint64_t>>> showing_;
 };

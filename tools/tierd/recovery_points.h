@@ -1,0 +1,59 @@
+// Waits until the OSDs in buckets have saved recovery points that include a mover's copies
+// (README.md, "Buckets"). Many copies share one request for a point. One reactor thread.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <set>
+#include <span>
+#include <vector>
+
+#include "tools/tierd/chunk_copy.h"
+
+namespace cairn::tiering {
+
+class RecoveryPoints {
+ public:
+  struct OsdRun {
+    OsdId id;
+    uint64_t incarnation = 0;
+    auto operator<=>(const OsdRun&) const = default;
+  };
+  // The OSDs that receive some copies, as of the time before the first write.
+  struct Holders {
+    std::set<OsdRun> inBuckets;
+    PoolId pool;
+    std::map<PgIndex, MapEpoch> epochs;
+  };
+  struct Request;
+  using Requests = std::vector<std::shared_ptr<Request>>;
+
+  // `link` and `stop` must outlive this object.
+  RecoveryPoints(Link& link, Event& stop) : link_(link), stop_(stop), tasks_(link.env().reactor) {}
+
+  // Call before the copies are written. Errors: kUnavailable if a holder has failed to save an
+  // earlier point and still fails, so that the copies would be made in vain.
+  Task<Result<Holders>> holdersOf(PoolId pool, std::span<const ChunkCopy> copies);
+  // Call after the copies are written. The requests are sent after a while, or by sendNow().
+  Requests request(const Holders& holders);
+  void sendNow();
+  // On success, a rebuild of any holder has the copies, unless that holder saves no points on
+  // request. Calls `step` at least once a second. Errors: kUnavailable, and those of `step`.
+  Task<Result<void>> wait(Holders holders, Requests requests, ChunkCopy::Step step);
+  // Call before the object is destroyed. Requires: no wait() is running.
+  Task<void> join();
+
+ private:
+  Task<void> serve(OsdRun osd, std::shared_ptr<Request> request);
+  // Returns true while the point is pending. Updates `record` as schema::Point describes.
+  Task<Result<bool>> ask(OsdRun osd, uint64_t& record);
+
+  Link& link_;
+  Event& stop_;
+  std::map<OsdRun, std::shared_ptr<Request>> unsent_;
+  std::set<OsdId> failing_;  // their last answer was an error
+  std::set<OsdId> tooOld_;   // a warning has named them
+  TaskScope tasks_;
+};
+
+}  // namespace cairn::tiering
