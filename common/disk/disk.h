@@ -28,6 +28,12 @@ class File {
   virtual Task<Result<void>> write(std::vector<Buffer> parts, uint64_t offset, bool durable) = 0;
   // Makes durable every write that completed before this call.
   virtual Task<Result<void>> sync() = 0;
+  // Tells a block device that these whole blocks are unused. Their contents are undefined from the
+  // start of the call until they are written again. Requires: no other operation on them is in
+  // flight. Errors: kNotSupported, also for a regular file, which must keep its reserved space.
+  virtual Task<Result<void>> discard(uint64_t /*offset*/, uint64_t /*bytes*/) {
+    co_return fail(Errc::kNotSupported, "the data is not on a block device");
+  }
   [[nodiscard]] virtual uint64_t size() const = 0;
 };
 

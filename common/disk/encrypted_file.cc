@@ -37,4 +37,9 @@ Task<Result<void>> EncryptedFile::write(std::vector<Buffer> parts, uint64_t offs
   co_return co_await below_->write(std::move(parts), offset, durable);
 }
 
+Task<Result<void>> EncryptedFile::discard(uint64_t offset, uint64_t bytes) {
+  if (offset + bytes > size()) co_return fail(Errc::kInvalid, "a discard past the file's end");
+  co_return co_await below_->discard(offset, bytes);
+}
+
 }  // namespace cairn

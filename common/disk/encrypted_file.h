@@ -23,6 +23,7 @@ class EncryptedFile final : public File {
   Task<Result<void>> read(Buffer into, uint64_t offset) override;
   Task<Result<void>> write(std::vector<Buffer> parts, uint64_t offset, bool durable) override;
   Task<Result<void>> sync() override { return below_->sync(); }
+  Task<Result<void>> discard(uint64_t offset, uint64_t bytes) override;
   [[nodiscard]] uint64_t size() const override { return below_->size() - margins_.hiddenTailBytes; }
 
  private:

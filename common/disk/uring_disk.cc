@@ -1,5 +1,7 @@
 #include "common/disk/uring_disk.h"
 
+#include <linux/fs.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -144,6 +146,22 @@ class UringFile final : public File {
     }
     --inFlight_;
     if (n < 0) co_return ioError("sync", -n, 0);
+    co_return Result<void>();
+  }
+
+  // The ring has this operation only from Linux 6.12 on.
+  Task<Result<void>> discard(uint64_t offset, uint64_t bytes) override {
+    if (!inside(bytes, offset)) co_return outside("discard", bytes, offset);
+    ++inFlight_;
+    int err = 0;
+    co_await offloaded(reactor_, [&] {
+      const uint64_t range[] = {offset, bytes};
+      if (::ioctl(file_.fd, BLKDISCARD, range) != 0) err = errno;
+    });
+    --inFlight_;
+    if (err == ENOTTY) co_return fail(Errc::kNotSupported, path_ + " is not a block device");
+    if (err == EOPNOTSUPP) co_return fail(Errc::kNotSupported, path_ + " does not support discard");
+    if (err != 0) co_return ioError("discard", err, offset);
     co_return Result<void>();
   }
 

@@ -45,6 +45,10 @@ class WatchedDisk::Watched final : public File {
     if (failed_) co_return fail(*failed_);
     co_return done;
   }
+  // Not watched: a healthy device may take seconds for it.
+  Task<Result<void>> discard(uint64_t offset, uint64_t bytes) override {
+    return file_->discard(offset, bytes);
+  }
   [[nodiscard]] uint64_t size() const override { return file_->size(); }
 
  private:

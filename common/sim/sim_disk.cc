@@ -30,6 +30,7 @@ class SimFile final : public File {
   Task<Result<void>> read(Buffer into, uint64_t offset) override;
   Task<Result<void>> write(std::vector<Buffer> parts, uint64_t offset, bool durable) override;
   Task<Result<void>> sync() override;
+  Task<Result<void>> discard(uint64_t offset, uint64_t bytes) override;
   [[nodiscard]] uint64_t size() const override { return stored_->size(); }
 
  private:
@@ -45,6 +46,7 @@ class SimFile final : public File {
     return fail(Errc::kIo, std::string(what) + " " + stored_->path() + ": Input/output error");
   }
   void store(const std::vector<Buffer>& parts, uint64_t offset, bool durable);
+  void spoil(uint64_t offset, uint64_t bytes);
   [[nodiscard]] uint64_t anyBit(uint64_t bytes) { return world_.random().below(bytes * 8); }
 
   SimNode& node_;
@@ -152,6 +154,26 @@ Task<Result<void>> SimFile::sync() {
   if (fails(store_.faults.syncError, UINT64_MAX)) co_return ioError("cannot sync");
   stored_->syncTo(upTo);
   co_return Result<void>{};
+}
+
+// Every simulated file acts as a block device. The blocks become durable garbage at the start and
+// again at the end, so any operation that overlaps the discard is harmed.
+Task<Result<void>> SimFile::discard(uint64_t offset, uint64_t bytes) {
+  if (!writable_) co_return fail(Errc::kReadOnly, stored_->path() + " was opened for reading");
+  CO_TRY(check("discard", offset, bytes));
+  if (bad(offset, bytes, true)) co_return ioError("cannot discard");
+  if (node_.alive()) spoil(offset, bytes);
+  CO_TRY(co_await node_.delay(store_.transit(store_.options.writeLatency, 0)));
+  world_.trace(TraceKind::kDisk, offset, bytes);
+  spoil(offset, bytes);
+  co_return Result<void>{};
+}
+
+void SimFile::spoil(uint64_t offset, uint64_t bytes) {
+  BlockBytes garbage;
+  garbage.fill(0xdc);
+  for (uint64_t at = offset; at < offset + bytes; at += kBlockSize)
+    if (stored_->written(at)) stored_->write(at, garbage, true);
 }
 
 }  // namespace
