@@ -30,6 +30,7 @@ StoreOptions storeOptions(const Config& config, ObjectStore* bucket) {
   store.walBytes = config.bytes("osd.wal_bytes");
   store.cacheBytes = config.bytes("osd.cache_bytes");
   store.reserveBytes = config.bytes("osd.reserve");
+  if (config.boolean("osd.discard")) store.discardPause = 1s;
   store.bucket = {bucket, config.bytes("osd.bucket_spool"), config.duration("osd.bucket_delay")};
   if (const Duration interval = config.duration("osd.bucket_point_interval"); interval != 0s)
     store.bucket.pointInterval = interval;

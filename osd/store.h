@@ -80,6 +80,9 @@ struct StoreOptions {
   std::function<Result<void>(const std::string& path, uint64_t bytes, uint64_t spareBytes)>
       reserveAgain = {};
   BucketOptions bucket = {};
+  // If set, the store discards its free space (the setting osd.discard). After each sweep over the
+  // device, it collects freed blocks for this long.
+  std::optional<Duration> discardPause = {};
 };
 
 struct Space {

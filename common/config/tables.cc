@@ -187,6 +187,10 @@ constexpr Setting kOsd[] = {
     {"osd.device",
      "Raw block device that holds the data. All of it is used. Unset: a file in osd.data.",
      Unit::kPath, ""},
+    {"osd.discard",
+     "Whether the OSD tells osd.device about free space, for SSDs and thin-provisioned devices. "
+     "See cairn-osd(8).",
+     Unit::kBool, "false"},
     {"osd.replace",
      "Whether an OSD that finds no store in osd.data creates one when another OSD of the cluster "
      "had the same address. The risk is that the old disk is merely not mounted. never: an "

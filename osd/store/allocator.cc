@@ -56,6 +56,17 @@ PhysRun Allocator::takeFrom(Map::iterator it, PhysBlock start, uint64_t count) {
   return {start, count};
 }
 
+bool Allocator::remove(PhysRun run) {
+  auto it = byStart_.upper_bound(run.start);
+  if (it == byStart_.begin()) return false;
+  --it;
+  if (run.start + run.count > it->first + it->second) return false;
+  const PhysBlock cursor = cursor_;
+  takeFrom(it, run.start, run.count);
+  cursor_ = cursor;
+  return true;
+}
+
 Allocator::Map::iterator Allocator::findNext(uint64_t count) {
   if (bySize_.empty() || bySize_.rbegin()->first < count) return byStart_.end();
   auto it = byStart_.lower_bound(cursor_);

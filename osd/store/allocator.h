@@ -25,6 +25,9 @@ class Allocator {
   // Any blocks that are still needed come from one free run, preferably near the last allocation.
   // If no run is large enough, they come from as few runs as possible.
   void take(uint64_t count, PhysBlock hint, std::vector<PhysRun>& out);
+  // Allocates exactly this run, without an effect on where take() searches next. Returns false, and
+  // changes nothing, if a part of the run is not free.
+  bool remove(PhysRun run);
   // Returns the first of `count` consecutive free blocks, preferably `hint`. Allocates nothing.
   std::optional<PhysBlock> findRun(uint64_t count, PhysBlock hint);
   // The free parts of `range`, in ascending order.

@@ -63,7 +63,20 @@ class BlockGuard final : private Timer {
     release();
   }
 
-  // `observer` is called for each run that has gone back to the allocator.
+  // Takes a free run out of the allocator until giveBack(). Meanwhile the run counts as retired, so
+  // a write that needs the space waits for it. Returns false if a part of the run is not free.
+  [[nodiscard]] bool borrow(PhysRun run) {
+    if (!allocator_.remove(run)) return false;
+    retiredBlocks_ += run.count;
+    return true;
+  }
+  void giveBack(PhysRun run) {
+    allocator_.add(run);
+    retiredBlocks_ -= run.count;
+    released_.set();
+  }
+
+  // `observer` is called for each freed run that has gone back to the allocator.
   void onRelease(std::function<void(PhysRun)> observer) { observer_ = std::move(observer); }
 
   [[nodiscard]] uint64_t retiredBlocks() const { return retiredBlocks_; }

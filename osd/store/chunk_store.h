@@ -4,6 +4,7 @@
 //  - Metadata: stores ChunkMaps and History in LevelDB.
 //  - Allocator: the free blocks.
 //  - BlockGuard: decides when a freed block may be reused.
+//  - Discarder: tells the device about free blocks.
 //  - SharedPlaces: the reference counts of shared blocks.
 //  - BlobTable: the reference counts of compressed blocks.
 //  - RingLog: makes changes durable.
@@ -32,6 +33,7 @@
 #include "osd/store/block_guard.h"
 #include "osd/store/chunk_maps.h"
 #include "osd/store/deferred.h"
+#include "osd/store/discarder.h"
 #include "osd/store/group_sync.h"
 #include "osd/store/history.h"
 #include "osd/store/metadata.h"
@@ -212,6 +214,7 @@ class ChunkStore final : public Store {
   Task<Result<void>> finishRecovery();
   Result<void> scanMaps();
   Task<Result<void>> startUploader();
+  void startDiscarder();
 
   // ---- Recovery points (chunk_store_point.cc) ----
   Task<void> savePointsRegularly();
@@ -257,6 +260,7 @@ class ChunkStore final : public Store {
   bool checkpointing_ = false;
   Event pointWanted_;
   Event closing_;
+  std::optional<Discarder> discarder_;
   TaskScope background_;
 };
 

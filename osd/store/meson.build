@@ -11,6 +11,7 @@ osd_sources += files(
   'chunk_store_read.cc',
   'chunk_store_write.cc',
   'deferred.cc',
+  'discarder.cc',
   'extent_group.cc',
   'history.cc',
   'history_check.cc',

@@ -226,7 +226,15 @@ Task<Result<void>> ChunkStore::finishRecovery() {
     CO_TRY(co_await checkpoint());
     CO_TRY(co_await log_->checkpoint());
   }
+  // Only the checkpoint has made the last records of a killed process durable.
+  if (options_.discardPause) startDiscarder();
   co_return {};
+}
+
+void ChunkStore::startDiscarder() {
+  discarder_.emplace(env_, *files_.file, files_.superblock, allocator_, guard_, closing_);
+  guard_.onRelease([this](PhysRun run) { discarder_->freed(run); });
+  background_.spawn(discarder_->run(*options_.discardPause));
 }
 
 // After a killed process, the recovered state may not be durable yet. It must be durable before the
