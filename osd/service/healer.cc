@@ -136,6 +136,8 @@ Task<Result<ReadData>> Healer::goodCopy(const GroupRef& group, ChunkId chunk, ui
     auto good = co_await fetch(group, chunk, block, other);
     if (good) {
       if (matchesOwnChecksums(chunk, {block, block + 1}, *good)) co_return good;
+      // The members of an active group have the same writes, so this member has lost the block.
+      if (good->hole && group->active) continue;
       if (!differing) differing = std::move(*good);
       continue;
     }

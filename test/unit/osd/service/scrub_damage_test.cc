@@ -172,6 +172,26 @@ TEST_CASE("a read records a lost block without a scrub") {
   CHECK(c.world.runUntil([&] { return c.osd(1).service.scrub().unrepairable == 1; }, 10s));
 }
 
+TEST_CASE("a damaged block is not repaired with the zeros of members that have lost it") {
+  TestCluster c(3);
+  REQUIRE(c.write(1, 42, 0, bytesOf(8 * kB, 1)));
+  flipBit(c, 1, 42, 3);
+  c.disk(2).chunks[ChunkId{42}].blocks.erase(3);
+  c.disk(3).chunks.erase(ChunkId{42});
+  const auto isLost = [&] {
+    const auto got = c.readUntilDone(42, 3 * kB, kB);
+    return !got && got.error().code == Errc::kCorrupt;
+  };
+  CHECK(isLost());
+  startScrubs(c, true);
+  REQUIRE(scrubsEnd(c));
+  CHECK(c.osd(1).service.scrub().unrepairable == 1);
+  CHECK(isLost());
+  c.lose(1);
+  CHECK(isLost());
+  CHECK(c.readUntilDone(42, 0, 3 * kB));
+}
+
 TEST_CASE("damage is no loss while a member that may have a good copy does not answer") {
   TestCluster c(2);
   REQUIRE(c.write(1, 42, 0, bytesOf(8 * kB, 1)));
