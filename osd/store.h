@@ -206,8 +206,9 @@ class Store {
   virtual Task<void> close() = 0;
   // Fails with the cause if the store has stopped. Background work can stop it too.
   [[nodiscard]] virtual Result<void> alive() const = 0;
-  // kUnavailable while the store's bucket fails. The message gives the cause.
-  [[nodiscard]] virtual Result<void> reachable() const { return {}; }
+  // kUnavailable while the store's bucket fails. The message gives the cause. If the last failure
+  // was before `since`, the bucket counts as reachable.
+  [[nodiscard]] virtual Result<void> reachable(TimePoint since = {}) const { return {}; }
   // Call when the MDS has accepted this store. Until then, the store saves no recovery point and
   // removes no object. It might be a copy, whose original needs the objects.
   virtual void accepted() {}

@@ -71,9 +71,10 @@ Result<T> Bucket::noted(Requests& requests, const std::string& name, Result<T> r
   return result;
 }
 
-Result<void> Bucket::health() const {
+Result<void> Bucket::health(TimePoint since) const {
   for (const Requests* requests : {&gets_, &puts_})
-    if (requests->failure && requests->lastFailure - requests->firstFailure >= kBucketPatience)
+    if (requests->failure && requests->lastFailure >= since &&
+        requests->lastFailure - requests->firstFailure >= kBucketPatience)
       return fail(Errc::kUnavailable, "its bucket fails: " + requests->failure->message +
                                           "; check the network, the service and the credentials");
   return {};

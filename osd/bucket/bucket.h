@@ -45,8 +45,9 @@ class Bucket {
   [[nodiscard]] std::optional<ObjectId> idOf(const std::string& name) const;
   [[nodiscard]] bool canceled() const { return objects_.canceled(); }
 
-  // kUnavailable if downloads or uploads have kept failing for a few seconds.
-  [[nodiscard]] Result<void> health() const;
+  // kUnavailable if downloads or uploads have kept failing for a few seconds, and the last failure
+  // was at `since` or later.
+  [[nodiscard]] Result<void> health(TimePoint since = {}) const;
   // If the last download has failed, requests a byte of the same object again.
   Task<void> probe();
   [[nodiscard]] std::string url() const { return objects_.url() + "/" + prefix_; }

@@ -151,8 +151,9 @@ Result<void> Osd::health() const {
 
 // Running operations and the last recovery point may wait for a bucket that is slow or down.
 Task<void> Osd::limitBucketWaits(ObjectStore& objects, Event& closed) {
-  const TimePoint deadline = env_.reactor.now() + kLastPointPatience;
-  while (!closed.isSet() && !failed_.isSet() && store_->reachable() &&
+  // An earlier failure must not prevent the last point: the bucket may have just returned.
+  const TimePoint began = env_.reactor.now(), deadline = began + kLastPointPatience;
+  while (!closed.isSet() && !failed_.isSet() && store_->reachable(began) &&
          env_.reactor.now() < deadline)
     co_await closed.waitFor(100ms);
   objects.cancel();

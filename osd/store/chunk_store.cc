@@ -63,8 +63,8 @@ Task<void> ChunkStore::closeFiles() {
   co_await log_->close();
 }
 
-Result<void> ChunkStore::reachable() const {
-  return files_.inBucket ? files_.inBucket->bucket().health() : Result<void>();
+Result<void> ChunkStore::reachable(TimePoint since) const {
+  return files_.inBucket ? files_.inBucket->bucket().health(since) : Result<void>();
 }
 
 void ChunkStore::accepted() {

@@ -77,6 +77,8 @@ TEST_CASE_FIXTURE(BucketHost, "bucket: an outage stalls the store and damages no
   world.run(1min);
   CHECK(!written);
   CHECK(!store->reachable());
+  CHECK(!store->reachable(world.now() - 30s));
+  CHECK(store->reachable(world.now() + 1ms));
   CHECK(has(12));
   uint64_t chunks = 13;
   SUBCASE("the waiting write goes on afterwards") {}
