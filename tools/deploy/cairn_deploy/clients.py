@@ -83,7 +83,8 @@ class Clients:
             if not service.runs():
                 yield service.start_step(f"mount {directory}", partial(self.start, service))
             elif reason := service.restart_reason(packages.names(service.host)):
-                later = "; servers and options change at the next mount" if set(service.changed_files()) - {CLIENT_CONF} else ""
+                new_unit = set(service.changed_files()) - {CLIENT_CONF}
+                later = "; servers and options change at the next mount" if new_unit else ""
                 yield service.step(f"reload {directory} ({reason}){later}", partial(self.reload, service))
         for service in self.daemons:
             if not service.runs():

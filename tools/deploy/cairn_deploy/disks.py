@@ -14,6 +14,7 @@ from .steps import Failure
 
 # Instance N listens on port 7800 + N, and serves its metrics on 7900 + N.
 INSTANCES = 100
+DEVICE_ACCESS = "[Service]\nPrivateDevices=no\nDeviceAllow={} rw\nSupplementaryGroups=disk\n"
 
 
 def conf_of(instance: str) -> str:
@@ -80,12 +81,13 @@ def disk_on(spec: Spec, host: Host, instance: str, old: Settings, wanted: Settin
         new["rack"] = host.spec.rack
     files = settings_file(host, conf_of(instance), "osd", new)
     if "device" in new:
-        files[drop_in_of(instance)] = f"[Service]\nPrivateDevices=no\nDeviceAllow={new['device']} rw\nSupplementaryGroups=disk\n"
+        files[drop_in_of(instance)] = DEVICE_ACCESS.format(new["device"])
     if not old:
         check_new(host, new)
     elif host.call("real_path", old.get("data", "")) != host.call("real_path", new["data"]):
         raise Failure(f"{host.name}: the OSD on {place_of(new)} cannot move its directory; keep data = \"{old.get('data')}\"")
-    return Disk(instance, old, new, Service(host, f"cairn-osd@{instance}.service", "cairn-osd", files, "" if old else new["data"]))
+    service = Service(host, f"cairn-osd@{instance}.service", "cairn-osd", files, "" if old else new["data"])
+    return Disk(instance, old, new, service)
 
 
 def check_distinct(host: Host, disks: list[Disk]) -> None:

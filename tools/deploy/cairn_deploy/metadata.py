@@ -170,7 +170,8 @@ class Metadata:
                 if member["role"] != "down":
                     raise Failure(f"the metadata server {member['addr']} runs, but its host is not in the file; "
                                   "to remove the server, list the host without the role")
-                yield Step("cluster", f"forget the lost metadata server {member['addr']}", partial(self.forget, member["addr"]))
+                yield Step("cluster", f"forget the lost metadata server {member['addr']}",
+                           partial(self.forget, member["addr"]))
         new = [service for service in self.services if service not in old]
         if not old:
             founder = new.pop(0)

@@ -95,7 +95,8 @@ class Storage:
             yield Step("cluster", "remove these OSDs; those that run first hand over their data", self.retire,
                        [f"{disk.service.host.name}: {disk.place}" for disk in self.retired])
         for host in self.cluster.hosts:
-            reasons = [(disk, disk.service.restart_reason(packages.names(host))) for disk in self.on(host) if disk not in stopped]
+            reasons = [(disk, disk.service.restart_reason(packages.names(host)))
+                       for disk in self.on(host) if disk not in stopped]
             if disks := [disk for disk, reason in reasons if reason]:
                 why = ", ".join(sorted({reason for _, reason in reasons if reason}))
                 yield Step(host.name, f"restart {'1 OSD' if len(disks) == 1 else f'{len(disks)} OSDs'} ({why})",
