@@ -31,12 +31,9 @@ add_project_arguments(
 add_project_arguments('-mllvm=-inline-threshold=50', language: 'cpp')
 
 # Sanitized builds: -Db_sanitize=address,undefined or -Db_sanitize=thread.
-edge_options = []
 if get_option('b_sanitize') != 'none'
   # Sizes of objects are looked at by the address sanitizer; as undefined behaviour they take a fifth of the compiler's time.
   add_project_arguments('-fno-sanitize-recover=all', '-fno-sanitize=vptr,object-size', language: 'cpp')
-  # For tools and views: optimising them takes longer than it saves in their tests.
-  edge_options = ['optimization=0']
 endif
 add_project_link_arguments('-fuse-ld=lld-19', language: 'cpp')
 

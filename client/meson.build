@@ -1,7 +1,7 @@
 client_sources = files()
 subdir('core')
 subdir('disk_cache')
-client_lib = static_library('cairn_client', client_sources, cpp_pch: '../common/pch/common_pch.h', include_directories: root_inc, dependencies: [dep_common, dep_xxhash])
+client_lib = static_library('cairn_client', client_sources, kwargs: core_code, include_directories: root_inc, dependencies: [dep_common, dep_xxhash])
 dep_client = declare_dependency(link_with: client_lib, dependencies: [dep_common, dep_xxhash])
 subdir('fuse')
 subdir('views')

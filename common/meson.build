@@ -1,5 +1,26 @@
 subdir('schema')
 
+# Meson would precompile the header again for each target. Instead, all targets of one optimisation level share the
+# header of an empty library. A target chooses its level with `kwargs:`.
+# With a precompiled header, libstdc++ 12's std::stable_sort and std::stable_partition warn of a deprecated function.
+pch_name = get_option('unity') == 'on' ? 'unity_pch.h' : 'common_pch.h'
+compiled_at = {}
+foreach level : [get_option('optimization'), 's', '0']
+  if level in compiled_at
+    continue
+  endif
+  level_options = ['optimization=' + level]
+  carrier = static_library('pch_' + level, 'pch/carrier.cc', cpp_pch: 'pch' / pch_name, pic: true,
+    dependencies: [dep_schema, dep_json, dep_threads], override_options: level_options, build_by_default: false)
+  # Each unit includes this empty file, so Ninja compiles the unit after the header, and again after each change.
+  stamp = custom_target('pch_stamp_' + level, input: carrier, output: 'pch_' + level + '.h', command: ['touch', '@OUTPUT@'])
+  compiled_at += {level: {'sources': stamp, 'override_options': level_options, 'cpp_args': ['-fPIC', '-pthread',
+    '-include-pch', carrier.full_path() + '.p' / pch_name + '.pch', '-include' + stamp.full_path()]}}
+endforeach
+core_code = compiled_at[get_option('optimization')]
+# Tools and views. Under sanitizers, optimising them takes longer than it saves in their tests.
+edge_code = get_option('b_sanitize') == 'none' ? core_code : compiled_at['0']
+
 common_sources = files('base/base.cc', 'base/buffer.cc', 'base/interval_set.cc', 'base/text.cc')
 subdir('reactor')
 subdir('net')
@@ -20,7 +41,7 @@ subdir('sim')
 subdir('tiering')
 
 common_lib = static_library('cairn_common', common_sources,
-  cpp_pch: 'pch/common_pch.h', include_directories: root_inc,
+  kwargs: core_code, include_directories: root_inc,
   dependencies: [dep_schema, dep_uring, dep_isal, dep_jerasure, dep_openssl, dep_toml, dep_cli11, dep_leveldb, dep_threads])
 dep_common = declare_dependency(link_with: common_lib, include_directories: root_inc,
   dependencies: [dep_schema, dep_uring, dep_isal, dep_jerasure, dep_openssl, dep_leveldb, dep_threads])

@@ -9,7 +9,7 @@ install_man('libcairn.3')
 install_man('cairn-csi.8', 'cairn-deploy.8', 'cairn-docker.8')
 install_man('cairn-speed.7')
 
-conf_page_generator = executable('generate_conf_page', 'generate.cc', dependencies: dep_common)
+conf_page_generator = executable('generate_conf_page', 'generate.cc', dependencies: dep_common, kwargs: edge_code)
 mount_page = custom_target('mount.cairn.8',
   input: 'mount.cairn.8',
   output: 'mount.cairn.8',

@@ -4,12 +4,7 @@ doctest_main = static_library('doctest_main', 'unit/main.cc', include_directorie
 
 # Several sources make one translation unit, so that what they all share is compiled once: for the
 # tests of mds/ops a fifth of the time. Names in anonymous namespaces must differ within a program.
-test_program = {
-  'cpp_pch': meson.current_source_dir() / 'unit/pch/test_pch.h',
-  'link_with': doctest_main,
-  'include_directories': root_inc,
-  'override_options': ['optimization=0'],
-}
+test_program = compiled_at['0'] + {'link_with': doctest_main, 'include_directories': root_inc}
 
 # Ninja builds in this order. The simulator takes longest, and would keep one CPU busy alone at the end.
 subdir('sim')

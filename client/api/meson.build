@@ -4,7 +4,7 @@ libcairn = shared_library('cairn',
     'path.cc', 'registry.cc'),
   version: '0.1.0', include_directories: root_inc, implicit_include_directories: false, dependencies: dep_client,
   link_args: ['-Wl,--version-script=' + meson.current_source_dir() / 'exports.map', '-Wl,-z,nodelete', '-Wl,--gc-sections'],
-  link_depends: 'exports.map', override_options: edge_options, install: true)
+  link_depends: 'exports.map', kwargs: edge_code, install: true)
 install_headers('cairn.h')
 # Flags instead of the target: Meson would make users install the headers of the library's own dependencies.
 import('pkgconfig').generate(name: 'cairn', description: 'The files of a Cairn cluster, without a mount',

@@ -3,5 +3,5 @@ client_fuse_lib = static_library('cairn_client_fuse',
     'edge.cc', 'edge_cache.cc', 'edge_reload.cc', 'file_ops.cc', 'flag_ops.cc', 'kernel_names.cc', 'lock_ops.cc',
     'mount.cc', 'mount_options.cc', 'mount_table.cc', 'namespace_ops.cc', 'newer_ops.cc', 'page_drops.cc', 'privileges.cc',
     'processes.cc', 'thread_state.cc', 'traced_request.cc', 'tracers.cc', 'under_way.cc'),
-  include_directories: root_inc, dependencies: [dep_client, dep_fuse])
+  include_directories: root_inc, kwargs: core_code, dependencies: [dep_client, dep_fuse])
 dep_client_fuse = declare_dependency(link_with: client_fuse_lib, dependencies: [dep_client, dep_fuse])

@@ -69,7 +69,9 @@ void printLoad(const ClusterView& v, const AllLooks& looks, size_t mostMounts) {
   printTable(osds);
   std::vector<std::pair<Load, const ClusterView::Client*>> busiest;
   for (const auto& c : v.clients) busiest.emplace_back(looks.at({'c', c.id}).load(), &c);
-  std::ranges::stable_sort(busiest, std::greater(), [](const auto& b) { return b.first.ops; });
+  std::ranges::sort(busiest, [](const auto& a, const auto& b) {
+    return a.first.ops != b.first.ops ? a.first.ops > b.first.ops : a.second < b.second;
+  });
   std::vector<std::vector<std::string>> mounts = {
       {"MOUNT", "HOST", "CALLS/S", "LATENCY", "READ/S", "WRITTEN/S"}};
   for (size_t i = 0; i < std::min(busiest.size(), mostMounts); ++i)

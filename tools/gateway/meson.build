@@ -1,20 +1,20 @@
 # The HTTP server, which `cairn web` uses too.
 http_lib = static_library('cairn_http',
   files('http_connection.cc', 'http_input.cc', 'http_server.cc', 'token.cc'),
-  override_options: edge_options, include_directories: root_inc, dependencies: dep_tls)
+  kwargs: edge_code, include_directories: root_inc, dependencies: dep_tls)
 dep_http = declare_dependency(link_with: http_lib, dependencies: dep_tls)
 gateway_lib = static_library('cairn_gateway',
   files('http_content.cc', 'last_session.cc', 'open_file.cc', 'remote_read.cc', 'remote_write.cc', 'service.cc'),
-  override_options: edge_options,
-  cpp_pch: '../../common/pch/common_pch.h', include_directories: root_inc,
+  kwargs: edge_code,
+  include_directories: root_inc,
   dependencies: [dep_client_views, dep_snappy, dep_re2, dep_http])
 dep_gateway = declare_dependency(link_with: gateway_lib, dependencies: [dep_client_views, dep_snappy, dep_re2, dep_http])
 redis_lib = static_library('cairn_redis',
   files('redis_commands.cc', 'redis_server.cc', 'redis_session.cc', 'redis_views.cc', 'resp.cc'),
-  override_options: edge_options,
-  cpp_pch: '../../common/pch/common_pch.h', include_directories: root_inc, dependencies: dep_gateway)
+  kwargs: edge_code,
+  include_directories: root_inc, dependencies: dep_gateway)
 dep_redis = declare_dependency(link_with: redis_lib, dependencies: dep_gateway)
 subdir('dav')
 subdir('s3')
 cairn_gateway = executable('cairn-gateway', 'main.cc', dependencies: [dep_dav, dep_redis, dep_s3, dep_cli11], include_directories: root_inc,
-  install: true, override_options: edge_options)
+  install: true, kwargs: edge_code)

@@ -2,8 +2,8 @@
 nbd_lib = static_library('cairn_nbd',
   files('handshake.cc', 'connection.cc', 'credentials.cc', 'gate.cc', 'listen.cc', 'owner.cc', 'receipt.cc', 'server.cc',
     'uri.cc', 'volume.cc'),
-  override_options: edge_options,
-  cpp_pch: '../../common/pch/common_pch.h', include_directories: root_inc, dependencies: [dep_client, dep_tls])
+  kwargs: edge_code,
+  include_directories: root_inc, dependencies: [dep_client, dep_tls])
 dep_nbd = declare_dependency(link_with: nbd_lib, dependencies: [dep_client, dep_tls])
 cairn_nbd = executable('cairn-nbd', 'main.cc', dependencies: [dep_nbd, dep_cli11], include_directories: root_inc,
-  install: true, override_options: edge_options)
+  install: true, kwargs: edge_code)

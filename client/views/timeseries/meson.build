@@ -15,7 +15,7 @@ views_timeseries_lib = static_library('cairn_views_timeseries',
     'numbering.cc', 'own_files.cc',
     # Files
     'engine.cc', 'open_files.cc'),
-  override_options: edge_options,
-  cpp_pch: '../../../common/pch/common_pch.h', include_directories: root_inc,
+  kwargs: edge_code,
+  include_directories: root_inc,
   dependencies: [timeseries_deps, dep_json])
 dep_views_timeseries = declare_dependency(link_with: views_timeseries_lib, dependencies: timeseries_deps)

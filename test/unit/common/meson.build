@@ -17,6 +17,6 @@ subdir('config')
 subdir('sim')
 subdir('daemon')
 # jerasure.h includes its parts without their folder.
-test('common', executable('test_common', common_tests, dependencies: dep_common, kwargs: test_program,
-  cpp_args: '-isystem/usr/include/jerasure'),
+dep_jerasure_parts = declare_dependency(compile_args: '-isystem/usr/include/jerasure')
+test('common', executable('test_common', common_tests, dependencies: [dep_common, dep_jerasure_parts], kwargs: test_program),
   timeout: 300)

@@ -135,8 +135,11 @@ class TreeEmitter {
 
   Task<Result<void>> takeNames() {
     // Files are removed first, because kDetach needs room for one inode in the quota.
-    std::ranges::stable_partition(old_,
-                                  [](auto* p) { return !p->after && !S_ISDIR(p->before->mode); });
+    std::vector<const EntryPair*> removedFiles, others;
+    for (const EntryPair* p : old_)
+      (!p->after && !S_ISDIR(p->before->mode) ? removedFiles : others).push_back(p);
+    old_ = std::move(removedFiles);
+    old_.insert(old_.end(), others.begin(), others.end());
     for (const EntryPair* pair : old_) {
       if (pair->after && pair->after->place == pair->before->place) continue;
       Step step = named(pair->after ? Step::kDetach : Step::kRemove, *pair->before);

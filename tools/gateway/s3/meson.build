@@ -8,7 +8,7 @@ s3_lib = static_library('cairn_s3',
     'access/cors.cc', 'access/form.cc', 'access/identity_token.cc', 'access/json_input.cc', 'access/policy.cc',
     'access/policy_json.cc', 'access/provider_keys.cc', 'access/rights.cc', 'access/rule_cache.cc', 'access/sign_in.cc',
     'access/temporary_key.cc'),
-  override_options: edge_options,
-  cpp_pch: '../../../common/pch/common_pch.h', include_directories: root_inc,
+  kwargs: edge_code,
+  include_directories: root_inc,
   dependencies: [dep_gateway, dep_curl, dep_isal, dep_jose, dep_json, dep_pugixml])
 dep_s3 = declare_dependency(link_with: s3_lib, dependencies: [dep_gateway, dep_json, dep_pugixml])
