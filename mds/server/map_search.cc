@@ -50,6 +50,8 @@ std::set<OsdId> MapSearch::missing() const {
 
 std::string MapSearch::problem() const {
   if (!lasts()) return {};
+  if (missing().empty())
+    return "the metadata was restored: files can be read after the next heartbeat of an OSD";
   std::string names;
   for (OsdId id : missing())
     names += (names.empty() ? "osd." : ", osd.") + std::to_string(id.value);
