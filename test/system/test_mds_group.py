@@ -121,13 +121,13 @@ def put_back_an_old_copy() -> None:
 
 def recover_from_one() -> None:
     say("the record and two members are lost")
-    before = fingerprint(c.mount)
+    before, address = fingerprint(c.mount), members()[0]["addr"]
     c.down()
     check(sh([CAIRN_MDS, "--inspect", f"{c.data}/mds3"]).endswith(" 0 problems\n"), "a member can be inspected")
     os.remove(f"{c.data}/members")
     shutil.rmtree(f"{c.data}/mds")
     for group, remedy in ((f"{c.data}/members", "no record to join"), ("", "mount its disk")):
-        settings = (f"data={c.data}/mds", f"group={group}", "create=false", "listen=127.0.0.1:0", "metrics_listen=")
+        settings = (f"data={c.data}/mds", f"group={group}", "create=false", f"listen={address}", "metrics_listen=")
         refused([CAIRN_MDS, *(f"--set=mds.{setting}" for setting in settings)], remedy)
     refused([CAIRN, "mds", "recover", "--member", "mds3", "--data", c.data], "--lose-data")
     c.admin("mds", "recover", "--member", "mds3", "--lose-data")

@@ -71,6 +71,7 @@ def take(steps: list[Step], remedy: Callable[[list[Step]], str]) -> None:
             failures[position] = failure
             if not step.resumes or isinstance(failure, NoAnswer):
                 break
+            say("    failed; only the steps that start existing services follow")
     if failures:
         raise Failure("\n".join([*map(str, failures.values()), remedy(steps[min(failures):])]))
 

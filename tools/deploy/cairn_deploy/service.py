@@ -125,7 +125,7 @@ class Service:
             if ran and self.changed_files():
                 self.restore_files()
                 if self.host.attempt("systemctl", "restart", self.unit).code == 0:
-                    raise Failure(f"{failure}\nIt runs with its previous settings again.") from None
+                    raise Failure(f"{failure}\n{self.unit} runs with its previous settings again.") from None
             raise
         self.configured()
 
