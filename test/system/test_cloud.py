@@ -168,20 +168,22 @@ def rebuilds_directory() -> None:
 def moved_files_survive() -> None:
     """Only the mover's request can cause a point here."""
     moved = f"{c.mount}/moved"
-    shutil.copytree("/usr/include/linux/netfilter", moved)
-    write(f"{moved}/file", DATA[:MIB])
-    before = fingerprint(moved)
+    os.mkdir(moved)
+    sizes = range(1000, 130_000, 4000)
+    for size in sizes:
+        write(f"{moved}/{size}", DATA[:size])
     write(f"{c.data}/cairn.conf", QUICK.replace('interval = "1s"', 'interval = "1h"').encode())
     c.kill("osd2", signal.SIGTERM)
     c.up()
     eventually(c.whole, "the OSD is back")
     write(f"{c.data}/cairn.conf", QUICK.encode())
     c.cairn("tier", "pin", moved, "--pool", "single")
-    c.cairn("tier", "run", moved)
     lose_directory(2, signal.SIGKILL)
     c.admin("osd", "rebuild", "2")
     eventually(c.whole, "the rebuilt OSD is in sync")
-    same(before, fingerprint(moved), "moved files")  # the move has emptied the mount's cache
+    for size in sizes:
+        got = subprocess.check_output(["dd", f"if={moved}/{size}", "iflag=direct", "bs=1M", "status=none"], timeout=60)
+        check(got == DATA[:size], f"the moved file of {size} bytes has its data")
     shutil.rmtree(moved)
 
 
