@@ -64,7 +64,8 @@ Task<Result<void>> RecoveryPoints::wait(Holders holders, Requests requests, Chun
     do {
       CO_TRY(co_await step());
     } while (!co_await request->ended.waitFor(1s));
-    CO_TRY(request->outcome);
+    // CO_TRY would move the error away from the other waiters.
+    if (!request->outcome) co_return request->outcome;
   }
   // A member that has joined meanwhile has no point with the copies.
   for (const auto& [pg, epoch] : holders.epochs)
