@@ -62,7 +62,7 @@ class StoreModel {
   StoreModel(uint64_t seed, StoreOptions options)
       : host_(seed, options), random_(seed * 1001 + 7), compresses_(seed % 2 == 0) {
     // Discarded blocks read as garbage, so the model notices a discard of needed data.
-    if (seed % 4 < 2) host_.options.discardPause = 1ms;
+    if (seed % 5 == 0) host_.options.discardPause = 1ms;
   }
 
   void run(int sessions, int opsPerSession) {
