@@ -4,7 +4,7 @@ import re
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from .host import KEY, NOTES, Host
+from .host import KEY, NOTES, UNITS, Host
 from .spec import DERIVED, Settings, Spec
 from .steps import Failure, Step, wait_while
 
@@ -58,7 +58,7 @@ class Service:
     directory: str = ""  # to be created for the user cairn
 
     def state(self) -> dict[str, str]:
-        names = "ActiveState,UnitFileState,InvocationID,SourcePath"
+        names = "ActiveState,UnitFileState,InvocationID,SourcePath,NeedDaemonReload"
         return dict(line.split("=", 1) for line in self.host.run("systemctl", "show", "-p", names, self.unit).splitlines())
 
     def runs(self) -> bool:
@@ -98,7 +98,10 @@ class Service:
             self.host.call("make_data_directory", self.directory)
         for path in self.changed_files():
             self.host.write(path, HEADER + self.files[path])
-        self.host.run("systemctl", "enable", self.unit)  # also reloads the unit files
+        state = self.state()
+        has_unit_files = any(path.startswith(UNITS) for path in self.files)
+        if has_unit_files or state["NeedDaemonReload"] == "yes" or state["UnitFileState"] != "enabled":
+            self.host.run("systemctl", "enable", self.unit)  # also reloads the unit files
 
     def configured(self) -> None:
         self.host.call("remove", f"{NOTES}/{self.unit}")

@@ -183,7 +183,8 @@ def parse(content: bytes, directory: str) -> Spec:
     except UnicodeDecodeError:
         raise Failure("the encoding is unknown; save the file as UTF-8") from None
     except tomllib.TOMLDecodeError as error:
-        raise Failure(f"this is not TOML in UTF-8: {error}; cairn-deploy(8) has an example") from None
+        remedy = "replace its no-break spaces by blanks" if b"\xc2\xa0" in content else "cairn-deploy(8) has an example"
+        raise Failure(f"this is not TOML in UTF-8: {error}; {remedy}") from None
     where = "before the first table"
     check_known("at the top level", table, ("packages", "metrics", "hosts", *SECTIONS))
     shared = sections_of("", table)

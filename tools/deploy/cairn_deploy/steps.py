@@ -1,4 +1,5 @@
 """The steps of a plan, their failures, and waiting for the cluster between them."""
+import sys
 import time
 from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
@@ -24,7 +25,7 @@ class Step:
 
 
 def say(text: str) -> None:
-    print(text, flush=True)
+    print(text.encode(sys.stdout.encoding, "backslashreplace").decode(sys.stdout.encoding), flush=True)
 
 
 def in_parallel(function: Callable[[Item], Outcome], items: Iterable[Item]) -> list[Outcome]:
