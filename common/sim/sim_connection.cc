@@ -181,7 +181,10 @@ Task<Result<size_t>> SimStream::read(std::span<const iovec> parts) {
     }
   }
   p.unreadBytes -= want;
-  if (p.writer != nullptr) p.writer->end();
+  // Like Linux, wake the writer when a third of the buffer is free. Otherwise each short read would
+  // split a segment for good, until a full link carried single bytes.
+  if (p.writer != nullptr && 3 * p.heldBytes() <= 2 * c_->world.options().pipeBytes)
+    p.writer->end();
   co_return want;
 }
 
