@@ -29,7 +29,8 @@ def thin_osd() -> Iterator[None]:
     """`cairn up` makes no OSD on a device, so this one borrows the arguments of osd1. It ends with SIGKILL."""
     with open(f"/proc/{c.pid('osd1')}/cmdline", encoding="utf-8") as f:
         words = f.read().split("\0")
-    own = [f"--set=osd.{setting}" for setting in (f"data={c.root}/thin", f"device={device}", "listen=127.0.0.1:0", "class=hdd")]
+    own = [f"--set=osd.{setting}"
+           for setting in (f"data={c.root}/thin", f"device={device}", "listen=127.0.0.1:0", "class=hdd")]
     with subprocess.Popen(words[:words.index("--ready-fd")] + own, stdout=subprocess.PIPE, text=True) as process:
         try:
             check(process.stdout and process.stdout.readline().startswith("ready"), "the OSD starts")

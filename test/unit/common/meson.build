@@ -8,14 +8,16 @@ subdir('crc')
 subdir('crypto')
 subdir('erasure')
 subdir('wire')
-subdir('wal')
-subdir('cluster')
-subdir('locks')
 subdir('logging')
 subdir('metrics')
-subdir('config')
-subdir('sim')
 subdir('daemon')
+if get_option('b_sanitize') != 'thread'  # these run in one thread
+  subdir('wal')
+  subdir('cluster')
+  subdir('locks')
+  subdir('config')
+  subdir('sim')
+endif
 # jerasure.h includes its parts without their folder.
 dep_jerasure_parts = declare_dependency(compile_args: '-isystem/usr/include/jerasure')
 test('common', executable('test_common', common_tests, dependencies: [dep_common, dep_jerasure_parts], kwargs: test_program),

@@ -4,7 +4,8 @@ subdir('ops')
 subdir('log')
 subdir('quota')
 subdir('trash')
-test('mds_state', executable('test_mds_state', mds_state_tests, dependencies: dep_mds, kwargs: test_program),
+cases = static_library('mds_state_cases', mds_state_tests, dependencies: dep_mds, kwargs: compiled_at['0'])
+test('mds_state', executable('test_mds_state', link_whole: [common_lib, mds_lib, cases, doctest_main], dependencies: dep_mds),
   timeout: 600)
 
 mds_tests = files()
@@ -14,7 +15,8 @@ subdir('expiry')
 subdir('server')
 subdir('tiering')
 subdir('users')
-test('mds', executable('test_mds', mds_tests, dependencies: dep_mds, kwargs: test_program),
+cases = static_library('mds_cases', mds_tests, dependencies: dep_mds, kwargs: compiled_at['0'])
+test('mds', executable('test_mds', link_whole: [common_lib, mds_lib, cases, doctest_main], dependencies: dep_mds),
   timeout: 600)
 
 subdir('audit')
