@@ -127,7 +127,8 @@ def create(site: Site, device: str) -> None:
 def wrong_changes(site: Site) -> None:
     site.refuses("wal_bytes", "wal_byte", "osd.wal_byte")
     site.refuses("[mds]", '[mds]\ndata = "/srv/other"', "mds.data cannot change")
-    site.refuses('{ data = "/srv/c" }', "", "The OSDs are as they were")
+    site.hosts.run("c", "systemctl stop cairn-osd@0")  # it must not count as failed
+    site.refuses('{ data = "/srv/c" }', "", "No working OSD was removed")
     site.refuses("[osd]", '[osd]\ndisk_key = "/missing"', "runs with its previous settings")
     check(all(osd["in"] for osd in site.ask("status")["osds"]), "all OSDs are in")
 

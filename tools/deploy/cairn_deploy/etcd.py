@@ -84,6 +84,14 @@ class Etcd:
             return control(self.anchor, "member", "remove", f"{member['ID']:x}").complaint if member else ""
         wait_while(refusal)
 
+    def lost_among(self, members: dict[str, Any]) -> list[str]:
+        return sorted(members.keys() - {peer_url(host) for host in self.hosts})
+
+    def remove_lost(self) -> None:
+        wait_while(partial(unhealthy, self.anchor))
+        for url in self.lost_among(self.members()):
+            self.remove_member(url)
+
     def certify(self, host: Host) -> None:
         """Each member has the authority's key, so any of them can be lost."""
         if host is not self.anchor:
@@ -141,8 +149,10 @@ class Etcd:
         for service in members:
             if service.host not in running:
                 yield service.start_step("start etcd", service.start)
-        for url in sorted(listed.keys() - {peer_url(host) for host in self.hosts}):
-            yield Step("cluster", f"remove the lost member {url} from etcd", partial(self.remove_member, url))
+        # etcd adds no member while another is down. A stopped etcd cannot tell the plan whether one is.
+        if self.lost_among(listed) or (not listed and 0 < len(members) < len(self.services)):
+            yield Step("cluster", "remove the members of etcd that are not in the file", self.remove_lost,
+                       self.lost_among(listed))
         for service in sorted(self.services, key=lambda s: (s.host is not self.anchor, peer_url(s.host) not in listed)):
             if service not in members:
                 yield service.step("set up etcd", partial(self.join, service))

@@ -120,7 +120,8 @@ class Metadata:
         def lag() -> str:
             members = self.members()
             return lagging(members, {member["addr"] for member in members} - {address})
-        service.start(absence)
+        was_single = "group" not in service.host.settings(CONF, "mds")
+        service.start(absence, converted=lambda: was_single and "member" in self.stored_on(service.host))
         service.wait_while(lag, None)
 
     def create(self, service: Service) -> None:

@@ -112,10 +112,10 @@ class Service:
                 self.host.write(path, self.host.files[path])
         self.host.run("systemctl", "daemon-reload")
 
-    def start(self, absence: Callable[[], str] = str) -> None:
+    def start(self, absence: Callable[[], str] = str, converted: Callable[[], bool] = bool) -> None:
         """Starts or restarts the unit, and waits while `absence` returns a reason.
 
-        If a unit that ran fails with its new files, it gets the old ones back.
+        If a unit that ran fails with its new files, it gets the old ones back, unless it has `converted` its data.
         """
         ran = self.runs()
         self.configure()
@@ -125,7 +125,7 @@ class Service:
                 raise Failure(f"{self.host.name}: {self.unit} does not start:\n{self.log()}")
             self.wait_while(absence)
         except Failure as failure:
-            if ran and self.changed_files():
+            if ran and self.changed_files() and not converted():
                 self.restore_files()
                 if self.host.attempt("systemctl", "restart", self.unit).code == 0:
                     raise Failure(f"{failure}\n{self.unit} runs with its previous settings again.") from None

@@ -92,7 +92,7 @@ class Storage:
                 yield Step(host.name, "end the maintenance that an earlier run began", partial(self.end_maintenance, host))
         # A failed disk must be replaced before the cluster can do without another host.
         if self.retired:
-            yield Step("cluster", "remove these OSDs; those that run first hand over their data", self.retire,
+            yield Step("cluster", "remove these OSDs; those that work first hand over their data", self.retire,
                        [f"{disk.service.host.name}: {disk.place}" for disk in self.retired])
         for host in self.cluster.hosts:
             reasons = [(disk, disk.service.restart_reason(packages.names(host)))
@@ -110,17 +110,26 @@ class Storage:
         if problems := [problem for problem in self.cluster.ask("status")["problems"] if problem.startswith(stuck)]:
             for number in taken_out:
                 self.cluster.run("osd", "in", number)
-            raise Failure(f"{problems[0]}\nThe OSDs are as they were. Add another disk to the file, or keep these.")
+            raise Failure(f"{problems[0]}\nNo working OSD was removed. Add another disk to the file, or keep these.")
         wait_while(lambda: unfinished_moves(self.cluster.ask("status")), None)
 
+    def revive(self, disk: Disk) -> None:
+        """Starts a retired OSD if it is only stopped, so that it can hand over its data."""
+        service = disk.service
+        if osds_of([disk], self.cluster.ask("status")) and not service.runs():
+            service.host.attempt("systemctl", "start", service.unit)
+            wait_while(lambda: f"{service.unit} is starting" if service.runs() and not self.still_up(disk) else "")
+
     def retire(self) -> None:
+        for disk in self.retired:
+            self.revive(disk)
         status = self.cluster.ask("status")
         for disk in self.retired:
             if disk.service.runs() and not osds_of([disk], status):
                 raise Failure(f"{disk.service.host.name}: {disk.service.unit} runs, but the cluster does not list it "
                               f"as {disk.old.get('advertise')}; restart it, or stop it if it has never joined")
         # An OSD that is down cannot hand over its data. `cairn osd rm` refuses it if the others lack some.
-        failed = [disk for disk in self.retired if not any(osd["up"] for osd in osds_of([disk], status))]
+        failed = [disk for disk in self.retired if not disk.service.runs() or not self.still_up(disk)]
         self.remove(failed, status)
         if working := [disk for disk in self.retired if disk not in failed]:
             self.drain(osds_of(working, status))
