@@ -117,8 +117,7 @@ Task<Result<bool>> RecoveryPoints::ask(OsdRun osd, uint64_t& record) {
   }
   const Error& error = reply.error();
   if (error.code == Errc::kCanceled) co_return fail(error);
-  // An OSD answers an unknown request with kPermission if the sender has a client key.
-  if (error.code == Errc::kNotSupported || error.code == Errc::kPermission) {
+  if (error.code == Errc::kNotSupported) {
     if (tooOld_.insert(osd.id).second)
       link_.env().log.warning("moves cannot wait for the recovery points of an OSD: update it",
                               {{"osd", osd.id.value}});
