@@ -14,8 +14,11 @@ foreach level : [get_option('optimization'), 's', '0']
     dependencies: [dep_schema, dep_json, dep_threads], override_options: level_options, build_by_default: false)
   # Each unit includes this empty file, so Ninja compiles the unit after the header, and again after each change.
   stamp = custom_target('pch_stamp_' + level, input: carrier, output: 'pch_' + level + '.h', command: ['touch', '@OUTPUT@'])
-  compiled_at += {level: {'sources': stamp, 'override_options': level_options, 'cpp_args': ['-fPIC', '-pthread',
-    '-include-pch', carrier.full_path() + '.p' / pch_name + '.pch', '-include' + stamp.full_path()]}}
+  pch_args = ['-fPIC', '-pthread', '-include-pch', carrier.full_path() + '.p' / pch_name + '.pch', '-include' + stamp.full_path()]
+  if not get_option('b_pch')
+    pch_args = ['-include' + meson.current_source_dir() / 'pch/common_pch.h']
+  endif
+  compiled_at += {level: {'sources': stamp, 'override_options': level_options, 'cpp_args': pch_args}}
 endforeach
 core_code = compiled_at[get_option('optimization')]
 # Tools and views. Under sanitizers, optimising them takes longer than it saves in their tests.

@@ -1,6 +1,7 @@
 #include "test/unit/client/core/fake_mds.h"
 
 #include <dirent.h>
+#include <doctest/doctest.h>
 #include <sys/stat.h>
 
 #include <algorithm>
