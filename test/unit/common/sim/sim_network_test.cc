@@ -106,8 +106,11 @@ TEST_CASE("sim: a reader that stops stops the writer") {
   Pair p = connectPair(world, a, b);
   CHECK(codeOf(world.await(a, writeAll(*p.client, pattern(64 << 10)), 10s)) == Errc::kOk);
   CHECK_FALSE(world.await(a, writeAll(*p.client, pattern(1000)), 10s).has_value());
-  CHECK(codeOf(world.await(b, readSome(*p.server, 4096))) == Errc::kOk);
-  CHECK(world.drain(a, 1s));  // there is room now
+  for (size_t taken = 0; 3 * taken < (64 << 10);) {
+    CHECK_FALSE(world.drain(a, 1s));
+    taken += world.await(b, readSome(*p.server, 4096)).value().value();
+  }
+  CHECK(world.drain(a, 1s));  // a third of the buffer is free
 }
 
 TEST_CASE("sim: connecting where nobody listens is refused, unknown hosts are unavailable") {

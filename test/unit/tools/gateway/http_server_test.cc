@@ -95,9 +95,13 @@ Task<size_t> heapAfter(Env env, std::string& request) {
   auto stream = co_await env.network.connect({"server", kPort}, 5s);
   const iovec out{request.data(), request.size()};
   if (!stream || !co_await (*stream)->write({&out, 1})) co_return SIZE_MAX;
-  std::string reply(512, 0);
-  const iovec in{reply.data(), reply.size()};
-  if (!co_await (*stream)->read({&in, 1}) || !holds(reply, "200 OK")) co_return SIZE_MAX;
+  char part[512];
+  const iovec in{part, sizeof part};
+  for (std::string reply; !holds(reply, "200 OK");) {
+    const auto n = co_await (*stream)->read({&in, 1});
+    if (!n || *n == 0) co_return SIZE_MAX;
+    reply.append(part, *n);
+  }
   co_await sleepFor(env.reactor, 1s);
   const size_t bytes = heapBytes();
   (*stream)->shutdown();
