@@ -148,11 +148,12 @@ def rebuilds_directory() -> None:
     eventually(c.whole, "the rebuilt OSD is in sync")
     sh(f"dd if={single}/file iflag=direct bs=1M | cmp -n {MIB} - {top}/large", timeout=60)
 
-    # Without its key the OSD saves no point, so the second rebuild lacks these writes.
+    # The OSD may still become the primary of this file's group, and needs its bucket for that.
+    sh(f"dd if={top}/large of={top}/copies/file bs=1M seek=1 count=1 conv=notrunc,fsync", timeout=60)
+    # Without its key the OSD saves no point. So the second rebuild lacks the next write, and usually the last one.
     key = f"{c.root}/{'abc'[number - 2]}"
     write_key(key, "revoked")
-    for directory in (single, f"{top}/copies"):
-        sh(f"dd if={top}/large of={directory}/file bs=1M seek=1 count=1 conv=notrunc,fsync")
+    sh(f"dd if={top}/large of={single}/file bs=1M seek=1 count=1 conv=notrunc,fsync", timeout=60)
     lose_directory(number, signal.SIGKILL)
     write_key(key, service.secret)
     advice = next(line for line in c.admin("osd", "rebuild", str(number)).splitlines() if "cairn fsck" in line).split()[1:]
