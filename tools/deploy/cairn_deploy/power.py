@@ -7,7 +7,7 @@ from .cluster import Cluster
 from .host import Host
 from .plan import Plan
 from .service import Service
-from .steps import Failure, Step, wait_while
+from .steps import Failure, Step, say, wait_while
 
 BOOT_ID = "/proc/sys/kernel/random/boot_id"
 BOOT_SECONDS = 1800
@@ -21,7 +21,10 @@ def unmount(service: Service) -> None:
 def check_unused(cluster: Cluster) -> None:
     def users() -> str:
         done = cluster.attempt("status", "--json")
-        clients = [] if done.code else json.loads(done.output)["clients"]  # a stop must work without a leader too
+        if done.code:  # a stop must work without a leader too
+            say(f"    warning: clients may be left, because the cluster cannot list them: {done.complaint}")
+            return ""
+        clients = json.loads(done.output)["clients"]
         names = ", ".join(f"{client['mount']} on {client['host']}" for client in clients)
         return names and f"these clients may have buffered data: {names}; end them, or see `cairn client evict`"
     wait_while(users, 10)  # the process of a mount ends shortly after umount(8)
