@@ -9,7 +9,7 @@ import tempfile
 from typing import Any
 
 from booted_hosts import SOURCE, BootedHosts, make_packages
-from harness import BUILD, check, say, sh, skip
+from harness import BUILD, check, eventually, say, sh, skip
 
 DEPLOY = str(SOURCE / "tools/deploy/cairn-deploy")
 FILE = """\
@@ -42,7 +42,7 @@ while not os.path.exists("/srv/end"):
     count += 1
     os.write(fd, b"%d\\n" % count)
     os.fsync(fd)
-    time.sleep(0.2)
+    time.sleep(0.2)  # limits the load
 print(count)
 """
 
@@ -161,7 +161,8 @@ def lose_the_first_host(site: Site, device: str) -> None:
     site.hosts.power_off("a")
     site.hosts.install("a")
     site.hosts.boot("a")
-    site.hosts.run("b", "until cairn osd rm 1; do sleep 0.5; done")  # refused until the OSD counts as down
+    eventually(lambda: subprocess.run(site.hosts.ssh("b", "cairn osd rm 1"), check=False).returncode == 0,
+               "no placement group needs the lost OSD", 60)
     attach(site.hosts, device)
     check("holds the store of an OSD" in site.deploy("plan", code=1), "the old store is not overwritten")
     site.hosts.run("a", f"dd if=/dev/zero of={device} bs=1M count=1 conv=fsync")
