@@ -50,7 +50,7 @@ struct OsdRequest {
   mapEpoch @14 :UInt64;    # an OSD with an older map gets a newer one before it serves this
   written @23 :Bool;       # read, write, zero, allocate, extents, clone: the (target) chunk is known to hold data. If
                            # it is missing, the OSD returns kStale instead of reading zeros or creating it.
-  background @27 :Bool;    # read, write, extents: for a move between pools; it does not count as load of clients
+  background @27 :Bool;    # read, write, extents, clone: from a mover; it does not count as load of clients
   permit @31 :UInt64;      # from a confined key: the MDS's proof that the (target) chunk lies in the key's realm
 }
 

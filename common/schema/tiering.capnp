@@ -72,6 +72,8 @@ struct TierRequest {
     hold @3 :Bool;              # clients wait for the file until the move ends, for 5 s at most
     pausable @4 :Bool;
     source @5 :UInt32;          # of a migration: only chunks of this pool move, also in the trash
+    near @6 :List(UInt64);      # of a deduplication: for each index, the chunk in whose group the copy is lent. The
+                                # chunks must be in `pool` already. An MDS that does not know this field answers id 0.
   }
   struct FinishMove {
     move @0 :UInt64;
@@ -194,6 +196,6 @@ struct TierCommand {
     redo @5 :List(Switch);      # switches that newer metadata made, after a restore
     replacePool @6 :TierReplacePool;
   }
-  struct Lend { pool @0 :UInt32; count @1 :UInt32; }
+  struct Lend { pool @0 :UInt32; count @1 :UInt32; near @2 :List(UInt64); }  # `near`: as in BeginMove
   struct Switch { ino @0 :UInt64; copies @1 :List(TierCopy); evenInTrash @2 :Bool; }
 }

@@ -92,9 +92,11 @@ Chunk allocate(OpContext& ctx, Inode& file, uint32_t index, ChunkId near) {
   return chunk;
 }
 
-ChunkId allocateInWholeGroup(OpContext& ctx, const Pool& pool) {
+ChunkId allocateInWholeGroup(OpContext& ctx, const Pool& pool, ChunkId near) {
   constexpr uint64_t kTries = 256;
-  const auto chunk = nextSuitable(ctx, pool, kTries, isWhole);
+  if (near && !isWhole(ctx.cluster().map, pool, pool.pgOf(near))) return {};
+  const auto chunk = near ? nextNear(ctx.counters().nextChunk, pool, pool.pgOf(near))
+                          : nextSuitable(ctx, pool, kTries, isWhole);
   return chunk ? takeChunkId(ctx, pool.id, *chunk) : ChunkId();
 }
 

@@ -30,8 +30,8 @@ inline constexpr uint32_t kMaxNear = 64;
 //     preferably a group that accepts writes and has room (mds/cluster/scarcity.h).
 Chunk allocate(OpContext& ctx, Inode& file, uint32_t index, ChunkId near = {});
 // Allocates a chunk in a group with full redundancy, without adding it to a chunk map. Returns no
-// id if no such group is found.
-ChunkId allocateInWholeGroup(OpContext& ctx, const Pool& pool);
+// id if no such group is found. If `near` is set, only the group of that chunk is considered.
+ChunkId allocateInWholeGroup(OpContext& ctx, const Pool& pool, ChunkId near);
 // True if `chunk` is in the file's pool, and in the same placement group as `near`. If the group of
 // `near` accepts no writes, only the pool is compared. Always true if the file's pool does not
 // exist.

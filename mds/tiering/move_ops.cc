@@ -16,9 +16,10 @@ Result<void> lendChunks(OpContext& ctx, schema::TierCommand::Lend::Reader args) 
   const Pool* pool = ctx.cluster().map.pool(PoolId(args.getPool()));
   if (pool == nullptr) return fail(Errc::kNotFound, "the target pool was removed");
   if (args.getCount() > tiering::kChunksPerMove) return fail(Errc::kInvalid);
+  const auto near = args.getNear();
   std::vector<Chunk> chunks;
   for (uint32_t i = 0; i < args.getCount(); ++i) {
-    const ChunkId id = allocateInWholeGroup(ctx, *pool);
+    const ChunkId id = allocateInWholeGroup(ctx, *pool, ChunkId(i < near.size() ? near[i] : 0));
     if (!id) return fail(Errc::kBusy, "pool " + pool->name + " lacks copies; see: cairn status");
     ctx.state().txn.put(keys::lent(id), encodeChunk({id, pool->id}));
     chunks.push_back({i, id, pool->id});

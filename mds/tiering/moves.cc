@@ -138,6 +138,7 @@ Result<void> Moves::checkAllowed(const Move& move) {
   for (SessionId id : sessions_.mayHold(move.ino))
     if (!sessions_.takesLeases(id))
       return fail(Errc::kBusy, "a client without leases has the file open");
+  if (!move.near.empty()) return {};  // the chunks stay in their pool, so pins do not matter
   auto path = state_.tiering().inherited(move.ino);
   TRY(path);
   const tiering::Pin pin = tiering::effective(*path, env_.reactor.wallNow()).pin;
@@ -166,6 +167,8 @@ Task<Result<void>> Moves::begin(schema::TierRequest::BeginMove::Reader args, Cal
                                 schema::TierReply::Move::Builder reply) {
   const auto indexes = args.getIndexes();
   if (indexes.size() > tiering::kChunksPerMove) co_return fail(Errc::kInvalid, "too many chunks");
+  if (args.hasNear() && args.getNear().size() != indexes.size())
+    co_return fail(Errc::kInvalid, "the lists of indexes and of near chunks differ in length");
   // A restore could not follow more moves.
   if (flushFailed_) CO_TRY(co_await flushJournal());
   const InodeId ino(args.getIno());
@@ -176,6 +179,7 @@ Task<Result<void>> Moves::begin(schema::TierRequest::BeginMove::Reader args, Cal
   move.ino = ino;
   move.pool = PoolId(args.getPool());
   move.source = PoolId(args.getSource());
+  for (uint64_t id : args.getNear()) move.near.emplace_back(id);
   move.pausable = args.getPausable();
   auto begun = co_await settle(move, args.getHold(), caller);
   if (begun) begun = co_await lend(move, indexes, reply);
@@ -209,17 +213,24 @@ Task<Result<void>> Moves::lend(Move& move, capnp::List<uint32_t>::Reader indexes
   for (uint32_t index : indexes) {
     auto found = state_.chunks(move.ino, index, 1);
     CO_TRY(found);
-    if (found->empty() || found->front().pool == move.pool) continue;
-    if (!move.source || found->front().pool == move.source) move.from.push_back(found->front());
+    const PoolId pool = found->empty() ? PoolId() : found->front().pool;
+    if (move.near.empty()) {
+      if (!pool || pool == move.pool || (move.source && pool != move.source)) continue;
+    } else if (!pool || pool != move.pool) {
+      co_return fail(Errc::kLeaseLost, "the file was truncated, or has moved to another pool");
+    }
+    move.from.push_back(found->front());
   }
   if (move.from.empty()) co_return Result<void>{};
 
-  Draft draft(kMaxScarceOsds + kWordsPerCopy);
+  Draft draft(kMaxScarceOsds + kWordsPerCopy + move.near.size());
   const auto& scarce = osds_.scarce();
   if (scarce.contains(move.pool)) writeScarceOsds(scarce.at(move.pool), draft.command());
   auto command = tierCommandOf(draft).initLend();
   command.setPool(move.pool.value);
   command.setCount(static_cast<uint32_t>(move.from.size()));
+  auto near = command.initNear(static_cast<uint32_t>(move.near.size()));
+  for (uint32_t i = 0; i < near.size(); ++i) near.set(i, move.near[i].value);
   auto answer = co_await proposer_.propose(std::move(draft));
   CO_TRY(answer);
   FlatReader reader({reinterpret_cast<const uint8_t*>(answer->data()), answer->size()});

@@ -64,7 +64,8 @@ class Moves {
     const Caller* owner = nullptr;
     InodeId ino;
     PoolId pool;
-    PoolId source;  // set in a migration: the pool that is being emptied
+    PoolId source;              // set in a migration: the pool that is being emptied
+    std::vector<ChunkId> near;  // set in a deduplication; see schema::TierRequest::BeginMove
     bool pausable = false;
     bool inRequest = true;  // true while begin() or finish() runs; only that call may end the move
     bool spoiled = false;   // set if a session gets the write lease after the move has begun

@@ -54,7 +54,7 @@ struct Probe {
   OpMetrics &remove, &replicate, &extents, &stat, &list, &ping, &changes, &digest, &fetch, &staged;
   OpMetrics& places;
   OpMetrics& forward;  // one mutation sent to one replica
-  OpMetrics& move;     // a read or write for a move between pools
+  OpMetrics& move;     // a read, write or clone for a move between pools, or a deduplication
   OpMetrics& refer;    // the primary's part of a near read
   uint64_t &bytesReadNear, &nearFallbacks;
   uint64_t &bytesRead, &bytesWritten, &bytesCloned, &bytesReplicated;

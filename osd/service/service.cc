@@ -271,7 +271,9 @@ Task<Result<OutMessage>> Service::dispatch(const InMessage& request, RpcPeer& pe
       auto admission = take(std::min<size_t>(r.getLength(), kMaxIoBytes), background);
       CO_TRY(admission);
       recentReads_.note(ChunkId{r.getChunk()}, InodeId{r.getIno()}, clock.now());
-      if (r.getNear() != 0) co_return co_await timed(probe_.refer, clock, fromStore(refer(ctx, r)));
+      if (r.getNear() != 0)
+        co_return co_await timed(background ? probe_.move : probe_.refer, clock,
+                                 fromStore(refer(ctx, r)));
       if (r.getNearFailed()) ++probe_.nearFallbacks;
       if (r.getNearDamaged()) damage_.askAgain({ctx.target.pool, ctx.target.pg});
       co_return co_await timed(
@@ -307,11 +309,12 @@ Task<Result<OutMessage>> Service::dispatch(const InMessage& request, RpcPeer& pe
                                allocate(ctx, ChunkId{z.getChunk()}, z.getOffset(), z.getLength()));
     }
     case schema::OsdRequest::CLONE: {
-      auto admission = take(0);
+      auto admission = take(0, background);
       CO_TRY(admission);
       auto c = body.getClone();
       CO_TRY(checkClone(c));
-      co_return co_await timed(probe_.clone, clock, clone(ctx, cloneOf(c), c.getSourceWritten()));
+      co_return co_await timed(background ? probe_.move : probe_.clone, clock,
+                               clone(ctx, cloneOf(c), c.getSourceWritten()));
     }
     case schema::OsdRequest::EXTENTS: {
       auto e = body.getExtents();

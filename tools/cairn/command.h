@@ -129,6 +129,7 @@ void addSnapshotCommand(CLI::App& app, int& exitCode);
 void addQuotaCommand(CLI::App& app, int& exitCode);
 void addTrashCommand(CLI::App& app, int& exitCode);
 void addExpireCommand(CLI::App& app, int& exitCode);
+void addDedupeCommand(CLI::App& app, int& exitCode);
 void addKeyCommand(CLI::App& app, int& exitCode);
 void addViewCommand(CLI::App& app, int& exitCode);
 

@@ -92,6 +92,7 @@ int main(int argc, char** argv) {
   addTrashCommand(app, exitCode);
   addExpireCommand(app, exitCode);
   tier::addCommand(app, exitCode);
+  addDedupeCommand(app, exitCode);
   addAuditCommand(app, exitCode);
   watch::addCommand(app, exitCode);
   proof::addProofCommand(app, exitCode);

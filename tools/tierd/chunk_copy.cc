@@ -3,18 +3,34 @@
 #include <algorithm>
 #include <cstring>
 
-#include "common/crc/crc32c.h"
 #include "tools/tierd/decision.h"
 
 namespace cairn::tiering {
 namespace {
 
-ChunkCopy::Place placeOf(schema::ChunkRef::Reader ref) {
+ChunkPlace placeOf(schema::ChunkRef::Reader ref) {
   return {PoolId(ref.getPool()), ChunkId(ref.getChunk()), ref.getWritten()};
 }
 
 bool isZeroBlock(const uint8_t* block) {
   return block[0] == 0 && std::memcmp(block, block + 1, kBlockSize - 1) == 0;
+}
+
+bool haveSameBytes(const ChunkPiece& a, const ChunkPiece& b) {
+  if (!a.data.empty() && !b.data.empty())
+    return std::memcmp(a.data.data(), b.data.data(), a.data.size()) == 0;
+  const Buffer& other = a.data.empty() ? b.data : a.data;
+  for (size_t at = 0; at < other.size(); at += kBlockSize)
+    if (!isZeroBlock(other.data() + at)) return false;
+  return true;
+}
+
+// Damage in a clone comes from its original, and not from the file that is being replaced.
+Error ofOriginal(Error error) {
+  if (error.code == Errc::kCorrupt)
+    error.message =
+        "its original is damaged (" + error.message + "); run: cairn scrub start --deep";
+  return error;
 }
 
 }  // namespace
@@ -28,52 +44,15 @@ ChunkCopy::ChunkCopy(Link& link, schema::TierCopy::Reader copy, uint64_t fileSiz
       end_(visibleEnd_) {}
 
 Task<Result<uint64_t>> ChunkCopy::measure() {
-  uint64_t bytes = 0;
-  for (uint32_t at = 0; at < kChunkSize;) {
-    auto reply = co_await link_.askPrimary(from_.pool, from_.id, [&](auto request) {
-      request.setWritten(from_.written);
-      request.initExtents().setChunk(from_.id.value);
-      request.getExtents().setOffset(at);
-    });
-    CO_TRY(reply);
-    const auto extents = reply->body<schema::OsdReply>().getExtents();
-    if (extents.getEnd() <= at)
-      co_return fail(Errc::kBadMessage, "the OSD's list of extents does not advance");
-    for (auto range : extents.getData()) {
-      const uint64_t end = roundUp(uint64_t{range.getOffset()} + range.getLength(), kBlockSize);
-      if (end > kChunkSize) co_return fail(Errc::kBadMessage, "an extent ends beyond its chunk");
-      stored_.add(range.getOffset(), end);
-      end_ = std::max(end_, static_cast<uint32_t>(end));
-      bytes += range.getLength();
-    }
-    at = extents.getEnd();
-  }
-  co_return bytes;
-}
-
-Task<Result<ChunkCopy::Piece>> ChunkCopy::read(Place from, uint32_t offset, uint32_t length) {
-  auto reply = co_await link_.askPrimary(from.pool, from.id, [&](auto request) {
-    request.setWritten(from.written);
-    auto args = request.initRead();
-    args.setChunk(from.id.value);
-    args.setOffset(offset);
-    args.setLength(length);
-  });
-  CO_TRY(reply);
-  const auto answer = reply->body<schema::OsdReply>().getRead();
-  Piece piece{{}, std::vector<uint32_t>(length / kBlockSize, crc32cZeroBlock())};
-  if (answer.getHole()) co_return piece;
-  const auto crcs = answer.getCrcs();
-  piece.data = reply->payload();
-  if (piece.data.size() != length ||
-      !blockCrcsMatch(offset, piece.data.bytes(), {crcs.begin(), crcs.size()}))
-    co_return fail(Errc::kCorrupt, "chunk " + std::to_string(from.id.value) + " arrived damaged");
-  std::memcpy(piece.crcs.data(), crcs.begin(), piece.crcs.size() * sizeof(uint32_t));
-  co_return piece;
+  auto stored = co_await storedRanges(link_, from_);
+  CO_TRY(stored);
+  stored_ = std::move(stored->ranges);
+  end_ = std::max(end_, stored->end);
+  co_return stored->bytes;
 }
 
 // Holes stay holes, and zeros that the file has stored stay stored.
-Task<Result<void>> ChunkCopy::write(const Piece& piece, uint32_t offset) {
+Task<Result<void>> ChunkCopy::write(const ChunkPiece& piece, uint32_t offset) {
   for (uint32_t from = 0, to = 0; from < piece.data.size(); from = to + kBlockSize) {
     bool anyData = false;
     for (to = from; to < piece.data.size(); to += kBlockSize) {
@@ -100,20 +79,55 @@ Task<Result<void>> ChunkCopy::write(const Piece& piece, uint32_t offset) {
 Task<Result<void>> ChunkCopy::run(uint32_t pieceBytes, Step step) {
   std::vector<std::vector<uint32_t>> expected;
   for (uint32_t at = 0; at < end_; at += pieceBytes) {
-    auto piece = co_await read(from_, at, std::min(pieceBytes, end_ - at));
+    auto piece = co_await readPiece(link_, from_, at, std::min(pieceBytes, end_ - at));
     CO_TRY(piece);
     CO_TRY(co_await write(*piece, at));
     expected.push_back(std::move(piece->crcs));
     CO_TRY(co_await step());
   }
   for (uint32_t at = 0; at < end_; at += pieceBytes) {
-    auto piece = co_await read(to_, at, std::min(pieceBytes, end_ - at));
+    auto piece = co_await readPiece(link_, to_, at, std::min(pieceBytes, end_ - at));
     CO_TRY(piece);
     if (piece->crcs != expected[at / pieceBytes])
       co_return fail(Errc::kCorrupt, "the copy of chunk " + std::to_string(from_.id.value) +
                                          " differs from it; run: cairn scrub start --deep");
     CO_TRY(co_await step());
   }
+  co_return Result<void>{};
+}
+
+// The original may be written at any time. The clone cannot, so the comparison uses the clone.
+Task<Result<void>> ChunkCopy::share(ChunkId original, std::unordered_set<ChunkId>& checked,
+                                    uint32_t pieceBytes, Step step) {
+  auto cloned = co_await link_.askPrimary(to_.pool, to_.id, [&](auto request) {
+    auto args = request.initClone();
+    args.setSource(original.value);
+    args.setSourceWritten(true);
+    args.setTarget(to_.id.value);
+    args.setLength(kChunkSize);
+  });
+  if (!cloned && cloned.error().code == Errc::kStale)
+    co_return fail(Errc::kNotFound, "its original was removed or replaced meanwhile");
+  CO_TRY(cloned);
+  to_.written = true;
+  auto stored = co_await storedRanges(link_, to_);
+  CO_TRY(stored);
+  const uint32_t end = std::max(end_, stored->end);
+  for (uint32_t at = 0; at < end; at += pieceBytes) {
+    std::vector<Task<Result<ChunkPiece>>> reads;
+    for (const ChunkPlace& chunk : {from_, to_})
+      reads.push_back(readPiece(link_, chunk, at, std::min(pieceBytes, end - at)));
+    const auto pieces = co_await whenAll(link_.env().reactor, std::move(reads));
+    if (!pieces[0]) co_return fail(pieces[0].error());
+    if (!pieces[1]) co_return fail(ofOriginal(pieces[1].error()));
+    if (!haveSameBytes(*pieces[0], *pieces[1]))
+      co_return fail(Errc::kNotFound, "the comparison with its original found a difference");
+    CO_TRY(co_await step());
+  }
+  if (checked.contains(original)) co_return Result<void>{};
+  if (auto whole = co_await checkAllMembers(link_, to_, step); !whole)
+    co_return fail(ofOriginal(whole.error()));
+  checked.insert(original);
   co_return Result<void>{};
 }
 

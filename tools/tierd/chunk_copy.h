@@ -6,8 +6,9 @@
 // version of the file, which needs that data.
 #pragma once
 
-#include "common/base/interval_set.h"
-#include "tools/tierd/link.h"
+#include <unordered_set>
+
+#include "tools/tierd/chunk_reads.h"
 
 namespace cairn::tiering {
 
@@ -16,13 +17,6 @@ class ChunkCopy {
   // run() works in pieces of at most `pieceBytes`. It calls the Step after it has copied a piece,
   // and after it has read a piece back. If the Step returns an error, run() ends.
   using Step = std::function<Task<Result<void>>()>;
-  struct Place {
-    PoolId pool;
-    ChunkId id;
-    // True if data was stored in the chunk. If this is set and the OSD does not have the chunk, a
-    // read fails instead of returning zeros.
-    bool written = false;
-  };
 
   ChunkCopy(Link& link, schema::TierCopy::Reader copy, uint64_t fileSize);
 
@@ -33,19 +27,22 @@ class ChunkCopy {
   //   - kCorrupt: the source is damaged, or the copy differs from the source.
   //   - kStale: the source or the copy is gone.
   Task<Result<void>> run(uint32_t pieceBytes, Step step);
-  [[nodiscard]] const Place& target() const { return to_; }
+  // Use in place of run(). Makes the copy a clone of `original`, and compares each of its bytes
+  // with the source. Requires: `original` is in the copy's placement group. Errors: those of run();
+  // kNotFound if `original` is gone, or differs from the source.
+  //
+  // The comparison does not read the clone's redundant data, which may have been damaged long ago.
+  // So that is checked too, unless `original` is in `checked`. The original is then added.
+  Task<Result<void>> share(ChunkId original, std::unordered_set<ChunkId>& checked,
+                           uint32_t pieceBytes, Step step);
+  [[nodiscard]] const ChunkPlace& target() const { return to_; }
 
  private:
-  struct Piece {
-    Buffer data;  // empty if the whole piece is a hole
-    std::vector<uint32_t> crcs;
-  };
-  Task<Result<Piece>> read(Place from, uint32_t offset, uint32_t length);
-  Task<Result<void>> write(const Piece& piece, uint32_t offset);
+  Task<Result<void>> write(const ChunkPiece& piece, uint32_t offset);
 
   Link& link_;
-  const Place from_;
-  Place to_;
+  const ChunkPlace from_;
+  ChunkPlace to_;
   // How many bytes of this chunk lie within the file's size, rounded up to a whole block.
   const uint32_t visibleEnd_;
   uint32_t end_;

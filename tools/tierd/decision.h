@@ -17,7 +17,8 @@ struct FileChunk {
   uint32_t index = 0;
   ChunkId id;
   PoolId pool;
-  uint64_t bytes = 0;  // an estimate if the file is sparse
+  uint64_t bytes = 0;     // an estimate if the file is sparse
+  ChunkId original = {};  // for Reason::kDuplicate: the chunk whose blocks this chunk is to share
 };
 
 struct FileInfo {
@@ -49,6 +50,7 @@ enum class Reason : uint8_t {
   kAge,
   kStray,      // the file belongs in the first stage, but is in a pool that the rule does not name
   kMigration,  // the pool of the chunks is being emptied (migration.h)
+  kDuplicate,  // the chunks stay in their pool, and become clones of equal chunks (duplicates.h)
 };
 
 struct Move {

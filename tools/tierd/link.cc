@@ -158,15 +158,18 @@ Task<Result<InMessage>> Link::askOsd(std::string address, OutMessage request, Du
   co_return co_await osds_[address]->call(std::move(request), kOsdTimeout + extraTime);
 }
 
-Task<Result<InMessage>> Link::askPrimary(PoolId id, ChunkId chunk, FillOsd fill, Buffer payload) {
+Task<Result<InMessage>> Link::askMember(OsdId member, PoolId id, ChunkId chunk, FillOsd fill,
+                                        Buffer payload) {
   for (int refusals = 0;; ++refusals) {
     const Pool* pool = map().pool(id);
     if (pool == nullptr) co_return fail(Errc::kUnavailable, "a chunk's pool is not in the map");
     const PgIndex pg = pool->pgOf(chunk);
     const PlacementGroup& group = pool->pgs[pg.value];
-    const OsdEntry* primary = group.osds.empty() ? nullptr : map().osd(group.osds.front());
-    if (primary == nullptr || !primary->up)
-      co_return fail(Errc::kUnavailable, "a group of pool " + pool->name + " has no primary");
+    const auto at = member ? std::ranges::find(group.osds, member) : group.osds.begin();
+    const OsdEntry* osd = at == group.osds.end() ? nullptr : map().osd(*at);
+    if (osd == nullptr || !osd->up)
+      co_return fail(Errc::kUnavailable, "a group of pool " + pool->name +
+                                             (member ? " has lost an OSD" : " has no primary"));
     OutMessage message;
     auto request = message.body<schema::OsdRequest>();
     request.setPool(id.value);
@@ -176,7 +179,7 @@ Task<Result<InMessage>> Link::askPrimary(PoolId id, ChunkId chunk, FillOsd fill,
     request.setBackground(true);
     fill(request);
     if (!payload.empty()) message.addPayload(payload);
-    auto reply = co_await askOsd(primary->addr, std::move(message), patienceFor(pool->deviceClass));
+    auto reply = co_await askOsd(osd->addr, std::move(message), patienceFor(pool->deviceClass));
     const Errc code = reply ? Errc::kOk : reply.error().code;
     if ((code != Errc::kStaleEpoch && code != Errc::kBusyTryLater) || refusals == kMaxRefusals)
       co_return reply;

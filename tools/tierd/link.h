@@ -74,7 +74,13 @@ class Link {
   // After any error, the caller must abandon the chunk into which it is copying. A write that was
   // reported as failed may still reach the OSD later. If the chunk were part of the file by then,
   // the late write could overwrite a client's newer data.
-  Task<Result<InMessage>> askPrimary(PoolId pool, ChunkId chunk, FillOsd fill, Buffer payload = {});
+  Task<Result<InMessage>> askPrimary(PoolId pool, ChunkId chunk, FillOsd fill,
+                                     Buffer payload = {}) {
+    return askMember({}, pool, chunk, std::move(fill), std::move(payload));
+  }
+  // Like askPrimary(), for any OSD of the group. If `member` is unset, asks the primary.
+  Task<Result<InMessage>> askMember(OsdId member, PoolId pool, ChunkId chunk, FillOsd fill,
+                                    Buffer payload = {});
 
  private:
   void noteLoad(uint64_t clientUs);

@@ -23,6 +23,10 @@ bool mustMove(const Move& move) {
   return move.reason == Reason::kPin || move.reason == Reason::kMigration;
 }
 
+bool shares(const Move& move) {
+  return move.reason == Reason::kDuplicate;
+}
+
 bool usedSincePlan(const Move& move, const FileInfo& now) {
   if (mustMove(move) || move.reason == Reason::kHeat) return false;
   return now.ctimeNs != move.file.ctimeNs ||
@@ -116,7 +120,8 @@ Task<Result<void>> Mover::moveFile(const Move& move, Turn& turn) {
     auto done = co_await moveBatch(batch);
     const Errc code = done ? Errc::kOk : done.error().code;
     // These concern one chunk, or its group: the other chunks can move.
-    const bool ofOneChunk = code == Errc::kCorrupt || code == Errc::kReadOnly;
+    const bool ofOneChunk = code == Errc::kCorrupt || code == Errc::kReadOnly ||
+                            (code == Errc::kNotFound && shares(move));
     if ((ofOneChunk || code == Errc::kNoSpace) && batch.chunks.size() > 1) {
       singly = true;
     } else if (done || ofOneChunk) {
@@ -155,10 +160,15 @@ Task<Result<void>> Mover::moveBatch(Batch& batch) {
     args.setPausable(options_.daemon);
     auto indexes = args.initIndexes(static_cast<uint32_t>(batch.chunks.size()));
     for (uint32_t i = 0; i < indexes.size(); ++i) indexes.set(i, batch.chunks[i].index);
+    if (!shares(batch.move)) return;
+    auto near = args.initNear(indexes.size());
+    for (uint32_t i = 0; i < near.size(); ++i) near.set(i, batch.chunks[i].original.value);
   });
   CO_TRY(reply);
   const auto begun = tierReply(*reply).getMove();
   batch.id = begun.getId();
+  if (batch.id == 0 && shares(batch.move))
+    co_return fail(Errc::kNotSupported, "the metadata server cannot deduplicate: update cairn-mds");
   if (batch.id == 0) co_return Result<void>{};
   auto done = co_await copyAndSwitch(batch, begun);
   // If this request is lost, the MDS drops the move with the connection.
@@ -170,16 +180,20 @@ Task<Result<void>> Mover::moveBatch(Batch& batch) {
 Task<Result<void>> Mover::copyAndSwitch(Batch& batch, schema::TierReply::Move::Reader begun) {
   const FileInfo file = FileInfo::read(begun.getFile());
   if (usedSincePlan(batch.move, file))
-    co_return fail(Errc::kInterrupted, "it was used or changed after it was selected to move");
+    co_return fail(Errc::kInterrupted, "it was used or changed after it was selected");
   std::vector<ChunkCopy> copies;
   for (auto copy : begun.getCopies()) copies.emplace_back(link_, copy, file.size);
   auto holders = co_await points_.holdersOf(batch.move.to.pool, copies);
   CO_TRY(holders);
   auto copied = co_await reserve(batch, copies);
-  for (ChunkCopy& copy : copies) {
+  const ChunkCopy::Step next = [&] { return step(batch); };
+  for (size_t i = 0; i < copies.size() && copied; ++i) {
     const auto pieceBytes =
         static_cast<uint32_t>(pacer_.clientsBusy() && !batch.hold ? kMiB : kMaxIoBytes);
-    if (copied) copied = co_await copy.run(pieceBytes, [&] { return step(batch); });
+    if (shares(batch.move))
+      copied = co_await copies[i].share(batch.chunks[i].original, checked_, pieceBytes, next);
+    else
+      copied = co_await copies[i].run(pieceBytes, next);
   }
   showing_.emplace_back(reactor_.now() + kUsageDelay, std::move(batch.reserved));
   if (!copied && copied.error().code == Errc::kStale) {
@@ -206,6 +220,7 @@ Task<Result<void>> Mover::reserve(Batch& batch, std::vector<ChunkCopy>& copies) 
   for (ChunkCopy& copy : copies) {
     auto bytes = co_await copy.measure();
     CO_TRY(bytes);
+    if (shares(batch.move)) continue;  // a clone needs no space
     for (OsdId member : pool->pgs[pool->pgOf(copy.target().id).value].osds)
       needed[member] += bytesPerMember(*pool, *bytes);
   }

@@ -80,6 +80,7 @@ class Mover {
   const Options options_;
   Pacer pacer_;
   RecoveryPoints points_;
+  std::unordered_set<ChunkId> checked_;    // see ChunkCopy::share()
   size_t unfinished_ = 0;                  // files whose move has started
   size_t moving_ = 0;                      // files that have a turn
   size_t queued_ = 0;                      // files that wait for a turn

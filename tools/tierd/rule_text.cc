@@ -121,7 +121,7 @@ std::string stageText(const ClusterMap& map, const Stage& stage) {
 }
 
 const char* reasonName(Reason reason) {
-  constexpr const char* kNames[] = {"pin", "room", "heat", "age", "rule", "migration"};
+  constexpr const char* kNames[] = {"pin", "room", "heat", "age", "rule", "migration", "duplicate"};
   return kNames[static_cast<size_t>(reason)];
 }
 
@@ -141,6 +141,8 @@ std::string reasonText(const Move& move, WallNs now) {
              (move.to.byMtime ? ",by=mtime)" : ",by=atime)");
     case Reason::kMigration:
       return "its pool is being emptied";
+    case Reason::kDuplicate:
+      return "its data is stored twice";
     case Reason::kStray:
       break;
   }

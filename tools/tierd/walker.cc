@@ -71,7 +71,7 @@ Task<Result<void>> Walker::list(Walk& walk, const Root& at, Directory& directory
       }
       if (own) walk.met.insert(ino);
       const Policy policy = at.policy.refinedBy(own, walk.now);
-      if (!policy) continue;
+      if (!policy && !walk.everyFile) continue;
       auto file = co_await fileOf(entry);
       CO_TRY(file);
       file->path = childPath(at.path, name);
@@ -88,7 +88,8 @@ Task<Result<void>> Walker::descend(Walk& walk, Root root) {
   while (!pending.empty()) {
     const Root at = std::move(pending.back());
     pending.pop_back();
-    Directory& directory = known_[at.ino];
+    Directory once;
+    Directory& directory = walk.everyFile ? once : known_[at.ino];
     CO_TRY(co_await list(walk, at, directory));
     walk.dueNs = std::min(walk.dueNs, directory.dueNs);
     for (const auto& [ino, name, own] : directory.subdirectories)
@@ -117,6 +118,15 @@ Task<Result<WallNs>> Walker::walkAll(std::vector<PlacedPolicy> policies, WallNs 
     }
   }
   co_return walk.dueNs;
+}
+
+Task<Result<void>> Walker::walkFiles(Root root, std::function<void(const FileInfo&)> visit) {
+  const Visit each = [&](const Policy&, const FileInfo& file, bool) {
+    visit(file);
+    return kNever;
+  };
+  Walk walk{.now = link_.now(), .visit = each, .everyFile = true};
+  co_return co_await descend(walk, std::move(root));
 }
 
 }  // namespace cairn::tiering

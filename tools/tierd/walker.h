@@ -40,6 +40,8 @@ class Walker {
   Task<Result<WallNs>> walk(Root root, WallNs now, Visit visit);
   // Like walk(), for every file and directory on which one of `policies` is set.
   Task<Result<WallNs>> walkAll(std::vector<PlacedPolicy> policies, WallNs now, Visit visit);
+  // Visits each file of the tree at `root`, even a file without a policy.
+  Task<Result<void>> walkFiles(Root root, std::function<void(const FileInfo&)> visit);
 
  private:
   struct Subdirectory {
@@ -59,6 +61,7 @@ class Walker {
   struct Walk {
     WallNs now;
     Visit visit;
+    bool everyFile = false;
     WallNs dueNs = kNever;
     Duration worked{};
     std::unordered_set<InodeId> met = {};  // the inodes seen so far that have a policy of their own

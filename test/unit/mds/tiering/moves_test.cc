@@ -121,6 +121,29 @@ TEST_CASE_FIXTURE(MovedFile,
   CHECK(movesToFirstOsd() < 3);
 }
 
+TEST_CASE_FIXTURE(MovedFile, "moves: a duplicate's copy is lent in the group of its original") {
+  const PoolId spread(3);
+  createPool("spread", 32);
+  const auto beginNear = [&](std::initializer_list<uint64_t> near) {
+    return admin.call([&](schema::MdsRequest::Builder r) {
+      auto args = r.initTier().initAs<schema::TierRequest>().initBeginMove();
+      args.setIno(file.value);
+      args.setPool(spread.value);
+      args.setIndexes({0});
+      args.setNear(near);
+    });
+  };
+  CHECK(beginNear({1}).code() == Errc::kLeaseLost);  // the chunk is still in the first pool
+  finish(begin(spread));
+  CHECK(beginNear({1, 2}).code() == Errc::kInvalid);
+  for (uint64_t original = 1; original < 10; ++original) {
+    const Got got = beginNear({original});
+    finish(got.reply().getTier().getAs<schema::TierReply>().getMove().getId());
+    const Pool& pool = *state().map().pool(spread);
+    CHECK(pool.pgOf(ChunkId(chunk())).value == pool.pgOf(ChunkId(original)).value);
+  }
+}
+
 TEST_CASE_FIXTURE(MovedFile, "moves: a repair keeps a chunk that is lent in the restored dump") {
   const uint64_t lent = begin(kSecond);
   dump("dump");
