@@ -231,6 +231,9 @@ class Filesystem {
   virtual Task<void> abandon() = 0;
 
   virtual Task<Result<Attr>> lookup(InodeId parent, std::string name) = 0;
+  // The name of the entry that `name` means if case is ignored (letter_case.h). Lists the
+  // directory, unless its names are cached. Errors: kNotFound; kNotSupported in a view.
+  virtual Task<Result<std::string>> spelling(InodeId dir, std::string name) = 0;
   // The result includes this client's unflushed size and mtime.
   // Set `toRead` if the kernel may next serve a read from its page cache. The flag matters only if
   // the file may have writable mappings: getattr() then acquires the write lease first. The reason

@@ -25,6 +25,7 @@ client_sources += files(
   'inode_state.cc',
   'kernel_state.cc',
   'lease_table.cc',
+  'letter_case.cc',
   'location.cc',
   'map_cache.cc',
   'mds_codec.cc',

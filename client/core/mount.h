@@ -33,6 +33,7 @@ class Mount final : public Filesystem, private Succession {
   void recordAccesses(AccessPolicy policy) override { access_.follow(policy); }
 
   Task<Result<Attr>> lookup(InodeId parent, std::string name) override;
+  Task<Result<std::string>> spelling(InodeId dir, std::string name) override;
   Task<Result<Attr>> getattr(InodeId ino, bool toRead = false) override;
   Task<Result<Attr>> setattr(InodeId ino, AttrChange change) override;
   Task<Result<void>> protect(InodeId ino, Protection protection, Caller caller) override;

@@ -6,6 +6,7 @@
 
 #include <cstring>
 
+#include "client/core/letter_case.h"
 #include "client/core/mount.h"
 #include "common/base/snapshot_inodes.h"
 
@@ -63,6 +64,30 @@ Task<Result<Attr>> Mount::lookup(InodeId parent, std::string name) {
   auto attr = co_await mds_.lookup(parent, std::move(name));
   CO_TRY(attr);
   co_return see(*attr);
+}
+
+Task<Result<std::string>> Mount::spelling(InodeId dir, std::string name) {
+  constexpr uint32_t kEntriesPerPage = 1024;
+  OpGate::Pass pass(gate_);
+  CO_TRY(pass.admitted());
+  std::optional<std::string> found = mds_.names().spelling(dir, name);
+  if (!found) {
+    // The size of the directory tells the cache whether it has all names.
+    CO_TRY(co_await mds_.getattr(dir));
+    found = mds_.names().spelling(dir, name);
+  }
+  SpellingChoice choice(std::move(name));
+  for (uint64_t cookie = 0; !found;) {
+    auto listed = co_await mds_.readdir(dir, cookie, kEntriesPerPage, false);
+    CO_TRY(listed);
+    for (const DirEntry& entry : listed->page.entries) {
+      choice.consider(entry.name);
+      cookie = entry.cookie;
+    }
+    if (listed->page.end) found = choice.best();
+  }
+  if (found->empty()) co_return fail(Errc::kNotFound);
+  co_return std::move(*found);
 }
 
 Task<Result<Attr>> Mount::getattr(InodeId ino, bool toRead) {

@@ -2,12 +2,18 @@
 
 #include <algorithm>
 
+#include "client/core/letter_case.h"
 #include "common/base/snapshot_inodes.h"
 
 namespace cairn::client {
 
 namespace {
 constexpr size_t kNodeBytes = 80;  // of an element of a hash table, with a short string
+constexpr size_t kCaseNodeBytes = 40;
+
+size_t caseHash(const std::string& name) {
+  return std::hash<std::u32string>()(foldCase(name));
+}
 
 // The MDS answers other names without an entry of the directory, or with an error.
 bool isEntryName(const std::string& name) {
@@ -22,9 +28,9 @@ size_t listingBytes(const std::vector<DirEntry>& entries) {
 }
 }  // namespace
 
-NameCache::Entry* NameCache::usable(InodeId ino) {
+NameCache::Entry* NameCache::leased(InodeId ino) {
   auto it = entries_.find(ino);
-  if (it == entries_.end() || busy_.contains(ino)) return nullptr;
+  if (it == entries_.end()) return nullptr;
   if (it->second.since != leases_.since(ino) || !leases_.tryUse(ino, LeaseMode::kRead))
     return nullptr;
   return &it->second;
@@ -39,10 +45,37 @@ std::optional<InodeId> NameCache::name(InodeId dir, const std::string& name) {
   Entry* e = usable(dir);
   if (e == nullptr || !isEntryName(name)) return std::nullopt;
   if (auto it = e->names.find(name); it != e->names.end()) return it->second;
-  // The size of a directory is the number of its entries.
-  if (e->attrEpoch == attrEpoch_ && S_ISDIR(e->attr.mode) && e->attr.size == e->present)
-    e->complete = true;
+  noteIfComplete(*e);
   return e->complete ? std::optional(InodeId{}) : std::nullopt;
+}
+
+// The size of a directory is the number of its entries.
+void NameCache::noteIfComplete(Entry& dir) const {
+  if (dir.attrEpoch == attrEpoch_ && S_ISDIR(dir.attr.mode) && dir.attr.size == dir.present)
+    dir.complete = true;
+}
+
+std::optional<std::string> NameCache::spelling(InodeId dir, const std::string& name) {
+  Entry* e = leased(dir);
+  if (e == nullptr) return std::nullopt;
+  const size_t hash = caseHash(name);
+  if (const auto busy = busy_.find(dir); busy == busy_.end())
+    noteIfComplete(*e);
+  else if (std::ranges::any_of(busy->second.names, [&](auto* n) { return caseHash(*n) == hash; }))
+    return std::nullopt;
+  if (!e->complete) return std::nullopt;
+  if (!e->byCase) indexByCase(*e);
+  SpellingChoice choice(name);
+  for (auto [at, end] = e->byCase->equal_range(hash); at != end; ++at) choice.consider(*at->second);
+  return choice.best();
+}
+
+void NameCache::indexByCase(Entry& dir) {
+  dir.byCase = std::make_unique<CaseIndex>(dir.present);
+  for (const auto& [name, ino] : dir.names)
+    if (ino) dir.byCase->emplace(caseHash(name), &name);
+  dir.bytes += dir.present * kCaseNodeBytes;
+  bytes_ += dir.present * kCaseNodeBytes;
 }
 
 const std::vector<DirEntry>* NameCache::listing(InodeId dir) {
@@ -97,15 +130,25 @@ void NameCache::bind(Entry& dir, const std::string& name, std::optional<InodeId>
   if (!isEntryName(name)) return;
   const size_t cost = kNodeBytes + name.size();
   bytes_ -= dir.bytes;
-  if (auto old = dir.names.extract(name)) {
-    if (old.mapped()) --dir.present;
+  if (const auto old = dir.names.find(name); old != dir.names.end()) {
+    if (old->second) --dir.present;
+    if (old->second && dir.byCase) {
+      const auto [first, end] = dir.byCase->equal_range(caseHash(name));
+      dir.byCase->erase(std::ranges::find(first, end, &old->first, &CaseIndex::value_type::second));
+      dir.bytes -= kCaseNodeBytes;
+    }
+    dir.names.erase(old);
     dir.bytes -= cost;
   }
   if (!ino) {
     dir.complete = false;
   } else if (*ino || !dir.complete) {
-    dir.names.emplace(name, *ino);
+    const std::string& key = dir.names.emplace(name, *ino).first->first;
     if (*ino) ++dir.present;
+    if (*ino && dir.byCase) {
+      dir.byCase->emplace(caseHash(name), &key);
+      dir.bytes += kCaseNodeBytes;
+    }
     dir.bytes += cost;
   }
   bytes_ += dir.bytes;
@@ -140,6 +183,8 @@ NameCache::Change::Change(NameCache& cache, InodeId ino, std::vector<Name> names
   }
   for (InodeId one : inodes_)
     if (Busy& busy = cache.busy_[one]; ++busy.changes > 1) busy.overlapped = true;
+  for (const Name& n : names_)
+    if (n.dir) cache.busy_.at(n.dir).names.push_back(&n.name);
   if (blind_) ++cache.blindChanges_;
 }
 
@@ -156,6 +201,7 @@ void NameCache::Change::end(const std::vector<std::optional<InodeId>>& after) {
     if (Entry* dir = cache.toFill(names_[i].dir))
       cache.bind(*dir, names_[i].name, alone && i < after.size() ? after[i] : std::nullopt);
     if (names_[i].unbinds && (blind_ || !alone)) cache.doubtAttrs();
+    if (names_[i].dir) std::erase(cache.busy_.at(names_[i].dir).names, &names_[i].name);
   }
   for (InodeId ino : inodes_) {
     cache.doubtAttr(ino);

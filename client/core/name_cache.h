@@ -8,6 +8,7 @@
 // affected inodes as unknown.
 #pragma once
 
+#include <memory>
 #include <optional>
 #include <string>
 #include <unordered_map>
@@ -28,6 +29,9 @@ class NameCache {
   [[nodiscard]] const ServerAttr* attr(InodeId ino);
   // The inode that the name refers to: 0 if the name is known to be absent, nullopt if unknown.
   [[nodiscard]] std::optional<InodeId> name(InodeId dir, const std::string& name);
+  // The entry that `name` means if case is ignored: empty if there is none, nullopt if unknown. A
+  // Change of other names in the directory does not make the answer unknown.
+  [[nodiscard]] std::optional<std::string> spelling(InodeId dir, const std::string& name);
   // All entries of the directory, in the order of their readdir cookies. Null if unknown. The
   // pointer is valid until the cache is changed.
   [[nodiscard]] const std::vector<DirEntry>* listing(InodeId dir);
@@ -85,13 +89,16 @@ class NameCache {
   };
 
  private:
+  // For each entry of a directory: the hash of its foldCase(), and its key in Entry::names.
+  using CaseIndex = std::unordered_multimap<size_t, const std::string*>;
   struct Entry {
     uint64_t since = 0;      // LeaseTable::since() of the inode when this entry was made
     uint64_t attrEpoch = 0;  // `attr` is valid while this number equals attrEpoch_
     ServerAttr attr;
     std::unordered_map<std::string, InodeId> names;
-    size_t present = 0;     // counts the entries of `names` whose inode is not 0
-    bool complete = false;  // true if every name in the directory is in `names`
+    size_t present = 0;                 // counts the entries of `names` whose inode is not 0
+    bool complete = false;              // true if every name in the directory is in `names`
+    std::unique_ptr<CaseIndex> byCase;  // null before the first call of spelling()
     std::vector<DirEntry> listing;
     uint64_t listingEpoch = 0;  // `listing` is valid while this number equals attrEpoch_
     size_t bytes = 0;
@@ -101,8 +108,12 @@ class NameCache {
     // True once two Changes of the inode have run at the same time. The order of their replies may
     // differ from the order in which the MDS executed the mutations.
     bool overlapped = false;
+    std::vector<const std::string*> names;  // the names that these Changes concern in a directory
   };
-  Entry* usable(InodeId ino);
+  Entry* leased(InodeId ino);
+  Entry* usable(InodeId ino) { return busy_.contains(ino) ? nullptr : leased(ino); }
+  void noteIfComplete(Entry& dir) const;
+  void indexByCase(Entry& dir);
   Entry* toFill(InodeId ino);
   void bind(Entry& dir, const std::string& name, std::optional<InodeId> ino);
 

@@ -150,9 +150,23 @@ bool refuse(fuse_req_t request, const char* name) {
   return true;
 }
 
+// With vfs_glusterfs_fuse(8), Samba reads this attribute of a directory, followed by a name,
+// instead of searching the directory for that name. It expects a C string.
+constexpr std::string_view kSpellingXattr = "glusterfs.get_real_filename:";
+
+Task<Result<std::string>> spellingForSamba(Filesystem& fs, InodeId dir, std::string name) {
+  auto stored = co_await fs.spelling(dir, std::move(name));
+  CO_TRY(stored);
+  co_return *stored + '\0';
+}
+
 void getxattr(fuse_req_t r, fuse_ino_t ino, const char* name, size_t size) {
-  if (refuse(r, name)) return;
   auto& e = FuseEdge::of(r);
+  if (std::string_view(name).starts_with(kSpellingXattr))
+    return e.run(
+        r, "getxattr",
+        replyXattr(r, size, spellingForSamba(e.fs, InodeId(ino), name + kSpellingXattr.size())));
+  if (refuse(r, name)) return;
   e.run(r, "getxattr", replyXattr(r, size, e.fs.getxattr(InodeId(ino), name)));
 }
 

@@ -131,6 +131,7 @@ class FuseEdge {
   // then answers the request `unique`. After a failure, the mount goes on as before.
   Task<Result<void>> reload(uint64_t unique);
   SuccessorHooks successor;
+  bool ignoresCase = false;  // the mount option nocase
   // Serves until the kernel ends the mount or quit() is called. Then calls `onGone`, and completes
   // every request that was already read.
   Task<void> serve(std::function<void()> onGone);
@@ -254,6 +255,8 @@ class FuseEdge {
   // directory `from` to the directory `to`, and the name keeps its timeout. If the kernel must not
   // cache the name in `to`, nameMoves() waits for that timeout to expire.
   Task<void> nameMoves(InodeId from, InodeId to, std::string newName);
+  // Waits until all names that the kernel has cached in `dir` have expired.
+  Task<void> namesRunOut(InodeId dir) { return names_.runOut(dir); }
   // Seconds for which the kernel may cache the attributes of a reply that is sent now.
   [[nodiscard]] double attrTimeout(InodeId ino);
   // Starts dropping the kernel's cached pages of the file. Call when those pages may be stale.

@@ -327,6 +327,7 @@ Task<Result<void>> runMount(Env& env, UringReactor& reactor, MountOptions option
     if (*top != kRootInode && options.subdirectory.empty()) options.subdirectory = "/";
     if (!options.subdirectory.empty()) options.source += ":" + options.subdirectory;
     FuseEdge edge(env, reactor, **fs, *top);
+    edge.ignoresCase = options.given.ignoresCase;
     outcome = mountOrTakeOver(edge, options);
     if (outcome) {
       edge.successor = whileInPlace(options.successor, options.directory, stop);

@@ -112,6 +112,9 @@ Result<void> applyOption(const MountOption& row, const std::string& word, GivenO
     case kNoMkSnap:
       given.makesSnapshots = false;
       break;
+    case kNoCase:
+      given.ignoresCase = true;
+      break;
     case kNoViews:
       given.views = false;
       break;

@@ -62,12 +62,37 @@ Task<Result<Attr>> parentOf(FuseEdge& edge, InodeId dir, uint32_t thread) {
   co_return parent;
 }
 
+// The name under which the directory stores `name`. That is `name` itself, unless the mount ignores
+// case and finds the name only in another spelling.
+Task<Result<std::string>> storedName(FuseEdge& edge, InodeId dir, std::string name) {
+  if (!edge.ignoresCase) co_return name;
+  const auto exact = co_await edge.fs.lookup(dir, name);
+  if (exact || exact.error().code != Errc::kNotFound) co_return name;
+  auto other = co_await edge.fs.spelling(dir, name);
+  const Errc code = other ? Errc::kOk : other.error().code;
+  // kAccess: a user key may search the directory, but not list it.
+  if (code == Errc::kNotFound || code == Errc::kNotSupported || code == Errc::kAccess)
+    co_return name;
+  co_return other;
+}
+
+// The kernel does not cache another spelling, because KernelCache::mayCacheName() knows no such
+// entry.
+Task<Result<Attr>> lookUpInAnyCase(FuseEdge& edge, InodeId dir, std::string name) {
+  auto exact = co_await edge.fs.lookup(dir, name);
+  if (exact || exact.error().code != Errc::kNotFound) co_return exact;
+  auto stored = co_await storedName(edge, dir, std::move(name));
+  CO_TRY(stored);
+  co_return co_await edge.fs.lookup(dir, std::move(*stored));
+}
+
 void lookup(fuse_req_t r, fuse_ino_t parent, const char* name) {
   auto& e = FuseEdge::of(r);
   const InodeId dir(parent);
   e.run(r, "lookup",
         replyEntry(e, r, dir, name,
                    std::string_view(name) == ".." ? parentOf(e, dir, FuseEdge::threadOf(r).pid)
+                   : e.ignoresCase                ? lookUpInAnyCase(e, dir, name)
                                                   : e.fs.lookup(dir, name)));
 }
 
@@ -104,19 +129,37 @@ void link(fuse_req_t r, fuse_ino_t ino, fuse_ino_t parent, const char* name) {
                    e.fs.link(InodeId(ino), InodeId(parent), name, e.callerOf(r))));
 }
 
+Task<Result<void>> removeName(FuseEdge& edge, InodeId dir, std::string name, bool isDirectory,
+                              Caller caller) {
+  auto stored = co_await storedName(edge, dir, name);
+  CO_TRY(stored);
+  auto removal = isDirectory ? edge.fs.rmdir(dir, *stored, std::move(caller))
+                             : edge.fs.unlink(dir, *stored, std::move(caller));
+  CO_TRY(co_await std::move(removal));
+  // The kernel drops only `name` from its cache, and may also have cached the stored name.
+  if (*stored != name) co_await edge.namesRunOut(dir);
+  co_return Result<void>{};
+}
+
 void unlink(fuse_req_t r, fuse_ino_t parent, const char* name) {
   auto& e = FuseEdge::of(r);
-  e.run(r, "unlink", replyDone(r, e.fs.unlink(InodeId(parent), name, e.callerOf(r))));
+  e.run(r, "unlink", replyDone(r, removeName(e, InodeId(parent), name, false, e.callerOf(r))));
 }
 
 void rmdir(fuse_req_t r, fuse_ino_t parent, const char* name) {
   auto& e = FuseEdge::of(r);
-  e.run(r, "rmdir", replyDone(r, e.fs.rmdir(InodeId(parent), name, e.callerOf(r))));
+  e.run(r, "rmdir", replyDone(r, removeName(e, InodeId(parent), name, true, e.callerOf(r))));
 }
 
 Task<Result<void>> renameKept(FuseEdge& edge, InodeId from, std::string name, InodeId to,
                               std::string newName, unsigned flags, Caller caller) {
-  CO_TRY(co_await edge.fs.rename(from, name, to, newName, flags, std::move(caller)));
+  auto source = co_await storedName(edge, from, name);
+  CO_TRY(source);
+  auto target = co_await storedName(edge, to, newName);
+  CO_TRY(target);
+  CO_TRY(co_await edge.fs.rename(from, *source, to, *target, flags, std::move(caller)));
+  if (*source != name || *target != newName)  // as in removeName()
+    for (InodeId dir : {from, to}) co_await edge.namesRunOut(dir);
   co_await edge.nameMoves(from, to, std::move(newName));
   if ((flags & RENAME_EXCHANGE) != 0) co_await edge.nameMoves(to, from, std::move(name));
   co_return Result<void>{};

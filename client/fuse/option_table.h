@@ -25,6 +25,7 @@ struct MountOption {
     kSyncClose,
     kNoViews,
     kNoMkSnap,
+    kNoCase,
     kLocalUser,
   };
   // The option's names, separated by blanks. A name that ends with "=" or "-" may be followed by
@@ -60,6 +61,9 @@ inline constexpr MountOption kRows[] = {
      "Refuse mkdir(2) in .snap, even for root. Snapshots do not count for quotas, so use this "
      "option for users that you do not trust. The commands of cairn(1) go to the servers, so they "
      "can still make snapshots."},
+    {"nocase", kNoCase, 0, 0,
+     "Ignore the case of names, as Windows and macOS do: README.TXT opens ReadMe.txt. Names keep "
+     "the spelling with which they were made. See cairn-posix(7)."},
     {"local_user=", kLocalUser, 0, 0,
      "With a user key: show the files of the key's user as those of this local account. Give a "
      "name, or UID:GID. The default is the account that mounts. See cairn-user-keys(7)."},

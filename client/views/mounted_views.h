@@ -20,6 +20,7 @@ class MountedViews final : public Filesystem, private KernelCache, private Succe
   Task<void> abandon() override;
 
   Task<Result<Attr>> lookup(InodeId parent, std::string name) override;
+  Task<Result<std::string>> spelling(InodeId dir, std::string name) override;
   Task<Result<Attr>> getattr(InodeId ino, bool toRead) override;
   std::optional<uint64_t> ownSize(const std::shared_ptr<Handle>& h) const override;
   Task<Result<Attr>> setattr(InodeId ino, AttrChange change) override;

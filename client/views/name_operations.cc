@@ -13,6 +13,11 @@ Task<Result<Attr>> MountedViews::lookup(InodeId parent, std::string name) {
   co_return co_await noted(below_->lookup(parent, std::move(name)));
 }
 
+Task<Result<std::string>> MountedViews::spelling(InodeId dir, std::string name) {
+  if (inView(dir)) co_return fail(Errc::kNotSupported);
+  co_return co_await below_->spelling(dir, std::move(name));
+}
+
 Task<Result<std::string>> MountedViews::readlink(InodeId ino) {
   if (isDerived(ino)) co_return fail(Errc::kInvalid);
   co_return co_await below_->readlink(ino);

@@ -97,8 +97,9 @@ class Server:
 
 
 class Samba(Server):
-    def __init__(self, machines: Namespaces, name: str, mount: str, root: str) -> None:
-        super().__init__(machines, name, mount, f"{root}/samba-{name}", SAMBA, 445)
+    def __init__(self, machines: Namespaces, name: str, mount: str, root: str, module: str = "") -> None:
+        add_module = f"sed -i 's/^vfs objects.*/& {module}/' /etc/samba/smb.conf"
+        super().__init__(machines, name, mount, f"{root}/samba-{name}", add_module + SAMBA, 445)
 
     def smbclient(self, commands: str, user: str = USERS[0]) -> str:
         return sh([*self.machines.on(self.name), "smbclient", "//127.0.0.1/files", "-s", "/dev/null", "-U", f"{user}%{PASSWORD}",

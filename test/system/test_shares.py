@@ -63,6 +63,17 @@ def trees() -> None:
     sh(["cmp", f"{source}/{large}", f"{back}/again"])
 
 
+def spellings() -> None:
+    """The second server asks its mount for them."""
+    a.savefile("Résumé.doc", b"old")
+    answer = os.getxattr(f"{second}/files", "glusterfs.get_real_filename:résumé.DOC")
+    check(answer == "Résumé.doc\0".encode(), "the mount answers")
+    b.savefile("RÉSUMÉ.DOC", b"new")
+    check(a.loadfile("Résumé.doc") == b"new", "both spellings mean one file")
+    b.rename("Résumé.doc", "résumé.doc")
+    check([name for name in os.listdir(files) if "sum" in name.lower()] == ["résumé.doc"], "a client can change the case")
+
+
 def windows_metadata() -> None:
     streams = {"small": b"[ZoneTransfer]", "largest": random.randbytes(65535), "AFP_Resource": random.randbytes(MIB)}
     a.savefile("meta", b"data")
@@ -151,10 +162,10 @@ with Cluster("shares", osds=1, replicas=1, osd_size="512MiB") as c:
     os.chmod(files, 0o777)
     machines = Namespaces(["one", "two"])
     first, second = mount("first"), mount("second")
-    with Samba(machines, "one", first, c.root) as one, Samba(machines, "two", second, c.root) as two, \
+    with Samba(machines, "one", first, c.root) as one, Samba(machines, "two", second, c.root, "glusterfs_fuse") as two, \
             Ganesha(machines, "two", second, c.root) as nfs:
         a, b = one.connect(), two.connect()
-        for part in (nfs_handles, trees, windows_metadata, previous_versions, quota_and_trash, locks, killed_daemons):
+        for part in (nfs_handles, trees, spellings, windows_metadata, previous_versions, quota_and_trash, locks, killed_daemons):
             say(part.__name__)
             part()
     sh(["umount", first, second])

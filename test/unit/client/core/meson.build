@@ -15,6 +15,7 @@ client_tests += files(
   'inode_state_test.cc',
   'lapse_test.cc',
   'lease_test.cc',
+  'letter_case_test.cc',
   'name_cache_test.cc',
   'pages_test.cc',
   'passes_test.cc',

@@ -124,3 +124,27 @@ TEST_CASE_FIXTURE(CachedNames,
   cache.drop(kDir);
   CHECK(cache.bytes() == 0);
 }
+
+TEST_CASE_FIXTURE(CachedNames, "names: spellings follow this mount's changes without a listing") {
+  CHECK((cache.spelling(kDir, "F") == "f"));
+  const size_t bytes = cache.bytes();
+  NameCache::Change rename(cache, {}, {{kDir, "f", true}, {kDir, "g", true}});
+  CHECK_FALSE(cache.spelling(kDir, "F"));
+  CHECK_FALSE(cache.spelling(kDir, "G"));
+  CHECK((cache.spelling(kDir, "H") == ""));
+  SUBCASE("the change succeeds") {
+    rename.done({kAbsent, kFile});
+    CHECK((cache.spelling(kDir, "F") == ""));
+    CHECK((cache.spelling(kDir, "G") == "g"));
+    CHECK(cache.bytes() == bytes);
+  }
+  SUBCASE("its outcome is unknown") {
+    rename.done();
+    CHECK_FALSE(cache.spelling(kDir, "G"));
+  }
+}
+
+TEST_CASE_FIXTURE(CachedNames, "names: no spelling is chosen from a part of the entries") {
+  tell(kDir, S_IFDIR, 2);
+  CHECK_FALSE(cache.spelling(kDir, "F"));
+}
