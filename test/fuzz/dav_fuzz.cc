@@ -11,7 +11,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string_view text(reinterpret_cast<const char*>(data), size);
   (void)dav::IfHeader::parse(text);
   (void)dav::parseAccounts(text);
-  (void)dav::authenticate({{"a", {}}}, text);
+  (void)dav::parseLogin(text);
   if (const auto path = dav::parsePath(text, "h")) {
     CAIRN_ASSERT(!(*path + '/').contains("/../"), "a path stays in the exported directory");
     CAIRN_ASSERT(dav::parsePath(dav::urlOf(*path, true), "h") == *path, "a URL names its path");

@@ -7,7 +7,7 @@ import ssl
 import subprocess
 from collections.abc import Iterator
 
-from harness import BUILD, Cluster, check, write
+from harness import BUILD, Cluster, check, sh, write
 
 PASSWORD = "0123456789abcdef"
 USERS = {"root": "root", "owner": "5001:5001,6000", "member": "5002:5002,6000", "other": "5003:5003",
@@ -50,7 +50,8 @@ class Gateway:
 def gateway(cluster: Cluster, name: str = "users", **settings: str) -> Iterator[Gateway]:
     """`name` is that of the gateway's file of users."""
     users = f"{cluster.root}/{name}"
-    write(users, "".join(f"{user} {PASSWORD} {rest}\n" for user, rest in USERS.items()).encode())
+    hashes = {"owner": sh(["openssl", "passwd", "-6", PASSWORD]).strip()}
+    write(users, "".join(f"{user} {hashes.get(user, PASSWORD)} {rest}\n" for user, rest in USERS.items()).encode())
     os.chmod(users, 0o600)
     with subprocess.Popen(command(cluster, dav_users=users, **settings), stdout=subprocess.PIPE, text=True) as process:
         try:

@@ -142,7 +142,7 @@ class Servers {
             env, plan.davPort.at, [this](HttpConnection& http) { return dav_->serve(http); },
             plan.davPort.acceptor()) {
     if (plan.s3Keys) s3_.emplace(env, fs, plan.s3, *plan.s3Keys);
-    if (plan.davUsers) dav_.emplace(env, fs, plan.davRoot, *plan.davUsers);
+    if (plan.davUsers) dav_.emplace(env, fs, plan.davRoot, std::move(*plan.davUsers));
   }
 
   // Returns the addresses that are served, in the order HTTP, Redis, S3, WebDAV.

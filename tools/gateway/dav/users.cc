@@ -1,7 +1,6 @@
 #include "tools/gateway/dav/users.h"
 
 #include <grp.h>
-#include <openssl/crypto.h>
 #include <pwd.h>
 
 #include <climits>
@@ -15,8 +14,7 @@ namespace cairn::dav {
 
 namespace {
 
-constexpr size_t kShortestPassword = 16;  // nothing else limits the rate of guesses
-constexpr size_t kLongestUserName = 60;   // the audit trail takes 64 bytes, with "dav:"
+constexpr size_t kLongestUserName = 60;  // the audit trail takes 64 bytes, with "dav:"
 
 // Parses UID:GID[,GID...].
 std::optional<UnixIds> parseIds(std::string text) {
@@ -40,9 +38,7 @@ Result<void> addAccount(Accounts& accounts, const std::vector<std::string>& word
   const Account account{words[1], words[2], parseIds(words[2]), readOnly};
   if (name.size() > kLongestUserName || name != percentEncoded(name, "@"))
     return fail(Errc::kInvalid, "a name has at most 60 letters, digits and characters of -_.~@");
-  if (account.password.size() < kShortestPassword)
-    return fail(Errc::kInvalid,
-                "a password needs 16 bytes or more; make one with: openssl rand -hex 12");
+  TRY(checkStoredPassword(account.password));
   if (!account.ids && (account.unixUser.contains(':') || gateway::wholeNumber(account.unixUser)))
     return fail(Errc::kInvalid, "write the Unix user as a name, or in numbers as UID:GID[,GID...]");
   if (!accounts.emplace(name, account).second)
@@ -78,22 +74,29 @@ Result<Accounts> parseAccounts(std::string_view text) {
   return accounts;
 }
 
-Accounts::const_iterator authenticate(const Accounts& accounts, std::string_view authorization) {
-  constexpr std::string_view kScheme = "basic ";
-  if (!gateway::lowerCase(authorization).starts_with(kScheme)) return accounts.end();
-  const std::string pair =
-      fromBase64(gateway::withoutBlanks(authorization.substr(kScheme.size()))).value_or("");
-  const auto found = accounts.find(pair.substr(0, pair.find(':')));
-  if (found == accounts.end()) return found;
-  const std::string right = found->first + ':' + found->second.password;
-  const bool same =
-      pair.size() == right.size() && ::CRYPTO_memcmp(pair.data(), right.data(), pair.size()) == 0;
-  return same ? found : accounts.end();
+Task<Outcome<Accounts::value_type>> authenticate(Passwords& passwords, const Accounts& accounts,
+                                                 std::string authorization) {
+  constexpr const char* kAdvice =
+      "sign in as a user of the file gateway.dav_users; a password has 16 bytes or more";
+  const auto login = parseLogin(authorization);
+  if (!login || accounts.empty()) co_return refuse(401, kAdvice);
+  // Accounts differ in the cost of their hashes. An unknown name always costs as much as the same
+  // one of them, so the time of a refusal does not show whether the name exists.
+  const auto decoy = std::next(
+      accounts.begin(), static_cast<ptrdiff_t>(passwords.lotOf(login->name) % accounts.size()));
+  const auto found = accounts.find(login->name);
+  const bool unknown = found == accounts.end();
+  const Accounts::value_type account = *(unknown ? decoy : found);
+  const auto right = co_await passwords.matches(*login, account.second.password, unknown);
+  CO_TRY(right);
+  if (!*right) co_return refuse(401, kAdvice);
+  co_return account;
 }
 
 Users::Users(Env& env, std::string path)
     : reactor_(env.reactor),
-      file_(env, std::move(path), parseAccounts, "the previous WebDAV users stay in use") {}
+      file_(env, std::move(path), parseAccounts, "the previous WebDAV users stay in use"),
+      passwords_(std::make_unique<Passwords>(env.reactor)) {}
 
 Result<Users> Users::load(Env& env, std::string path) {
   const client::Caller& own = client::ownCaller();
@@ -118,11 +121,9 @@ Task<std::optional<UnixIds>> Users::idsOf(std::string unixUser) {
 }
 
 Task<Outcome<User>> Users::signIn(std::string authorization) {
-  const Accounts& accounts = file_.content();
-  const auto found = authenticate(accounts, authorization);
-  if (found == accounts.end())
-    co_return refuse(401, "sign in with a name and a password from the file gateway.dav_users");
-  auto [name, account] = *found;  // a copy, because the file may be read again during the lookup
+  auto found = co_await authenticate(*passwords_, file_.content(), std::move(authorization));
+  CO_TRY(found);
+  auto& [name, account] = *found;
   if (!account.ids) account.ids = co_await idsOf(account.unixUser);
   if (!account.ids)
     co_return refuse(403, "the gateway's machine has no Unix user " + quotedName(account.unixUser) +

@@ -3,9 +3,11 @@
 #pragma once
 
 #include <map>
+#include <memory>
 
 #include "client/views/credentials.h"
 #include "tools/gateway/dav/fault.h"
+#include "tools/gateway/dav/passwords.h"
 #include "tools/gateway/reloaded_file.h"
 
 namespace cairn::dav {
@@ -17,7 +19,8 @@ struct UnixIds {
 
 // A line of the file.
 struct Account {
-  std::string password, unixUser;
+  std::string password;  // in its stored form (passwords.h)
+  std::string unixUser;
   std::optional<UnixIds> ids;  // set if `unixUser` consists of numbers
   bool readOnly = false;
 };
@@ -25,7 +28,9 @@ using Accounts = std::map<std::string, Account>;
 // Errors: kInvalid. The message names the line, and never quotes it.
 Result<Accounts> parseAccounts(std::string_view text);
 // Finds the account whose name and password are in the value of an Authorization header.
-Accounts::const_iterator authenticate(const Accounts& accounts, std::string_view authorization);
+// `passwords` must outlive the call; `accounts` may change while it waits. Errors: 401, 503.
+Task<Outcome<Accounts::value_type>> authenticate(Passwords& passwords, const Accounts& accounts,
+                                                 std::string authorization);
 
 // The sender of a request.
 struct User : client::views::Credentials {
@@ -38,7 +43,7 @@ class Users {
   // Reads the file. If it does not exist, creates it with one user. `env` must outlive the result.
   static Result<Users> load(Env& env, std::string path);
 
-  // Errors: 401; 403 if this machine does not know the account's Unix user.
+  // Errors: 401; 503; 403 if this machine does not know the account's Unix user.
   Task<Outcome<User>> signIn(std::string authorization);
   Result<void> health() { return file_.health(); }
 
@@ -52,6 +57,7 @@ class Users {
   };
   Reactor& reactor_;
   gateway::ReloadedFile<Accounts> file_;
+  std::unique_ptr<Passwords> passwords_;
   std::map<std::string, Cached> unixUsers_;
 };
 

@@ -2,6 +2,7 @@
 #include <doctest/doctest.h>
 
 #include "common/base/text.h"
+#include "common/reactor/uring_reactor.h"
 #include "tools/gateway/dav/if_header.h"
 #include "tools/gateway/dav/path.h"
 #include "tools/gateway/dav/users.h"
@@ -52,12 +53,58 @@ TEST_CASE("dav: only the whole password signs in") {
       dav::parseAccounts("# users\r\na 01234567:9abcdef 1:2,3 read-only\r\n").value();
   CHECK(accounts.at("a").readOnly);
   CHECK(accounts.at("a").ids.value().groups == std::vector<uint32_t>{2, 3});
+  const auto reactor = UringReactor::create().value();
+  dav::Passwords passwords(*reactor);
   const auto admits = [&](const char* pair) {
-    return dav::authenticate(accounts, "Basic " + toBase64(pair)) != accounts.end();
+    return reactor->run(dav::authenticate(passwords, accounts, "Basic " + toBase64(pair)))
+        .has_value();
   };
   CHECK(admits("a:01234567:9abcdef"));
   for (const char* pair : {"", "a", "a:", "a:01234567", "a:01234567:9abcdeF", "b:01234567:9abcdef"})
     CHECK(!admits(pair));
+}
+
+TEST_CASE("dav: a hash admits only its password, and only under its name") {
+  const auto reactor = UringReactor::create().value();
+  dav::Passwords passwords(*reactor);
+  const auto admits = [&](const std::string& line, const std::string& pair) {
+    const auto accounts = dav::parseAccounts(line + " u").value();
+    return reactor->run(dav::authenticate(passwords, accounts, "Basic " + toBase64(pair)))
+        .has_value();
+  };
+  const std::string right = "a:0123456789abcdef";
+  for (const std::string hash :
+       {"$y$j75$salt$T2CYjQP0LiLQnGugQr4Eu0QkDY8HjLaPOkl5Xfs5fP0",
+        "$2y$04$aaaaaaaaaaaaaaaaaaaaae2og0mYWRtOVi1z7DmO8SZVPxYno5a5y",
+        "$5$rounds=1000$salt$sTZ.FJedW6A4QYCipNP/FyKA/aRlgC6LP022KH7D97."}) {
+    CAPTURE(hash);
+    CHECK(admits("a " + hash, right));
+    for (const std::string& pair : {right + 'x', right + '\0', 'b' + right, "a:" + hash})
+      CHECK(!admits("a " + hash, pair));
+    CHECK(!admits("b " + hash, right));
+    CHECK(!admits("a " + hash.substr(0, hash.size() - 2) + "..", right));
+  }
+  CHECK(admits("a $6$in$the$clear$", "a:$6$in$the$clear$"));
+  CHECK(!dav::parseAccounts("a $apr1$salt$0123456789012345678901 u"));
+}
+
+TEST_CASE("dav: unknown names wait for a hash in a bounded queue; remembered passwords do not") {
+  const auto reactor = UringReactor::create().value();
+  dav::Passwords passwords(*reactor);
+  const auto accounts =
+      dav::parseAccounts("a $5$rounds=1000$salt$sTZ.FJedW6A4QYCipNP/FyKA/aRlgC6LP022KH7D97. u")
+          .value();
+  const auto signIn = [&](const std::string& name) {
+    return dav::authenticate(passwords, accounts, "Basic " + toBase64(name + ":0123456789abcdef"));
+  };
+  REQUIRE(reactor->run(signIn("a")));
+  std::vector<decltype(signIn(""))> crowd;
+  while (crowd.size() < dav::Passwords::kMostWaiting + 2) crowd.push_back(signIn("b"));
+  crowd.push_back(signIn("a"));
+  const auto outcomes = reactor->run(whenAll(*reactor, std::move(crowd)));
+  CHECK(outcomes.front().error().status == 401);
+  CHECK(outcomes[outcomes.size() - 2].error().status == 503);
+  CHECK(outcomes.back().has_value());
 }
 
 TEST_CASE("dav: a mistake in the file of users is refused, without showing the password") {

@@ -1,0 +1,44 @@
+// Checks passwords. The *stored* form of a password is either the password itself or its crypt(5)
+// hash. One reactor thread; hashes are computed on a pool thread, one at a time.
+#pragma once
+
+#include <map>
+#include <string>
+
+#include "common/crypto/ciphers.h"
+#include "common/reactor/sync.h"
+#include "tools/gateway/dav/fault.h"
+
+namespace cairn::dav {
+
+// Errors: kInvalid if `stored` is too weak. The message never quotes it.
+Result<void> checkStoredPassword(std::string_view stored);
+
+struct Login {
+  std::string name, password;
+};
+// Parses the value of an Authorization header. nullopt if it cannot match any account.
+std::optional<Login> parseLogin(std::string_view authorization);
+
+class Passwords {
+ public:
+  static constexpr size_t kMostWaiting = 64;
+
+  explicit Passwords(Reactor& reactor);
+
+  // A match is remembered for the name, so only the first check computes the hash. If `decoy` is
+  // set, the check takes as long as for a wrong password, and returns false.
+  // Errors: 503 if kMostWaiting checks wait for their hashes.
+  Task<Outcome<bool>> matches(Login login, std::string stored, bool decoy);
+  // A number that stays the same for `name`, and that clients cannot predict.
+  [[nodiscard]] uint64_t lotOf(std::string_view name) const;
+
+ private:
+  Reactor& reactor_;
+  const Secret key_;
+  std::map<std::string, Secret> matched_;  // by name: the HMAC of the hash and its password
+  AsyncMutex hashing_;
+  size_t waiting_ = 0;
+};
+
+}  // namespace cairn::dav
