@@ -55,6 +55,8 @@ def files_go_both_ways() -> None:
         expect(status, "PUT", url, b"x", **headers)
     expect(409, "PUT", "/files/absent/f", b"")
     expect(405, "PUT", "/files", b"")
+    check(expect(200, "OPTIONS", "*").headers["DAV"] == "1, 2", "the whole server has options")
+    expect(400, "GET", "*")
 
 
 def overwriting_keeps_attributes() -> None:

@@ -53,6 +53,9 @@ Result<HttpField> parseHttpField(std::string_view line) {
 }
 
 Result<HttpHead> parseHttpHead(std::string_view text) {
+  // A question about the whole server (RFC 9112, section 3.2.4) gets the answer of its root.
+  if (constexpr std::string_view kServer = "OPTIONS * "; text.starts_with(kServer))
+    return parseHttpHead("OPTIONS / " + std::string(text.substr(kServer.size())));
   auto first = parseHttpRequest(text);
   TRY(first);
   HttpHead head;
