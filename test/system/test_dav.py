@@ -2,6 +2,7 @@
 """WebDAV through two gateways, beside a mount of the same files."""
 import concurrent.futures
 import os
+import re
 import subprocess
 from pathlib import Path
 from urllib.parse import quote
@@ -57,6 +58,12 @@ def files_go_both_ways() -> None:
     expect(405, "PUT", "/files", b"")
     check(expect(200, "OPTIONS", "*").headers["DAV"] == "1, 2", "the whole server has options")
     expect(400, "GET", "*")
+
+
+def pages_are_sorted() -> None:
+    directory("sorted", "seq 100 399 | xargs touch")
+    names = re.findall(rb">(\d+)</a>", expect(200, "GET", "/sorted").data)
+    check(list(map(int, names)) == list(range(100, 400)), "a page lists all names in order")
 
 
 def overwriting_keeps_attributes() -> None:
@@ -239,6 +246,6 @@ with Cluster("dav", osds=1, replicas=1) as c:
         expect = one.expect
         for test in (files_go_both_ways, overwriting_keeps_attributes, trees, permissions_apply, requests_stay_in_the_share,
                      snapshots_and_trash, locks_exclude, conditions_hold_between_gateways, failed_uploads_store_nothing,
-                     replacing_loses_no_tree, rclone_copies_a_tree, wrong_settings):
+                     replacing_loses_no_tree, pages_are_sorted, rclone_copies_a_tree, wrong_settings):
             say(test.__name__)
             test()

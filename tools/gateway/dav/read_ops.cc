@@ -1,5 +1,5 @@
 // GET and HEAD: the content of a file, or a page that lists a directory.
-#include <algorithm>
+#include <map>
 
 #include "common/base/text.h"
 #include "tools/gateway/dav/call.h"
@@ -7,6 +7,8 @@
 namespace cairn::dav {
 
 namespace {
+
+constexpr size_t kMostSortedBytes = 8 * kMiB;  // a longer listing is sorted in parts
 
 std::string htmlRow(const Resource& r) {
   const std::string name = gateway::xmlEscaped(printable(r.name())) + (r.isDirectory() ? "/" : "");
@@ -23,6 +25,8 @@ Task<Outcome<Reply>> sendListing(Call& call, const Resource& directory) {
   reply.body += "<table cellpadding=4>\n<tr align=left><th>Name<th>Bytes<th>Modified (UTC)\n";
   if (directory.parent)
     reply.body += "<tr><td><a href=\"" + urlOf(parentOf(directory.path), true) + "\">../</a>\n";
+  std::map<std::string, std::string> rows;  // by name
+  size_t rowBytes = 0;
   for (Tree::Page page; !page.last;) {
     CO_TRY(co_await call.tree.list(directory, page));
     if (call.http.head().method == "HEAD") {
@@ -30,10 +34,19 @@ Task<Outcome<Reply>> sendListing(Call& call, const Resource& directory) {
       (void)co_await call.http.send({});
       co_return Reply{};
     }
-    std::ranges::sort(page.entries, {}, &Resource::path);
-    for (const Resource& entry : page.entries)
-      if (entry.served()) reply.body += htmlRow(entry);
-    CO_TRY(co_await call.sendPart(reply));
+    CO_TRY(call.goOn());
+    for (const Resource& entry : page.entries) {
+      if (!entry.served()) continue;
+      const std::string& row = rows[entry.name()] = htmlRow(entry);
+      rowBytes += row.size();
+    }
+    if (!page.last && rowBytes < kMostSortedBytes) continue;
+    for (const auto& [name, row] : rows) {
+      reply.body += row;
+      CO_TRY(co_await call.sendPart(reply));
+    }
+    rows.clear();
+    rowBytes = 0;
   }
   reply.body += "</table>\n";
   co_return reply;
