@@ -1,6 +1,7 @@
 // cairn-mds: serves the metadata of a cluster. See cairn-mds(8).
 #include <CLI/CLI.hpp>
 #include <cstdio>
+#include <cstdlib>
 #include <cstring>
 #include <ctime>
 
@@ -125,6 +126,15 @@ Task<void> relay(Event& from, Event& to) {
   to.set();
 }
 
+// A call to a hanging disk cannot be canceled, and it uses memory of the server. So only an exit
+// ends the wait. As after a kill, all acknowledged changes are in the command log.
+Task<void> exitUnlessStopped(Daemon& daemon, Event& stopped) {
+  if (co_await stopped.waitFor(daemon.config().duration("mds.stop_timeout"))) co_return;
+  daemon.env().log.error(
+      "the shutdown takes too long: exiting at once; check the disks of mds.backup and mds.data");
+  std::_Exit(1);
+}
+
 template <class Service>  // Mds or Member
 Task<Result<int>> serve(Daemon& daemon, Service& mds, const char* remedy) {
   daemon.setHealth([&mds] { return mds.health(); });
@@ -137,7 +147,10 @@ Task<Result<int>> serve(Daemon& daemon, Service& mds, const char* remedy) {
   const bool failed = mds.failed().isSet();
   const Error why = mds.failure();
   daemon.setHealth({});
+  Event stopped(daemon.env().reactor);
+  scope.spawn(exitUnlessStopped(daemon, stopped));
   co_await mds.stop();
+  stopped.set();
   // Wake the watchers that are still waiting.
   daemon.stopping().set();
   mds.failed().set();

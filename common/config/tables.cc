@@ -175,6 +175,10 @@ constexpr Setting kMds[] = {
     {"mds.audit_forward",
      "Where each audit record is also sent as a JSON line: syslog://HOST:PORT (TCP), or a file.",
      Unit::kPathOrUrl, ""},
+    {"mds.stop_timeout",
+     "If a shutdown takes this long, for example because the disk of mds.backup hangs, the server "
+     "exits at once with status 1. No acknowledged change is lost.",
+     Unit::kDuration, "30s", kSecond, kHour},
     {"mds.gc_interval", "How often deleted chunks are handed to the OSDs to be freed.",
      Unit::kDuration, "1s", 10 * kMs, kHour},
 };

@@ -182,7 +182,9 @@ void Backups::note(const Result<Backup>& made) {
 Task<Result<Backup>> Backups::makeAlone() {
   if (stop_) co_return fail(Errc::kCanceled);
   leveldb::Env& files = env_.kv.secretFiles();
-  static_cast<void>(files.CreateDir(options_.directory));  // the dump reports any failure
+  co_await offloaded(env_.reactor, [&] {
+    static_cast<void>(files.CreateDir(options_.directory));  // the dump reports any failure
+  });
   auto free = co_await env_.disk.freeBytes(options_.directory);
   CO_TRY(free);
   const uint64_t room = *free - std::min(*free, options_.reserve);

@@ -104,3 +104,21 @@ with c:
         c.admin("mds", "dump", f"{c.root}/dump")
         c.admin("mds", "backup", copy)
     check(not old & set(os.listdir(copy)) and "fourth" in drill(), "they are gone, and the copy is whole")
+
+    say("the server stops although a call to the backup's disk hangs")
+    c.set_mds("mds.stop_timeout=1s")
+    write(f"{c.mount}/fifth", b"kept")
+    os.mkfifo(hanging := f"{c.data}/backup/2000-01-01T00-00-00Z.dump")  # each dump ends with a look at the older ones
+    log = Path(c.data, "log/mds.log")
+    dumps = log.read_bytes().count(b"metadata dumped")
+    with subprocess.Popen([CAIRN, "mds", "dump", f"{c.root}/dump", "--data", c.data], stderr=subprocess.DEVNULL) as dumper:
+        try:
+            eventually(lambda: log.read_bytes().count(b"metadata dumped") > dumps, "the dump is written")
+            c.own_mds.terminate()
+            check(c.own_mds.wait(20) == 1 and b"takes too long" in log.read_bytes(), "it exits, and says why")
+        finally:
+            dumper.kill()
+    os.unlink(hanging)
+    c.up()
+    c.admin("mds", "backup", copy)
+    check("fifth" in drill(), "no change is lost")
