@@ -124,6 +124,7 @@ Task<bool> Backups::isDue() {
   newest_ = dump.name;
   const bool old = dump.name <= backupName(env_.reactor.wallNow() - options_.interval.count());
   if (changes_ == nullptr) co_return old;
+  co_await changes_->findDeletedFiles(dump.info.last.index);
   const CommandMark now = state_.mark();
   if (const uint64_t gaps = changes_->gaps(); gaps != gapsCovered_) {
     // While the changes cannot be written, a dump would not close the gap for long.

@@ -74,6 +74,23 @@ Task<bool> ChangeWriter::flush(Duration patience) {
   co_return inTime&& problem_.empty();
 }
 
+Task<void> ChangeWriter::findDeletedFiles(LogIndex dumped) {
+  auto missing = std::exchange(known_, {});  // write() may add names during the listing
+  std::vector<std::string> names;
+  co_await offloaded(env_.reactor, [&] {
+    static_cast<void>(env_.kv.files().GetChildren(options_.directory, &names));  // or all are gone
+  });
+  for (const std::string& name : names) {
+    missing.erase(name);
+    if (endOfChangeFile(name, cluster_)) known_.insert(name);
+  }
+  for (const std::string& name : missing) {
+    if (endOfChangeFile(name, cluster_) <= dumped) continue;
+    env_.log.warning("a change file is gone", {{"file", options_.directory + "/" + name}});
+    ++gaps_;
+  }
+}
+
 Task<Result<void>> ChangeWriter::writePending() {
   const LogIndex upTo = last_.index;
   while (writing_ || (!pending_.empty() && pending_.front().before.index < upTo)) {
@@ -120,7 +137,10 @@ Task<Result<void>> ChangeWriter::write(const ChangeBlock& block) {
     if (isNew && !done) static_cast<void>(files.RemoveFile(path));
     file_->bytes += bytes.size();
   });
-  if (!done) file_.reset();  // its end is unknown
+  if (done)
+    known_.insert(file_->name);
+  else
+    file_.reset();  // its end is unknown
   co_return done;
 }
 

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <deque>
+#include <set>
 
 #include "common/base/env.h"
 #include "common/reactor/sync.h"
@@ -30,6 +31,9 @@ class ChangeWriter {
   // durable. Returns false after a failed write, or after `patience`.
   Task<bool> flush(Duration patience);
 
+  // Counts a gap if a file is gone that may hold commands after `dumped`. Covers the files that
+  // this writer has made, and those that an earlier call has seen.
+  Task<void> findDeletedFiles(LogIndex dumped);
   // Grows whenever the files may have got a gap.
   [[nodiscard]] uint64_t gaps() const { return gaps_; }
   // For `cairn status`: why the last write failed. Empty if it succeeded.
@@ -56,6 +60,7 @@ class ChangeWriter {
   std::deque<ChangeBlock> pending_;
   std::optional<ChangeBlock> writing_;  // older than pending_; stays set after a failed write
   std::optional<OpenFile> file_;
+  std::set<std::string> known_;  // the names of the change files that should exist
   uint64_t gaps_ = 0;
   std::string problem_;
   Event work_;

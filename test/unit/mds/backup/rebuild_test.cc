@@ -169,6 +169,22 @@ TEST_CASE_FIXTURE(BackedUp,
   CHECK(rebuilt().error().message.contains("before the unreadable dump"));
 }
 
+TEST_CASE_FIXTURE(BackedUp, "rebuild: the loss of an older change file causes one dump") {
+  workAndWait();
+  const std::string older = files(".changes").back();
+  world.run(40s);  // a checkpoint trims the log
+  workAndWait();
+  stopMds();
+  startMds();
+  workAndWait();
+  REQUIRE(files(".dump").size() == 1);
+  REQUIRE(env->kv.files().RemoveFile(older).ok());
+  REQUIRE_FALSE(rebuilt());
+  world.run(130s);
+  CHECK(files(".dump").size() == 2);
+  checkRebuilt(live());
+}
+
 TEST_CASE("change writer: failed writes lose nothing up to the limit of memory") {
   sim::SimWorld world(1);
   Peer host(world, "writer", {});
