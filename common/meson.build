@@ -24,7 +24,7 @@ core_code = compiled_at[get_option('optimization')]
 # Tools and views. Under sanitizers, optimising them takes longer than it saves in their tests.
 edge_code = get_option('b_sanitize') == 'none' ? core_code : compiled_at['0']
 
-common_sources = files('base/base.cc', 'base/buffer.cc', 'base/interval_set.cc', 'base/text.cc')
+common_sources = files('base/base.cc', 'base/buffer.cc', 'base/interval_set.cc', 'base/text.cc', 'base/utc.cc')
 subdir('reactor')
 subdir('net')
 subdir('disk')

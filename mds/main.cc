@@ -3,8 +3,8 @@
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
-#include <ctime>
 
+#include "common/base/utc.h"
 #include "common/daemon/daemon.h"
 #include "common/kv/remedy.h"
 #include "common/logging/log.h"
@@ -159,15 +159,6 @@ Task<Result<int>> serve(Daemon& daemon, Service& mds, const char* remedy) {
   co_return 0;
 }
 
-// The last nanosecond of the second that `text` names.
-std::optional<WallNs> parseUntil(const std::string& text) {
-  std::tm tm{};
-  const char* end = ::strptime(text.c_str(), "%Y-%m-%dT%H:%M:%S%z", &tm);
-  if (end == nullptr || *end != '\0' || tm.tm_year < 70 || tm.tm_year > 300) return std::nullopt;
-  const std::chrono::seconds offset(tm.tm_gmtoff);
-  return Duration(std::chrono::seconds(::timegm(&tm)) - offset + 1s).count() - 1;
-}
-
 void printOrigin(const Rebuilt& rebuilt, const std::string& source) {
   for (const std::string& warning : rebuilt.warnings)
     std::fprintf(stderr, "cairn-mds: warning: %s\n", warning.c_str());
@@ -305,11 +296,10 @@ int main(int argc, char** argv) {
     app.add_option_function<std::string>(
            "--until",
            [&](const std::string& text) {
-             const auto until = mds::parseUntil(text);
-             if (!until)
-               throw CLI::ValidationError("--until",
-                                          text + " is not a time like 2026-01-31T23:59:59Z");
-             from.until = *until;
+             const auto until = parseUtc(text);
+             if (!until) throw CLI::ValidationError("--until", until.error().message);
+             // Includes the whole second or microsecond that the text names.
+             from.until = *until + (text.contains('.') ? 1us : 1s) / 1ns - 1;
            },
            "Restore no changes after this time")
         ->type_name("TIME")

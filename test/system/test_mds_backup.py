@@ -68,7 +68,7 @@ with c:
     os.mkdir(foreign := f"{c.root}/foreign")
     write(f"{foreign}/cluster", b"another")
     refused("backup", foreign, why="another cluster")
-    check("is not a time like" in drill("--until", "yesterday"), "a bad time is refused")
+    check("is not a time" in drill("--until", "yesterday"), "a bad time is refused")
     then = time.time()
 
     say("a running copy follows a crash and a new disk key")

@@ -19,6 +19,7 @@
 #include "common/base/interval_set.h"
 #include "common/base/snapshot_inodes.h"
 #include "common/base/units.h"
+#include "common/base/utc.h"
 #include "common/reactor/sync.h"
 #include "tools/cairn/chunk_findings.h"
 #include "tools/cairn/cluster_view.h"
@@ -420,7 +421,7 @@ void addFsckCommand(CLI::App& app, int& exitCode) {
   c->add_flag("--repair", o->repair, "Repair the findings where possible, and list the rest");
   auto* rebuilt = c->add_option("--rebuilt", o->rebuilt,
                                 "Also list what this OSD may lack after its rebuild from a bucket");
-  auto* since = addParsed(*c, "--since", "TIME", o->sinceNs, tiering::parseUtc,
+  auto* since = addParsed(*c, "--since", "TIME", o->sinceNs, parseUtc,
                           "The time of the OSD's recovery point");
   rebuilt->type_name("ID")->check(CLI::Range(1U, UINT32_MAX))->needs(since->needs(rebuilt));
   c->add_flag("--json", o->json, "Print JSON");

@@ -6,6 +6,7 @@
 #include <iostream>
 
 #include "common/base/text.h"
+#include "common/base/utc.h"
 #include "tools/cairn/output.h"
 
 namespace cairn::tools::tier {
@@ -113,7 +114,7 @@ Result<void> checkUsage(const Request& request) {
   }
   for (const std::string& age : {request.lasts, request.heatPeriod})
     if (!age.empty()) TRY(tiering::parseAge(age));
-  if (!request.at.empty()) TRY(tiering::parseUtc(request.at));
+  if (!request.at.empty()) TRY(parseUtc(request.at));
   return {};
 }
 

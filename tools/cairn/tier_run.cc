@@ -2,6 +2,7 @@
 #include <iostream>
 
 #include "common/base/text.h"
+#include "common/base/utc.h"
 #include "common/config/config.h"
 #include "common/logging/log.h"
 #include "tools/cairn/output.h"
@@ -110,7 +111,7 @@ bool changedSince(const tiering::Policy& policy, const tiering::FileInfo& file, 
 
 Task<Result<void>> run(tiering::Link& link, const Request& request) {
   // In whole microseconds, as it is printed.
-  const WallNs at = request.at.empty() ? link.now() / 1000 * 1000 : *tiering::parseUtc(request.at);
+  const WallNs at = request.at.empty() ? link.now() / 1000 * 1000 : *parseUtc(request.at);
   Event stop(link.env().reactor);  // never set: the process may end at any moment
   Progress progress(link, request, at);
   tiering::Planner planner(link.map(), at);

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <charconv>
 #include <cmath>
-#include <ctime>
 
 #include "common/config/config.h"
 
@@ -83,18 +82,6 @@ Result<NamedStage> parseStage(std::string_view text) {
   }
   if (out.pool.empty()) return wrong("it names no pool; add pool=NAME");
   return out;
-}
-
-Result<WallNs> parseUtc(const std::string& text) {
-  std::tm tm{};
-  const char* rest = ::strptime(text.c_str(), "%Y-%m-%dT%H:%M:%S", &tm);
-  WallNs fraction = 0;
-  if (rest != nullptr && *rest == '.')
-    for (WallNs unit = 100'000'000; *++rest >= '0' && *rest <= '9'; unit /= 10)
-      fraction += (*rest - '0') * unit;
-  if (rest == nullptr || std::string_view(rest) != "Z" || tm.tm_year < 70 || tm.tm_year > 300)
-    return fail(Errc::kInvalid, "'" + text + "' is not a time; write it like 2026-01-31T23:59:59Z");
-  return ::timegm(&tm) * 1'000'000'000 + fraction;
 }
 
 std::string poolText(const ClusterMap& map, PoolId id) {

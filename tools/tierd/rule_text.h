@@ -16,9 +16,6 @@ Result<NamedStage> parseStage(std::string_view text);
 // Parses an age such as "90s", "1.5h" or "30d". The result is in whole milliseconds. Errors:
 // kInvalid.
 Result<Duration> parseAge(std::string_view text);
-// Parses a time such as "2026-01-31T23:59:59Z", with up to nine decimals of the second. Errors:
-// kInvalid.
-Result<WallNs> parseUtc(const std::string& text);
 
 std::string poolText(const ClusterMap& map, PoolId pool);
 // Returns the form that parseAge() accepts, without rounding.

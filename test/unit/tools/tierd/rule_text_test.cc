@@ -2,8 +2,6 @@
 
 #include <doctest/doctest.h>
 
-#include "common/logging/log.h"
-
 namespace cairn::tiering {
 
 TEST_CASE("a stage is printed as it is written") {
@@ -20,12 +18,6 @@ TEST_CASE("a wrong stage is refused") {
         "pool=a,after=-1d", "pool=a,after=nand", "pool=a,after=101y", "pool=a,after=3",
         "pool=a,by=ctime", "pool=a,larger=big"})
     CHECK_MESSAGE(!parseStage(text), text);
-}
-
-TEST_CASE("the time of a dry run is read back exactly") {
-  CHECK(parseUtc(formatUtc(1'700'000'000'123'456'000)).value() == 1'700'000'000'123'456'000);
-  for (const char* text : {"", "now", "2026-01-31T23:59:59", "9999-01-31T23:59:59Z"})
-    CHECK(!parseUtc(text));
 }
 
 }  // namespace cairn::tiering

@@ -1,0 +1,15 @@
+// Reads the times that formatUtc() writes. Pure.
+#pragma once
+
+#include <string>
+
+#include "common/base/result.h"
+#include "common/base/units.h"
+
+namespace cairn {
+
+// Parses a time such as "2026-01-31T23:59:59Z" or "2026-01-31T23:59:59.25+01:00", with up to nine
+// decimals of the second. Errors: kInvalid.
+Result<WallNs> parseUtc(const std::string& text);
+
+}  // namespace cairn
