@@ -8,6 +8,7 @@
 #include "client/core/decode.h"
 #include "client/core/mds_codec.h"
 #include "client/core/mount.h"
+#include "common/reactor/system_clock.h"
 #include "common/schema/uuid_codec.h"
 
 namespace cairn::client {
@@ -122,7 +123,7 @@ void LeaseTable::save(Saved::Leases::Builder out) const {
   writeInodes(read, out.initRead(countOf(read)));
   writeInodes(write, out.initWrite(countOf(write)));
   out.setLastSerial(lastSerial_);
-  out.setValidUntilNs((validUntil_ - TimePoint{}) / 1ns);
+  out.setValidUntilNs((validUntil_ - TimePoint{} - suspendedTime(env_.reactor.clock())) / 1ns);
   out.setPeriodNs(lease_ / 1ns);
 }
 
@@ -131,7 +132,7 @@ void LeaseTable::restore(Saved::Leases::Reader in) {
   for (uint64_t ino : in.getRead()) granted(InodeId{ino}, LeaseMode::kRead, lastSerial_);
   for (uint64_t ino : in.getWrite()) granted(InodeId{ino}, LeaseMode::kWrite, lastSerial_);
   lease_ = in.getPeriodNs() * 1ns;
-  validUntil_ = TimePoint{} + in.getValidUntilNs() * 1ns;
+  validUntil_ = TimePoint{} + in.getValidUntilNs() * 1ns + suspendedTime(env_.reactor.clock());
   lapsed_ = false;  // if the leases have run out meanwhile, watchTime() drops the kernel's pages
 }
 

@@ -318,6 +318,7 @@ void FuseEdge::endServing() {
 
 Task<void> FuseEdge::serve(std::function<void()> onGone) {
   scope_.spawn(dismissCallers());
+  scope_.spawn(watchSuspends());
   while (fuse_session_exited(session_) == 0) {
     if (holding()) {
       co_await serving_.wait();

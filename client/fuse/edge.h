@@ -329,6 +329,8 @@ class FuseEdge {
   // pass is already running, one more pass follows it.
   void doubtAllAttrs();
   Task<void> forgetAllAttrs();
+  // Calls doubtAllAttrs() after each suspend of the machine. Runs until `gone_` is set.
+  Task<void> watchSuspends();
   // Replies EINTR to callers that were killed. Runs until `gone_` is set.
   Task<void> dismissCallers();
   Task<void> dropPages(InodeId ino, std::shared_ptr<PageDrops::Walk> walk);

@@ -9,6 +9,7 @@
 
 #include "client/fuse/edge.h"
 #include "common/logging/log.h"
+#include "common/reactor/system_clock.h"
 
 namespace cairn::client {
 
@@ -203,6 +204,16 @@ Task<void> FuseEdge::forgetAllAttrs() {
     });
   }
   forgettingAll_ = false;
+}
+
+// The kernel's timeouts stand still during a suspend, so they would outlast their leases.
+Task<void> FuseEdge::watchSuspends() {
+  for (Duration known = suspendedTime(reactor.clock()); !co_await gone_.waitFor(1s);) {
+    const Duration before = std::exchange(known, suspendedTime(reactor.clock()));
+    if (known - before < 10ms) continue;
+    env.log.info("the machine was suspended: dropping the kernel's cache of attributes");
+    doubtAllAttrs();
+  }
 }
 
 bool FuseEdge::forgetAttr(InodeId ino) {

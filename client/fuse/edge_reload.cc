@@ -11,6 +11,7 @@
 #include "client/fuse/edge.h"
 #include "common/daemon/daemon.h"
 #include "common/logging/log.h"
+#include "common/reactor/system_clock.h"
 
 namespace cairn::client {
 
@@ -114,7 +115,8 @@ void FuseEdge::save(schema::Handover::Builder out, uint64_t unique) const {
   edge.setInit(bytes(init_));
   edge.setTop(top_.value);
   edge.setRequest(unique);
-  edge.setPausedAtNs(((holding() ? heldAt_ : reactor.now()) - TimePoint{}) / 1ns);
+  const TimePoint pausedAt = holding() ? heldAt_ : reactor.now();
+  edge.setPausedAtNs((pausedAt - TimePoint{} - suspendedTime(reactor.clock())) / 1ns);
   auto lookups = edge.initLookups(static_cast<uint32_t>(known_.size()));
   for (uint32_t i = 0; const auto& [ino, count] : known_) {
     lookups[i].setIno(ino.value);
@@ -181,8 +183,8 @@ Result<void> FuseEdge::takeOver(schema::Handover::Reader in,
   }
 
   ReloadAnswer answer;
-  answer.pausedMs =
-      static_cast<uint32_t>((reactor.now() - TimePoint{} - edge.getPausedAtNs() * 1ns) / 1ms);
+  const TimePoint pausedAt(edge.getPausedAtNs() * 1ns + suspendedTime(reactor.clock()));
+  answer.pausedMs = static_cast<uint32_t>((reactor.now() - pausedAt) / 1ms);
   versionText().copy(answer.version, sizeof answer.version - 1);
   text(in.getFailure()).copy(answer.refusal, sizeof answer.refusal - 1);
   const fuse_ioctl_out result{};

@@ -8,6 +8,8 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "common/reactor/system_clock.h"
+
 namespace cairn::client {
 
 namespace {
@@ -94,10 +96,11 @@ void Tracers::end(uint64_t unique, std::span<const iovec> reply) {
 
 bool Tracers::tick(Tracer& tracer) {
   const TimePoint now = reactor_.now();
+  const TimePoint monotonic = now - suspendedTime(reactor_.clock());
   if (tracer.stalled) tracer.flush();  // or records would take all the room of a slow tracer
   if (tracer.backlog.size() < kTraceBacklogBytes)
     appendTraceRecord(tracer.backlog, {.kind = TraceRecord::Kind::kTick,
-                                       .atNs = now.time_since_epoch().count(),
+                                       .atNs = monotonic.time_since_epoch().count(),
                                        .dropped = tracer.dropped});
   if (tracer.flush()) return tracer.attached = true;
   tracer.backlog.clear();

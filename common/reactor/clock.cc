@@ -2,9 +2,11 @@
 
 #include <sys/random.h>
 
+#include <algorithm>
 #include <bit>
 #include <cerrno>
 #include <chrono>
+#include <ctime>
 
 #include "common/base/assert.h"
 #include "common/reactor/system_clock.h"
@@ -12,7 +14,20 @@
 namespace cairn {
 
 TimePoint SystemClock::now() const {
-  return std::chrono::time_point_cast<Duration>(std::chrono::steady_clock::now());
+  timespec time{};
+  ::clock_gettime(CLOCK_BOOTTIME, &time);
+  return TimePoint(time.tv_sec * 1s + time.tv_nsec * 1ns);
+}
+
+Duration suspendedTime(const Clock& clock) {
+  if (dynamic_cast<const SystemClock*>(&clock) == nullptr) return {};
+  // A preemption between the two readings makes their difference too small.
+  Duration best = Duration::min();
+  for (int attempt = 0; attempt < 3; ++attempt) {
+    const TimePoint now = clock.now();
+    best = std::max(best, now - std::chrono::steady_clock::now());
+  }
+  return best;
 }
 
 WallNs SystemClock::wallNow() const {

@@ -8,8 +8,12 @@ namespace cairn {
 
 class SystemClock final : public Clock {
  public:
-  [[nodiscard]] TimePoint now() const override;   // CLOCK_MONOTONIC
+  [[nodiscard]] TimePoint now() const override;   // CLOCK_BOOTTIME
   [[nodiscard]] WallNs wallNow() const override;  // CLOCK_REALTIME
 };
+
+// The time for which the machine has been suspended since its boot: clock.now() is ahead of
+// CLOCK_MONOTONIC by this much. Exact to about a microsecond. Zero for a simulated clock.
+Duration suspendedTime(const Clock& clock);
 
 }  // namespace cairn
