@@ -19,9 +19,9 @@ Result<void> expiryUnset(OpContext& ctx, schema::ExpiryRef::Reader args) {
   TRY(dir);
   const InodeId ino = (*dir)->ino;
   ExpiryRules rules(ctx.state());
-  auto rule = rules.own(ino);
-  TRY(rule);
-  if (!*rule)
+  auto exists = rules.hasOwn(ino);  // the rule may be damaged
+  TRY(exists);
+  if (!*exists)
     return fail(
         Errc::kNotFound,
         "it has no expiry rule of its own; to exempt it, use: cairn expire set --after never");

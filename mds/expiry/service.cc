@@ -62,6 +62,9 @@ Task<void> ExpiryService::run(Event& stopped, std::function<bool()> paused) {
 Task<Result<void>> ExpiryService::step(InodeId dir, Walk& walk) {
   walk.problem.clear();
   const auto found = state_.expiry().own(dir);
+  if (!found && found.error().code == Errc::kCorrupt)
+    co_return fail(Errc::kCorrupt,
+                   found.error().message + "; remove the rule: cairn expire unset DIR");
   CO_TRY(found);
   const ExpiryRule rule = found->value_or(ExpiryRule());
   if (rule.afterSec == 0) {

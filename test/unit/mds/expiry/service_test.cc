@@ -88,7 +88,7 @@ TEST_CASE_FIXTURE(World, "expiry: setting the same rule again, or a crash, postp
   CHECK_FALSE(survives(file, 8s));
 }
 
-TEST_CASE_FIXTURE(World, "expiry: an unreadable rule keeps its files, and stops no other rule") {
+TEST_CASE_FIXTURE(World, "expiry: an unreadable rule keeps only its files, and can be unset") {
   const InodeId inner = inoOf(c.makeDirectory(dir, "inner")), apart = closedFile(other, "apart");
   InodeId kept = inner;
   SUBCASE("its directory is empty") {}
@@ -97,21 +97,18 @@ TEST_CASE_FIXTURE(World, "expiry: an unreadable rule keeps its files, and stops 
   }
   set(inner, 0s);
   for (InodeId at : {dir, other}) set(at, 10s, [](auto rule) { rule.setDirsFrom(1); });
-  const auto reverseRecord = [&] {
-    rig.stopMds();
-    {
-      sim::SimNode& node = rig.world.addNode("mds");
-      auto kv = node.kv().open(node.reactor(), "data/meta", {}).value();
-      std::string record = kv->get(keys::expiryRule(inner)).value();
-      std::ranges::reverse(record);
-      KvBatch batch;
-      batch.put(keys::expiryRule(inner), record);
-      REQUIRE(kv->write(batch, true));
-    }
-    rig.startMds();
-    rig.world.run(1s);
-  };
-  reverseRecord();
+  rig.stopMds();
+  {
+    sim::SimNode& node = rig.world.addNode("mds");
+    auto kv = node.kv().open(node.reactor(), "data/meta", {}).value();
+    std::string record = kv->get(keys::expiryRule(inner)).value();
+    std::ranges::reverse(record);
+    KvBatch batch;
+    batch.put(keys::expiryRule(inner), record);
+    REQUIRE(kv->write(batch, true));
+  }
+  rig.startMds();
+  rig.world.run(1s);
   REQUIRE(c.getattr(kRootInode).code() == Errc::kOk);  // acknowledges the creations
   CHECK(survives(kept, 20s));
   CHECK_FALSE(survives(file, 0s));
@@ -120,7 +117,9 @@ TEST_CASE_FIXTURE(World, "expiry: an unreadable rule keeps its files, and stops 
   std::string problems;
   for (auto problem : status.reply().getStatus().getProblems()) problems += problem.cStr();
   CHECK_MESSAGE(problems.contains("/dir/inner"), problems);
-  reverseRecord();
+  unset(inner);
+  CHECK(survives(kept, 9s));
+  CHECK_FALSE(survives(kept, 4s));
 }
 
 TEST_CASE_FIXTURE(World, "expiry: a jump of the clock makes all ages begin again") {
