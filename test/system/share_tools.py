@@ -8,6 +8,7 @@ import os
 import socket
 import subprocess
 from collections.abc import Iterator
+from typing import Self
 
 from samba import credentials
 from samba.samba3 import libsmb_samba_internal as libsmb
@@ -86,7 +87,7 @@ class Server:
             finally:
                 setns(home)
 
-    def __enter__(self) -> "Server":
+    def __enter__(self) -> Self:
         self.start()
         return self
 

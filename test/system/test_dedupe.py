@@ -69,7 +69,8 @@ def frees_space(pool: str, overhead: float) -> None:
     dry, done = dedupe(top, "--dry-run"), dedupe(top, top / "second")
     for result in (dry, done):
         check(names(result["duplicates"]) == {"second", "protected"} and not result["skipped"], f"{result}")
-        check(result["bytes_freed"] // MIB == 10 and (result["files_examined"], result["files_left_out"]) == (4, 2), f"{result}")
+        check(result["bytes_freed"] // MIB == 10, f"{result}")
+        check((result["files_examined"], result["files_left_out"]) == (4, 2), f"{result}")
     eventually(lambda: used() < before + 11 * MIB * overhead, "the space is free, in spite of the snapshot")
     again = dedupe(top)
     check(again["files"] == 0 and again["bytes_shared_before"] == done["bytes_freed"], f"{again}")
@@ -116,7 +117,8 @@ def damaged_original() -> None:
     check(stores.flip(f"{c.data}/osd{secondary}/block", data[-BLOCK:]), "the OSD holds the block")
     write(top / "second", data)
     result = subprocess.run([CAIRN, "dedupe", top], text=True, capture_output=True, check=False)
-    check(result.returncode == 1 and f"first): skipped: its original is damaged (osd.{secondary}" in result.stdout, f"{result}")
+    blame = f"first): skipped: its original is damaged (osd.{secondary}"
+    check(result.returncode == 1 and blame in result.stdout, f"{result}")
     (top / "first").unlink()
 
 

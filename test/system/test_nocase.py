@@ -4,6 +4,7 @@
 # mypy: allow-untyped-calls
 import os
 import random
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -18,7 +19,9 @@ def spellings() -> None:
     check((loose / "dOCS/ÉTÉ").read_text() == "new", "another spelling gives another file")
     check(sorted(os.listdir(exact / "Docs")) == ["ReadMe.txt", "Été"], "the names have not kept their spelling")
     check(not (exact / "docs").exists(), "the ordinary mount ignores case")
-    for make in (Path.mkdir, lambda p: p.touch(exist_ok=False), lambda p: p.hardlink_to(loose / "Docs/ReadMe.txt")):
+    makers: list[Callable[[Path], None]] = [
+        Path.mkdir, lambda p: p.touch(exist_ok=False), lambda p: p.hardlink_to(loose / "Docs/ReadMe.txt")]
+    for make in makers:
         try:
             make(loose / "docs/été")
             check(False, "a name was made in a second spelling")
