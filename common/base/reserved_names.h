@@ -1,10 +1,11 @@
 // The directories in which Cairn's programs keep their own files inside the filesystem. The MDS
-// knows them too, for example to exempt them from expiry. Existing clusters have stored the names.
+// knows them too, for example to exempt them from expiry. The names must not change, because
+// existing clusters already have directories with these names.
 #pragma once
 
 namespace cairn {
 
-// In a view. The names of a view's temporary files begin with it.
+// The state directory inside a view. This name is also the prefix of the view's temporary files.
 inline constexpr const char* kViewStateName = ".cairn";
 // In an S3 bucket.
 inline constexpr const char* kBucketWorkName = ".cairn-s3";

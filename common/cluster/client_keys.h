@@ -47,7 +47,8 @@ struct ClientKey {
   [[nodiscard]] bool revoked() const { return revokedNs != 0; }
   [[nodiscard]] bool confined() const { return Credential{id, role}.confined(); }
   [[nodiscard]] bool isOfUser() const { return Credential{id, role}.isOfUser(); }
-  // A keyed hash that only servers can compute. Each use must pass a different number of words.
+  // A keyed hash that only servers can compute. Each kind of permit or pass must hash a different
+  // number of words, so that a hash made for one purpose is not valid for another.
   // This function and the next two require `permitSecret`.
   [[nodiscard]] uint64_t sign(std::initializer_list<uint64_t> words) const;
   // Returns the permit for the chunk. A client with this key must send the permit to the OSD in
@@ -68,7 +69,8 @@ struct ClientKeys {
   // Null if no valid key has this name.
   [[nodiscard]] const ClientKey* validNamed(std::string_view name) const;
   // For servers. Id 0, the cluster's key, always passes. Errors: kAccess if the key is revoked or
-  // unknown. A confined key counts as unknown if it lacks one of its fields.
+  // unknown. A confined key counts as unknown if it lacks `realm` or `permitSecret`. A user key
+  // counts as unknown if `user.groups` is empty.
   [[nodiscard]] Result<void> checkValid(KeyId id) const;
   // Adds the keys and the revocations of `other`.
   void merge(const ClientKeys& other);

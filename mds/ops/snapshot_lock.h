@@ -5,11 +5,12 @@
 
 namespace cairn::mds::ops {
 
-// The snapshots in DIR/.snap/NAME; if `file` is not empty, only the one of that file.
+// Returns all snapshots that appear in DIR/.snap/NAME. Snapshots of different files can share a
+// name. If `file` is not empty, returns only that file's snapshot.
 // Errors: kNotFound.
 Result<std::vector<Snapshot>> snapshotsNamed(OpContext& ctx, InodeId dir, std::string_view name,
                                              std::string_view file);
-// The end of a lock that begins with this command.
+// Returns the time at which a new lock expires: `forSec` seconds after ctx.timeNs().
 int64_t lockEndNs(const OpContext& ctx, uint32_t forSec);
 
 }  // namespace cairn::mds::ops

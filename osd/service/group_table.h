@@ -61,9 +61,9 @@ struct Joiner {
   std::set<ChunkId> cloned;        // the source chunk of each clone that the joiner missed
   std::shared_ptr<Sharing> sharing;
   // The number of *fills* (writes of whole stripes into a hole) that were sent to the joiner while
-  // Group::lacksCommitted() was true. The joiner is not told that these fills are committed, so it
-  // must keep a record of each fill. To keep these records few, the primary stops using fills when
-  // this count reaches a limit.
+  // Group::lacksCommitted() was true. A member must keep a record of each fill until it learns that
+  // the fill is committed. A joiner learns that only near the end of its recovery. To keep these
+  // records few, the primary stops using fills when this count reaches a limit.
   size_t fills = 0;
   // While `following` is set, mutations from this number on are sent to the joiner. A mutation with
   // a lower number can still be in flight without having been sent to the joiner.

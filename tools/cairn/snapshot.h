@@ -9,8 +9,9 @@ struct SnapshotOptions {
   Target target;
   std::string path;
   bool pathIsOptional = false;
-  std::string dir, file;         // the parts of `path`; `file` is empty for a directory
-  std::optional<Error> missing;  // `path` does not exist, but a file there may have snapshots
+  std::string dir, file;  // the parts of `path`; `file` is empty for a directory
+  // Set if `path` does not exist. A file that used to have this path may still have snapshots.
+  std::optional<Error> missing;
   std::vector<std::string> names;
   std::optional<std::string> every, keep;  // empty: not given
   uint32_t everySec = 0;

@@ -1,5 +1,6 @@
 // The commands for whole trees. They work through a mount, with the caller's permissions and
-// without a key. Each names its errors on standard error, continues, and returns the exit code.
+// without a key. After an error, a command prints it to standard error and continues with the
+// remaining files. Each function returns its command's exit code.
 #pragma once
 
 #include <string>

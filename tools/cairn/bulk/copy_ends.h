@@ -1,4 +1,5 @@
-// The two ends of a `cairn cp`: finds SOURCE and TARGET, and refuses what cannot or must not work.
+// Finds the two ends of a `cairn cp`, SOURCE and TARGET. Refuses a copy that is impossible or
+// unsafe, for example if TARGET is inside SOURCE.
 #pragma once
 
 #include "tools/cairn/bulk/node.h"
@@ -18,9 +19,11 @@ bool isOnCairn(const Node& node);
 bool isView(const Node& directory);
 // Also true if two mounts of one cluster show the same inode.
 bool isSameInode(const Node& a, const Node& b);
-// True if `directory` is a mount that shows a part of `tree` for a second time.
+// True if `directory` is a mount point, and the directory mounted there is also part of `tree`
+// through another mount. An example is a bind mount of a subdirectory of `tree`.
 bool isMountedFrom(const Node& directory, const Node& tree);
-// Fails for a directory of Cairn in which a new name is not an ordinary entry.
+// Fails if `directory` is a Cairn view, is .snap, or is inside .snap. Creating a name there does
+// not make an ordinary entry. For example, mkdir in .snap takes a snapshot.
 Result<void> checkTakesCopies(const Node& directory, const std::string& path);
 
 }  // namespace cairn::tools::bulk
