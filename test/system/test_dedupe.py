@@ -179,6 +179,16 @@ def full_pool() -> None:
     check(all(stored(top / str(n)) == data for n in range(1, 24)), "a file has changed")
 
 
+def keys() -> None:
+    top = directory("keys")
+    for name in ("first", "second"):
+        write(top / name, b"x" * MIB)
+    for role, text in (("mount", "admin"), ("admin", "freed 1 MiB")):
+        c.admin("key", "create", f"{role}-key", f"{c.root}/{role}.key", "--role", role)
+        result = subprocess.run([CAIRN, "dedupe", "--key", f"{role}.key", top], cwd=c.root, text=True, capture_output=True)
+        check((result.returncode == 0) == (role == "admin") and text in result.stdout + result.stderr, f"{result}")
+
+
 def refusals() -> None:
     for path, text in ((c.data, "not on a mounted Cairn"), (f"{c.mount}/default/.snap/old", "inside a snapshot")):
         result = subprocess.run([CAIRN, "dedupe", path], text=True, capture_output=True, check=False)
@@ -193,7 +203,8 @@ with Cluster("dedupe", replicas=2, osd_size="512MiB") as c:
     eventually(c.whole, "the pools are ready")
     frees_space("default", 2)
     frees_space("coded", 1.5)
-    for part in (parts_of_files, hidden_differences, damaged_original, two_families, beside_a_writer, full_pool, refusals):
+    for part in (parts_of_files, hidden_differences, damaged_original, two_families, beside_a_writer, keys, full_pool,
+                 refusals):
         say(part.__name__)
         part()
     sh(["umount", other])

@@ -22,9 +22,10 @@ void addDedupeCommand(CLI::App& app, int& exitCode) {
       ->type_name("PERCENT");
   c->add_flag("--summary", o->summary, "Print only the totals and the files that were skipped");
   c->add_flag("--json", o->json, "Print JSON");
-  c->add_option("--key", o->keyFile, "An admin key, or the cluster's key")->type_name("FILE");
+  c->add_option("--key", o->target.key, "An admin key, or the cluster's key")->type_name("FILE");
   c->callback([o, &exitCode] {
-    exitCode = runInWorld([&](Env& env, UringReactor&) { return dedupe(env, *o); }, o->keyFile);
+    exitCode =
+        runInWorld([&](Env& env, UringReactor&) { return dedupe(env, *o); }, o->target.keyFile());
   });
 }
 

@@ -39,7 +39,7 @@ class DedupeRun {
     TaskScope scope(link_.env().reactor);
     if (onTerminal_) scope.spawn(showProgress());
     auto done = co_await search(std::move(roots));
-    if (done) co_await replace();
+    if (done) done = co_await replace();
     stop_.set();
     co_await scope.join();
     CO_TRY(done);
@@ -59,7 +59,7 @@ class DedupeRun {
         ++leftOut_;
       } else if (search_.add(file)) {
         ++examined_;
-        examinedBytes_ += file.bytes();
+        examinedBytes_ += roundUp(file.bytes(), kBlockSize);
       }
     };
     Walker walker(link_, stop_);
@@ -71,13 +71,16 @@ class DedupeRun {
     co_return Result<void>{};
   }
 
-  Task<void> replace() {
+  Task<Result<void>> replace() {
+    Result<void> supported;
     const auto moved = [this](std::span<const tiering::FileChunk> chunks) {
       for (const auto& chunk : chunks) freedBytes_ += chunk.bytes;
     };
-    const auto done = [this](const tiering::Move& move, const Result<void>& outcome) {
+    const auto done = [&](const tiering::Move& move, const Result<void>& outcome) {
       if (outcome) return noteShared(move);
-      if (outcome.error().code != Errc::kStale)
+      if (outcome.error().code == Errc::kNotSupported)
+        supported = outcome;
+      else if (outcome.error().code != Errc::kStale)
         noteSkipped(move.file.path, outcome.error(), originalOf(move));
     };
     if (options_.dryRun) {
@@ -85,11 +88,15 @@ class DedupeRun {
         moved(move.file.chunks);
         noteShared(move);
       }
-      co_return;
+      co_return Result<void>{};
     }
     tiering::Mover mover(link_, stop_,
-                         {.sharePercent = options_.sharePercent, .done = done, .moved = moved});
+                         {.sharePercent = options_.sharePercent,
+                          .wanted = [&] { return supported.has_value(); },
+                          .done = done,
+                          .moved = moved});
     co_await mover.run(plan_.moves);
+    co_return supported;
   }
 
   [[nodiscard]] const std::string& originalOf(const tiering::Move& move) const {
@@ -146,7 +153,7 @@ class DedupeRun {
               << filesText(shared_);
     if (plan_.sharedBytes != 0)
       std::cout << "; " << formatBytes(plan_.sharedBytes) << " were shared already";
-    std::cout << "\n";
+    std::cout << std::endl;
   }
 
   void printAsJson() {
