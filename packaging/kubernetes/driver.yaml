@@ -1,10 +1,3 @@
-apiVersion: v1
-kind: Namespace
-metadata:
-  name: cairn-csi
-  labels:
-    pod-security.kubernetes.io/enforce: privileged
----
 apiVersion: storage.k8s.io/v1
 kind: CSIDriver
 metadata:

@@ -6,6 +6,7 @@ images:
     newName: registry.example.org/cairn-csi
     newTag: 0.1.0
 resources:
+  - namespace.yaml
   - driver.yaml
   - rbac.yaml
   - controller.yaml
