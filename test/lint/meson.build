@@ -4,5 +4,5 @@ foreach name : ['includes', 'layout', 'seams']
   test(name, python, args: ['-B', files(name + '.py')], suite: 'lint')
 endforeach
 # Names that nobody has defined would be found only where a test gets that far.
-test('python', find_program('env'), args: ['pyflakes3', 'test', 'tools/csi', 'tools/deploy', 'tools/docker'],
+test('python', find_program('env'), args: ['pyflakes3', 'test', 'packaging/helm', 'tools/csi', 'tools/deploy', 'tools/docker'],
   workdir: meson.project_source_root(), suite: 'lint')

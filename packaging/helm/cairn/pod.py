@@ -1,0 +1,209 @@
+"""Decides when the daemon of a pod may start, is ready, and may stop. packaging/helm/README.md has the reasons.
+
+  pod.py start-mds|start-osd|start-etcd [OPTION...]   becomes the daemon, with these options
+  pod.py probe-mds|probe-osd                          exits with 1 and the reason unless the daemon is in sync
+  pod.py release-mds|release-osd                      returns when the cluster can do without the daemon
+
+Environment: CAIRN_CLUSTER; ADDRESS, which the daemon advertises; DATA, its directory; METRICS, its address for
+/healthz; EMPTY_PORT, see start_osd(); OSD_LIST, a file with HOST:EMPTY_PORT of all OSDs.
+"""
+import contextlib
+import http.client
+import json
+import os
+import signal
+import socket
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+EMPTY = b"no store\n"
+MDS_RESTART_SECONDS = 30
+# Words of the problems that mds/group reports, and of a lasting refusal of `cairn osd maintenance begin`.
+NO_TAKEOVER = "etcd"
+OTHER_RELEASE = "its release applies commands differently"
+INDISPENSABLE = "(min-size)"
+
+
+def run(*command: str, seconds: int = 10) -> subprocess.CompletedProcess[str]:
+    return subprocess.run(["timeout", str(seconds), *command], text=True, capture_output=True)
+
+
+def complaint(done: subprocess.CompletedProcess[str]) -> str:
+    return (done.stderr.strip().removeprefix("waiting: ") or "no answer") if done.returncode else ""
+
+
+def ask(*words: str) -> Any:
+    """None if no metadata server answers."""
+    done = run("cairn", *words, "--json")
+    return None if done.returncode else json.loads(done.stdout)
+
+
+def wait_while(obstacle: Callable[[], str]) -> None:
+    told = ""
+    while reason := obstacle():
+        if reason != told:
+            print("waiting:", told := reason, flush=True)
+        time.sleep(1)
+
+
+def become(program: str, *options: str) -> None:
+    os.execvp(program, [program, *sys.argv[2:], *options])
+
+
+def become_daemon(role: str, *options: str) -> None:
+    become(f"cairn-{role}", "--set", f"{role}.data={DATA}", "--set", f"{role}.advertise={ADDRESS}", *options)
+
+
+def unhealthy() -> str:
+    try:
+        connection = http.client.HTTPConnection(os.environ["METRICS"], timeout=5)
+        connection.request("GET", "/healthz")
+        reply = connection.getresponse()
+        return "" if reply.status == 200 else reply.read().decode().strip()
+    except (OSError, http.client.HTTPException) as error:
+        return f"the daemon does not answer ({error}); see the pod's log"
+
+
+def start_osd() -> None:
+    """Until the cluster answers, an OSD without a store says so on EMPTY_PORT."""
+    def tell(listener: socket.socket) -> None:
+        while True:
+            with contextlib.suppress(ConnectionError), listener.accept()[0] as peer:
+                peer.send(EMPTY)
+
+    if not any(DATA.glob("*")):
+        listener = socket.create_server(("", int(os.environ["EMPTY_PORT"])))
+        threading.Thread(target=tell, args=[listener], daemon=True).start()
+        wait_while(lambda: complaint(run("cairn", "status")))
+    become_daemon("osd", "--set", "osd.mds=" + os.environ["CAIRN_CLUSTER"])
+
+
+def own_osd(status: Any) -> str:
+    """The id of this pod's OSD; empty unless it is up."""
+    return next((str(osd["id"]) for osd in status["osds"] if osd["addr"] == ADDRESS and osd["up"]), "")
+
+
+def probe_osd() -> str:
+    # Until this run has registered, the cluster map can still show the last run as up and in sync.
+    if reason := unhealthy():
+        return reason
+    if not (status := ask("status")) or not (osd := own_osd(status)):
+        return f"no metadata server lists {ADDRESS} as up"
+    return complaint(run("cairn", "osd", "maintenance", "end", osd, "--wait"))
+
+
+def osd_needed() -> str:
+    if not any(DATA.glob("*")):
+        return ""
+    deadline = time.monotonic() + MDS_RESTART_SECONDS
+    while not (status := ask("status")):
+        if time.monotonic() > deadline:
+            return ""  # the whole cluster is down, or is being removed
+        time.sleep(1)
+    if not (osd := own_osd(status)):
+        return ""
+    reason = complaint(run("cairn", "osd", "maintenance", "begin", osd, "--wait"))
+    # A pool with one copy must pause for each restart. Choose a moment in which no other data is at risk.
+    if INDISPENSABLE in reason and all(pool["pgs"]["clean"] == sum(pool["pgs"].values()) for pool in status["pools"]):
+        return ""
+    return reason
+
+
+def is_empty(osd: str) -> bool:
+    host, _, port = osd.rpartition(":")
+    try:
+        with socket.create_connection((host, int(port)), timeout=2) as peer:
+            return peer.recv(len(EMPTY)) == EMPTY
+    except OSError:
+        return False
+
+
+def start_mds() -> None:
+    """Only the first server creates a filesystem, and only while each OSD says that it has no store."""
+    first, *others = os.environ["CAIRN_CLUSTER"].split(",")
+
+    def obstacle() -> str:
+        names = {path.name for path in DATA.glob("*")}  # see mds/server/data_directory.h
+        if names & {"log", "member"} and not names & {"making", "restoring"}:
+            return ""
+        reason = "no server leads a group to join"
+        if ADDRESS == first:
+            doubtful = next((osd for osd in Path(os.environ["OSD_LIST"]).read_text().split() if not is_empty(osd)), "")
+            if not doubtful:
+                become_daemon("mds", "--set", "mds.create=true")
+            reason = f"the OSD at {doubtful} has data or has not started"
+        if others and any(member["role"] == "leader" for member in ask("mds", "ls") or []):
+            return ""
+        return (f"{DATA} holds no metadata, and {reason}. A new cluster starts when all its pods run; "
+                "otherwise see LOST VOLUMES in cairn-kubernetes(7)")
+
+    wait_while(obstacle)
+    become_daemon("mds", "--set", "mds.create=false")
+
+
+def refuses_old_leader(address: str, members: list[Any]) -> bool:
+    """Such a member gets in sync only after the others are upgraded too, so it must not hold them up."""
+    return any(OTHER_RELEASE in problem and address in problem for member in members for problem in member["problems"])
+
+
+def probe_mds() -> str:
+    reason = unhealthy()
+    return "" if reason and refuses_old_leader(ADDRESS, ask("mds", "ls") or []) else reason
+
+
+def mds_needed() -> str:
+    """Also a member that is not in sync waits for the others, because its etcd has a vote."""
+    members = ask("mds", "ls") or []
+    if not any(member["role"] == "leader" for member in members):
+        return ""
+    for member in members:
+        if member["addr"] == ADDRESS:
+            continue
+        # The leader also repeats the problems of its followers, after their names.
+        if any(NO_TAKEOVER in problem and not problem.startswith("mds.") for problem in member["problems"]):
+            return f"the metadata server {member['addr']} cannot use its etcd"
+        if (member["role"] == "down" or not member["in_sync"]) and not refuses_old_leader(member["addr"], members):
+            return f"the metadata server {member['addr']} is not in sync"
+    return ""
+
+
+def start_etcd() -> None:
+    """ADDRESS is the peer URL. A member that has lost its data has forgotten its votes, so it joins as a new one.
+
+    An error ends the container; its next start takes the remaining steps.
+    """
+    def change(*words: str) -> None:
+        if reason := complaint(run("etcdctl", "member", *words)):
+            sys.exit(f"{DATA} is empty, and etcd does not replace this member: {reason}\n"
+                     "Start the other two metadata servers, or see LOST VOLUMES in cairn-kubernetes(7).")
+
+    state = "new"
+    if not (DATA / "member/wal").exists():
+        listed = run("etcdctl", "member", "list", "-wjson", "--command-timeout=2s")
+        if listed.returncode == 0:
+            state = "existing"
+            own = next((m for m in json.loads(listed.stdout)["members"] if ADDRESS in m["peerURLs"]), None)
+            if own and "clientURLs" in own:  # it has run before
+                change("remove", f"{own['ID']:x}")
+                own = None
+            if not own:
+                change("add", os.environ["ETCD_NAME"], "--peer-urls", ADDRESS)
+    become("etcd", f"--data-dir={DATA}", f"--initial-advertise-peer-urls={ADDRESS}", f"--initial-cluster-state={state}")
+
+
+COMMANDS: dict[str, Callable[[], str | None]] = {
+    "start-mds": start_mds, "probe-mds": probe_mds, "release-mds": lambda: wait_while(mds_needed),
+    "start-osd": start_osd, "probe-osd": probe_osd, "release-osd": lambda: wait_while(osd_needed),
+    "start-etcd": start_etcd,
+}
+
+if len(sys.argv) < 2 or sys.argv[1] not in COMMANDS:
+    sys.exit(__doc__)
+ADDRESS, DATA = os.environ["ADDRESS"], Path(os.environ["DATA"])
+signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # process 1 ignores a signal without a handler
+sys.exit(COMMANDS[sys.argv[1]]() or 0)

@@ -1,0 +1,55 @@
+{{/* A size such as 40Gi, in MiB. */}}
+{{- define "cairn.mebibytes" -}}
+{{ mul (regexFind "[0-9]+" .) (hasSuffix "Ti" . | ternary 1048576 1024) }}
+{{- end }}
+
+{{/* For (ROOT ROLE PATTERN): the pattern for each pod, with commas between. POD and HOST stand for its names. */}}
+{{- define "cairn.each" }}
+{{- $root := index . 0 }}
+{{- $role := index . 1 }}
+{{- range $i := until (int (get $root.Values $role).count) }}
+{{- $pod := printf "%s-%d" $role $i }}
+{{- if $i }},{{ end }}
+{{- last $ | replace "POD" $pod | replace "HOST" (printf "%s.%s.svc" $pod $root.Release.Namespace) }}
+{{- end }}
+{{- end }}
+
+{{- define "cairn.pullSecrets" }}
+{{- with .Values.imagePullSecrets }}
+      imagePullSecrets: {{ toJson . }}
+{{- end }}
+{{- end }}
+
+{{/* Lets a pod on the host's network resolve the names of the daemons. */}}
+{{- define "cairn.dnsPolicy" }}
+{{- if .Values.cluster.enabled }}
+      dnsPolicy: ClusterFirstWithHostNet
+{{- end }}
+{{- end }}
+
+{{/* The fields that the pods of all daemons share. */}}
+{{- define "cairn.pod" -}}
+automountServiceAccountToken: false
+enableServiceLinks: false
+securityContext:
+  runAsNonRoot: true
+  runAsUser: 7700
+  runAsGroup: 7700
+  fsGroup: 7700
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {{ toJson .Values.cluster.seccompProfile }}
+{{- end }}
+
+{{/* The fields that the containers with pod.py share. More entries of `env` may follow. */}}
+{{- define "cairn.container" -}}
+image: {{ .Values.image }}
+securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+terminationMessagePolicy: FallbackToLogsOnError
+volumeMounts:
+  - {name: data, mountPath: /var/lib/cairn}
+  - {name: secrets, mountPath: /etc/cairn, readOnly: true}
+  - {name: chart, mountPath: /chart, readOnly: true}
+env:
+  - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+  - {name: HOST, value: $(POD).{{ .Release.Namespace }}.svc}
+{{- end }}

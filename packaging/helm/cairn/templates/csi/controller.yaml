@@ -1,0 +1,66 @@
+{{- $directory := and .Values.csi.directory (print ", --directory=" .Values.csi.directory) }}
+# Makes and removes volumes and snapshots. Running pods do not depend on it.
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: controller
+  namespace: {{ .Release.Namespace }}
+spec:
+  replicas: 1
+  selector:
+    matchLabels: {app: cairn-csi-controller}
+  template:
+    metadata:
+      labels: {app: cairn-csi-controller}
+    spec:
+      {{- include "cairn.pullSecrets" . }}
+      serviceAccountName: controller
+      priorityClassName: system-cluster-critical
+      nodeSelector: {kubernetes.io/os: linux}
+      {{- include "cairn.dnsPolicy" . }}
+      hostNetwork: true # cairn(1) uses the addresses of the node's mount
+      securityContext: {runAsUser: 0}
+      containers:
+        - name: driver
+          image: {{ .Values.image }}
+          args: [--controller, --socket=/csi/csi.sock, --mount=/mnt/cairn-csi/root{{ $directory }}, --key=/etc/cairn/key]
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL], add: [DAC_OVERRIDE, FOWNER, IPC_LOCK]}
+            seccompProfile: {type: Unconfined} # the default profiles forbid io_uring
+          resources:
+            requests: {cpu: 10m, memory: 128Mi}
+          volumeMounts:
+            - {name: socket, mountPath: /csi}
+            - {name: cairn, mountPath: /mnt/cairn-csi, mountPropagation: HostToContainer}
+            - {name: key, mountPath: /etc/cairn, readOnly: true}
+        - name: provisioner
+          image: {{ .Values.csi.sidecarRegistry }}/csi-provisioner:v5.3.0
+          args: [--csi-address=/csi/csi.sock, --leader-election, --timeout=2m, --worker-threads=16]
+          securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+          volumeMounts:
+            - {name: socket, mountPath: /csi}
+        {{- if .Values.csi.expansion }}
+        - name: resizer
+          image: {{ .Values.csi.sidecarRegistry }}/csi-resizer:v1.14.0
+          args: [--csi-address=/csi/csi.sock, --leader-election, --timeout=2m, --handle-volume-inuse-error=false]
+          securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+          volumeMounts:
+            - {name: socket, mountPath: /csi}
+        {{- end }}
+        {{- if .Values.csi.snapshots }}
+        - name: snapshotter
+          image: {{ .Values.csi.sidecarRegistry }}/csi-snapshotter:v8.3.0
+          args: [--csi-address=/csi/csi.sock, --leader-election, --timeout=2m]
+          securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+          volumeMounts:
+            - {name: socket, mountPath: /csi}
+        {{- end }}
+      volumes:
+        - name: socket
+          emptyDir: {}
+        - name: cairn # the directory above the mount, so that a new mount appears in the container
+          hostPath: {path: /mnt/cairn-csi, type: DirectoryOrCreate}
+        - name: key
+          secret: {secretName: {{ .Values.csi.adminSecret }}, defaultMode: 0400}

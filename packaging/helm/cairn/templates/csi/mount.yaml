@@ -1,0 +1,56 @@
+{{- if .Values.csi.mountPods }}
+{{- $inside := .Values.cluster.enabled }}
+{{- $secret := .Values.csi.mountSecret | default ($inside | ternary "cairn" "cairn-mount") }}
+{{- $options := prepend .Values.csi.mountOptions "" | join "," }}
+# Mounts Cairn on nodes that cannot install cairn-client. All volumes of a node depend on this pod.
+# So it has no probe and no memory limit, and an upgrade does not replace it: drain the node, then delete the pod.
+apiVersion: apps/v1
+kind: DaemonSet
+metadata:
+  name: mount
+  namespace: {{ .Release.Namespace }}
+spec:
+  updateStrategy: {type: OnDelete}
+  selector:
+    matchLabels: {app: cairn-csi-mount}
+  template:
+    metadata:
+      labels: {app: cairn-csi-mount}
+    spec:
+      {{- include "cairn.pullSecrets" . }}
+      automountServiceAccountToken: false
+      priorityClassName: system-node-critical
+      nodeSelector: {kubernetes.io/os: linux}
+      tolerations:
+        - operator: Exists
+      {{- include "cairn.dnsPolicy" . }}
+      hostNetwork: true
+      hostPID: true # the mount looks up the groups and names of its callers
+      terminationGracePeriodSeconds: 120 # to store buffered data
+      containers:
+        - name: mount
+          image: {{ .Values.csi.mountImage | default .Values.image }}
+          command:
+            - sh
+            - -ec
+            - |
+              root=/mnt/cairn-csi/root
+              if LC_ALL=C stat -f $root 2>&1 | grep -q 'not connected'; then umount -c -l $root; fi
+              mkdir -p $root
+              exec cairn mount --foreground -o bg,nomksnap,nosuid,nodev,key=/etc/cairn/key{{ $options }} "$SERVERS" $root
+          env:
+            - name: SERVERS
+              valueFrom:
+                {{ $inside | ternary "configMap" "secret" }}KeyRef: {name: {{ $inside | ternary "cairn" $secret }}, key: servers}
+          securityContext: {privileged: true}
+          resources:
+            requests: {cpu: 100m, memory: 512Mi}
+          volumeMounts:
+            - {name: cairn, mountPath: /mnt/cairn-csi, mountPropagation: Bidirectional}
+            - {name: key, mountPath: /etc/cairn, readOnly: true}
+      volumes:
+        - name: cairn
+          hostPath: {path: /mnt/cairn-csi, type: DirectoryOrCreate}
+        - name: key
+          secret: {secretName: {{ $secret }}, defaultMode: 0400}
+{{- end }}

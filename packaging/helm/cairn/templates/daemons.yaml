@@ -1,0 +1,158 @@
+{{- if .Values.cluster.enabled }}
+{{- $servers := include "cairn.each" (list . "mds" "HOST:7700") }}
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: cairn
+  namespace: {{ .Release.Namespace }}
+data:
+  servers: {{ $servers }}
+  # A file, so that a new OSD restarts no other pod.
+  osds: {{ include "cairn.each" (list . "osd" "HOST:7801") | replace "," " " }}
+  pod.py: |
+    {{- .Files.Get "pod.py" | nindent 4 }}
+
+{{- range $role := list "mds" "osd" }}
+{{- $own := get $.Values $role }}
+{{- $isMds := eq $role "mds" }}
+{{- $inGroup := and $isMds (gt (int $own.count) 1) }}
+{{- $port := $isMds | ternary 7700 7800 }}
+{{- $metricsPort := $isMds | ternary 7701 7900 }}
+{{- $mebibytes := include "cairn.mebibytes" $own.size }}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ $role }}
+  namespace: {{ $.Release.Namespace }}
+spec:
+  replicas: {{ $own.count }}
+  serviceName: {{ $role }}
+  podManagementPolicy: Parallel # a daemon needs the others to become ready
+  selector:
+    matchLabels: {app: cairn-{{ $role }}}
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with $own.storageClass }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests: {storage: {{ $own.size }}}
+  template:
+    metadata:
+      labels: {app: cairn-{{ $role }}}
+      annotations: {kubectl.kubernetes.io/default-container: {{ $role }}}
+    spec:
+      {{- include "cairn.pullSecrets" $ }}
+      {{- include "cairn.pod" $ | nindent 6 }}
+      terminationGracePeriodSeconds: {{ $isMds | ternary 600 86400 }} # the daemon serves while preStop waits for the others
+      priorityClassName: {{ quote $own.priorityClassName }}
+      nodeSelector: {{ merge (dict "kubernetes.io/os" "linux") $own.nodeSelector | toJson }}
+      tolerations: {{ toJson $own.tolerations }}
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {app: cairn-{{ $role }}}
+      {{- if $inGroup }}
+      initContainers:
+        {{- include "cairn.etcd" $ | nindent 8 }}
+      {{- end }}
+      containers:
+        - name: {{ $role }}
+          command: [python3, /chart/pod.py, start-{{ $role }}]
+          args:
+            - --set={{ $role }}.key=/etc/cairn/key
+            - --set={{ $role }}.metrics_listen=0.0.0.0:{{ $metricsPort }}
+            {{- if $isMds }}
+            - --set=mds.replicas={{ $.Values.cluster.copies }}
+            - --set=mds.backup_bytes={{ div $mebibytes 4 }}MiB
+            - --set=mds.audit_space={{ div $mebibytes 4 | min 262144 }}MiB
+            {{- else }}
+            - --set=osd.host=$(NODE)
+            - --set=osd.size={{ sub (div (mul $mebibytes 9) 10) 1024 }}MiB
+            {{- end }}
+            {{- if $inGroup }}
+            - --set=mds.group=main
+            {{- end }}
+            {{- range $key, $value := $own.settings }}
+            - {{ kindIs "string" $value | ternary $value (toJson $value) | printf "--set=%s.%s=%s" $role $key | quote }}
+            {{- end }}
+          ports:
+            - {name: metrics, containerPort: {{ $metricsPort }}}
+          {{- if $isMds }}
+          readinessProbe:
+            exec: {command: [python3, /chart/pod.py, probe-mds]}
+            periodSeconds: 5
+            timeoutSeconds: 30
+          {{- else }}
+          startupProbe:
+            exec: {command: [python3, /chart/pod.py, probe-osd]}
+            periodSeconds: 5
+            timeoutSeconds: 30
+            failureThreshold: 1000000 # a restart does not help an OSD that catches up
+          readinessProbe:
+            httpGet: {path: /healthz, port: metrics}
+            periodSeconds: 5
+            timeoutSeconds: 3
+          {{- end }}
+          lifecycle:
+            preStop: # the redirection puts the reason for a wait into the pod's log
+              exec: {command: [sh, -c, "exec python3 /chart/pod.py release-{{ $role }} >/proc/1/fd/1"]}
+          resources: {{ toJson $own.resources }}
+          {{- include "cairn.container" $ | nindent 10 }}
+            - {name: CAIRN_CLUSTER, value: {{ quote $servers }}}
+            - {name: ADDRESS, value: "$(HOST):{{ $port }}"}
+            - {name: DATA, value: /var/lib/cairn/{{ $role }}}
+            - {name: METRICS, value: "127.0.0.1:{{ $metricsPort }}"}
+            {{- if $isMds }}
+            - {name: OSD_LIST, value: /chart/osds}
+            {{- else }}
+            - {name: EMPTY_PORT, value: "7801"}
+            - {name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            {{- end }}
+      volumes:
+        - name: chart
+          configMap: {name: cairn}
+        - name: secrets
+          projected:
+            defaultMode: 0440
+            sources:
+              - secret: {name: cairn}
+              {{- if $inGroup }}
+              - secret: {name: cairn-etcd}
+              {{- end }}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ $role }}
+  namespace: {{ $.Release.Namespace }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app: cairn-{{ $role }}}
+{{- range include "cairn.each" (list $ $role "POD") | splitList "," }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ . }}
+  namespace: {{ $.Release.Namespace }}
+spec:
+  selector: {statefulset.kubernetes.io/pod-name: {{ . }}}
+  publishNotReadyAddresses: true # also while the daemon catches up, or waits to stop
+  ports:
+    - {name: cairn, port: {{ $port }}}
+    {{- if $inGroup }}
+    - {name: etcd, port: 7702}
+    - {name: etcd-peer, port: 7703}
+    {{- else if not $isMds }}
+    - {name: empty, port: 7801}
+    {{- end }}
+{{- end }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,55 @@
+{{- /* The checks that values.schema.json cannot make. `lookup` finds nothing under `helm template`. */}}
+
+{{- if not .Values.image }}
+  {{- fail "image: is not set; build packaging/kubernetes/Containerfile, push it, and add --set image=NAME:TAG" }}
+{{- end }}
+
+{{- if .Values.cluster.enabled }}
+  {{- if lt (int .Values.osd.count) (int .Values.cluster.copies) }}
+    {{- fail "osd.count: is below cluster.copies, and each copy needs an OSD; add OSDs, or lower cluster.copies" }}
+  {{- end }}
+  {{- if not .Values.csi.mountPods }}
+    {{- fail "csi.mountPods: only pods can resolve the names of a cluster inside Kubernetes; set it to true" }}
+  {{- end }}
+
+  {{- range $role := list "mds" "osd" }}
+    {{- $own := get $.Values $role }}
+    {{- $mebibytes := include "cairn.mebibytes" $own.size }}
+    {{- if lt (int $mebibytes) 4096 }}
+      {{- fail (print $role ".size: leaves too little room beside the logs; give at least 4Gi") }}
+    {{- end }}
+    {{- if or (eq $own.storageClass $.Values.storageClass.name) (and $.Values.storageClass.default (not $own.storageClass)) }}
+      {{- fail (print $role ".storageClass: Cairn cannot run on its own volumes; name a class of disks") }}
+    {{- end }}
+    {{- range list "advertise" "create" "data" "etcd" "group" "host" "key" "listen" "mds" "metrics_listen" "replicas" }}
+      {{- if hasKey $own.settings . }}
+        {{- fail (print $role ".settings." . ": the chart sets this itself; remove it") }}
+      {{- end }}
+    {{- end }}
+
+    {{- with (lookup "apps/v1" "StatefulSet" $.Release.Namespace $role).spec }}
+      {{- $claim := (first .volumeClaimTemplates).spec }}
+      {{- $size := $claim.resources.requests.storage }}
+      {{- $class := $claim.storageClassName | default "" }}
+      {{- if or (ne (include "cairn.mebibytes" $size) $mebibytes) (ne $class $own.storageClass) }}
+        {{- fail (printf "%s: its volumes cannot change; keep size=%s and storageClass=%q" $role $size $class) }}
+      {{- end }}
+      {{- if and (eq $role "mds") (gt (int $own.count) 1) (not .template.spec.initContainers) }}
+        {{- fail "mds.count: a running server cannot become a group; uninstall, which keeps the data, and install again" }}
+      {{- end }}
+    {{- end }}
+
+    {{- /* Claims outlast the release, so this also checks a second installation. */}}
+    {{- $surplus := print "data-" $role "-" $own.count }}
+    {{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $surplus }}
+      {{- if eq $role "mds" }}
+        {{- fail "mds.count: a group cannot shrink to one server; keep 3" }}
+      {{- else if ne (int $own.count) (int $own.shrinkTo) }}
+        {{- fail (cat "osd.count: leaves out the claim" $surplus "that may hold data; raise the count, or empty that OSD"
+                      "as cairn-kubernetes(7) describes, and add" (print "--set osd.shrinkTo=" $own.count)) }}
+      {{- end }}
+    {{- end }}
+  {{- end }}
+{{- else if lookup "apps/v1" "StatefulSet" .Release.Namespace "osd" }}
+  {{- fail "cluster.enabled: false would stop the running cluster; keep it true, or use helm uninstall" }}
+{{- end }}

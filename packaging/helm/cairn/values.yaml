@@ -1,0 +1,51 @@
+# The manual is cairn-kubernetes(7). Values marked "fixed" cannot change after the installation.
+
+image: "" # built from packaging/kubernetes/Containerfile, like registry.example.org/cairn:0.1.0
+imagePullSecrets: [] # like [{name: registry}]
+
+cluster:
+  enabled: true # false: only the driver, for a cluster outside Kubernetes
+  copies: 3 # of the first pool; change it later with `cairn pool set`
+  createSecrets: true # false: you create the Secrets cairn and cairn-etcd
+  seccompProfile: {type: Unconfined} # the default profiles forbid io_uring
+
+mds:
+  count: 3 # a group, or 1; an upgrade cannot change it
+  size: 40Gi # fixed; dumps and the audit trail may each take a quarter
+  storageClass: "" # fixed; empty: the default class
+  settings: {} # of [mds] in cairn.conf(5), like {cache_bytes: 1GiB}
+  resources:
+    requests: {cpu: 250m, memory: 1Gi}
+  nodeSelector: {}
+  tolerations: []
+  priorityClassName: system-cluster-critical
+
+osd:
+  count: 3 # each needs a node of its own
+  shrinkTo: 0 # confirms a lower count
+  size: 100Gi # fixed; the store takes nine tenths, less 1 GiB
+  storageClass: "" # fixed; empty: the default class
+  settings: {} # of [osd] in cairn.conf(5), like {class: hdd}
+  resources:
+    requests: {cpu: 250m, memory: 1Gi}
+  nodeSelector: {}
+  tolerations: []
+  priorityClassName: system-cluster-critical
+
+csi:
+  mountPods: true # false: the nodes mount an outside cluster themselves
+  mountImage: "" # empty: the same as image
+  mountOptions: [] # of mount.cairn(8), like [cache_bytes=1GiB]
+  adminSecret: cairn # has the key of the controller and of cairn-tierd
+  mountSecret: "" # has the key of the mounts; empty: cairn, or cairn-mount for an outside cluster
+  directory: "" # fixed; see --directory in cairn-csi(8)
+  kubeletDirectory: /var/lib/kubelet
+  expansion: true
+  snapshots: false # needs the snapshot controller of Kubernetes
+  sidecarRegistry: registry.k8s.io/sig-storage
+
+storageClass:
+  name: cairn
+  default: false
+  reclaimPolicy: Delete # fixed
+  parameters: {} # fixed; see VOLUMES in cairn-csi(8)

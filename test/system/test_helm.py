@@ -1,0 +1,172 @@
+#!/usr/bin/env python3
+"""The Helm chart without Kubernetes: its pod.py with real daemons, and its templates. Only the rendering needs helm."""
+# mypy: allow-untyped-calls
+import json
+import os
+import re
+import shutil
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+from harness import BUILD, CAIRN, CAIRN_MDS, SETTINGS, check, check_reports, eventually, say, sh
+
+SOURCE = Path(__file__).resolve().parents[2]
+CHART, MANIFESTS = SOURCE / "packaging/helm/cairn", SOURCE / "packaging/kubernetes"
+DRIVER = sorted((CHART / "templates/csi").iterdir())
+reservations: list[socket.socket] = []
+processes: list[subprocess.Popen[bytes]] = []
+
+
+def free_address() -> str:
+    """The kernel gives the port to no other test, but a daemon can listen on it."""
+    reservations.append(held := socket.socket())
+    held.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    held.bind(("127.0.0.1", 0))
+    return f"127.0.0.1:{held.getsockname()[1]}"
+
+
+class Pod:
+    def __init__(self, role: str, number: int) -> None:
+        self.role = role
+        self.data, self.log = root / f"{role}-{number}", root / f"{role}-{number}.log"
+        self.address: str = free_address()
+        self.metrics: str = free_address()
+        self.empty: str = free_address()
+
+    def spawn(self, verb: str, *options: str) -> subprocess.Popen[bytes]:
+        own = {"ADDRESS": self.address, "DATA": str(self.data), "METRICS": self.metrics,
+               "EMPTY_PORT": self.empty.partition(":")[2], "OSD_LIST": str(root / "osds")}
+        with self.log.open("a") as log:
+            processes.append(subprocess.Popen([sys.executable, CHART / "pod.py", f"{verb}-{self.role}", *options],
+                                              env=os.environ | own, stdout=log, stderr=log))
+        return processes[-1]
+
+    def start(self) -> None:
+        self.log.write_text("")
+        settings = [f"listen={self.address}", f"metrics_listen={self.metrics}", f"key={root}/key",
+                    "size=256MiB" if self.role == "osd" else f"group={root}/record"]
+        self.daemon = self.spawn("start", f"--config={root}/cairn.conf", *(f"--set={self.role}.{s}" for s in settings))
+
+    def stop(self) -> None:
+        self.daemon.terminate()
+        self.daemon.wait(30)
+
+    def is_ready(self) -> bool:
+        return self.spawn("probe").wait(60) == 0
+
+    def await_ready(self) -> None:
+        eventually(self.is_ready, f"{self.data.name} is ready")
+
+    def await_log(self, text: str) -> None:
+        eventually(lambda: text in self.log.read_text(), f"{self.data.name} logs '{text}'")
+
+
+def cluster_id() -> str:
+    return str(json.loads(sh([CAIRN, "status", "--json"]))["cluster"])
+
+
+def the_templates_have_the_lines_of_the_manifests() -> None:
+    for template in DRIVER:
+        lines = [line for line in template.read_text().splitlines() if not line.lstrip().startswith("{{-")]
+        plain = (MANIFESTS / template.name).read_text().splitlines()
+        check(len(lines) == len(plain), f"{template} and its manifest differ in length")
+        for line, wanted in zip(lines, plain):
+            pattern = r"[\w./-]*".join(map(re.escape, re.split("{{.*?}}", line)))
+            check(re.fullmatch(pattern, wanted), f"{template} has\n{line}\nbut its manifest has\n{wanted}")
+
+
+def the_chart_renders() -> None:
+    if not shutil.which("helm"):
+        say("left out: helm is not installed")
+        return
+
+    def lines(text: str) -> list[str]:
+        return sorted(line for line in text.splitlines() if line and not line.startswith(("---", "# Source")))
+
+    render = ["helm", "template", "cairn", str(CHART), "-n", "cairn-csi", "--kube-version=1.34.0", "--set=image=cairn-csi"]
+    check(lines(sh([*render, "--set=cluster.enabled=false,csi.snapshots=true"]))
+          == lines("".join((MANIFESTS / template.name).read_text() for template in DRIVER)), "the driver differs")
+    for values in ("osd.size=2Ti,mds.size=2Ti,osd.settings.cache_bytes=1073741824", "mds.count=1,mds.settings.audit=false"):
+        text = sh([*render, "--set", values])
+        check(("cairn-etcd" in text) != ("mds.count=1" in values), "only a group has etcd")
+        for role in ("mds", "osd"):
+            sh([f"cairn-{role}", "--check-config", *re.findall(rf'--set={role}\.[^"\n]+', text)])
+    for wrong in ("image=", "mds.count=2", "osd.count=2", "osd.size=1Gi", "osd.size=10G", "osd.cuont=4",
+                  "osd.storageClass=cairn", "mds.settings.create=true", "csi.mountPods=false"):
+        done = subprocess.run([*render, "--set", wrong], text=True, capture_output=True)
+        check(done.returncode and re.split("[.=]", wrong)[-2] in done.stderr, f"{wrong}: {done.stderr}")
+
+
+def a_filesystem_is_created_when_all_osds_are_empty() -> None:
+    for pod in servers + osds[:2]:
+        pod.start()
+    servers[0].await_log(f"{osds[2].empty} has data or has not started")
+    check(not any(pod.data.exists() for pod in servers), "a server did not wait")
+    osds[2].start()
+    for pod in servers + osds:
+        pod.await_ready()
+
+
+def a_daemon_stops_only_when_the_last_one_is_back() -> None:
+    for first, second, _ in (osds, servers):
+        check(first.spawn("release").wait(30) == 0, "the first daemon may stop")
+        first.stop()
+        check(not first.is_ready(), "a stopped daemon is ready")
+        waiting = second.spawn("release")
+        time.sleep(1.5)
+        check(waiting.poll() is None, "the second daemon did not wait")
+        first.start()
+        first.await_ready()
+        check(waiting.wait(30) == 0, "the second daemon may stop now")
+
+
+def an_empty_server_joins_its_group() -> None:
+    before = cluster_id()
+    servers[0].stop()
+    shutil.rmtree(servers[0].data)
+    servers[0].start()
+    servers[0].await_ready()
+    check(cluster_id() == before, "the cluster is another one")
+
+
+def lost_metadata_is_restored_and_not_created() -> None:
+    before = cluster_id()
+    sh([CAIRN, "mds", "backup", str(root / "dump")])
+    for pod in servers:
+        pod.stop()
+        shutil.rmtree(pod.data)
+    (root / "record").unlink()
+    servers[0].start()
+    servers[0].await_log("holds no metadata")
+    sh([CAIRN_MDS, f"--restore={root}/dump", f"--config={root}/cairn.conf", f"--set=mds.data={servers[0].data}"])
+    servers[0].await_ready()
+    check(cluster_id() == before, "the cluster is another one")
+
+
+with tempfile.TemporaryDirectory(prefix="helm.", dir=f"{BUILD}/system") as directory:
+    root = Path(directory)
+    servers, osds = ([Pod(role, number) for number in range(3)] for role in ("mds", "osd"))
+    os.environ["PATH"] = ":".join([f"{BUILD}/tools", f"{BUILD}/mds", f"{BUILD}/osd", os.environ["PATH"]])
+    os.environ["CAIRN_CLUSTER"] = ",".join(pod.address for pod in servers)
+    (root / "cairn.conf").write_text(SETTINGS)
+    (root / "osds").write_text(" ".join(pod.empty for pod in osds))
+    sh([CAIRN, "key", "new", str(root / "key")])
+    try:
+        for case in (the_templates_have_the_lines_of_the_manifests, the_chart_renders,
+                     a_filesystem_is_created_when_all_osds_are_empty, a_daemon_stops_only_when_the_last_one_is_back,
+                     an_empty_server_joins_its_group, lost_metadata_is_restored_and_not_created):
+            say(case.__name__.replace("_", " "))
+            case()
+    except Exception:
+        for path in sorted(root.glob("*.log")):
+            print(f"--- {path.name}\n{path.read_text()[-1500:]}")
+        raise
+    finally:
+        for process in processes:
+            process.kill()
+            process.wait()
+check_reports()
