@@ -61,7 +61,10 @@ void OsdMonitor::registered(OsdId id) {
 }
 
 void OsdMonitor::forgive(Duration gap, TimePoint now) {
-  for (auto& [id, h] : heard_) h.last = std::min(now, h.last + gap);
+  for (auto& [id, h] : heard_) {
+    h.last = std::min(now, h.last + gap);
+    h.downSince = std::min(now, h.downSince + gap);
+  }
 }
 
 Task<Result<void>> OsdMonitor::setState(std::vector<OsdId> ids, bool up) {

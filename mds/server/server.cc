@@ -5,6 +5,7 @@
 #include "common/cluster/capacity.h"
 #include "common/cluster/health.h"
 #include "common/logging/log.h"
+#include "common/reactor/system_clock.h"
 #include "mds/audit/auditor.h"
 #include "mds/server/admission.h"
 #include "mds/server/status.h"
@@ -379,6 +380,7 @@ Task<void> Server::tick() {
   TimePoint last = env_.reactor.now();
   while (!co_await stopped_.waitFor(interval)) {
     const TimePoint now = env_.reactor.now();
+    const Duration suspended = suspendedTime(env_.reactor.clock());
     // While the leader of a group may not answer, its peers cannot report.
     Duration gap = log_->takeMutedTime();
     // If this process was stopped or starved, messages may still be queued in the sockets. One
@@ -404,7 +406,9 @@ Task<void> Server::tick() {
       if (!co_await endSession(id, true)) break;  // the log is closed
     }
     waiters_.wake();
-    last = env_.reactor.now();  // time spent on commands is not a pause
+    // Time spent on commands is not a pause, unless the machine was suspended meanwhile.
+    last = env_.reactor.now();
+    last -= suspendedTime(env_.reactor.clock()) - suspended;
   }
 }
 
