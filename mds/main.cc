@@ -128,10 +128,11 @@ Task<void> relay(Event& from, Event& to) {
 
 // A call to a hanging disk cannot be canceled, and it uses memory of the server. So only an exit
 // ends the wait. As after a kill, all acknowledged changes are in the command log.
-Task<void> exitUnlessStopped(Daemon& daemon, Event& stopped) {
+Task<void> exitUnlessStopped(Daemon& daemon, Event& stopped, std::string cause) {
   if (co_await stopped.waitFor(daemon.config().duration("mds.stop_timeout"))) co_return;
   daemon.env().log.error(
-      "the shutdown takes too long: exiting at once; check the disks of mds.backup and mds.data");
+      "the shutdown takes too long: exiting at once; check the disks of mds.backup and mds.data",
+      {{"shutdown_cause", cause}});
   std::_Exit(1);
 }
 
@@ -148,7 +149,8 @@ Task<Result<int>> serve(Daemon& daemon, Service& mds, const char* remedy) {
   const Error why = mds.failure();
   daemon.setHealth({});
   Event stopped(daemon.env().reactor);
-  scope.spawn(exitUnlessStopped(daemon, stopped));
+  scope.spawn(
+      exitUnlessStopped(daemon, stopped, failed ? withRemedy(why, remedy).text() : "a signal"));
   co_await mds.stop();
   stopped.set();
   // Wake the watchers that are still waiting.
