@@ -135,16 +135,22 @@ def an_empty_server_joins_its_group() -> None:
 
 def lost_metadata_is_restored_and_not_created() -> None:
     before = cluster_id()
-    sh([CAIRN, "mds", "backup", str(root / "dump")])
+    sh([CAIRN, "pool", "create", "newest", "--replicas", "1", "--groups", "1"])
     for pod in servers:
-        pod.stop()
+        pod.daemon.kill()
+        pod.daemon.wait()
+    servers[0].data.rename(root / "survivor")
+    for pod in servers[1:]:
         shutil.rmtree(pod.data)
+    told = sh([CAIRN_MDS, "--recover", "--lose-data", f"--set=mds.data={root}/survivor"])
+    dump, = re.findall(r"dumped to (.*)\.", told)
     (root / "record").unlink()
     servers[0].start()
     servers[0].await_log("holds no metadata")
-    sh([CAIRN_MDS, f"--restore={root}/dump", f"--config={root}/cairn.conf", f"--set=mds.data={servers[0].data}"])
+    sh([CAIRN_MDS, f"--restore={dump}", f"--config={root}/cairn.conf", f"--set=mds.data={servers[0].data}"])
     servers[0].await_ready()
     check(cluster_id() == before, "the cluster is another one")
+    check("newest" in sh([CAIRN, "pool", "ls"]), "the last change is lost")
 
 
 with tempfile.TemporaryDirectory(prefix="helm.", dir=f"{BUILD}/system") as directory:

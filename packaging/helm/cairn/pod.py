@@ -43,6 +43,20 @@ def ask(*words: str) -> Any:
     return None if done.returncode else json.loads(done.stdout)
 
 
+def after_restart(question: Callable[[], Any]) -> Any:
+    """Asks until the answer is not empty, for as long as the restart or takeover of a metadata server may take."""
+    deadline = time.monotonic() + MDS_RESTART_SECONDS
+    while not (answer := question()) and time.monotonic() < deadline:
+        time.sleep(1)
+    return answer
+
+
+def members_with_leader() -> list[Any]:
+    """Empty unless a metadata server leads."""
+    members = ask("mds", "ls") or []
+    return members if any(member["role"] == "leader" for member in members) else []
+
+
 def wait_while(obstacle: Callable[[], str]) -> None:
     told = ""
     while reason := obstacle():
@@ -100,11 +114,8 @@ def probe_osd() -> str:
 def osd_needed() -> str:
     if not any(DATA.glob("*")):
         return ""
-    deadline = time.monotonic() + MDS_RESTART_SECONDS
-    while not (status := ask("status")):
-        if time.monotonic() > deadline:
-            return ""  # the whole cluster is down, or is being removed
-        time.sleep(1)
+    if not (status := after_restart(lambda: ask("status"))):
+        return ""  # the whole cluster is down, or is being removed
     if not (osd := own_osd(status)):
         return ""
     reason = complaint(run("cairn", "osd", "maintenance", "begin", osd, "--wait"))
@@ -137,7 +148,7 @@ def start_mds() -> None:
             if not doubtful:
                 become_daemon("mds", "--set", "mds.create=true")
             reason = f"the OSD at {doubtful} has data or has not started"
-        if others and any(member["role"] == "leader" for member in ask("mds", "ls") or []):
+        if others and members_with_leader():
             return ""
         return (f"{DATA} holds no metadata, and {reason}. A new cluster starts when all its pods run; "
                 "otherwise see LOST VOLUMES in cairn-kubernetes(7)")
@@ -158,9 +169,9 @@ def probe_mds() -> str:
 
 def mds_needed() -> str:
     """Also a member that is not in sync waits for the others, because its etcd has a vote."""
-    members = ask("mds", "ls") or []
-    if not any(member["role"] == "leader" for member in members):
+    if os.environ["CAIRN_CLUSTER"] == ADDRESS:
         return ""
+    members = after_restart(members_with_leader)
     for member in members:
         if member["addr"] == ADDRESS:
             continue
