@@ -62,17 +62,24 @@ Task<Result<Attr>> parentOf(FuseEdge& edge, InodeId dir, uint32_t thread) {
   co_return parent;
 }
 
+// Call after the lookup of `name` has found nothing. Errors: kNotFound.
+Task<Result<std::string>> otherSpelling(FuseEdge& edge, InodeId dir, std::string name) {
+  auto other = co_await edge.fs.spelling(dir, std::move(name));
+  // Case matters in a view, and in a directory that a user key may search but not list.
+  if (!other && (other.error().code == Errc::kNotSupported || other.error().code == Errc::kAccess))
+    co_return fail(Errc::kNotFound);
+  co_return other;
+}
+
 // The name under which the directory stores `name`. That is `name` itself, unless the mount ignores
 // case and finds the name only in another spelling.
 Task<Result<std::string>> storedName(FuseEdge& edge, InodeId dir, std::string name) {
   if (!edge.ignoresCase) co_return name;
   const auto exact = co_await edge.fs.lookup(dir, name);
-  if (exact || exact.error().code != Errc::kNotFound) co_return name;
-  auto other = co_await edge.fs.spelling(dir, name);
-  const Errc code = other ? Errc::kOk : other.error().code;
-  // kAccess: a user key may search the directory, but not list it.
-  if (code == Errc::kNotFound || code == Errc::kNotSupported || code == Errc::kAccess)
-    co_return name;
+  if (exact) co_return name;
+  if (exact.error().code != Errc::kNotFound) co_return fail(exact.error());
+  auto other = co_await otherSpelling(edge, dir, name);
+  if (!other && other.error().code == Errc::kNotFound) co_return name;
   co_return other;
 }
 
@@ -81,7 +88,7 @@ Task<Result<std::string>> storedName(FuseEdge& edge, InodeId dir, std::string na
 Task<Result<Attr>> lookUpInAnyCase(FuseEdge& edge, InodeId dir, std::string name) {
   auto exact = co_await edge.fs.lookup(dir, name);
   if (exact || exact.error().code != Errc::kNotFound) co_return exact;
-  auto stored = co_await storedName(edge, dir, std::move(name));
+  auto stored = co_await otherSpelling(edge, dir, std::move(name));
   CO_TRY(stored);
   co_return co_await edge.fs.lookup(dir, std::move(*stored));
 }
