@@ -126,7 +126,7 @@ Task<Result<void>> Mover::moveFile(const Move& move, Turn& turn) {
       singly = true;
     } else if (done || ofOneChunk) {
       if (done && options_.moved) options_.moved(batch.chunks);
-      if (!done) outcome = std::move(done);
+      if (!done && (outcome || code == Errc::kCorrupt)) outcome = std::move(done);
       left = left.subspan(batch.chunks.size());
       stalledSince_.reset();
       lost = std::min(lost, kCopiesBeforeHold);
