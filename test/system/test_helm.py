@@ -9,7 +9,6 @@ import socket
 import subprocess
 import sys
 import tempfile
-import time
 from pathlib import Path
 
 from harness import BUILD, CAIRN, CAIRN_MDS, SETTINGS, check, check_reports, eventually, say, sh
@@ -116,8 +115,9 @@ def a_daemon_stops_only_when_the_last_one_is_back() -> None:
         check(first.spawn("release").wait(30) == 0, "the first daemon may stop")
         first.stop()
         check(not first.is_ready(), "a stopped daemon is ready")
+        second.log.write_text("")
         waiting = second.spawn("release")
-        time.sleep(1.5)
+        second.await_log("waiting:")
         check(waiting.poll() is None, "the second daemon did not wait")
         first.start()
         first.await_ready()
