@@ -1,5 +1,6 @@
 #include "client/core/file.h"
 
+#include "client/core/change_queue.h"
 #include "client/core/foreign_writes.h"
 #include "client/core/page_request.h"
 
@@ -96,6 +97,11 @@ bool File::learn(const ServerEntry& entry, Asked asked) {
   return known;
 }
 
+void File::learnDelegated(const ServerAttr& a) {
+  learn(a);
+  chunks_.forget();  // a snapshot may have frozen the chunks under the read lease
+}
+
 bool File::current() const {
   return state_.loaded() && learnedAt_ == core_.nameChanges &&
          core_.leases.held(ino_) != LeaseMode::kNone && core_.leases.since(ino_) == learnedUnder_;
@@ -107,6 +113,7 @@ bool File::currentUnder(LeaseMode mode) const {
 
 LeaseTable::Use File::tryEnter(LeaseMode mode, Urgency urgency) {
   if (core_.leases.since(ino_) != learnedUnder_) return {};
+  if (mode == LeaseMode::kWrite && !core_.mds.queue().intact()) return {};
   return core_.leases.tryUse(ino_, mode, urgency);
 }
 
@@ -114,6 +121,7 @@ Task<Result<LeaseTable::Use>> File::enter(LeaseMode mode, Urgency urgency, PageR
   if (auto use = tryEnter(mode, urgency)) co_return use;
   PageRequest::Waiting waiting(request);
   while (!core_.stop.isSet()) {
+    if (mode == LeaseMode::kWrite) CO_TRY(core_.mds.queue().intact());
     if (auto use = tryEnter(mode, urgency)) co_return use;
     if (core_.leases.givingUp(ino_)) {
       co_await core_.leases.settled(ino_, urgency);
@@ -207,6 +215,8 @@ Task<Result<void>> File::storeRun(const DirtyMap::Run& run, SessionId session) {
 }
 
 Task<Result<void>> File::store(uint64_t offset, std::vector<Buffer> parts, SessionId session) {
+  // A queued create brings the first chunk. A queued chmod may be meant to protect these bytes.
+  if (core_.mds.queue().affects(ino_)) CO_TRY(co_await core_.mds.queue().flush(ino_));
   CO_TRY(co_await announceChange(session));
   const auto index = chunkOf(offset);
   for (int tries = 0;;) {
@@ -344,6 +354,7 @@ Task<void> File::settle() {
 
 Task<void> File::writeBack() {
   reservedSize_ = 0;
+  unreservedUntil_ = {};
   do {
     const SessionId session = core_.io.session();
     const auto done = co_await sync(false);  // errors are kept in errors_

@@ -136,6 +136,11 @@ class File : public std::enable_shared_from_this<File> {
   // Applies the reply to an open, create or lease request. Returns true if the file's data is
   // unchanged since this client last saw that data.
   bool learn(const ServerEntry& entry, Asked asked);
+  // Applies the reply to a request for a delegation, which grants a write lease without a chunk map.
+  void learnDelegated(const ServerAttr& a);
+  // Call for a file that was created under a delegation. Its quota is then far from its limit, so a
+  // small file that is written at once needs no reservation.
+  void skipFirstReservation();
   // Call when the MDS has stored this atime.
   void accessed(int64_t atNs) { state_.accessed(atNs); }
   // Call when the MDS has an atime that this client does not know, so attr() is stale.
@@ -414,6 +419,7 @@ class File : public std::enable_shared_from_this<File> {
   size_t flushesInFlight_ = 0;
   uint64_t flushBytesInFlight_ = 0;
   TimePoint pendingSince_{}, writtenAt_{}, progressReportedAt_{};
+  TimePoint unreservedUntil_{};  // see skipFirstReservation()
   MapEpoch dataFence_;           // ServerAttr::dataFence when the lease began
   uint64_t learnedUnder_ = 0;    // LeaseTable::since() when the state was learned
   uint64_t learnedAt_ = 0;       // Core::nameChanges when the state was requested

@@ -10,6 +10,7 @@ namespace {
 constexpr Duration kReservationKept = 300ms;
 // How long a writer waits for such reservations, and for removed files to be freed.
 constexpr Duration kReservationPatience = 2s;
+constexpr uint64_t kMaxUnreservedBytes = 256 * kKiB;
 }  // namespace
 
 Task<Result<uint64_t>> MdsOps::reserveQuota(Clock& clock, InodeId ino, uint64_t size,
@@ -39,7 +40,12 @@ Task<Result<void>> MdsOps::returnQuota(InodeId ino, uint64_t size) {
   co_return Result<void>{};
 }
 
+void File::skipFirstReservation() {
+  unreservedUntil_ = core_.env.reactor.now() + kReservationKept;
+}
+
 bool File::needsQuota(uint64_t end) const {
+  if (end <= kMaxUnreservedBytes && core_.env.reactor.now() < unreservedUntil_) return false;
   return state_.server().underQuota && end > std::max(reservedSize_, roundUp(size(), kBlockSize));
 }
 

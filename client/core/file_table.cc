@@ -16,6 +16,8 @@ constexpr size_t kFewestClosed = 4096;
 // a crash.
 constexpr size_t kMaxClosing = 64;
 constexpr Duration kLongestClosing = 100ms;
+// With Options::batches, files are created faster, and each needs a round trip more to be stored.
+constexpr int kClosingFactorWithBatches = 10;
 // Files that are closed in quick succession are stored together, so that they share the flushes of
 // the servers' logs. A batch begins after this time, or with this many files.
 constexpr Duration kBatchTime = 10ms;
@@ -175,7 +177,9 @@ Task<Result<bool>> FileTable::openThere(std::shared_ptr<File> file, int flags) {
   const bool write = writable(flags);
   const bool ahead = ahead_.contains(file->ino()) && co_await takeAhead(file->ino());
   // Skip the request if the file is already open at the MDS and the cached state is current.
-  if ((ahead || file->handles != 0) &&
+  // With a user key, only the MDS can tell whether a closed file may be opened again.
+  const bool closing = closing_.contains(file->ino()) && !core_.mds.users().hasUser();
+  if ((ahead || closing || file->handles != 0) &&
       file->currentUnder(write ? LeaseMode::kWrite : LeaseMode::kRead))
     co_return true;
   // An earlier release must not reach the MDS after this open.
@@ -214,8 +218,10 @@ void FileTable::release(Handle& handle) {
 }
 
 bool FileTable::closeEarly(const std::shared_ptr<File>& file) {
-  if (!file->pending() || !file->closesEarly() || closing_.size() >= kMaxClosing) return false;
-  const TimePoint old = core_.env.reactor.now() - kLongestClosing;
+  const int factor = core_.options.batches ? kClosingFactorWithBatches : 1;
+  if (!file->pending() || !file->closesEarly() || closing_.size() >= factor * kMaxClosing)
+    return false;
+  const TimePoint old = core_.env.reactor.now() - factor * kLongestClosing;
   if (std::ranges::any_of(closing_, [old](const auto& c) { return c.second.since < old; }))
     return false;
   startClosing(file);
@@ -256,7 +262,8 @@ Task<void> FileTable::finishClosed(std::shared_ptr<File> file) {
 }
 
 void FileTable::queueRelease(InodeId ino) {
-  if (ahead_.contains(ino)) return;  // releaseAhead() does it
+  if (ahead_.contains(ino)) return;    // releaseAhead() does it
+  if (closing_.contains(ino)) return;  // finishClosed() does it
   if (auto file = find(ino); file && file->attr().nlink == 0 && !file->pending()) forget(ino);
   toRelease_.insert(ino);
   releaseWanted_.set();

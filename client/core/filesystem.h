@@ -5,7 +5,7 @@
 // and runs out.
 //
 // Durability
-//   - Namespace operations are durable when they complete.
+//   - Namespace operations are durable when they complete, unless Options::batches is set.
 //   - A write() that only puts its data into the write-behind buffer is not durable. After fsync(),
 //     the data is on every in-sync copy, and size and times are in the MDS log.
 //   - If storing buffered data in the background fails, that data is lost, but never silently.
@@ -168,6 +168,9 @@ struct Options {
   //   - If a file has buffered data, a change of its mode, owner or times is held back. The change
   //     is sent to the MDS after that data is stored.
   bool closeWaits = true;
+  // If true, changes of names may return before they are durable (common/schema/BATCHES.md).
+  // Requires: requestTimeout is 0.
+  bool batches = false;
   Duration connectTimeout = 10s;
   // If true, mount() succeeds even if no MDS answers within connectTimeout. Operations then wait
   // for the MDS.
@@ -310,6 +313,9 @@ class Filesystem {
   // reported once flush() or fsync() has returned it. It also counts as reported if an earlier
   // sync() found it while the file was not open.
   virtual Task<Result<void>> sync() = 0;
+  // Makes all earlier changes of names durable; so do fsync() and sync(). Once batched changes have
+  // been lost, these calls and all further changes fail with kIo.
+  virtual Task<Result<void>> syncNames() = 0;
 
   // Adds an audit record for an operation that the MDS does not see. The record names `path` inside
   // the view `ino`, or the inode `ino` itself if `path` is empty. The record is durable when the

@@ -11,6 +11,15 @@
 
 namespace cairn::client {
 
+// Sets mode, owner and times. Requires: no time in `change` is "now".
+inline void applyChange(const AttrChange& change, Attr& attr) {
+  if (change.mode) attr.mode = (attr.mode & S_IFMT) | (*change.mode & 07777);
+  attr.uid = change.uid.value_or(attr.uid);
+  attr.gid = change.gid.value_or(attr.gid);
+  if (change.atime) attr.atimeNs = change.atime->ns;
+  if (change.mtime) attr.mtimeNs = change.mtime->ns;
+}
+
 class HeldChanges {
  public:
   struct Held {
@@ -55,11 +64,7 @@ class HeldChanges {
   // Applying a change twice does no harm.
   void applyTo(Attr& attr) const {
     for (const auto& [change, atNs, number] : held_) {
-      if (change.mode) attr.mode = (attr.mode & S_IFMT) | (*change.mode & 07777);
-      attr.uid = change.uid.value_or(attr.uid);
-      attr.gid = change.gid.value_or(attr.gid);
-      if (change.atime) attr.atimeNs = change.atime->ns;
-      if (change.mtime) attr.mtimeNs = change.mtime->ns;
+      applyChange(change, attr);
       attr.ctimeNs = std::max(attr.ctimeNs, atNs);
     }
   }

@@ -123,11 +123,14 @@ Result<ServerAttr> readAttrReply(const InMessage& m) {
   return attr;
 }
 
+ServerEntry readEntry(schema::Entry::Reader entry) {
+  return {readAttr(entry.getAttr()), readChunks(entry.getChunks(), entry.getPermits())};
+}
+
 Result<ServerEntry> readEntryReply(const InMessage& m) {
   auto body = m.body<schema::MdsReply>();
   if (!body.isEntry()) return otherKind();
-  auto entry = body.getEntry();
-  ServerEntry out{readAttr(entry.getAttr()), readChunks(entry.getChunks(), entry.getPermits())};
+  ServerEntry out = readEntry(body.getEntry());
   out.attr.leaseSerial = body.getLeaseSerial();
   return out;
 }
@@ -173,6 +176,83 @@ void writeLock(const HeldLock& lock, schema::FileLock::Builder out) {
   out.setStart(lock.piece.start);
   out.setEnd(lock.piece.end);
   out.setPid(lock.piece.pid);
+}
+
+void writeMake(const MakeRequest& what, schema::MdsRequest::Builder r) {
+  writeCaller(what.caller, r.initCaller());
+  auto m = r.initMutate().initMake();
+  m.setParent(what.parent.value);
+  m.setName(bytes(what.name));
+  m.setMode(what.mode);
+  m.setUid(what.uid);
+  m.setGid(what.gid);
+  m.setRdev(what.rdev);
+  m.setTarget(bytes(what.target));
+  m.setOpen(what.open);
+  m.setUmask(what.umask);
+  m.setUnnamed(what.unnamed);
+}
+
+void writeLink(InodeId ino, InodeId parent, const std::string& name, const Caller& caller,
+               schema::MdsRequest::Builder r) {
+  writeCaller(caller, r.initCaller());
+  auto l = r.initMutate().initLink();
+  l.setIno(ino.value);
+  l.setParent(parent.value);
+  l.setName(bytes(name));
+}
+
+void writeRemove(const RemoveRequest& what, schema::MdsRequest::Builder r) {
+  writeCaller(what.caller, r.initCaller());
+  auto m = r.initMutate().initRemove();
+  m.setParent(what.parent.value);
+  m.setName(bytes(what.name));
+  m.setDirectory(what.directory);
+  m.setKeep(what.keep);
+}
+
+void writeRename(const RenameRequest& what, schema::MdsRequest::Builder r) {
+  writeCaller(what.caller, r.initCaller());
+  auto m = r.initMutate().initRename();
+  m.setParent(what.parent.value);
+  m.setName(bytes(what.name));
+  m.setNewParent(what.newParent.value);
+  m.setNewName(bytes(what.newName));
+  m.setFlags(what.flags);
+  m.setKeep(what.keep);
+}
+
+void writeSetattr(InodeId ino, const AttrChange& change, schema::MdsRequest::Builder r) {
+  writeCaller(change.caller, r.initCaller());
+  auto s = r.initMutate().initSetattr();
+  s.setIno(ino.value);
+  if (change.mode) {
+    s.setSetMode(true);
+    s.setMode(*change.mode);
+  }
+  if (change.uid) {
+    s.setSetUid(true);
+    s.setUid(*change.uid);
+  }
+  if (change.gid) {
+    s.setSetGid(true);
+    s.setGid(*change.gid);
+  }
+  if (change.size) {
+    s.setSetSize(true);
+    s.setSize(*change.size);
+  }
+  if (change.atime) {
+    s.setSetAtime(true);
+    s.setAtimeNow(change.atime->now);
+    s.setAtimeNs(change.atime->ns);
+  }
+  if (change.mtime) {
+    s.setSetMtime(true);
+    s.setMtimeNow(change.mtime->now);
+    s.setMtimeNs(change.mtime->ns);
+  }
+  s.setClearSuid(change.clearSuid);
 }
 
 }  // namespace cairn::client

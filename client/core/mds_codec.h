@@ -10,6 +10,7 @@ ServerAttr readAttr(schema::Attr::Reader a);
 // The inverse of readAttr(), except for the lease and the pass.
 void writeAttr(const ServerAttr& a, schema::Attr::Builder out);
 Attr readTimes(InodeId ino, uint32_t type, schema::Times::Reader times);
+ServerEntry readEntry(schema::Entry::Reader entry);
 Result<ServerAttr> readAttrReply(const InMessage& m);
 Result<ServerEntry> readEntryReply(const InMessage& m);
 Result<std::string> readDataReply(const InMessage& m);
@@ -18,5 +19,12 @@ Caller readCaller(schema::Caller::Reader in);
 void writeCaller(const Caller& caller, schema::Caller::Builder out);
 HeldLock readLock(schema::FileLock::Reader in);
 void writeLock(const HeldLock& lock, schema::FileLock::Builder out);
+// These write a mutation and its caller.
+void writeMake(const MakeRequest& what, schema::MdsRequest::Builder r);
+void writeLink(InodeId ino, InodeId parent, const std::string& name, const Caller& caller,
+               schema::MdsRequest::Builder r);
+void writeRemove(const RemoveRequest& what, schema::MdsRequest::Builder r);
+void writeRename(const RenameRequest& what, schema::MdsRequest::Builder r);
+void writeSetattr(InodeId ino, const AttrChange& change, schema::MdsRequest::Builder r);
 
 }  // namespace cairn::client

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "client/core/change_queue.h"
 #include "client/core/decode.h"
 #include "client/core/mds_codec.h"
 
@@ -18,9 +19,22 @@ void MdsOps::adaptToUserKey(ServerAttr& attr) {
 
 void MdsOps::enter(ServerAttr& attr) {
   adaptToUserKey(attr);
+  queue_.overlay(attr);
   leases_.granted(attr.ino, attr.lease, attr.leaseSerial);
   leases_.learnBare(attr.ino, attr.bare);
   names_.learn(attr);
+}
+
+void MdsOps::enterUnderLease(ServerAttr& attr) {
+  adaptToUserKey(attr);
+  queue_.overlay(attr);
+  attr.lease = leases_.held(attr.ino);
+  names_.learn(attr);
+}
+
+// This mount may have changed the name while the request was in flight.
+void MdsOps::enterName(InodeId dir, const std::string& name, InodeId ino) {
+  if (!queue_.affects(dir, name)) names_.learn(dir, name, ino);
 }
 
 Result<ServerAttr> MdsOps::enter(Result<ServerAttr> attr) {
@@ -37,9 +51,7 @@ Result<void> MdsOps::enterChanged(const InMessage& reply) {
   return decode(reply, [this](const InMessage& m) -> Result<void> {
     for (auto changed : m.body<schema::MdsReply>().getChanged()) {
       ServerAttr attr = readAttr(changed);
-      adaptToUserKey(attr);
-      attr.lease = leases_.held(attr.ino);
-      names_.learn(attr);
+      enterUnderLease(attr);
     }
     return {};
   });
@@ -62,6 +74,7 @@ Task<Result<ServerAttr>> MdsOps::lookup(InodeId parent, std::string name) {
     if (!*known) co_return fail(Errc::kNotFound);
     if (const ServerAttr* attr = names_.attr(*known)) co_return *attr;
   }
+  if (queue_.affects(parent, name)) (void)co_await queue_.flush(parent);
   auto reply = co_await session_.query([&](Request r) {
     auto lookup = r.initLookup();
     lookup.setParent(parent.value);
@@ -72,7 +85,7 @@ Task<Result<ServerAttr>> MdsOps::lookup(InodeId parent, std::string name) {
     auto body = m.body<schema::MdsReply>();
     if (body.getDirLease()) {
       leases_.granted(parent, LeaseMode::kRead, body.getLeaseSerial());
-      names_.learn(parent, name, InodeId{body.isEntry() ? body.getEntry().getAttr().getIno() : 0});
+      enterName(parent, name, InodeId{body.isEntry() ? body.getEntry().getAttr().getIno() : 0});
     }
     if (body.isNone()) return fail(Errc::kNotFound);
     return readEntryReply(m);
@@ -91,40 +104,13 @@ Task<Result<ServerAttr>> MdsOps::getattr(InodeId ino) {
 
 Task<Result<ServerAttr>> MdsOps::setattr(InodeId ino, AttrChange change, SessionId holder,
                                          int64_t heldNs) {
+  if (change.uid) change.uid = users().uid(*change.uid);
+  if (change.gid) change.gid = users().gid(*change.gid);
   NameCache::Change changing(names_, ino);
   auto reply = co_await session_.mutate(
       [&](Request r) {
-        writeCaller(change.caller, r.initCaller());
-        auto s = r.initMutate().initSetattr();
-        s.setIno(ino.value);
-        if (change.mode) {
-          s.setSetMode(true);
-          s.setMode(*change.mode);
-        }
-        if (change.uid) {
-          s.setSetUid(true);
-          s.setUid(users().uid(*change.uid));
-        }
-        if (change.gid) {
-          s.setSetGid(true);
-          s.setGid(users().gid(*change.gid));
-        }
-        if (change.size) {
-          s.setSetSize(true);
-          s.setSize(*change.size);
-        }
-        if (change.atime) {
-          s.setSetAtime(true);
-          s.setAtimeNow(change.atime->now);
-          s.setAtimeNs(change.atime->ns);
-        }
-        if (change.mtime) {
-          s.setSetMtime(true);
-          s.setMtimeNow(change.mtime->now);
-          s.setMtimeNs(change.mtime->ns);
-        }
-        s.setClearSuid(change.clearSuid);
-        s.setHeldNs(heldNs);
+        writeSetattr(ino, change, r);
+        r.getMutate().getSetattr().setHeldNs(heldNs);
       },
       Repeat::kNever, change.size || heldNs != 0 ? std::optional(holder) : std::nullopt);
   CO_TRY(reply);
@@ -151,23 +137,9 @@ Task<Result<ServerAttr>> MdsOps::protect(InodeId ino, Protection protection, Cal
 
 Task<Result<ServerEntry>> MdsOps::make(MakeRequest what) {
   CO_TRY(users().checkActsAsUser(what.caller));
+  what.gid = users().gid(what.gid);
   NameCache::Change changing(names_, {}, {{what.parent, what.name}});
-  auto reply = co_await session_.mutate(
-      [&](Request r) {
-        writeCaller(what.caller, r.initCaller());
-        auto m = r.initMutate().initMake();
-        m.setParent(what.parent.value);
-        m.setName(bytes(what.name));
-        m.setMode(what.mode);
-        m.setUid(what.uid);
-        m.setGid(users().gid(what.gid));
-        m.setRdev(what.rdev);
-        m.setTarget(bytes(what.target));
-        m.setOpen(what.open);
-        m.setUmask(what.umask);
-        m.setUnnamed(what.unnamed);
-      },
-      Repeat::kNever);
+  auto reply = co_await session_.mutate([&](Request r) { writeMake(what, r); }, Repeat::kNever);
   CO_TRY(reply);
   co_return enterNamed(*reply, changing);
 }
@@ -175,15 +147,8 @@ Task<Result<ServerEntry>> MdsOps::make(MakeRequest what) {
 Task<Result<ServerAttr>> MdsOps::link(InodeId ino, InodeId parent, std::string name, Caller caller,
                                       std::optional<SessionId> only) {
   NameCache::Change changing(names_, ino, {{parent, name}});
-  auto reply = co_await session_.mutate(
-      [&](Request r) {
-        writeCaller(caller, r.initCaller());
-        auto l = r.initMutate().initLink();
-        l.setIno(ino.value);
-        l.setParent(parent.value);
-        l.setName(bytes(name));
-      },
-      Repeat::kNever, only);
+  auto reply = co_await session_.mutate([&](Request r) { writeLink(ino, parent, name, caller, r); },
+                                        Repeat::kNever, only);
   CO_TRY(reply);
   auto entry = enterNamed(*reply, changing);
   CO_TRY(entry);
@@ -202,19 +167,13 @@ Result<InodeId> readKept(const InMessage& m) {
 }
 }  // namespace
 
-Task<Result<InodeId>> MdsOps::remove(InodeId parent, std::string name, bool directory, bool keep,
-                                     Caller caller, std::optional<SessionId> only,
+Task<Result<InodeId>> MdsOps::remove(RemoveRequest what, std::optional<SessionId> only,
                                      const Attr* victim) {
-  NameCache::Change changing(names_, {}, {{parent, name, true}});
+  NameCache::Change changing(names_, {}, {{what.parent, what.name, true}});
   auto reply = co_await session_.mutate(
       [&](Request r) {
-        writeCaller(caller, r.initCaller());
-        auto m = r.initMutate().initRemove();
-        m.setParent(parent.value);
-        m.setName(bytes(name));
-        m.setDirectory(directory);
-        m.setKeep(keep);
-        if (victim != nullptr) writeVictim(*victim, m.initOnly());
+        writeRemove(what, r);
+        if (victim != nullptr) writeVictim(*victim, r.getMutate().getRemove().initOnly());
       },
       Repeat::kNever, only);
   CO_TRY(reply);
@@ -223,27 +182,20 @@ Task<Result<InodeId>> MdsOps::remove(InodeId parent, std::string name, bool dire
   co_return decode(*reply, readKept);
 }
 
-Task<Result<InodeId>> MdsOps::rename(InodeId parent, std::string name, InodeId newParent,
-                                     std::string newName, uint32_t flags, bool keep, Caller caller,
-                                     std::optional<SessionId> only, const Attr* victim) {
-  NameCache::Change changing(names_, {}, {{parent, name, true}, {newParent, newName, true}});
+Task<Result<InodeId>> MdsOps::rename(RenameRequest what, std::optional<SessionId> only,
+                                     const Attr* victim) {
+  NameCache::Change changing(
+      names_, {}, {{what.parent, what.name, true}, {what.newParent, what.newName, true}});
   auto reply = co_await session_.mutate(
       [&](Request r) {
-        writeCaller(caller, r.initCaller());
-        auto m = r.initMutate().initRename();
-        m.setParent(parent.value);
-        m.setName(bytes(name));
-        m.setNewParent(newParent.value);
-        m.setNewName(bytes(newName));
-        m.setFlags(flags);
-        m.setKeep(keep);
-        if (victim != nullptr) writeVictim(*victim, m.initOnly());
+        writeRename(what, r);
+        if (victim != nullptr) writeVictim(*victim, r.getMutate().getRename().initOnly());
       },
       Repeat::kNever, only);
   CO_TRY(reply);
   const std::optional<InodeId> moved = changing.before(0), replaced = changing.before(1);
   // Two names of one inode both stay, and so do those of an exchange or a whiteout.
-  if (moved && replaced && moved != replaced && (flags & ~uint32_t{RENAME_NOREPLACE}) == 0)
+  if (moved && replaced && moved != replaced && (what.flags & ~uint32_t{RENAME_NOREPLACE}) == 0)
     changing.done({InodeId{}, moved});
   else
     changing.done();
@@ -303,7 +255,7 @@ Task<Result<ServerPage>> MdsOps::readdir(InodeId dir, uint64_t cookie, uint32_t 
       entry.ino = InodeId{e.getIno()};
       entry.type = e.getType();
       entry.cookie = e.getCookie();
-      if (body.getDirLease()) names_.learn(dir, entry.name, entry.ino);
+      if (body.getDirLease()) enterName(dir, entry.name, entry.ino);
       out.page.entries.push_back(std::move(entry));
       if (plus) {
         ServerAttr attr = readAttr(e.getAttr());
@@ -313,7 +265,7 @@ Task<Result<ServerPage>> MdsOps::readdir(InodeId dir, uint64_t cookie, uint32_t 
       }
     }
     out.page.end = body.getReaddir().getEnd();
-    if (body.getDirLease() && cookie == 0 && out.page.end)
+    if (body.getDirLease() && cookie == 0 && out.page.end && !queue_.affects(dir))
       names_.learnListing(dir, out.page.entries);
     out.directory = readTimes(dir, S_IFDIR, body.getTimes());
     return out;

@@ -15,6 +15,8 @@
 
 namespace cairn::client {
 
+class ChangeQueue;
+
 // Chunks that exist in [first, first + count) of a file.
 struct ChunkList {
   std::vector<std::pair<uint32_t, ChunkAddr>> chunks;  // (index, address), ascending
@@ -39,6 +41,25 @@ struct MakeRequest {
   std::string target;    // set only for symlinks
   bool open = false;     // regular files: also open it in this session
   bool unnamed = false;  // O_TMPFILE: in no directory
+  Caller caller = {};
+};
+
+struct RemoveRequest {
+  InodeId parent;
+  std::string name;
+  bool directory = false;  // rmdir(2), not unlink(2)
+  // If the inode loses its last name and is not a regular file, the MDS keeps it until release().
+  bool keep = false;
+  Caller caller = {};
+};
+
+struct RenameRequest {
+  InodeId parent;
+  std::string name;
+  InodeId newParent;
+  std::string newName;
+  uint32_t flags = 0;
+  bool keep = false;  // as in RemoveRequest, for a replaced inode
   Caller caller = {};
 };
 
@@ -84,8 +105,9 @@ struct LinkTarget {
 class MdsOps {
  public:
   // If a reply grants a lease, the operation records that lease in `leases` before it returns.
-  MdsOps(Session& session, LeaseTable& leases)
-      : session_(session), leases_(leases), names_(leases) {}
+  MdsOps(Session& session, LeaseTable& leases, ChangeQueue& queue)
+      : session_(session), leases_(leases), queue_(queue), names_(leases) {}
+  ChangeQueue& queue() { return queue_; }
   NameCache& names() { return names_; }
   [[nodiscard]] const UserMap& users() const { return session_.users(); }
 
@@ -107,15 +129,11 @@ class MdsOps {
   // If `only` is set, the request is sent in that session and no other; see Session::mutate.
   Task<Result<ServerAttr>> link(InodeId ino, InodeId parent, std::string name, Caller caller,
                                 std::optional<SessionId> only = {});
-  // remove() and rename() may remove an inode's only remaining name. If `keep` is set and that
-  // inode is not a regular file, the MDS keeps the inode until release() is called. The result is
-  // the kept inode, or 0 if there is none.
-  Task<Result<InodeId>> remove(InodeId parent, std::string name, bool directory, bool keep,
-                               Caller caller, std::optional<SessionId> only = {},
-                               const Attr* victim = {});
-  Task<Result<InodeId>> rename(InodeId parent, std::string name, InodeId newParent,
-                               std::string newName, uint32_t flags, bool keep, Caller caller,
-                               std::optional<SessionId> only = {}, const Attr* victim = {});
+  // These two return the inode that the MDS keeps (RemoveRequest::keep), or 0 if there is none.
+  Task<Result<InodeId>> remove(RemoveRequest what, std::optional<SessionId> only,
+                               const Attr* victim);
+  Task<Result<InodeId>> rename(RenameRequest what, std::optional<SessionId> only,
+                               const Attr* victim);
   Task<Result<LinkTarget>> readlink(InodeId ino);
   Task<Result<ServerPage>> readdir(InodeId dir, uint64_t cookie, uint32_t limit, bool plus);
   Task<Result<std::string>> getxattr(InodeId ino, std::string name);
@@ -177,10 +195,14 @@ class MdsOps {
   // differs from the reported time.
   Task<Result<std::vector<InodeId>>> accessed(const std::vector<AccessTime>& accesses, bool always);
 
- private:
-  // Enters the reply's lease into `leases_` and its attributes into `names_`. Runs right after the
-  // reply was read; see LeaseTable.
+  // Applies the queued changes to the attributes of a reply, and caches them with their lease. Call
+  // it right after the reply was read; see LeaseTable.
   void enter(ServerAttr& attr);
+  // Like enter(), for attributes that grant no lease. They are valid under the lease that is held.
+  void enterUnderLease(ServerAttr& attr);
+
+ private:
+  void enterName(InodeId dir, const std::string& name, InodeId ino);
   void adaptToUserKey(ServerAttr& attr);
   Result<ServerAttr> enter(Result<ServerAttr> attr);
   Result<ServerEntry> enter(Result<ServerEntry> entry);
@@ -189,6 +211,7 @@ class MdsOps {
   Result<ServerEntry> enterNamed(const InMessage& reply, NameCache::Change& change);
   Session& session_;
   LeaseTable& leases_;
+  ChangeQueue& queue_;
   NameCache names_;
 };
 

@@ -36,6 +36,8 @@ Mount::Mount(Env& env, Options options, MountInfo info)
                   [this] {
                     const std::vector<InodeId> written = leases_.all(LeaseMode::kWrite);
                     io_.sessionLost();
+                    queue_.sessionLost();
+                    delegations_.sessionLost();
                     leases_.sessionLost();
                     files_.sessionLost(written);
                     locks_.sessionLost();
@@ -73,24 +75,35 @@ Mount::Mount(Env& env, Options options, MountInfo info)
                     return leases_.held(ino) != LeaseMode::kNone || files_.find(ino) ||
                            (kernel_.hasInode && kernel_.hasInode(ino));
                   },
+              .admit = [this](const Session::Fill& request) { return queue_.admit(request); },
           }),
       maps_(env, session_, stop_, scope_,
             [this](const ClusterMap& map) {
               links_.follow(map);
               io_.mapChanged(map);
             }),
-      leases_(env_, stop_, scope_,
-              LeaseTable::Hooks{
-                  .writeBack = [this](InodeId ino) { return files_.writeBack(ino); },
-                  .forget = [this](InodeId ino) { return kernel_.forget(ino); },
-                  .mapped = [this](InodeId ino) { return files_.mapped(ino); },
-                  .send = [this](std::vector<LeaseReturn> l) { return sendReturns(std::move(l)); },
-                  .keep = [this](InodeId ino) { return files_.keepsLease(ino); },
-                  .lapsesEarly = [this] { return muchToForget(); },
-                  .lapsed = [this] { leasesLapsed(); },
-                  .dropped = [this](InodeId ino) { mds_.names().drop(ino); },
-              }),
-      mds_(session_, leases_),
+      leases_(
+          env_, stop_, scope_,
+          LeaseTable::Hooks{
+              .writeBack = [this](InodeId ino) { return writeBack(ino); },
+              .forget = [this](InodeId ino) { return kernel_.forget(ino); },
+              .mapped = [this](InodeId ino) { return files_.mapped(ino); },
+              .send = [this](std::vector<LeaseReturn> l) { return sendReturns(std::move(l)); },
+              .keep = [this](InodeId ino) { return files_.keepsLease(ino) || queue_.affects(ino); },
+              .lapsesEarly = [this] { return muchToForget(); },
+              .lapsed = [this] { leasesLapsed(); },
+              .dropped =
+                  [this](InodeId ino) {
+                    mds_.names().drop(ino);
+                    delegations_.drop(ino);
+                  },
+          }),
+      queue_(env_, stop_, session_,
+             ChangeQueue::Hooks{
+                 .stored = [this](ServerEntry entry) { batchStored(std::move(entry)); },
+                 .revoked = [this] { delegations_.dropAll(); },
+             }),
+      mds_(session_, leases_, queue_),
       io_(env, options_, maps_, links_, throttle_, stop_),
       cache_(env.reactor, options_.cacheBytes),
       budget_(env.reactor, options_.writeBufferBytes),
@@ -117,7 +130,7 @@ Mount::Mount(Env& env, Options options, MountInfo info)
                   .unsettled =
                       [this](InodeId ino) {
                         auto file = files_.find(ino);
-                        return file && file->pending();
+                        return (file && file->pending()) || queue_.affects(ino);
                       },
                   .taken =
                       [this](InodeId ino, int64_t atNs) {
@@ -135,6 +148,10 @@ Mount::~Mount() {
 Task<Result<std::unique_ptr<Filesystem>>> Filesystem::mount(Env& env, Options options,
                                                             MountInfo info) {
   if (options.mds.empty()) co_return fail(Errc::kInvalid, "no address of an MDS was given");
+  if (options.batches && options.requestTimeout != Duration::zero())
+    co_return fail(Errc::kInvalid,
+                   "the option batch cannot be combined with request_timeout, because a batched "
+                   "change can no longer fail; remove one of the two");
   const bool takesUserKey = options.localUser.has_value();
   auto mount = std::make_unique<Mount>(env, std::move(options), std::move(info));
   CO_TRY(co_await mount->start());
@@ -200,6 +217,7 @@ Task<Result<void>> Mount::start() {
   scope_.spawn(leases_.returnUnused());
   scope_.spawn(leases_.watchTime());
   scope_.spawn(access_.run());
+  if (options_.batches) scope_.spawn(queue_.run());
   if (options_.resumes)
     scope_.spawn(reopenDiskCache());
   else
@@ -217,7 +235,9 @@ Task<Result<void>> Mount::unmount() {
   throttle_.lift();
   gate_.close();
   co_await gate_.drained();
+  (void)co_await queue_.flush();  // a loss shows in intact() or in lost_
   auto flushed = co_await files_.flushAll();
+  if (flushed) flushed = queue_.intact();
   if (flushed) flushed = lost_;  // if abandon() came meanwhile
   co_await access_.finish();
   co_await session_.end();
@@ -240,6 +260,23 @@ Task<void> Mount::answerRecall(InodeId ino, uint64_t serial, bool toRead) {
   co_await yield(env_.reactor);
   if (!toRead) access_.hurry(ino);
   leases_.recalled(ino, serial, toRead);
+}
+
+// Sends the whole queue. That is how a snapshot finds the new files below a recalled directory.
+Task<void> Mount::writeBack(InodeId ino) {
+  delegations_.recalled(ino);
+  (void)co_await queue_.flush();  // fails if the session ends, with its leases
+  co_await files_.writeBack(ino);
+}
+
+void Mount::batchStored(ServerEntry entry) {
+  mds_.enterUnderLease(entry.attr);
+  const auto file = files_.find(entry.attr.ino);
+  if (!file) return;
+  if (entry.chunks.chunks.empty())
+    file->learn(entry.attr);
+  else
+    file->learn(entry, file->asking());
 }
 
 Task<void> Mount::closesHeard(InodeId ino) {
@@ -294,6 +331,7 @@ Task<void> Mount::abandon() {
   maps_.news().fire();
   files_.stop();
   leases_.wake();
+  queue_.wake();
   locks_.wake();
   access_.wake();
   if (ending_) {
@@ -305,6 +343,9 @@ Task<void> Mount::abandon() {
 }
 
 Result<void> Mount::unflushed() const {
+  if (queue_.size() != 0)
+    return fail(Errc::kIo,
+                std::to_string(queue_.size()) + " batched changes were not acknowledged");
   const size_t files = files_.pendingFiles();
   if (files == 0) return {};
   return fail(Errc::kIo, std::to_string(files) + " files had data that was not written back");
@@ -316,6 +357,7 @@ Task<void> Mount::shutDown() {
   maps_.news().fire();
   files_.stop();
   leases_.wake();
+  queue_.wake();
   locks_.wake();
   access_.wake();
   co_await session_.close();

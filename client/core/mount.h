@@ -6,6 +6,7 @@
 #include "client/core/access_times.h"
 #include "client/core/file_locks.h"
 #include "client/core/file_table.h"
+#include "client/core/local_changes.h"
 #include "client/core/mount_kernel.h"
 #include "client/core/op_gate.h"
 #include "client/core/succession.h"
@@ -65,6 +66,7 @@ class Mount final : public Filesystem, private Succession {
   Throttle& throttle() override { return throttle_; }
   Trash& trash() override { return trash_; }
   Task<Result<void>> sync() override;
+  Task<Result<void>> syncNames() override;
   Task<Result<void>> audit(Audited what, InodeId ino, std::string path, Caller caller) override;
 
   Task<Result<Opened>> open(InodeId ino, int flags, bool clearSuid = false,
@@ -123,6 +125,10 @@ class Mount final : public Filesystem, private Succession {
   // not list all inodes that the change affects.
   Task<Result<void>> changeNames(Task<Result<void>> change);
   Task<Result<void>> dropName(Task<Result<InodeId>> change);
+  void keepRemoved(InodeId ino);
+  Task<Result<void>> remove(RemoveRequest what, std::shared_ptr<Handle> lock, const Attr* victim);
+  Task<void> writeBack(InodeId ino);
+  void batchStored(ServerEntry entry);
   Task<void> noteAccesses(std::vector<InodeId> inodes);
   void doubtAccess(InodeId ino);
   Task<void> answerRecall(InodeId ino, uint64_t serial, bool toRead);
@@ -145,6 +151,7 @@ class Mount final : public Filesystem, private Succession {
   Session session_;
   MapCache maps_;
   LeaseTable leases_;
+  ChangeQueue queue_;
   MdsOps mds_;
   ChunkIo io_;
   BlockCache cache_;
@@ -154,6 +161,8 @@ class Mount final : public Filesystem, private Succession {
   MountKernel kernel_;
   Core core_;
   FileTable files_;
+  Delegations delegations_{core_, session_, files_};
+  LocalChanges local_{core_, maps_, files_, delegations_};
   FileLocks locks_;
   AccessTimes access_;
   WalkPattern walks_;

@@ -81,6 +81,12 @@ Task<Result<Filesystem::Opened>> Mount::createNew(MakeRequest what, int flags) {
   leases_.changed(what.parent);
   const InodeId parent = what.parent;
   Caller caller = what.caller;
+  if (const auto made = co_await local_.make(what)) {
+    Opened opened = files_.adopt({*made, {}}, flags);
+    opened.handle->file->skipFirstReservation();
+    opened.handle->opener = std::move(caller);
+    co_return opened;
+  }
   auto entry = co_await mds_.make(std::move(what));
   leases_.changed(parent);
   CO_TRY(entry);
@@ -122,7 +128,14 @@ Task<Result<void>> Mount::write(std::shared_ptr<Handle> h, uint64_t offset, Buff
 Task<Result<void>> Mount::syncHandle(std::shared_ptr<Handle> h, bool sizeOnly) {
   auto synced = co_await h->file->sync(sizeOnly);
   if (auto e = h->file->errors().atSync(h->seen)) co_return fail(std::move(*e));
-  co_return synced;
+  CO_TRY(synced);
+  co_return co_await queue_.flush();
+}
+
+Task<Result<void>> Mount::syncNames() {
+  OpGate::Pass pass(gate_);
+  CO_TRY(pass.admitted());
+  co_return co_await queue_.flush();
 }
 
 Task<Result<void>> Mount::flush(std::shared_ptr<Handle> h) {
@@ -152,6 +165,7 @@ Task<Result<void>> Mount::fdatasync(std::shared_ptr<Handle> h) {
 Task<Result<void>> Mount::fsyncInode(InodeId ino) {
   OpGate::Pass pass(gate_);
   CO_TRY(pass.admitted());
+  CO_TRY(co_await queue_.flush());
   auto file = files_.find(ino);
   if (!file) co_return Result<void>{};
   CO_TRY(co_await file->sync(false));
@@ -167,7 +181,9 @@ Task<Result<void>> Mount::sync() {
   for (InodeId ino : files_.openInodes())
     if (files_.mapped(ino)) dropping.push_back(kernel_.forget(ino));
   co_await whenAll(env_.reactor, std::move(dropping));
+  const auto names = co_await queue_.flush();
   auto flushed = co_await files_.flushAll();
+  CO_TRY(names);
   if (flushed && stop_.isSet()) co_return fail(Errc::kCanceled, "the mount has ended");
   co_return flushed;
 }
@@ -183,6 +199,11 @@ Task<Result<void>> Mount::lock(std::shared_ptr<Handle> h, LockRequest what,
                                std::shared_ptr<LockWait> wait) {
   OpGate::Pass pass(gate_);
   CO_TRY(pass.admitted());
+  if (what.piece.type != LockType::kNone && queue_.affects(h->file->ino())) {
+    CO_TRY(co_await queue_.flush(h->file->ino()));
+    if (h->released || co_await unwanted())
+      co_return fail(Errc::kCanceled, "the calling process was killed");
+  }
   if (locks_.tookThroughAnother(*h, what)) co_await closesHeard(h->file->ino());
   co_return co_await locks_.lock(std::move(h), what, std::move(wait));
 }

@@ -61,6 +61,10 @@ std::optional<uint32_t> modeOfAcl(const std::string& value) {
 Task<Result<Attr>> Mount::lookup(InodeId parent, std::string name) {
   OpGate::Pass pass(gate_);
   CO_TRY(pass.admitted());
+  // While a file's commit is in flight, only its File knows the attributes.
+  if (const auto file = files_.find(mds_.names().name(parent, name).value_or(InodeId{}));
+      file && file->pending() && file->currentUnder(LeaseMode::kWrite))
+    co_return access_.shown(file->attr());
   auto attr = co_await mds_.lookup(parent, std::move(name));
   CO_TRY(attr);
   co_return see(*attr);
@@ -117,16 +121,20 @@ Task<Result<void>> Mount::changeNames(Task<Result<void>> change) {
   co_return done;
 }
 
-// An inode that loses its last name is kept until the kernel forgets it.
 Task<Result<void>> Mount::dropName(Task<Result<InodeId>> change) {
   ++core_.nameChanges;
   auto kept = co_await std::move(change);
   ++core_.nameChanges;
   CO_TRY(kept);
-  if (!*kept) co_return Result<void>{};
-  files_.keep(*kept);
-  if (!kernel_.hasInode || !kernel_.hasInode(*kept)) files_.forgotten(*kept);
+  keepRemoved(*kept);
   co_return Result<void>{};
+}
+
+// An inode that loses its last name is kept until the kernel forgets it. `ino` may be 0.
+void Mount::keepRemoved(InodeId ino) {
+  if (!ino) return;
+  files_.keep(ino);
+  if (!kernel_.hasInode || !kernel_.hasInode(ino)) files_.forgotten(ino);
 }
 
 Task<Result<Attr>> Mount::setattr(InodeId ino, AttrChange change) {
@@ -140,7 +148,9 @@ Task<Result<Attr>> Mount::setattr(InodeId ino, AttrChange change) {
     CO_TRY(known);
     file = *known;
   }
-  if (file && file->hold(change, maps_.mdsTimeNs())) co_return access_.shown(file->attr());
+  if (file && file->hold(local_.withTimes(ino, change), maps_.mdsTimeNs()))
+    co_return access_.shown(file->attr());
+  if (const auto changed = local_.setattr(ino, change)) co_return see(*changed);
   if (file) {
     auto attr = co_await file->setattr(std::move(change));
     CO_TRY(attr);
@@ -180,6 +190,7 @@ Task<Result<Attr>> Mount::make(MakeRequest what) {
   if (viewOf(what.parent) == kListView && !options_.makesSnapshots)
     co_return fail(Errc::kPermission, "this mount has the option nomksnap");
   Changing changing(leases_, what.parent);
+  if (const auto made = co_await local_.make(what)) co_return *made;
   auto entry = co_await mds_.make(std::move(what));
   CO_TRY(entry);
   co_return see(entry->attr);
@@ -234,26 +245,35 @@ Task<Result<Attr>> Mount::link(InodeId ino, InodeId newParent, std::string newNa
   CO_TRY(only);
   Changing inode(leases_, ino);
   Changing directory(leases_, newParent);
+  if (!lock)
+    if (const auto linked = co_await local_.link(ino, newParent, newName, caller))
+      co_return see(*linked);
   auto attr = co_await mds_.link(ino, newParent, std::move(newName), std::move(caller), *only);
   CO_TRY(attr);
   co_return see(*attr);
 }
 
-Task<Result<void>> Mount::unlink(InodeId parent, std::string name, Caller caller,
-                                 std::shared_ptr<Handle> lock, const Attr* victim) {
+Task<Result<void>> Mount::remove(RemoveRequest what, std::shared_ptr<Handle> lock,
+                                 const Attr* victim) {
   OpGate::Pass pass(gate_);
   CO_TRY(pass.admitted());
   auto only = sessionOf(lock);
   CO_TRY(only);
-  co_return co_await dropName(mds_.remove(parent, std::move(name), false, !!kernel_.hasInode,
-                                          std::move(caller), *only, victim));
+  const auto kept = lock || victim != nullptr ? std::nullopt : co_await local_.remove(what);
+  if (!kept) co_return co_await dropName(mds_.remove(std::move(what), *only, victim));
+  keepRemoved(*kept);
+  co_return Result<void>{};
+}
+
+Task<Result<void>> Mount::unlink(InodeId parent, std::string name, Caller caller,
+                                 std::shared_ptr<Handle> lock, const Attr* victim) {
+  return remove({parent, std::move(name), false, !!kernel_.hasInode, std::move(caller)},
+                std::move(lock), victim);
 }
 
 Task<Result<void>> Mount::rmdir(InodeId parent, std::string name, Caller caller) {
-  OpGate::Pass pass(gate_);
-  CO_TRY(pass.admitted());
-  co_return co_await dropName(
-      mds_.remove(parent, std::move(name), true, !!kernel_.hasInode, std::move(caller)));
+  return remove({parent, std::move(name), true, !!kernel_.hasInode, std::move(caller)}, nullptr,
+                nullptr);
 }
 
 // "Write, close, rename" must leave the old file or the whole new one, also after a crash or a late
@@ -282,9 +302,12 @@ Task<Result<void>> Mount::rename(InodeId parent, std::string name, InodeId newPa
   // Programs on a kernel mount may also rename a file that is still open, or ignore a failed close.
   if (!options_.closeWaits || kernel_.hasInode)
     CO_TRY(co_await storeReplacement(parent, name, newParent, newName));
-  co_return co_await dropName(mds_.rename(parent, std::move(name), newParent, std::move(newName),
-                                          flags, !!kernel_.hasInode, std::move(caller), *only,
-                                          victim));
+  RenameRequest what{parent, std::move(name),    newParent,        std::move(newName),
+                     flags,  !!kernel_.hasInode, std::move(caller)};
+  const auto kept = lock || victim != nullptr ? std::nullopt : co_await local_.rename(what);
+  if (!kept) co_return co_await dropName(mds_.rename(std::move(what), *only, victim));
+  keepRemoved(*kept);
+  co_return Result<void>{};
 }
 
 Task<Result<DirPage>> Mount::readdir(InodeId dir, uint64_t cookie, uint32_t limit, bool plus,
@@ -351,6 +374,12 @@ Task<Result<void>> Mount::setxattr(InodeId ino, std::string name, std::string va
     leases_.changed(ino);
     if (file->hold(change, maps_.mdsTimeNs())) co_return Result<void>{};
   }
+  if (const auto inode = delegations_.changeable(ino); inode && mode && !dropSgid) {
+    AttrChange change;
+    change.mode = (inode->mode & 07000) | *mode;
+    change.caller = caller;
+    if (local_.setattr(ino, change)) co_return Result<void>{};
+  }
   CO_TRY(co_await sendHeld(ino));
   ChangingXattrs changing(leases_, ino);
   auto set = co_await changeNames(
@@ -362,6 +391,10 @@ Task<Result<void>> Mount::setxattr(InodeId ino, std::string name, std::string va
 Task<Result<void>> Mount::removexattr(InodeId ino, std::string name, Caller caller) {
   OpGate::Pass pass(gate_);
   CO_TRY(pass.admitted());
+  // `cp -a` removes the default list of each directory. Removing an absent list succeeds.
+  if (const auto inode = delegations_.changeable(ino);
+      inode && inode->bare && name == "system.posix_acl_default")
+    co_return Result<void>{};
   ChangingXattrs changing(leases_, ino);
   co_return co_await changeNames(mds_.removexattr(ino, std::move(name), std::move(caller)));
 }

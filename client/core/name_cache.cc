@@ -83,6 +83,22 @@ const std::vector<DirEntry>* NameCache::listing(InodeId dir) {
   return e != nullptr && e->listingEpoch == attrEpoch_ ? &e->listing : nullptr;
 }
 
+std::vector<InodeId> NameCache::entries(InodeId dir, size_t limit,
+                                        const std::function<bool(InodeId)>& wanted) {
+  std::vector<InodeId> found;
+  const Entry* e = usable(dir);
+  if (e == nullptr) return found;
+  for (auto it = e->names.begin(); it != e->names.end() && found.size() < limit; ++it)
+    if (it->second && wanted(it->second)) found.push_back(it->second);
+  return found;
+}
+
+bool NameCache::knowsAllNames(InodeId dir) {
+  Entry* e = usable(dir);
+  if (e != nullptr) noteIfComplete(*e);
+  return e != nullptr && e->complete;
+}
+
 NameCache::Entry* NameCache::toFill(InodeId ino) {
   const uint64_t since = leases_.since(ino);
   // Inodes in snapshots end with their snapshot, without a recall.
@@ -166,6 +182,10 @@ void NameCache::doubtAttr(InodeId ino) {
 
 void NameCache::drop(InodeId ino) {
   if (auto old = entries_.extract(ino)) bytes_ -= old.mapped().bytes;
+  const auto busy = busy_.find(ino);
+  if (busy != busy_.end() && !busy->second.names.empty() &&
+      !std::exchange(busy->second.unleased, true))
+    ++unleasedBusy_;
 }
 
 NameCache::Change::Change(NameCache& cache, InodeId ino, std::vector<Name> names)
@@ -205,7 +225,8 @@ void NameCache::Change::end(const std::vector<std::optional<InodeId>>& after) {
   }
   for (InodeId ino : inodes_) {
     cache.doubtAttr(ino);
-    if (--cache.busy_.at(ino).changes == 0) cache.busy_.erase(ino);
+    if (--cache.busy_.at(ino).changes != 0) continue;
+    if (cache.busy_.extract(ino).mapped().unleased) --cache.unleasedBusy_;
   }
   if (blind_) --cache.blindChanges_;
 }

@@ -35,6 +35,13 @@ class NameCache {
   // All entries of the directory, in the order of their readdir cookies. Null if unknown. The
   // pointer is valid until the cache is changed.
   [[nodiscard]] const std::vector<DirEntry>* listing(InodeId dir);
+  // The inodes of up to `limit` known entries of the directory for which `wanted` is true.
+  [[nodiscard]] std::vector<InodeId> entries(InodeId dir, size_t limit,
+                                             const std::function<bool(InodeId)>& wanted);
+  [[nodiscard]] bool knowsAllNames(InodeId dir);
+  // False if a Change has outlasted the lease of its directory. Another mount may then have given
+  // its name to any inode, which the mutation would change too.
+  [[nodiscard]] bool knowsAllChanged() const { return unleasedBusy_ == 0; }
 
   // The learn functions cache a part of an MDS reply. Requires: the leases that this reply grants
   // are already in the LeaseTable.
@@ -108,6 +115,7 @@ class NameCache {
     // True once two Changes of the inode have run at the same time. The order of their replies may
     // differ from the order in which the MDS executed the mutations.
     bool overlapped = false;
+    bool unleased = false;                  // counted in unleasedBusy_
     std::vector<const std::string*> names;  // the names that these Changes concern in a directory
   };
   Entry* leased(InodeId ino);
@@ -121,7 +129,7 @@ class NameCache {
   const size_t limitBytes_;
   std::unordered_map<InodeId, Entry> entries_;
   std::unordered_map<InodeId, Busy> busy_;
-  uint32_t blindChanges_ = 0;
+  uint32_t blindChanges_ = 0, unleasedBusy_ = 0;
   uint64_t attrEpoch_ = 1;
   size_t bytes_ = 0;
 };

@@ -164,6 +164,7 @@ Task<Result<InMessage>> Session::query(Fill fill) {
 }
 
 Task<Result<InMessage>> Session::query(Fill fill, std::function<bool()> givenUp, Event* early) {
+  if (options_.batches) CO_TRY(co_await hooks_.admit(fill));
   Retry retry(env_, stop_, options_.requestTimeout, "mds");
   int garbled = 0;
   while (!stop_.isSet()) {
@@ -187,6 +188,12 @@ Task<Result<InMessage>> Session::query(Fill fill, std::function<bool()> givenUp,
 }
 
 Task<Result<InMessage>> Session::mutate(Fill fill, Repeat repeat, std::optional<SessionId> only) {
+  if (options_.batches) CO_TRY(co_await hooks_.admit(fill));
+  co_return co_await numbered(std::move(fill), 1, repeat, only);
+}
+
+Task<Result<InMessage>> Session::numbered(Fill fill, uint32_t count, Repeat repeat,
+                                          std::optional<SessionId> only) {
   Retry retry(env_, stop_, options_.requestTimeout, "mds");
   int garbled = 0;
   SessionId session;  // the session that `seq` belongs to
@@ -212,8 +219,8 @@ Task<Result<InMessage>> Session::mutate(Fill fill, Repeat repeat, std::optional<
         break;
       }
       session = id_;
-      seq = nextSeq_++;
-      unanswered_.insert(seq);
+      seq = nextSeq_;
+      for (uint32_t i = 0; i < count; ++i) unanswered_.insert(nextSeq_++);
     }
     // A killed caller's mutation must not undo later changes by others. (A lease holder's mutation
     // cannot, because others wait for it.)
@@ -239,12 +246,14 @@ Task<Result<InMessage>> Session::mutate(Fill fill, Repeat repeat, std::optional<
       break;
     }
   }
-  settle(session, seq);
+  if (session == id_)
+    unanswered_.erase(unanswered_.lower_bound(seq), unanswered_.lower_bound(seq + count));
   co_return outcome;
 }
 
-void Session::settle(SessionId session, uint64_t seq) {
-  if (session == id_) unanswered_.erase(seq);
+Task<void> Session::giveUp() {
+  (void)co_await renew(id_,
+                       options_.requestTimeout);  // after an error, the next request tries again
 }
 
 void Session::identify(SessionId id) {

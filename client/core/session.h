@@ -41,6 +41,8 @@ enum class Repeat : uint8_t { kNever, kHarmless };
 
 class Session {
  public:
+  // Writes the operation and its arguments into the request. May be called several times.
+  using Fill = std::function<void(schema::MdsRequest::Builder)>;
   struct Holdings {
     std::vector<InodeId> open, read, write;  // inodes that are open, read-leased, write-leased
     std::vector<HeldLock> locks;
@@ -80,9 +82,9 @@ class Session {
     std::function<void(MapEpoch)> onBarrier;
     // True if the mount may name the inode again without a lookup.
     std::function<bool(InodeId)> inUse;
+    // With Options::batches, query() and mutate() call this first, and fail if it fails.
+    std::function<Task<Result<void>>(const Fill&)> admit;
   };
-  // Writes the operation and its arguments into the request. Called once for each attempt.
-  using Fill = std::function<void(schema::MdsRequest::Builder)>;
 
   Session(Env& env, const Options& options, MountInfo info, Event& stop, Hooks hooks);
   Session(const Session&) = delete;
@@ -105,6 +107,12 @@ class Session {
   //     applied. If `only` is set, the caller's cancellation is ignored.
   Task<Result<InMessage>> mutate(Fill fill, Repeat repeat,
                                  std::optional<SessionId> only = std::nullopt);
+  // Like mutate() with `only` set to the current session, for a batch of `count` mutations.
+  Task<Result<InMessage>> batch(Fill fill, uint32_t count) {
+    return numbered(std::move(fill), count, Repeat::kNever, id_);
+  }
+  // Treats the session as expired, and opens a new one. The MDS expires the old one for its silence.
+  Task<void> giveUp();
   // Tells the MDS that the session is over. Gives up if the MDS does not answer soon. The caller
   // must send no request afterwards.
   Task<void> end();
@@ -129,13 +137,14 @@ class Session {
   RpcClient::Options connectionOptions();
   Task<Result<InMessage>> attempt(const Fill& fill, SessionId session, uint64_t seq,
                                   Duration timeout, bool onlyIfDone = false);
+  Task<Result<InMessage>> numbered(Fill fill, uint32_t count, Repeat repeat,
+                                   std::optional<SessionId> only);
   Task<Result<void>> reclaim(RpcClient& client);
   // `expired` is the id of a session that has expired, or 0. Opens a new session if `expired` is
   // still the current session, or if no session is open.
   Task<Result<void>> renew(SessionId expired, Duration patience);
   Task<Result<void>> openNew(Duration patience);
   void identify(SessionId id);
-  void settle(SessionId session, uint64_t seq);
   void acknowledge(schema::MdsRequest::Builder request) const;
 
   Env& env_;

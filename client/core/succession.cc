@@ -40,6 +40,7 @@ Result<void> Mount::settle() {
   TRY(diskCache_.idle());
   TRY(stored);
   if (!gate_.idle()) return fail(Errc::kBusyTryLater, "an operation is waiting for a server");
+  if (queue_.size() != 0) return fail(Errc::kBusyTryLater, "batched changes are being stored");
   if (leases_.anyRecalledBy(TimePoint::max()))
     return fail(Errc::kBusyTryLater, "another client is asking for a file");
   return files_.pagesSettled();

@@ -109,7 +109,8 @@ void readdirplus(fuse_req_t r, fuse_ino_t, size_t size, off_t offset, fuse_file_
 }
 
 void fsyncdir(fuse_req_t r, fuse_ino_t, int, fuse_file_info*) {
-  fuse_reply_err(r, 0);  // namespace operations are durable when they complete
+  auto& e = FuseEdge::of(r);
+  e.run(r, "fsyncdir", replyDone(r, e.fs.syncNames()));
 }
 
 void releasedir(fuse_req_t r, fuse_ino_t, fuse_file_info* info) {

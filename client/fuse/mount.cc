@@ -195,6 +195,7 @@ Options filesystemOptions(const MountOptions& options) {
   if ((given.flags & MS_RDONLY) != 0) o.access.when = AccessPolicy::When::kNever;
   o.closeWaits = given.syncClose || (given.flags & MS_SYNCHRONOUS) != 0;
   o.makesSnapshots = given.makesSnapshots;
+  o.batches = given.batches;
   o.localUser = given.localUser.value_or(LocalUser{::geteuid(), ::getegid()});
   o.connectsLater = given.background;
   o.resumes = options.predecessor.has_value();
@@ -318,6 +319,10 @@ Task<Result<void>> runMount(Env& env, UringReactor& reactor, MountOptions option
   std::vector<std::shared_ptr<Handle>> closed;
   if (!top) {
     outcome = fail(top.error());
+  } else if (given.batches && hasConfinedKey(env)) {
+    outcome = fail(Errc::kInvalid,
+                   "the option batch needs a key without --dir or --user; use such a key, or "
+                   "remove the option");
   } else if (given.localUser && !hasUserKey(env)) {
     outcome = fail(Errc::kInvalid,
                    "the option local_user= needs a user key; name one with key=FILE, or see "

@@ -109,6 +109,9 @@ Result<void> applyOption(const MountOption& row, const std::string& word, GivenO
     case kSyncClose:
       given.syncClose = true;
       break;
+    case kBatch:
+      given.batches = true;
+      break;
     case kNoMkSnap:
       given.makesSnapshots = false;
       break;
@@ -149,6 +152,10 @@ Result<GivenOptions> parseMountOptions(const std::vector<std::string>& lists, bo
                   "mount option \"" + word + "\" is not known; mount.cairn(8) lists them");
     }
   }
+  if (given.batches && (given.syncClose || (given.flags & (MS_SYNCHRONOUS | MS_DIRSYNC)) != 0))
+    return fail(Errc::kInvalid,
+                "the option batch delays changes, so it cannot be combined with sync, dirsync or "
+                "syncclose; remove one of them");
   return given;
 }
 

@@ -23,6 +23,7 @@ struct MountOption {
     kForeground,
     kRetry,
     kSyncClose,
+    kBatch,
     kNoViews,
     kNoMkSnap,
     kNoCase,
@@ -56,6 +57,10 @@ inline constexpr MountOption kRows[] = {
     {"syncclose", kSyncClose, 0, 0,
      "close(2) always waits until the data is durable, and so do chmod(2), chown(2) and "
      "utimensat(2). See cairn-posix(7)."},
+    {"batch", kBatch, 0, 0,
+     "Create, rename and remove files without waiting for the metadata server. Other mounts still "
+     "see each change at once, but a crash can undo the last ones, as on a local disk. See "
+     "cairn-batch(7)."},
     {"noviews", kNoViews, 0, 0, "Show the data of views as it is stored, for backup and rescue."},
     {"nomksnap", kNoMkSnap, 0, 0,
      "Refuse mkdir(2) in .snap, even for root. Snapshots do not count for quotas, so use this "

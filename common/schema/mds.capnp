@@ -60,11 +60,34 @@ struct MdsRequest {
     filesInUse @52 :FilesInUseList; # from administrators -> filesInUse
     expiryRules @53 :UInt64;        # from administrators: the last `dir` of the previous page -> expiryRules
     expiryList @54 :ExpiryList;     # from administrators -> expiryPage
+    delegate @55 :List(UInt64);     # asks for write leases on these inodes, for batches -> delegated. Never waits.
+    batch @56 :List(MdsRequest);    # mutations with `batched`, numbered from `seq` upwards -> batch
   }
   caller @39 :Caller;       # of a change, for the audit trail
   snapshotsFrom @41 :UInt64;  # snapshots: asks for one page, starting at this snapshot number; 0: all in one reply
   statfsOf @45 :UInt64;     # statfs: the reply shows the quotas that apply to this inode; 0: the whole filesystem
   pass @51 :UInt64;         # from a user key: Attr.pass of the file that the request names (mds/users/README.md)
+  batched @57 :Batched;     # of a request inside a batch
+}
+
+struct Batched {
+  # The client has already shown this change to its programs (BATCHES.md).
+  timeNs @0 :Int64;         # when it did so; the inodes get this time
+  ino @1 :UInt64;           # make: the new inode, from reserveInodes. rename: the inode that moves.
+  victim @2 :UInt64;        # remove, rename: the inode that loses the name; 0: none
+  generation @3 :UInt32;    # make: of the new inode
+  follows @4 :Bool;         # from the leader: apply the command only if the session's previous number has succeeded
+}
+
+struct Delegated {
+  attr @0 :Types.Attr;      # with a write lease
+  removable @1 :Bool;       # false for a directory that has snapshots
+  quota @2 :UInt64;         # the directory of the nearest quota, which may be this inode; 0: none
+}
+
+struct BatchReply {
+  inodes @0 :List(Entry);   # the changed inodes that still exist; no lease is granted. Only new files list chunks.
+  revoked @1 :Bool;         # the client must ask `delegate` again before its next batched change; it keeps its leases
 }
 
 struct Reach {
@@ -327,6 +350,7 @@ struct Mutation {
     expiryUnset @59 :ExpiryRef;     # from administrators
     expiryTick @60 :ExpiryRef;      # from the leader: records the clock in the rule
     expiryUsed @61 :List(UInt64);   # from the leader: these files are open, or were a moment ago
+    reserveInodes @62 :UInt32;      # this many numbers for batches; replaces the session's unused ones -> id, the first
   }
 }
 
@@ -713,6 +737,8 @@ struct MdsReply {
     filesInUse @40 :FilesInUse;
     expiryRules @41 :List(ExpiryRule);  # empty after the last page
     expiryPage @42 :ExpiryPage;
+    delegated @43 :List(Delegated);  # leaves out the inodes that are refused
+    batch @44 :BatchReply;
   }
 }
 
@@ -1161,4 +1187,5 @@ struct Command {
   struct Scarce { osd @0 :UInt32; chance @1 :UInt16; }
   scarce @13 :List(Scarce);   # make, allocChunks, tier: new chunks avoid these OSDs (mds/cluster/scarcity.h)
   rules @14 :UInt16;          # the leader's kCommandRules; a program with lower rules refuses the command
+  batched @15 :Batched;       # as in MdsRequest
 }

@@ -43,6 +43,8 @@ class Auditor {
   [[nodiscard]] std::vector<std::string> problems() const;
   // The notices that `cairn status` shows.
   [[nodiscard]] std::vector<std::string> notices() const;
+  // True while admits() refuses changes of names.
+  [[nodiscard]] bool full() const { return !whyFull().empty(); }
 
  private:
   // Runs `work` on a pool thread, with exclusive use of the files. Returns the result of `work`.

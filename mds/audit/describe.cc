@@ -47,7 +47,7 @@ class Describer {
     auto m = command.getMutation();
     switch (m.which()) {
       case Kind::MAKE:
-        return make(m.getMake());
+        return make(m.getMake(), command.getBatched().getIno());
       case Kind::LINK:
         TRY(newName(m.getLink().getParent(), m.getLink().getName()));
         return byNumber("link", m.getLink().getIno());
@@ -160,13 +160,13 @@ class Describer {
     return fields.ino == 0 ? Result<void>{} : byNumber(fields.op, fields.ino);
   }
 
-  Result<void> make(schema::Make::Reader m) {
+  Result<void> make(schema::Make::Reader m, uint64_t reserved) {
     const uint32_t mode = m.getMode();
     r_.op = S_ISREG(mode)   ? "create"
             : S_ISDIR(mode) ? "mkdir"
             : S_ISLNK(mode) ? "symlink"
                             : "mknod";
-    r_.ino = state_.counters.nextInode;
+    r_.ino = reserved != 0 ? reserved : state_.counters.nextInode;
     if (r_.uid == audit::kUnknownId) {
       r_.uid = m.getUid();
       r_.gid = m.getGid();

@@ -10,6 +10,12 @@ OpContext::OpContext(State& state, schema::Command::Reader command,
                      kj::ArrayPtr<capnp::word> scratch)
     : state_(state), command_(command), counters_(state.counters), scratch_(scratch) {}
 
+int64_t OpContext::changeNs() const {
+  constexpr int64_t kMaxAheadNs = 1'000'000'000;
+  if (!command_.hasBatched()) return timeNs();
+  return std::min(command_.getBatched().getTimeNs(), timeNs() + kMaxAheadNs);
+}
+
 Result<Inode*> OpContext::storedInode(InodeId ino) {
   if (auto it = inodes_.find(ino); it != inodes_.end())
     return it->second.gone ? nullptr : &it->second.inode;
@@ -56,16 +62,18 @@ Inode& OpContext::add(InodeId ino, uint32_t mode) {
   made.dirty = made.dated = made.changed = true;
   Inode& i = made.inode;
   i.ino = ino;
-  i.generation = static_cast<uint32_t>(command_.getRandom());
+  i.generation = command_.hasBatched() ? command_.getBatched().getGeneration()
+                                       : static_cast<uint32_t>(command_.getRandom());
   i.mode = mode;
   i.nlink = S_ISDIR(mode) ? 2 : 1;
-  i.atimeNs = i.mtimeNs = i.ctimeNs = i.btimeNs = timeNs();
+  i.atimeNs = i.mtimeNs = i.ctimeNs = i.btimeNs = changeNs();
   i.changeVersion = 1;
   return i;
 }
 
-Inode& OpContext::newInode(uint32_t mode, uint32_t uid, uint32_t gid, const Inode& dir) {
-  Inode& i = add(InodeId(counters_.nextInode++), mode);
+Inode& OpContext::newInode(uint32_t mode, uint32_t uid, uint32_t gid, const Inode& dir,
+                           InodeId reserved) {
+  Inode& i = add(reserved ? reserved : InodeId(counters_.nextInode++), mode);
   i.uid = uid;
   i.gid = gid;
   i.realm = dir.realm;
@@ -99,7 +107,7 @@ void OpContext::changed(Inode& inode) {
   if (std::exchange(loaded(inode).dated, true)) return;
   // Backups and make(1) need ctime to advance with every change, even if the clock was set back or
   // is behind the previous leader's.
-  inode.ctimeNs = std::max(inode.ctimeNs + 1, timeNs());
+  inode.ctimeNs = std::max(inode.ctimeNs + 1, changeNs());
 }
 
 void OpContext::modified(Inode& inode) {
@@ -292,7 +300,7 @@ void OpContext::finish() {
     use.garbage += static_cast<uint64_t>(change.garbage);
     state_.setPoolUse(pool, use);
   }
-  if (opened_) state_.setSession(*opened_);
+  if (newSession_) state_.setSession(*newSession_);
   if (ended_) state_.dropSession(*ended_);
   if (!newSnapshots_.empty() || command_.getMutation().isStarted())
     state_.snapshots.changedNs = std::max(state_.snapshots.changedNs + 1, timeNs());

@@ -38,6 +38,8 @@ class OpContext {
   [[nodiscard]] schema::Command::Reader command() const { return command_; }
   [[nodiscard]] SessionId session() const { return SessionId(command_.getSession()); }
   [[nodiscard]] int64_t timeNs() const { return command_.getTimeNs(); }
+  // The time for the changed inodes. It differs from timeNs() only for a command from a batch.
+  [[nodiscard]] int64_t changeNs() const;
 
   // ---- inodes ----
   // kStale if the inode does not exist, or if it is unlinked and no session keeps it open.
@@ -50,8 +52,9 @@ class OpContext {
   // Like inode(). Further errors: kIsDirectory; kInvalid for any other non-regular file.
   Result<Inode*> regularFile(InodeId ino);
   // Creates an inode with number, generation and times set; the caller links it.
-  // It inherits the pool and the realm of `dir`.
-  Inode& newInode(uint32_t mode, uint32_t uid, uint32_t gid, const Inode& dir);
+  // It inherits the pool and the realm of `dir`. Without `reserved`, it gets the next free number.
+  Inode& newInode(uint32_t mode, uint32_t uid, uint32_t gid, const Inode& dir,
+                  InodeId reserved = {});
   // The root directory of a new filesystem.
   Inode& newRoot(PoolId pool);
   // Stores the record without raising the inode's change version, for example for a new atime. Do
@@ -118,7 +121,7 @@ class OpContext {
     int64_t chunks = 0, inodes = 0, garbage = 0;
   };
   void countUse(PoolId pool, UseChange change);
-  void openSession(SessionInfo session) { opened_ = std::move(session); }
+  void putSession(SessionInfo session) { newSession_ = std::move(session); }
   void endSession(SessionId session) { ended_ = session; }
   // cluster() returns the cluster as this command sees it. changeCluster() returns a copy that the
   // command may change.
@@ -164,7 +167,7 @@ class OpContext {
   std::map<InodeId, Loaded> inodes_;
   std::map<InodeId, std::optional<std::vector<SessionId>>> orphans_;
   std::map<PoolId, UseChange> useChanges_;
-  std::optional<SessionInfo> opened_;
+  std::optional<SessionInfo> newSession_;
   std::optional<SessionId> ended_;
   std::optional<ClusterState> newCluster_;
   std::map<uint64_t, std::optional<Snapshot>> newSnapshots_;  // nullopt: delete the snapshot

@@ -47,6 +47,8 @@ Result<void> dispatch(OpContext& ctx) {
       return sessionOpen(ctx, m.getSessionOpen());
     case Kind::SESSION_END:
       return sessionEnd(ctx, m.getSessionEnd());
+    case Kind::RESERVE_INODES:
+      return reserveInodes(ctx, m.getReserveInodes());
     case Kind::RELEASE_ORPHAN:
       return releaseOrphan(ctx, m.getReleaseOrphan());
     case Kind::PURGE:

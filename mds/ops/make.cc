@@ -46,6 +46,19 @@ Result<void> checkNew(OpContext& ctx, const Inode& dir, std::string_view name, u
   return {};
 }
 
+// Returns 0 unless the command is from a batch. A session uses its numbers in ascending order.
+Result<InodeId> takeReservedInode(OpContext& ctx) {
+  if (!ctx.command().hasBatched()) return InodeId{};
+  const InodeId ino{ctx.command().getBatched().getIno()};
+  const auto found = ctx.state().sessions.find(ctx.session());
+  if (found == ctx.state().sessions.end() || !found->second.info.reserves(ino))
+    return fail(Errc::kInvalid, "the session has not reserved inode " + std::to_string(ino.value));
+  SessionInfo session = found->second.info;
+  session.reservedFrom = InodeId{ino.value + 1};
+  ctx.putSession(std::move(session));
+  return ino;
+}
+
 }  // namespace
 
 Result<void> make(OpContext& ctx, schema::Make::Reader args) {
@@ -69,7 +82,9 @@ Result<void> make(OpContext& ctx, schema::Make::Reader args) {
     gid = dir.gid;
     if (S_ISDIR(mode)) mode |= S_ISGID;
   }
-  Inode& made = ctx.newInode(mode, args.getUid(), gid, dir);
+  const auto reserved = takeReservedInode(ctx);
+  TRY(reserved);
+  Inode& made = ctx.newInode(mode, args.getUid(), gid, dir, *reserved);
   made.quota = ctx.quotas().inside(dir);
   ctx.quotas().enforce(dir);
   ctx.owners().enforce();

@@ -27,6 +27,7 @@ Result<void> accessed(OpContext& ctx, schema::Accessed::Reader args);
 Result<void> setLayout(OpContext& ctx, schema::SetLayout::Reader args);
 Result<void> sessionOpen(OpContext& ctx, schema::SessionOpen::Reader args);
 Result<void> sessionEnd(OpContext& ctx, schema::SessionEnd::Reader args);
+Result<void> reserveInodes(OpContext& ctx, uint32_t count);
 Result<void> releaseOrphan(OpContext& ctx, schema::ReleaseOrphan::Reader args);
 Result<void> purge(OpContext& ctx, schema::Purge::Reader args);
 Result<void> garbageDone(OpContext& ctx, capnp::List<uint64_t>::Reader args);

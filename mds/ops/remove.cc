@@ -18,6 +18,7 @@ Result<void> remove(OpContext& ctx, schema::Remove::Reader args) {
   if (*found == nullptr) return fail(Errc::kNotFound);
   Inode& victim = **found;
   TRY(checkVictim(victim, args.getOnly()));
+  TRY(checkAsBatched(ctx, nullptr, &victim));
   if (args.getExpired()) TRY(checkExpired(ctx, **parent, victim));
   TRY(checkRemovable(**parent, victim));
   if (args.getDirectory()) {

@@ -90,6 +90,7 @@ Result<void> rename(OpContext& ctx, schema::Rename::Reader args) {
   if (source == nullptr || (exchange && target == nullptr)) return fail(Errc::kNotFound);
   if (target != nullptr && (flags & kNoReplace) != 0) return fail(Errc::kExists);
   if (target != nullptr) TRY(checkVictim(*target, args.getOnly()));
+  TRY(checkAsBatched(ctx, source, target));
   if (source == target) return {};  // POSIX: two names of one file, or one name: nothing happens
 
   TRY(checkRemovable(from, *source));

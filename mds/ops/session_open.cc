@@ -18,7 +18,7 @@ Result<void> sessionOpen(OpContext& ctx, schema::SessionOpen::Reader args) {
   ctx.reply().setTimeline(*timeline);
   session.id = SessionId(ctx.counters().nextSession++);
   ctx.reply().setId(session.id.value);
-  ctx.openSession(std::move(session));
+  ctx.putSession(std::move(session));
   return {};
 }
 

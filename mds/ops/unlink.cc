@@ -60,6 +60,14 @@ Result<void> checkVictim(const Inode& victim, schema::Victim::Reader expected) {
   return fail(Errc::kBusy, "the file was changed meanwhile; repeat the request");
 }
 
+Result<void> checkAsBatched(const OpContext& ctx, const Inode* moved, const Inode* victim) {
+  if (!ctx.command().hasBatched()) return {};
+  const auto numberOf = [](const Inode* inode) { return inode != nullptr ? inode->ino.value : 0; };
+  const auto expected = ctx.command().getBatched();
+  if (numberOf(moved) == expected.getIno() && numberOf(victim) == expected.getVictim()) return {};
+  return fail(Errc::kBusy, "the name refers to another inode than the batch expects");
+}
+
 Result<void> checkRemovable(const Inode& dir, const Inode& victim) {
   TRY(dir.protection.allowsChanging());
   return victim.protection.allowsChanging();

@@ -95,7 +95,7 @@ void OwnerLedger::transfer(InodeId ino, const OwnerCharge& before, const OwnerCh
 Result<void> OwnerLedger::judge() {
   for (auto& [owner, quota] : changed_) {
     quota.updateGrace(ctx_.timeNs());
-    if (!enforced_) continue;
+    if (!enforced_ || ctx_.command().hasBatched()) continue;
     QuotaAccount before = table_.of(owner), after = quota;
     // If the owner receives a file without a name, all such files must fit: they may be linked.
     if (after.unlinkedBytes > before.unlinkedBytes) before.unlinkedBytes = after.unlinkedBytes = 0;

@@ -1,7 +1,9 @@
 #include "mds/server/admission.h"
 
+#include <cstdio>
 #include <string>
 
+#include "common/base/batch_limits.h"
 #include "common/base/units.h"
 #include "common/cluster/client_keys.h"
 #include "common/locks/lock_ranges.h"
@@ -156,6 +158,8 @@ Result<void> admitMutation(MdsRequest::Reader request, Role role) {
       break;
     case Mutation::SETATTR:
       (void)m.getSetattr().getIno();
+      break;
+    case Mutation::RESERVE_INODES:
       break;
     case Mutation::PROTECT:
       (void)m.getProtect().getIno();
@@ -343,6 +347,31 @@ Result<void> admitMutation(MdsRequest::Reader request, Role role) {
   return {};
 }
 
+bool fitsBatch(Mutation::Reader m) {
+  if (m.isMake()) return !m.getMake().getUnnamed();
+  if (m.isRename()) return (m.getRename().getFlags() & ~uint32_t{RENAME_NOREPLACE}) == 0;
+  if (m.isSetattr()) return !m.getSetattr().getSetSize();
+  return m.isLink() || m.isRemove();
+}
+
+Result<void> admitBatch(MdsRequest::Reader request, Role role) {
+  if (request.getSession() == 0 || request.getSeq() == 0 ||
+      request.getSeq() > UINT64_MAX - kMaxBatchChanges ||
+      request.getAckedBelow() > request.getSeq())
+    return fail(Errc::kInvalid, "a batch needs a session and an unacknowledged number");
+  if (request.getBatch().size() > kMaxBatchChanges ||
+      request.getAnswered().size() > kMaxAnsweredRanges ||
+      request.totalSize().wordCount * sizeof(capnp::word) > kMaxCommandBytes)
+    return fail(Errc::kTooBig, "the batch is too large");
+  for (auto change : request.getBatch()) {
+    if (!change.isMutate() || !fitsBatch(change.getMutate()) ||
+        change.getBatched().getTimeNs() == 0)
+      return fail(Errc::kInvalid, "a batch cannot hold this kind of request");
+    TRY(admit(change, role));
+  }
+  return {};
+}
+
 }  // namespace
 
 Result<void> admit(MdsRequest::Reader request, Role role) {
@@ -350,6 +379,12 @@ Result<void> admit(MdsRequest::Reader request, Role role) {
   switch (request.which()) {
     case MdsRequest::MUTATE:
       return admitMutation(request, role);
+    case MdsRequest::BATCH:
+      return admitBatch(request, role);
+    case MdsRequest::DELEGATE:
+      if (request.getDelegate().size() > kMaxDelegatedAtOnce)
+        return fail(Errc::kTooBig, "too many inodes at once");
+      return {};
     case MdsRequest::LOOKUP:
       if (request.getLookup().getName().size() > kMaxNameBytes)
         return fail(Errc::kNameTooLong, "a name has at most 255 bytes");

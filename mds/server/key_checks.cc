@@ -73,6 +73,13 @@ bool Server::mayReclaim(const Credential& key, InodeId ino, uint32_t rights) {
   return !inode || permits(key, *inode, rights);
 }
 
+// A confined key gets no delegations, so it can have held only regular files.
+bool Server::mayReclaimWriteLease(const Credential& key, InodeId ino) {
+  if (!key.confined()) return true;
+  const auto inode = state_.inode(ino);
+  return inode ? inode->isRegular() && permits(key, *inode, W_OK) : !state_.mayBeCreated(ino);
+}
+
 Queries::Shown Server::shownIn(InodeId dir, const Credential& key) {
   if (!key.confined()) return nullptr;
   if (const InodeId realm = realmOf(key))

@@ -8,6 +8,8 @@
 namespace cairn::mds {
 namespace {
 
+constexpr Duration kUntilExpiry = 1h;  // a session that does not answer is expired much sooner
+
 schema::Lease wireMode(LeaseMode mode) {
   switch (mode) {
     case LeaseMode::kNone:
@@ -107,9 +109,11 @@ bool Leases::hasSilentHolder(InodeId ino, Duration silence) const {
 }
 
 bool Leases::behind(SessionId session, const Inode& inode) const {
-  if (!inode.isRegular()) return false;
-  return table_.othersHoldMore(inode.ino, session, LeaseMode::kRead) ||
-         sessions_.awaitsOthers(session);
+  return namesBehind(session, inode.ino) || (inode.isRegular() && sessions_.awaitsOthers(session));
+}
+
+bool Leases::namesBehind(SessionId session, InodeId dir) const {
+  return table_.othersHoldMore(dir, session, LeaseMode::kRead) || sessions_.awaitsBatchers(session);
 }
 
 // ---- Freeze ----
@@ -126,10 +130,11 @@ Leases::Freeze::~Freeze() {
   for (Wait* wait : leases_.toMove_) wait->wake();
 }
 
-// Recalls the covered write leases and returns their inodes.
-std::vector<InodeId> Leases::Freeze::recall() {
+// Recalls the covered write leases and returns their inodes. Both lists ascend.
+std::vector<InodeId> Leases::Freeze::recall(const std::vector<InodeId>& except) {
   std::vector<InodeId> covered;
-  std::ranges::copy_if(leases_.table_.written(), std::back_inserter(covered), covers_);
+  for (InodeId ino : leases_.table_.written())
+    if (!std::ranges::binary_search(except, ino) && covers_(ino)) covered.push_back(ino);
   for (InodeId ino : covered) leases_.recallWriter(ino);
   return covered;
 }
@@ -144,28 +149,35 @@ Task<Result<bool>> Leases::Freeze::until(std::function<bool()> done, Duration pa
   co_return true;
 }
 
-Task<Result<void>> Leases::Freeze::flush() {
-  constexpr Duration kForEver = 1h;  // a session that does not answer is expired
-  CO_TRY(co_await until([this] { return leases_.sessions_.unreclaimed() == 0; }, kForEver));
-  std::vector<InodeId> left = recall();
+Task<Result<void>> Leases::Freeze::answered(std::vector<InodeId> recalled) {
   CO_TRY(co_await until(
       [&] {
-        while (!left.empty() && leases_.table_.debtors(left.back()).empty()) left.pop_back();
-        return left.empty();
+        while (!recalled.empty() && leases_.table_.debtors(recalled.back()).empty())
+          recalled.pop_back();
+        return recalled.empty();
       },
-      kForEver));
+      kUntilExpiry));
   co_return Result<void>{};
+}
+
+Task<Result<void>> Leases::Freeze::flush() {
+  CO_TRY(co_await until([this] { return leases_.sessions_.unreclaimed() == 0; }, kUntilExpiry));
+  const std::vector<InodeId> known = recall();
+  CO_TRY(co_await answered(known));
+  // The recalls may have made clients send batches, with new files that have buffered data.
+  co_return co_await answered(recall(known));
 }
 
 Task<Result<bool>> Leases::Freeze::close(Duration patience) {
   closed_ = true;
   auto still = co_await until([this] { return leases_.moving_ == 0; }, patience);
   if (!still || !*still) co_return still;
-  std::vector<InodeId> left = recall();
+  std::vector<InodeId> left;
   const auto& written = leases_.table_.written();
   co_return co_await until(
       [&] {
         while (!left.empty() && !written.contains(left.back())) left.pop_back();
+        if (left.empty()) left = recall();  // batches create and move files under write leases
         return left.empty();
       },
       patience);
@@ -243,14 +255,29 @@ LeaseMode Leases::Grants::grant(InodeId ino, LeaseMode wanted, const Claim* clai
 void Leases::Grants::attr(const Inode& inode, schema::Attr::Builder attr, LeaseMode wanted,
                           const Claim* claim) {
   if (!inode.isRegular()) wanted = std::min(wanted, LeaseMode::kRead);
-  inode.write(attr);
-  attr.setDataFence(leases_.dataFences_.of(inode.ino).value + 1);
-  attr.setWatched(leases_.watched && leases_.watched(inode));
-  if (leases_.addQuotas) leases_.addQuotas(inode, attr);
-  if (!leases_.sessions_.takesLeases(session_)) return;
   attr.setLease(wireMode(grant(inode.ino, wanted, claim)));
-  if (leases_.table_.held(session_, inode.ino) == LeaseMode::kWrite)
-    attr.setTailUnclean(inode.tailUncleanFor(session_));
+  leases_.describe(session_, inode, attr);
+}
+
+void Leases::describe(SessionId session, const Inode& inode, schema::Attr::Builder attr) const {
+  inode.write(attr);
+  attr.setDataFence(dataFences_.of(inode.ino).value + 1);
+  attr.setWatched(watched && watched(inode));
+  if (addQuotas) addQuotas(inode, attr);
+  if (table_.held(session, inode.ino) == LeaseMode::kWrite)
+    attr.setTailUnclean(inode.tailUncleanFor(session));
+}
+
+// The checks keep grant() from falling back to a read lease, of which the client would not learn.
+bool Leases::Grants::delegate(InodeId ino) {
+  return !leases_.freezing() && !leases_.table_.othersHoldMore(ino, session_, LeaseMode::kNone) &&
+         grant(ino, LeaseMode::kWrite, nullptr) == LeaseMode::kWrite;
+}
+
+void Leases::grantUnborn(SessionId session, InodeId ino) {
+  if (table_.held(session, ino) == LeaseMode::kWrite) return;  // from a reclaim
+  table_.dropInode(ino);  // only a false reclaim can have given it to another session
+  table_.grant(session, ino, LeaseMode::kWrite, 0);  // with serial 0, every return counts
 }
 
 bool Leases::Grants::directory(InodeId dir) {

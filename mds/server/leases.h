@@ -9,8 +9,8 @@
 //      claim waits only for earlier claims, so claims cannot wait for each other in a cycle.
 //   3. The return of leases on these inodes. The holder returns a lease once its operations under
 //      that lease have ended. These operations wait only for OSDs and for *holder requests* to the
-//      MDS: commitWrite and the like, leaseReturn, reclaim, keepalive. A holder request never waits
-//      for another client. A client that does not answer is expired, see overdue().
+//      MDS: commitWrite and the like, batch, leaseReturn, reclaim, keepalive. A holder request never
+//      waits for another client. A client that does not answer is expired, see overdue().
 //   4. The RemovalGate (victims.h), and the request's own command. Both wait only for the log.
 // The number of waiting requests on a connection is limited (Caller::kMaxWaits), so the connection
 // always has room for holder requests. A request stops waiting when its connection closes
@@ -116,13 +116,17 @@ class Leases {
     // between directories. Then waits for the links and renames in progress. Last, recalls the
     // write leases and waits for their return. Returns false if either wait exceeds `patience`.
     Task<Result<bool>> close(Duration patience);
+    // Call after close(). True if no selected file is written, or can become selected. A batch
+    // cannot be blocked, so this may turn false again; the call then starts the recalls.
+    [[nodiscard]] bool still() { return leases_.moving_ == 0 && recall().empty(); }
     // Waits until `done` returns true. Calls `done` whenever a lease is returned or look() is
     // called. Returns false if `patience` runs out first.
     Task<Result<bool>> until(std::function<bool()> done, Duration patience);
 
    private:
     friend class Leases;
-    std::vector<InodeId> recall();
+    std::vector<InodeId> recall(const std::vector<InodeId>& except = {});
+    Task<Result<void>> answered(std::vector<InodeId> recalled);
     Leases& leases_;
     Caller& caller_;
     const Covers covers_;
@@ -160,9 +164,12 @@ class Leases {
   // Reduces the write lease on the file, if there is one, to a read lease. Does not wait.
   void recallWriter(InodeId ino) { push(table_.recall(ino, {}, LeaseMode::kRead, reactor_.now())); }
 
-  // True if a session other than `session` may be writing the file. The MDS's attributes of the
-  // file may then be stale.
+  // True if a session other than `session` may hold the write lease. The MDS's attributes of the
+  // inode may then be stale.
   [[nodiscard]] bool behind(SessionId session, const Inode& inode) const;
+  // Like behind(), for the entries of a directory.
+  [[nodiscard]] bool namesBehind(SessionId session, InodeId dir) const;
+  [[nodiscard]] bool freezing() const { return !freezes_.empty(); }
   // True if data on the OSDs past the end of the file would be an error. `cairn fsck` looks for
   // such data. The result is true when all of these hold:
   //   - No session is writing the file.
@@ -191,6 +198,12 @@ class Leases {
   // Sets the function that is called whenever a write lease is granted.
   void onWriter(std::function<void(InodeId)> told) { table_.onWriter = std::move(told); }
 
+  // Writes the inode's attributes as `session` must see them. Grants no lease.
+  void describe(SessionId session, const Inode& inode, schema::Attr::Builder attr) const;
+  // Gives the session the write lease of an inode that its batch is about to create. The client
+  // already uses that lease, so no reply announces it.
+  void grantUnborn(SessionId session, InodeId ino);
+
   // The leases that one reply grants. Create and use a Grants object while building the reply, and
   // do not suspend meanwhile. A suspension would let a recall of these leases overtake the reply.
   class Grants {
@@ -213,6 +226,8 @@ class Leases {
               const Claim* claim = nullptr);
     // Grants a read lease on the directory if possible. True if it was granted.
     bool directory(InodeId dir);
+    // Grants a write lease on an inode of any type if possible. True if it was granted.
+    bool delegate(InodeId ino);
     // The serial (sequence number) that all leases of this reply share; 0 if none was granted.
     [[nodiscard]] uint64_t serial() const { return serial_; }
 

@@ -1,6 +1,7 @@
 mds_sources += files(
   'access_times.cc',
   'admission.cc',
+  'batches.cc',
   'blockers.cc',
   'clients.cc',
   'caller.cc',
@@ -21,6 +22,7 @@ mds_sources += files(
   'locks.cc',
   'map_search.cc',
   'mds.cc',
+  'mutation_targets.cc',
   'mutations.cc',
   'open_table.cc',
   'operation_names.cc',

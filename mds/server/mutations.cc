@@ -8,6 +8,7 @@
 #include "mds/audit/auditor.h"
 #include "mds/cluster/placement.h"
 #include "mds/ops/context.h"
+#include "mds/server/mutation_targets.h"
 #include "mds/server/server.h"
 #include "mds/server/status.h"
 #include "mds/state/versions.h"
@@ -18,103 +19,6 @@ namespace cairn::mds {
 namespace {
 
 using schema::Mutation;
-
-// The names that a mutation binds or unbinds, and the one whose inode may lose its last name.
-struct Names {
-  std::vector<std::string> keys;  // of NameLocks, sorted, each once
-  struct Name {
-    InodeId parent;
-    std::string_view name;
-  };
-  std::optional<Name> victim;
-  std::optional<Name> moved;  // rename: the source
-  std::optional<Name> exchanged;
-};
-
-constexpr uint32_t kRenameExchange = 2;
-
-Names namesOf(Mutation::Reader m) {
-  Names n;
-  auto add = [&n](uint64_t parent, capnp::Data::Reader name) {
-    n.keys.push_back(NameLocks::key(InodeId{parent}, nameOf(name)));
-  };
-  auto name = [](uint64_t parent, capnp::Data::Reader data) {
-    return Names::Name{InodeId{parent}, nameOf(data)};
-  };
-  switch (m.which()) {
-    case Mutation::MAKE:
-      if (!m.getMake().getUnnamed()) add(m.getMake().getParent(), m.getMake().getName());
-      break;
-    case Mutation::LINK:
-      add(m.getLink().getParent(), m.getLink().getName());
-      break;
-    case Mutation::TRASH_RESTORE:
-      add(m.getTrashRestore().getDir(), m.getTrashRestore().getName());
-      break;
-    case Mutation::REMOVE:
-      add(m.getRemove().getParent(), m.getRemove().getName());
-      n.victim = name(m.getRemove().getParent(), m.getRemove().getName());
-      break;
-    case Mutation::RENAME: {
-      auto r = m.getRename();
-      add(r.getParent(), r.getName());
-      add(r.getNewParent(), r.getNewName());
-      n.moved = name(r.getParent(), r.getName());
-      auto& target = (r.getFlags() & kRenameExchange) == 0 ? n.victim : n.exchanged;
-      target = name(r.getNewParent(), r.getNewName());
-      break;
-    }
-    default:
-      break;
-  }
-  std::sort(n.keys.begin(), n.keys.end());
-  n.keys.erase(std::unique(n.keys.begin(), n.keys.end()), n.keys.end());
-  return n;
-}
-
-// The inodes whose attributes or names a mutation changes, as far as the request names them.
-// `directory` binds or unbinds names.
-struct Changed {
-  InodeId directory, otherDirectory, inode;
-};
-
-Changed changedBy(Mutation::Reader m) {
-  switch (m.which()) {
-    case Mutation::MAKE:
-      if (m.getMake().getUnnamed()) return {};
-      return {InodeId{m.getMake().getParent()}, {}, {}};
-    case Mutation::LINK:
-      return {InodeId{m.getLink().getParent()}, {}, InodeId{m.getLink().getIno()}};
-    case Mutation::TRASH_RESTORE:
-      return {InodeId{m.getTrashRestore().getDir()}, {}, {}};
-    case Mutation::REMOVE:
-      return {InodeId{m.getRemove().getParent()}, {}, {}};
-    case Mutation::RENAME:
-      return {InodeId{m.getRename().getParent()}, InodeId{m.getRename().getNewParent()}, {}};
-    case Mutation::SETATTR:
-      return {{}, {}, InodeId{m.getSetattr().getIno()}};
-    case Mutation::PROTECT:
-      return {{}, {}, InodeId{m.getProtect().getIno()}};
-    case Mutation::SETXATTR:
-      return {{}, {}, InodeId{m.getSetxattr().getIno()}};
-    case Mutation::REMOVEXATTR:
-      return {{}, {}, InodeId{m.getRemovexattr().getIno()}};
-    case Mutation::SET_LAYOUT:
-      return {{}, {}, InodeId{m.getSetLayout().getIno()}};
-    case Mutation::TAIL_DOUBTED:
-      return {{}, {}, InodeId{m.getTailDoubted().getIno()}};
-    case Mutation::ALLOC_CHUNKS:
-      return {{}, {}, InodeId{m.getAllocChunks().getIno()}};
-    case Mutation::REMOVE_CHUNKS:
-      return {{}, {}, InodeId{m.getRemoveChunks().getIno()}};
-    case Mutation::COMMIT_WRITE:
-      return {{}, {}, InodeId{m.getCommitWrite().getIno()}};
-    case Mutation::TAIL_CLEANED:
-      return {{}, {}, InodeId{m.getTailCleaned().getIno()}};
-    default:
-      return {};
-  }
-}
 
 // True for mutations that need a write lease. They never wait for another client, because a holder
 // must be able to finish them after a recall.
@@ -254,22 +158,6 @@ bool isInSnapshotList(Mutation::Reader m) {
          viewOf(InodeId{m.getRemove().getParent()}) == kListView;
 }
 
-// Snapshots are read-only, and `.snap` is reserved in every directory. The state machine cannot
-// check this, because it may replay the log of a program that had neither rule.
-Result<void> checkNotInView(Mutation::Reader m) {
-  const Changed changed = changedBy(m);
-  const InodeId made{m.isMake() ? m.getMake().getParent() : 0};
-  for (InodeId ino : {changed.directory, changed.otherDirectory, changed.inode, made})
-    if (viewOf(ino) != 0) return fail(Errc::kReadOnly, "snapshots are read-only");
-  if ((m.isMake() && nameOf(m.getMake().getName()) == kSnapshotsName) ||
-      (m.isTrashRestore() && nameOf(m.getTrashRestore().getName()) == kSnapshotsName) ||
-      (m.isLink() && nameOf(m.getLink().getName()) == kSnapshotsName) ||
-      (m.isRename() && nameOf(m.getRename().getNewName()) == kSnapshotsName))
-    return fail(Errc::kExists,
-                "the name .snap is reserved: every directory shows its snapshots there");
-  return {};
-}
-
 // The kernel asks for a directory's attributes after each change of a name. These grant no lease.
 void addDirectories(OutMessage& answer, const Changed& changed, StateMachine& state) {
   std::vector<Inode> directories;
@@ -400,22 +288,34 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
     auto found = state_.lookup(name->parent, name->name);
     return found ? found->ino : InodeId{};
   };
-  const InodeId victim = inodeOf(names.victim);
+  InodeId victim = inodeOf(names.victim);
   Changed changed = changedBy(m);
   if (m.isTrashRestore())
     if (auto entry = state_.trash().entry({changed.directory, m.getTrashRestore().getId()}))
       changed.inode = entry->ino;
+  // A directory that becomes a realm must not stay delegated.
+  if (m.isKeyCreate() && !m.getKeyCreate().hasUser())
+    changed.inode = InodeId{m.getKeyCreate().getRealm()};
   MaybeClaim claim;
   // Sessions without leases may send a holder's mutations, which then need a claim like any other.
   if (!repeated && (changed.directory || changed.inode) && !(takesLeases && isHolders(m))) {
-    const InodeId second = names.exchanged ? inodeOf(names.exchanged) : victim;
     // The sender's kernel does not know that a restore adds a name, so its leases are recalled too.
     const SessionId exempt = m.isTrashRestore() ? SessionId{} : session;
-    claim.emplace(leases_, callerOf(peer), exempt, ClaimKind::kChange,
-                  std::initializer_list<InodeId>{
-                      changed.directory, changed.otherDirectory,
-                      changed.inode ? changed.inode : inodeOf(names.moved), second});
-    if (!claim->ready()) CO_TRY(co_await claim->wait());
+    const auto named = [&] {
+      return std::pair(changed.inode ? changed.inode : inodeOf(names.moved),
+                       names.exchanged ? inodeOf(names.exchanged) : victim);
+    };
+    // A batch takes no name locks. So the names can change until the directories are returned.
+    while (true) {
+      const auto claimed = named();
+      claim.emplace(leases_, callerOf(peer), exempt, ClaimKind::kChange,
+                    std::initializer_list<InodeId>{changed.directory, changed.otherDirectory,
+                                                   claimed.first, claimed.second});
+      if (claim->ready()) break;
+      CO_TRY(co_await claim->wait());
+      victim = inodeOf(names.victim);
+      if (named() == claimed) break;
+    }
   }
   Leases::Moving moving;
   if (!repeated && (m.isLink() || m.isTrashRestore() ||

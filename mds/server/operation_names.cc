@@ -25,6 +25,8 @@ std::string_view mutationName(Mutation::Which which) {
       return "setxattr";
     case Mutation::REMOVEXATTR:
       return "removexattr";
+    case Mutation::RESERVE_INODES:
+      return "reserve_inodes";
     case Mutation::ALLOC_CHUNKS:
       return "alloc_chunks";
     case Mutation::REMOVE_CHUNKS:
@@ -140,6 +142,10 @@ std::string_view operationName(MdsRequest::Reader request) {
       return "session_close";
     case MdsRequest::RECLAIM:
       return "reclaim";
+    case MdsRequest::DELEGATE:
+      return "delegate";
+    case MdsRequest::BATCH:
+      return "batch";
     case MdsRequest::LEASE:
       return "lease";
     case MdsRequest::LEASE_RETURN:

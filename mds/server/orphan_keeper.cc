@@ -5,7 +5,7 @@
 namespace cairn::mds {
 namespace {
 
-constexpr size_t kOrphansAtOnce = 256;
+constexpr size_t kOrphansAtOnce = 64;
 constexpr uint32_t kChunksPerPurge = 1024;
 // Delay between passes, so that one pass handles many removals.
 constexpr Duration kPurgePause = 50ms;
@@ -14,7 +14,8 @@ constexpr Duration kPurgePause = 50ms;
 
 OrphanKeeper::OrphanKeeper(Env& env, StateMachine& state, Proposer& proposer,
                            const Sessions& sessions)
-    : state_(state),
+    : reactor_(env.reactor),
+      state_(state),
       proposer_(proposer),
       sessions_(sessions),
       work_(env.reactor),
@@ -42,15 +43,16 @@ Task<void> OrphanKeeper::pass() {
     auto batch = state_.orphans(after, kOrphansAtOnce);
     if (!batch || batch->empty()) break;
     after = batch->back().ino;
-    for (const Orphan& orphan : *batch) {
-      size_t held = orphan.holders.size();
-      for (SessionId session : orphan.holders) {
-        if (!sessions_.surelyNotHolding(session, orphan.ino)) continue;
-        if (!co_await release(orphan.ino, session)) co_return;  // the log is closed: we stop
-        --held;
-      }
-      if ((held == 0 || orphan.condemned) && !co_await purge(orphan.ino)) co_return;
-    }
+    // The releases share a flush of the log, to keep up with clients that remove in batches.
+    std::vector<Task<Result<void>>> releases;
+    for (const Orphan& orphan : *batch)
+      for (SessionId session : orphan.holders)
+        if (sessions_.surelyNotHolding(session, orphan.ino))
+          releases.push_back(release(orphan.ino, session));
+    for (const auto& released : co_await whenAll(reactor_, std::move(releases)))
+      if (!released) co_return;  // the log is closed: we stop
+    for (const Orphan& orphan : *batch)
+      if (!co_await purge(orphan.ino)) co_return;
     // A batch of held orphans never suspends, so let other work run.
     if (co_await stopped_.waitFor(1ms)) break;
   }

@@ -36,6 +36,7 @@ class OrphanKeeper {
   Task<Result<void>> release(InodeId ino, SessionId session);
   Task<Result<void>> purge(InodeId ino);
 
+  Reactor& reactor_;
   StateMachine& state_;
   Proposer& proposer_;
   const Sessions& sessions_;

@@ -243,7 +243,7 @@ Result<void> Queries::writeEntry(schema::Entry::Builder entry, const Inode& inod
   return {};
 }
 
-Result<Inode> Queries::resolve(std::string_view path) {
+Result<Inode> Queries::resolve(std::string_view path, const std::function<bool(InodeId)>& stale) {
   const std::string whole(path);
   if (!path.starts_with('/')) return fail(Errc::kInvalid, whole + ": the path must begin with /");
   auto inode = state_.inode(kRootInode);
@@ -257,7 +257,7 @@ Result<Inode> Queries::resolve(std::string_view path) {
       if (!inode->isDirectory())
         return fail(Errc::kNotDirectory, whole + ": a part of it is not a directory");
     }
-    if (name.empty()) break;
+    if (name.empty() || stale(inode->ino)) break;
     if (name.size() > kMaxNameBytes)
       return fail(Errc::kNameTooLong, whole + ": a name is too long");
     inode = state_.lookup(inode->ino, name);

@@ -33,7 +33,8 @@ class Queries {
   Result<OutMessage> chunks(schema::Chunks::Reader args);
   Result<OutMessage> chunkList(schema::ChunkListPlace::Reader after);
   // kNotDirectory if the path goes through a non-directory. Symbolic links are not followed.
-  Result<Inode> resolve(std::string_view path);
+  // If a directory on the path is `stale`, returns that directory instead.
+  Result<Inode> resolve(std::string_view path, const std::function<bool(InodeId)>& stale);
   // The reply to an open or lease request: the attributes and the start of the chunk map.
   Result<OutMessage> entry(const Inode& inode, Grants& grants, LeaseMode wanted = LeaseMode::kRead,
                            const Leases::Claim* claim = nullptr);

@@ -149,7 +149,7 @@ class RealmGuard {
     if (isFilesDirectory(InodeId{ino})) return {};
     // A later snapshot can get this view.
     if (viewOf(InodeId{ino}) != 0) return insideOrGone(liveOf(InodeId{ino}).value);
-    return InodeId{ino} >= state_.nextInode() ? checked : Result<void>{};
+    return state_.mayBeCreated(InodeId{ino}) ? checked : Result<void>{};
   }
 
   static Result<void> refused() {

@@ -1,6 +1,4 @@
 // Requests other than mutations: dispatch, sessions and their open files, map.
-#include <unistd.h>
-
 #include <algorithm>
 
 #include "common/cluster/capacity.h"
@@ -63,14 +61,12 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
       co_return co_await queryInode(request, InodeId{request.getGetxattr().getIno()}, peer);
     case MdsRequest::LISTXATTR:
       co_return co_await queryInode(request, InodeId{request.getListxattr()}, peer);
-    case MdsRequest::READDIR: {
-      const InodeId dir{request.getReaddir().getIno()};
-      Leases::Grants grants(leases_, session);
-      auto out = queries_.readdir(request.getReaddir(), session, sessions_.takesLeases(session),
-                                  shownIn(dir, key), grants);
-      addTimes(out, dir);
-      co_return sealed(std::move(out), grants);
-    }
+    case MdsRequest::READDIR:
+      co_return co_await readdir(request, peer);
+    case MdsRequest::DELEGATE:
+      co_return delegate(session, request.getDelegate());
+    case MdsRequest::BATCH:
+      co_return co_await batch(request, peer);
     case MdsRequest::OPEN:
       co_return co_await open(request, peer);
     case MdsRequest::LEASE:
@@ -187,7 +183,7 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
 
 // ---- queries ----
 
-// Waits until no other session writes the file, so that our attributes are current.
+// Waits until no other session has the write lease, so that our attributes are current.
 Task<Result<void>> Server::settle(SessionId session, InodeId ino, RpcPeer& peer,
                                   MaybeClaim& claim) {
   claim.emplace(leases_, callerOf(peer), session, ClaimKind::kAcquireRead,
@@ -201,6 +197,11 @@ Task<Result<OutMessage>> Server::lookup(MdsRequest::Reader request, RpcPeer& pee
   auto data = request.getLookup().getName();
   const std::string_view name(reinterpret_cast<const char*>(data.begin()), data.size());
   MaybeClaim claim;
+  // Once is enough: if the directory is delegated again, those changes began after this request.
+  if (leases_.namesBehind(session, parent)) {
+    CO_TRY(co_await settle(session, parent, peer, claim));
+    CO_TRY(recheckUser(request, peer));
+  }
   auto found = state_.lookup(parent, name);
   while (found && leases_.behind(session, *found)) {
     CO_TRY(co_await settle(session, found->ino, peer, claim));
@@ -211,6 +212,23 @@ Task<Result<OutMessage>> Server::lookup(MdsRequest::Reader request, RpcPeer& pee
   if (found && realm && found->realm != realm) co_return fail(Errc::kAccess);
   Leases::Grants grants(leases_, session);
   auto out = queries_.lookup(parent, found, sessions_.takesLeases(session), grants);
+  co_return sealed(std::move(out), grants);
+}
+
+Task<Result<OutMessage>> Server::readdir(MdsRequest::Reader request, RpcPeer& peer) {
+  const SessionId session{request.getSession()};
+  const InodeId dir{request.getReaddir().getIno()};
+  const Credential& key = peer.identity().key;
+  MaybeClaim claim;
+  if (leases_.namesBehind(session, dir)) {
+    CO_TRY(co_await settle(session, dir, peer, claim));
+    CO_TRY(checkKey(key.id, session));
+    CO_TRY(recheckUser(request, peer));
+  }
+  Leases::Grants grants(leases_, session);
+  auto out = queries_.readdir(request.getReaddir(), session, sessions_.takesLeases(session),
+                              shownIn(dir, key), grants);
+  addTimes(out, dir);
   co_return sealed(std::move(out), grants);
 }
 
@@ -247,10 +265,15 @@ Task<Result<OutMessage>> Server::resolve(MdsRequest::Reader request, RpcPeer& pe
   const SessionId session{request.getSession()};
   const std::string_view path(request.getResolve().begin(), request.getResolve().size());
   MaybeClaim claim;
-  auto inode = queries_.resolve(path);
+  std::set<InodeId> settled;
+  const auto stale = [&](InodeId dir) {
+    return !settled.contains(dir) && leases_.namesBehind(session, dir);
+  };
+  auto inode = queries_.resolve(path, stale);
   while (inode && leases_.behind(session, *inode)) {
     CO_TRY(co_await settle(session, inode->ino, peer, claim));
-    inode = queries_.resolve(path);
+    settled.insert(inode->ino);
+    inode = queries_.resolve(path, stale);
   }
   CO_TRY(inode);
   Leases::Grants grants(leases_, session);
@@ -354,8 +377,9 @@ Result<OutMessage> Server::reclaim(SessionId session, schema::Reclaim::Reader re
   if (reclaim.getProtection()) sessions_.knowsProtection(session);
   uint64_t& serial = peerAt_.at(&peer)->reclaimSerial;
   sessions_.reclaim(session, open, leases, false);
-  serial = leases_.reclaim(session, reclaim, serial,
-                           [&](InodeId ino) { return mayReclaim(peer.identity().key, ino, W_OK); });
+  serial = leases_.reclaim(session, reclaim, serial, [&](InodeId ino) {
+    return mayReclaimWriteLease(peer.identity().key, ino);
+  });
   OutMessage out = none();
   out.body<schema::MdsReply>().setLeaseSerial(serial);
   if (reclaim.getLast()) {

@@ -76,6 +76,7 @@ KeyRole roleForMutation(schema::Mutation::Reader m) {
     case Kind::TAIL_CLEANED:
     case Kind::SET_LAYOUT:
     case Kind::ACCESSED:
+    case Kind::RESERVE_INODES:
     case Kind::TRASH_RESTORE:
     case Kind::TRASH_PURGE:
       return KeyRole::MOUNT;
@@ -178,6 +179,8 @@ KeyRole roleNeeded(schema::MdsRequest::Reader request) {
     case Kind::EXPIRY_RULES:
     case Kind::EXPIRY_LIST:
       return KeyRole::READ_ONLY;
+    case Kind::DELEGATE:
+    case Kind::BATCH:
     case Kind::QUOTA_RESERVE:
     case Kind::QUOTA_RETURN:
       return KeyRole::MOUNT;

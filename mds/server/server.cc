@@ -125,7 +125,7 @@ Task<Result<void>> Server::start(CommandLog& log) {
   if (state_.mapLost()) CO_TRY(co_await removedSnapshots_.renameRevived());
   const TimePoint now = env_.reactor.now();
   for (const SessionInfo& s : state_.sessions()) {
-    sessions_.addKnown(s.id, now);
+    sessions_.addKnown(s.id, now, s.batches());
     if (s.key) keyOf_[s.id] = s.key;
   }
   CO_TRY(state_.answers([this](SessionId session, uint64_t seq, const Applied& answer) {

@@ -149,6 +149,14 @@ class Server final : public RpcHandler {
                                       LeaseMode wanted);
   void forgetIfGone(InodeId ino);
   Task<Result<bool>> removeExpired(const DueName& due);  // expired_files.cc
+  // batches.cc
+  Answer delegate(SessionId session, capnp::List<uint64_t>::Reader inodes);
+  Task<Answer> batch(schema::MdsRequest::Reader request, RpcPeer& peer);
+  [[nodiscard]] bool mayBatch(SessionId session) const;
+  [[nodiscard]] bool isDelegable(const Inode& inode);
+  Result<std::set<InodeId>> checkBatch(schema::MdsRequest::Reader request);
+  Answer answerBatch(schema::MdsRequest::Reader request,
+                     const std::vector<Result<std::string>>& replies);
   // key_checks.cc
   [[nodiscard]] std::vector<SessionId> revokedSessions() const;
   Task<Result<void>> awaitRevocation(Caller& caller);
@@ -173,6 +181,7 @@ class Server final : public RpcHandler {
   // keep the claim until its reply is built.
   using MaybeClaim = std::optional<Leases::Claim>;
   Task<Answer> lookup(schema::MdsRequest::Reader request, RpcPeer& peer, InodeId realm);
+  Task<Answer> readdir(schema::MdsRequest::Reader request, RpcPeer& peer);
   Task<Answer> queryInode(schema::MdsRequest::Reader request, InodeId ino, RpcPeer& peer);
   Task<Answer> resolve(schema::MdsRequest::Reader request, RpcPeer& peer);
   Task<Answer> open(schema::MdsRequest::Reader request, RpcPeer& peer);
@@ -218,12 +227,13 @@ class Server final : public RpcHandler {
   Task<Answer> snapshotChanges(schema::SnapshotChanges::Reader args, RpcPeer& peer);
   Result<void> checkMayWrite(SessionId session, InodeId ino);
   Task<Answer> reach(schema::Reach::Reader sender);  // reach.cc
-  // key_checks.cc. These five functions require that the key has just passed checkKey().
+  // key_checks.cc. These six functions require that the key has just passed checkKey().
   [[nodiscard]] InodeId realmOf(const Credential& key) const;  // 0 if the key has no realm
   Result<void> checkConfined(const Credential& key, schema::MdsRequest::Reader request);
   // False if `key` is a user key, and the inode does not grant that user `rights`, such as R_OK.
   bool permits(const Credential& key, const Inode& inode, uint32_t rights);
   bool mayReclaim(const Credential& key, InodeId ino, uint32_t rights);
+  bool mayReclaimWriteLease(const Credential& key, InodeId ino);
   Queries::Shown shownIn(InodeId dir, const Credential& key);
   // Call after a query has waited: a change that it waited for may have taken a user's right away.
   Result<void> recheckUser(schema::MdsRequest::Reader request, RpcPeer& peer);

@@ -7,6 +7,7 @@ namespace cairn::mds {
 void Sessions::remove(SessionId id) {
   sessions_.erase(id);
   unreclaimed_.erase(id);
+  unreclaimedBatchers_.erase(id);
   opens_.drop(id);
   std::erase_if(made_, [id](const auto& made) { return made.first.first == id; });
 }
@@ -55,7 +56,9 @@ void Sessions::reclaim(SessionId id, const std::vector<InodeId>& inodes, bool le
   if (it == sessions_.end()) return;
   it->second.leases = it->second.leases || leases;
   for (InodeId ino : inodes) opens_.add(id, ino);
-  if (last) unreclaimed_.erase(id);
+  if (!last) return;
+  unreclaimed_.erase(id);
+  unreclaimedBatchers_.erase(id);
 }
 
 bool Sessions::heardAnswers(SessionId id, uint64_t from, uint64_t to) {

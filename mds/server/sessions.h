@@ -39,9 +39,10 @@ class Sessions {
 
   explicit Sessions(Duration timeout) : timeout_(timeout) {}
 
-  // Adds a session from before the restart.
-  void addKnown(SessionId id, TimePoint now) {
+  // Adds a session from before the restart. `batches`: see SessionInfo::batches().
+  void addKnown(SessionId id, TimePoint now, bool batches = false) {
     sessions_[id] = {.heard = now};
+    if (batches) unreclaimedBatchers_.insert(id);
     unreclaimed_.insert(id);
   }
   // Adds a new session, which holds nothing.
@@ -118,6 +119,10 @@ class Sessions {
   [[nodiscard]] bool awaitsOthers(SessionId id) const {
     return unreclaimed_.size() > (unreclaimed_.contains(id) ? 1 : 0);
   }
+  // Like awaitsOthers(), but counts only sessions that may hold write leases on directories.
+  [[nodiscard]] bool awaitsBatchers(SessionId id) const {
+    return unreclaimedBatchers_.size() > unreclaimedBatchers_.count(id);
+  }
   [[nodiscard]] const OpenTable& opens() const { return opens_; }
 
   static constexpr size_t kMaxSessions = 65536;
@@ -127,7 +132,8 @@ class Sessions {
  private:
   const Duration timeout_;
   std::map<SessionId, State> sessions_;
-  std::set<SessionId> unreclaimed_;  // a subset of `sessions_`
+  std::set<SessionId> unreclaimed_;          // a subset of `sessions_`
+  std::set<SessionId> unreclaimedBatchers_;  // a subset of `unreclaimed_`
   // See noteMade(); emptied as sessions acknowledge their replies.
   std::map<std::pair<SessionId, uint64_t>, InodeId> made_;
   OpenTable opens_;

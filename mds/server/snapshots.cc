@@ -96,8 +96,10 @@ Task<Result<uint64_t>> Server::takeSnapshot(Wanted wanted, Caller& caller,
   CO_TRY(source);
 
   // Every snapshot, also of one file, freezes the chunks of files whose directory is not known.
-  Leases::Freeze freeze(
-      leases_, caller, [&](InodeId ino) { return state_.maybeBelow(ino, *source).value_or(true); });
+  // A client to which `dir` is delegated must learn that it can no longer remove it.
+  Leases::Freeze freeze(leases_, caller, [&](InodeId ino) {
+    return ino == dir || state_.maybeBelow(ino, *source).value_or(true);
+  });
   CO_TRY(co_await freeze.flush());
   auto closed = co_await freeze.close(kWritersWait);
   CO_TRY(closed);
@@ -110,8 +112,8 @@ Task<Result<uint64_t>> Server::takeSnapshot(Wanted wanted, Caller& caller,
                                     std::to_string(kWritersWait / 1s) +
                                     " s, so no snapshot was taken; try again, or unmount it");
   }
-  auto fenced = co_await freeze.until([this] { return osds_.adopted() >= state_.fenceEpoch(); },
-                                      kWritersWait);
+  auto fenced = co_await freeze.until(
+      [&] { return osds_.adopted() >= state_.fenceEpoch() && freeze.still(); }, kWritersWait);
   CO_TRY(fenced);
   if (!*fenced)
     co_return fail(Errc::kBusy,

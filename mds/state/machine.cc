@@ -217,6 +217,12 @@ Result<Applied> Machine::applyOne(schema::Command::Reader command) {
   if (session.remembered.contains(seq)) return storedAnswer(id, seq);
   if (session.remembered.size() >= kMaxRemembered)
     return failureOf(Error(Errc::kBusyTryLater, "too many unacknowledged mutations"));
+  // Example: after a refused link(a, b), unlink(a) would destroy the file.
+  if (command.getBatched().getFollows()) {
+    Result<Applied> previous = failureOf(Error(Errc::kBusyTryLater));
+    if (session.remembered.contains(seq - 1)) previous = storedAnswer(id, seq - 1);
+    if (!previous || previous->code != Errc::kOk) return previous;
+  }
 
   auto done = execute(command);
   TRY(done);

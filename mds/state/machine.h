@@ -31,6 +31,10 @@ class Machine final : public StateMachine {
   Result<std::vector<Garbage>> garbage(uint64_t after, size_t limit) override;
   Result<std::vector<Orphan>> orphans(InodeId after, size_t limit) override;
   std::vector<SessionInfo> sessions() override;
+  [[nodiscard]] const SessionInfo* session(SessionId id) const override;
+  [[nodiscard]] bool hasSnapshots(InodeId dir) const override {
+    return state_.snapshots.shownOf(dir);
+  }
   [[nodiscard]] std::vector<Snapshot> snapshots() const override;
   [[nodiscard]] const std::map<InodeId, Schedule>& schedules() const override {
     return state_.schedules;
@@ -70,7 +74,7 @@ class Machine final : public StateMachine {
   Result<uint64_t> timeline() override { return state_.timeline(); }
   Result<std::vector<FileChunk>> keptChunks(InodeId ino, uint32_t index, size_t limit) override;
   [[nodiscard]] ChunkId nextChunk() const override { return ChunkId{state_.counters.nextChunk}; }
-  [[nodiscard]] InodeId nextInode() const override { return InodeId{state_.counters.nextInode}; }
+  [[nodiscard]] bool mayBeCreated(InodeId ino) const override;
 
  private:
   // The methods from here to viewedReaddir() handle inodes inside snapshots (views.cc). The upper

@@ -230,6 +230,17 @@ std::vector<SessionInfo> Machine::sessions() {
   return out;
 }
 
+const SessionInfo* Machine::session(SessionId id) const {
+  const auto found = state_.sessions.find(id);
+  return found == state_.sessions.end() ? nullptr : &found->second.info;
+}
+
+bool Machine::mayBeCreated(InodeId ino) const {
+  return ino.value >= state_.counters.nextInode ||
+         std::ranges::any_of(state_.sessions,
+                             [ino](const auto& s) { return s.second.info.reserves(ino); });
+}
+
 bool Machine::remembers(SessionId session, uint64_t seq) const {
   auto it = state_.sessions.find(session);
   return it != state_.sessions.end() && it->second.remembered.contains(seq);

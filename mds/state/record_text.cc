@@ -73,6 +73,7 @@ void show(std::ostream& out, std::string_view, const Snapshot& s) {
 void show(std::ostream& out, std::string_view, const SessionInfo& s) {
   out << "session " << s.id.value << " host=" << inQuotes(s.host) << " mount=" << inQuotes(s.mount)
       << " pid=" << s.pid;
+  if (s.batches()) out << " reserved=" << s.reservedFrom.value << ".." << s.reservedTo.value;
 }
 
 void show(std::ostream& out, std::string_view, const Counters& c) {

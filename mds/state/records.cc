@@ -8,7 +8,7 @@
 namespace cairn::mds {
 namespace {
 
-constexpr uint8_t kSessionWithKey = 2;
+constexpr uint8_t kSessionWithKey = 2, kSessionWithInodes = 3;
 // Version of a reply that also has the acknowledged ranges above ackedBelow.
 constexpr uint8_t kReplyWithAnswered = 2;
 // Version of the whole database, in the counters record. A reader refuses unknown incompat bits and
@@ -39,9 +39,10 @@ enum Compat : uint64_t {
 
 std::string encodeSession(const SessionInfo& s) {
   Encoder out;
-  out.u8(s.key ? kSessionWithKey : kRecordVersion);
+  out.u8(s.batches() ? kSessionWithInodes : s.key ? kSessionWithKey : kRecordVersion);
   out.bytes(s.addr).bytes(s.mount).bytes(s.host).varint(s.pid);
-  if (s.key) out.fixed64(s.key.value);
+  if (s.key || s.batches()) out.fixed64(s.key.value);
+  if (s.batches()) out.varint(s.reservedFrom.value).varint(s.reservedTo.value);
   return out.take();
 }
 
@@ -54,9 +55,13 @@ Result<SessionInfo> decodeSession(std::string_view key, std::string_view value) 
   s.mount = in.bytes();
   s.host = in.bytes();
   s.pid = in.varint32();
-  if (version == kSessionWithKey) s.key = KeyId(in.fixed64());
-  if (version == 0 || version > kSessionWithKey || !in.done())
-    return fail(damaged(key, version, kSessionWithKey));
+  if (version >= kSessionWithKey) s.key = KeyId(in.fixed64());
+  if (version >= kSessionWithInodes) {
+    s.reservedFrom = InodeId(in.varint());
+    s.reservedTo = InodeId(in.varint());
+  }
+  if (version == 0 || version > kSessionWithInodes || !in.done())
+    return fail(damaged(key, version, kSessionWithInodes));
   return s;
 }
 

@@ -52,7 +52,7 @@ class AuditTrail;
 // of an MDS group refuse each other if their versions differ, and apply() refuses a command of a
 // higher version. A new release must not change the result of an existing command, because it
 // replays older releases' commands: after a crash, to catch up with a group, and in a restore.
-inline constexpr uint32_t kCommandRules = 15;
+inline constexpr uint32_t kCommandRules = 16;
 
 struct Dentry {
   std::string name;
@@ -133,6 +133,11 @@ struct SessionInfo {
   std::string addr, mount, host;
   uint32_t pid = 0;
   KeyId key = {};  // the client key that opened the session; 0: none
+  // The session's batches may create the inodes in [reservedFrom, reservedTo).
+  InodeId reservedFrom = {}, reservedTo = {};
+
+  [[nodiscard]] bool batches() const { return static_cast<bool>(reservedTo); }
+  [[nodiscard]] bool reserves(InodeId ino) const { return reservedFrom <= ino && ino < reservedTo; }
 };
 
 // An inode that the `purge` command has yet to free, in whole or in part. There are two cases:
@@ -226,6 +231,10 @@ class StateMachine {
   virtual Result<std::vector<Garbage>> garbage(uint64_t after, size_t limit) = 0;
   virtual Result<std::vector<Orphan>> orphans(InodeId after, size_t limit) = 0;
   virtual std::vector<SessionInfo> sessions() = 0;
+  // Null if the session has ended. The pointer is valid until the next command is applied.
+  [[nodiscard]] virtual const SessionInfo* session(SessionId id) const = 0;
+  // True if the directory, or a file in it, has snapshots of its own.
+  [[nodiscard]] virtual bool hasSnapshots(InodeId dir) const = 0;
   // In order of their numbers. Includes removed snapshots that are not purged yet.
   [[nodiscard]] virtual std::vector<Snapshot> snapshots() const = 0;
   [[nodiscard]] virtual const std::map<InodeId, Schedule>& schedules() const = 0;
@@ -295,7 +304,8 @@ class StateMachine {
   virtual Result<std::vector<FileChunk>> keptChunks(InodeId ino, uint32_t index, size_t limit) = 0;
   // All allocated chunk ids are below this one.
   [[nodiscard]] virtual ChunkId nextChunk() const = 0;
-  [[nodiscard]] virtual InodeId nextInode() const = 0;
+  // True if a later command can create an inode with this number.
+  [[nodiscard]] virtual bool mayBeCreated(InodeId ino) const = 0;
   // True if the cluster map comes from an old copy of the metadata. No OSD may act on such a map
   // (mds/server/map_search.h).
   [[nodiscard]] virtual bool mapLost() const = 0;

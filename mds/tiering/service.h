@@ -34,7 +34,9 @@ class TierService {
   // For `cairn status`: the problems that keep the cairn-tierd daemons from moving files.
   [[nodiscard]] std::set<std::string> notices() const;
   void listDaemons(schema::StatusReply::Builder status) const;
-  void steer(schema::Command::Builder command) { steering_.steer(command); }
+  void steer(schema::Command::Builder command, InodeId above = {}) {
+    steering_.steer(command, above);
+  }
   std::vector<PoolId> poolsOf(const Inode& inode) { return steering_.poolsOf(inode); }
 
  private:

@@ -19,12 +19,12 @@ void Steering::findFullPools() {
   }
 }
 
-void Steering::steer(schema::Command::Builder command) {
+void Steering::steer(schema::Command::Builder command, InodeId above) {
   const auto mutation = command.asReader().getMutation();
   InodeId ino;
   if (mutation.isAllocChunks()) ino = InodeId(mutation.getAllocChunks().getIno());
   if (mutation.isMake() && mutation.getMake().getOpen())
-    ino = InodeId(mutation.getMake().getParent());
+    ino = above ? above : InodeId(mutation.getMake().getParent());
   if (!ino) return;
   const auto& scarce = osds_.scarce();
   if (!overflows_ && scarce.empty()) return;

@@ -21,7 +21,8 @@ class Steering {
   // Call when some rule allows overflow. Until then, steer() reads no rules.
   void enableOverflow() { overflows_ = true; }
   // Adds the choices to a command, which must already have its mutation. Uses up to kWords words.
-  void steer(schema::Command::Builder command);
+  // If the directory of a new file may not exist yet, pass its nearest stored ancestor as `above`.
+  void steer(schema::Command::Builder command, InodeId above);
   static constexpr size_t kWords = kMaxScarceOsds + 1;
   // The pools that can get new chunks of the inode: its own, then those that it may overflow into.
   std::vector<PoolId> poolsOf(const Inode& inode);

@@ -344,7 +344,8 @@ void SimCluster::mount(size_t i) {
   o.writeBufferBytes = 2 * kMiB;
   o.flushAge = 300ms;
   o.requestTimeout = options_.requestTimeout;
-  o.closeWaits = i % 2 != 0;
+  o.batches = i < options_.batching;
+  o.closeWaits = i % 2 != 0 && !o.batches;
   o.readaheadBytes = kMiB;
   if ((world.seed() + i) % 2 != 0) o.readNear = {.host = "host" + std::to_string(i)};
   if ((world.seed() + i) % 3 != 0) {

@@ -51,6 +51,7 @@ struct ClusterOptions {
     return striped ? size_t{striped->data} + striped->parity : replicas;
   }
   bool compresses = true;  // if true, the pool has compression in half of the runs
+  size_t batching = 0;     // the first `batching` mounts have Options::batches
 };
 
 class SimCluster {

@@ -31,7 +31,7 @@ Result<client::DiskCacheStats> cacheStatsOf(int fd, const std::string& mount) {
 namespace {
 
 Result<client::DiskCacheStats> cacheStatsAt(const std::string& path) {
-  auto found = mountedPath(path);
+  auto found = locatePath(path);
   TRY(found);
   const OwnedFd mount(::open(found->mount.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
   if (mount.fd < 0) return fail(errnoError(errno, quotedName(found->mount)));

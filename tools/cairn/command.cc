@@ -1,5 +1,6 @@
 #include "tools/cairn/command.h"
 
+#include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 #include <ctime>
@@ -12,6 +13,7 @@
 
 #include "client/core/mds_codec.h"
 #include "client/fuse/mount_table.h"
+#include "common/base/owned_fd.h"
 #include "common/base/text.h"
 #include "common/daemon/daemon.h"
 #include "common/disk/uring_disk.h"
@@ -182,7 +184,7 @@ Task<Result<InMessage>> lookUp(MdsConnection& mds, InodeId dir, std::string name
       kRecallPatience);
 }
 
-Result<MountedPath> mountedPath(const std::string& path) {
+Result<MountedPath> locatePath(const std::string& path) {
   char resolved[PATH_MAX];
   if (::realpath(path.c_str(), resolved) == nullptr)
     return fail(errnoError(errno, quotedName(path)));
@@ -203,6 +205,18 @@ Result<MountedPath> mountedPath(const std::string& path) {
   auto servers = parseEndpoints(best.source);
   TRY(servers);
   return MountedPath{best.directory, InodeId(st.st_ino), S_ISDIR(st.st_mode), std::move(*servers)};
+}
+
+Result<MountedPath> mountedPath(const std::string& path) {
+  auto found = locatePath(path);
+  TRY(found);
+  // An fsync(2) of any directory sends the mount's batch. The user may not be allowed to read all.
+  for (const std::string& directory :
+       {found->mount, path, path.substr(0, path.rfind('/') + 1) + "."}) {
+    const OwnedFd opened(::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+    if (opened.fd >= 0 && ::fsync(opened.fd) == 0) break;
+  }
+  return found;
 }
 
 std::string timeText(int64_t ns) {

@@ -102,6 +102,9 @@ struct MountedPath {
   bool isDirectory = false;
   std::vector<Endpoint> servers;
 };
+Result<MountedPath> locatePath(const std::string& path);
+// Like locatePath(), but also waits until the MDS knows the inode: the mount may have the option
+// `batch`.
 Result<MountedPath> mountedPath(const std::string& path);
 
 // Each of these functions adds a subcommand to `app`. When the subcommand runs, it sets `exitCode`.

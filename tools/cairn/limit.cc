@@ -100,7 +100,7 @@ nlohmann::json limitsJson(const client::ThrottleStats& stats) {
 Result<void> runLimit(const LimitCommand& o) {
   auto wanted = o.flags.parse(client::kKeepLimit);
   TRY(wanted);
-  auto found = mountedPath(o.path);
+  auto found = locatePath(o.path);
   TRY(found);
   if (o.flags.any()) TRY(controlLimits(found->mount, client::kSetLimits, &*wanted));
   client::ThrottleStats stats;

@@ -23,7 +23,7 @@ int controlMount(const char* point, unsigned command, void* argument) {
 int forMounts(const std::string& path,
               const std::function<Result<void>(const std::string&)>& action) {
   if (!path.empty()) {
-    const auto found = mountedPath(path);
+    const auto found = locatePath(path);
     return exitCodeOf(found ? action(found->mount) : fail(found.error()));
   }
   std::map<std::string, std::string> byDevice;  // a filesystem may be mounted in several places

@@ -35,7 +35,7 @@ void addTraceCommand(CLI::App& app, int& exitCode) {
   addDurationOption(*c, "--for", o->length, "End after this time, and not only at Ctrl-C");
   c->add_flag("--json", o->json, "Print JSON: a line for each request, or one summary");
   c->callback([path, o, &exitCode] {
-    const auto found = mountedPath(*path);
+    const auto found = locatePath(*path);
     exitCode = exitCodeOf(found ? runTrace(found->mount, *o) : fail(found.error()));
   });
 }

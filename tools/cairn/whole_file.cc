@@ -49,8 +49,9 @@ Result<void> WholeFile::finish(Name name) {
   if (::fsync(fd_) != 0) return fail(errnoError(errno, fresh_));
   if (::rename(fresh_.c_str(), path_.c_str()) != 0)
     return fail(errnoError(errno, quotedName(path_)));
-  // Makes the new name durable, also in a directory that this user may not read.
-  if (name == Name::kDurable && ::syncfs(fd_) != 0)
+  // Makes the new name durable, also in a directory that this user may not read. syncfs(2) does not
+  // reach a Cairn mount, but there fsync(2) covers all names.
+  if (name == Name::kDurable && (::syncfs(fd_) != 0 || ::fsync(fd_) != 0))
     return fail(errnoError(errno, quotedName(path_)));
   ::close(std::exchange(fd_, -1));
   return {};

@@ -1,6 +1,7 @@
 mds_tests += files(
   'access_times_test.cc',
   'admission_test.cc',
+  'batches_test.cc',
   'claims_test.cc',
   'conditional_removal_test.cc',
   'data_directory_test.cc',

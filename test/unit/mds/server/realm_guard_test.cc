@@ -28,12 +28,14 @@ TEST_CASE_FIXTURE(RealmRig, "realms: no request reaches an inode outside") {
   keyFor("other", KeyRole::REALM_MOUNT, other);
   const InodeId file = inoOf(owner.create(other, "x"));
   const InodeId snapshot = inoOf(owner.makeDirectory(inView(kListView, kRootInode), "s"));
+  const InodeId reserved{owner.mutate([](auto m) { m.setReserveInodes(8); }).reply().getId()};
   restart();
   REQUIRE(tenant.reclaim({}).code() == Errc::kOk);
-  const InodeId future = rig.state().nextInode();
-  for (InodeId ino : {kRootInode, other, file, snapshot, inView(viewOf(snapshot), file), future}) {
+  const InodeId future{reserved.value + 8};
+  for (InodeId ino :
+       {kRootInode, other, file, snapshot, inView(viewOf(snapshot), file), reserved, future}) {
     CAPTURE(ino.value);
-    const Errc refusal = ino == future ? Errc::kStale : Errc::kAccess;
+    const Errc refusal = ino == future || ino == reserved ? Errc::kStale : Errc::kAccess;
     for (const auto& query : queriesOf(ino.value, realm))
       CHECK(tenant.ask(query).code() == refusal);
     for (const auto& change : changesOf(ino, realm)) CHECK(tenant.mutate(change).code() == refusal);

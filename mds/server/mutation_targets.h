@@ -1,0 +1,39 @@
+// Which names and inodes a mutation concerns. These functions read only the request.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "common/base/ids.h"
+#include "common/base/result.h"
+#include "common/schema/mds.capnp.h"
+
+namespace cairn::mds {
+
+// The names that a mutation binds or unbinds, and the one whose inode may lose its last name.
+struct Names {
+  std::vector<std::string> keys;  // of NameLocks, sorted, each once
+  struct Name {
+    InodeId parent;
+    std::string_view name;
+  };
+  std::optional<Name> victim;
+  std::optional<Name> moved;  // rename: the source
+  std::optional<Name> exchanged;
+};
+Names namesOf(schema::Mutation::Reader m);
+
+// The inodes whose attributes or names a mutation changes, as far as the request names them.
+// `directory` binds or unbinds names.
+struct Changed {
+  InodeId directory, otherDirectory, inode;
+};
+Changed changedBy(schema::Mutation::Reader m);
+
+// Snapshots are read-only, and `.snap` is reserved in every directory. The state machine cannot
+// check this, because it may replay the log of a program that had neither rule.
+Result<void> checkNotInView(schema::Mutation::Reader m);
+
+}  // namespace cairn::mds

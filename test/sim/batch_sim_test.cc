@@ -1,0 +1,233 @@
+// Scenarios for mounts that send their changes in batches (common/schema/BATCHES.md).
+#include <doctest/doctest.h>
+#include <fcntl.h>
+
+#include "client/core/kernel_cache.h"
+#include "test/sim/failures.h"
+#include "test/sim/path_steps.h"
+#include "test/sim/seeds.h"
+
+namespace cairn::sim::test {
+namespace {
+
+// Mounts 0 and 1 batch. Mount 2 does not, so it shows the results of the MDS's own operations.
+class BatchRun : public Load {
+ public:
+  static constexpr size_t kPlain = 2;
+  explicit BatchRun(uint64_t seed)
+      : Load(cluster_), cluster_(seed, {.osds = 2, .replicas = 2, .clients = 3, .batching = 2}) {
+    mountAll();
+    for (size_t m = 0; m <= kPlain; ++m) cluster.fs(m).onSessionLost = [this] { ++lostSessions; };
+    cluster.fs(0).kernelCache().hasInode = [](InodeId) { return false; };  // for Remove.keep
+    top = value(0, cluster.fs(0).mkdir(kRootInode, "top", 0755, {})).ino;
+  }
+
+  template <class T>
+  Result<T> result(size_t m, Task<Result<T>> task) {
+    auto ended = cluster.world.await(cluster.clientNode(m), std::move(task));
+    REQUIRE_MESSAGE(ended.has_value(), "the operation hangs");
+    return std::move(*ended);
+  }
+  template <class T>
+  T value(size_t m, Task<Result<T>> task) {
+    auto ended = result(m, std::move(task));
+    REQUIRE_MESSAGE(ended.has_value(), ended.error().text());
+    return std::move(*ended);
+  }
+  Errc take(size_t m, const PathStep& step, InodeId in = {}) {
+    const TimePoint start = cluster.world.now();
+    const auto done = result(m, takeStep(cluster.clientEnv(m), cluster.fs(m), in ? in : top, step));
+    if (done && step.kind < PathStep::kList && cluster.world.now() - start < 20us) ++instant;
+    return done ? Errc::kOk : done.error().code;
+  }
+  // Takes the steps on mount 0.
+  void must(const std::vector<PathStep>& steps) {
+    for (const PathStep& step : steps) REQUIRE_MESSAGE(take(0, step) == Errc::kOk, step.path);
+  }
+  std::string tree(size_t m, TreeFacts facts = TreeFacts::kContents, InodeId of = {}) {
+    return value(m, describeTree(cluster.fs(m), of ? of : top, facts));
+  }
+  void startAgent(size_t m, int bursts) {
+    ++agents_;
+    cluster.clientNode(m).spawn(agent(m, bursts));
+  }
+  void check(size_t expectedLosses = 0) {
+    CHECK(lostSessions == expectedLosses);
+    unmountAll();
+    checkAtRest(Equality::kBelowSize);
+  }
+
+  InodeId top;
+  size_t instant = 0;  // changes that waited for no server
+  size_t lostSessions = 0;
+
+ private:
+  // All agents work for a moment at the same times, with rests in which delegations resume.
+  Task<void> agent(size_t m, int bursts) {
+    SimWorld& world = cluster.world;
+    Env& env = cluster.clientEnv(m);
+    for (; bursts > 0; --bursts) {
+      co_await sleepFor(
+          env.reactor, 1200ms - world.elapsed() % 1200ms + upTo(world, m == kPlain ? 100ms : 20ms));
+      for (uint64_t left = world.chance(m == 0 ? 0.9 : 0.3) ? 40 : 0; left > 0; --left) {
+        const auto done = co_await takeStep(env, cluster.fs(m), top, randomStep(world.random()));
+        using enum Errc;
+        const std::set usual{kNotFound, kExists, kNotDirectory, kIsDirectory,
+                             kNotEmpty, kStale,  kLoop,         kPermission};
+        if (!done && !usual.contains(done.error().code)) failure_ = done.error().text();
+      }
+    }
+    --agents_;
+  }
+  [[nodiscard]] bool done() const override { return agents_ == 0; }
+  [[nodiscard]] const std::string& failure() const override { return failure_; }
+
+  size_t agents_ = 0;
+  std::string failure_;
+  SimCluster cluster_;
+};
+
+}  // namespace
+
+TEST_CASE("batches: a mount shows exactly what the MDS stores afterwards") {
+  forSeeds(3, [](uint64_t seed) {
+    BatchRun run(seed);
+    SimWorld& world = run.cluster.world;
+    const InodeId copy = run.value(2, run.cluster.fs(2).mkdir(kRootInode, "copy", 0755, {})).ino;
+    for (int round = 0; round < 25; ++round) {
+      const size_t m = world.random().below(2);
+      std::vector<std::pair<PathStep, Errc>> taken;
+      for (uint64_t left = world.random().below(120); left > 0; --left) {
+        const PathStep step = randomStep(world.random());
+        taken.emplace_back(step, run.take(m, step));
+      }
+      const std::string shown = run.tree(m, TreeFacts::kStat);
+      if (world.chance(0.2)) {
+        world.kill(run.cluster.mdsNode());
+        run.cluster.endMds();
+        run.cluster.startMds();
+      }
+      REQUIRE(run.tree(1 - m, TreeFacts::kStat) == shown);
+      for (const auto& [step, outcome] : taken)
+        REQUIRE(run.take(BatchRun::kPlain, step, copy) == outcome);
+      REQUIRE(run.tree(m) == run.tree(BatchRun::kPlain, TreeFacts::kContents, copy));
+      world.run(world.chance(0.5) ? 16s : 1s);  // unused leases go back
+    }
+    CHECK(run.instant > 30);
+    run.check();
+  });
+}
+
+TEST_CASE("batches: three mounts change one tree under faults, and no batch is refused") {
+  forSeeds(4, [](uint64_t seed) {
+    BatchRun run(seed);
+    SimWorld& world = run.cluster.world;
+    for (size_t m : {0, 0, 0, 1, 1, 2}) run.startAgent(m, 30);
+    while (run.go(1200ms - world.elapsed() % 1200ms + upTo(world, 30ms)))
+      if (world.chance(0.2)) world.chance(0.5) ? killDaemon(run) : disturb(run, 2s);
+    run.finish();
+    for (size_t m : {0, 1}) {
+      const std::string shown = run.tree(m, TreeFacts::kStat) + run.tree(m);
+      CHECK(shown == run.tree(BatchRun::kPlain, TreeFacts::kStat) + run.tree(BatchRun::kPlain));
+    }
+    run.check();
+  });
+}
+
+TEST_CASE("batches: a crash leaves a prefix of the changes, with all that were synced") {
+  forSeeds(4, [](uint64_t seed) {
+    BatchRun run(seed);
+    SimCluster& c = run.cluster;
+    const auto pathOf = [](uint64_t i) { return (i % 2 == 0 ? "a/" : "b/") + std::to_string(i); };
+    const uint64_t all = 700, synced = c.world.random().below(400);
+    run.must({{PathStep::kMkdir, "a"}, {PathStep::kMkdir, "b"}});
+    for (uint64_t i = 0; i < all; ++i) {
+      if (i == synced) run.must({{PathStep::kSync}});
+      run.must({{PathStep::kWrite, "new"}, {PathStep::kRename, "new", pathOf(i)}});
+    }
+    c.world.run(upTo(c.world, 2ms));
+    seed % 2 == 0 ? c.losePower() : c.killMounts();
+    c.startDaemons();
+    for (size_t m : {0, 1, 2}) c.mount(m);
+    uint64_t found = 0;
+    for (uint64_t i = 0; i < all; ++i)
+      if (run.result(1, statPath(c.fs(1), run.top, pathOf(i)))) REQUIRE(i == found++);
+    CHECK(found >= synced);
+    CHECK(run.instant > all);
+    run.check();
+  });
+}
+
+TEST_CASE("batches: after a loss, the mount refuses further changes") {
+  forSeeds(1, [](uint64_t seed) {
+    BatchRun run(seed);
+    SimCluster& c = run.cluster;
+    run.must({{PathStep::kWrite, "a", "precious"}});
+    REQUIRE(run.result(0, c.fs(0).sync()));
+    const std::string before = run.tree(0);
+    const InodeId ino = run.value(0, statPath(c.fs(0), run.top, "a")).ino;
+    auto handle = run.value(0, c.fs(0).open(ino, O_WRONLY)).handle;
+    c.world.network().cut(c.clientHost(0), c.mdsHost());
+    run.must({{PathStep::kLink, "a", "b"}, {PathStep::kMkdir, "c"}});
+    CHECK(run.tree(1) == before);  // this expires the session
+    c.world.network().healAll();
+    for (auto kind : {PathStep::kUnlink, PathStep::kWrite, PathStep::kSync}) {
+      CHECK(run.take(0, {kind, "a"}) == Errc::kIo);
+      CHECK(!run.result(0, c.fs(0).sync()));
+    }
+    CHECK(!run.result(0, c.fs(0).write(std::move(handle), 0, c.clientEnv(0).buffers.zeroed(1))));
+    CHECK(run.tree(0) == before);
+    CHECK(!run.result(0, c.fs(0).unmount()));
+    c.killMount(0);
+    c.mount(0);
+    run.check(1);
+  });
+}
+
+TEST_CASE("batches: they end before a quota's limit, which holds exactly") {
+  forSeeds(1, [](uint64_t seed) {
+    BatchRun run(seed);
+    run.must({{PathStep::kSync}});
+    constexpr uint64_t kLimit = 10'200;
+    run.cluster.administer([&](schema::Mutation::Builder m) {
+      m.initQuotaSet().setDir(run.top.value);
+      m.getQuotaSet().setHardInodes(kLimit);
+    });
+    run.cluster.world.run(2s);
+    run.instant = 0;
+    uint64_t made = 0;
+    while (made <= kLimit && run.take(0, {PathStep::kMkdir, std::to_string(made)}) == Errc::kOk)
+      ++made;
+    CHECK(made == kLimit);
+    CHECK(run.instant > 100);
+    run.check();
+  });
+}
+
+TEST_CASE("batches: a snapshot has the queued files and their data, and never changes") {
+  forSeeds(2, [](uint64_t seed) {
+    BatchRun run(seed);
+    SimCluster& c = run.cluster;
+    run.must({{PathStep::kSync}});
+    const InodeId list = run.value(1, c.fs(1).lookup(run.top, ".snap")).ino;
+    c.world.run(16s);
+    run.must({{PathStep::kMkdir, "a"}, {PathStep::kMkdir, "a/b"}});
+    for (int i = 0; i < 300; ++i) run.must({{PathStep::kWrite, "a/b/" + std::to_string(i), "old"}});
+    const InodeId snapshot = run.value(1, c.fs(1).mkdir(list, "s", 0755, {})).ino;
+    const std::string kept = run.tree(0);
+    c.world.run(2s);
+    run.must({{PathStep::kRename, "a/b/0", "a/b/x"},
+              {PathStep::kWrite, "a/b/x", "new"},
+              {PathStep::kUnlink, "a/b/1"}});
+    CHECK(run.tree(1) != kept);
+    CHECK(run.tree(1, TreeFacts::kContents, snapshot) == kept);
+
+    run.must({{PathStep::kMkdir, "c"}, {PathStep::kMkdir, "c/.snap/t"}});
+    c.world.run(2s);
+    CHECK(run.take(0, {PathStep::kRmdir, "c"}) == Errc::kNotEmpty);
+    run.must({{PathStep::kRmdir, "c/.snap/t"}, {PathStep::kRmdir, ".snap/s"}});
+    run.check();
+  });
+}
+
+}  // namespace cairn::sim::test
