@@ -91,7 +91,7 @@ void guessType(Record& record, std::string_view key, const client::Attr& attr) {
   if (type.empty() || record.etag != etagWithoutMd5(attr)) return;
   record.headers.push_back({"content-type", std::string(type)});
   // The file may be a stranger's upload that was later touched or copied on a mount.
-  if (type == "text/html" || type == "image/svg+xml")
+  if (type == "text/html" || type.ends_with("xml"))
     record.headers.push_back({"content-security-policy", "sandbox allow-downloads"});
 }
 
