@@ -99,7 +99,8 @@ Operation createUpload, putPart, copyPart, completeUpload, abortUpload, listPart
     listUploads;  // upload_ops.cc
 Operation getVersioning, putVersioning, getLockConfiguration, putLockConfiguration, getBucketTags,
     putBucketTags, deleteBucketTags, getLifecycle, putLifecycle, deleteLifecycle, getPolicy,
-    putPolicy, deletePolicy, getCors, putCors, deleteCors;  // setting_ops.cc
+    putPolicy, deletePolicy, getPolicyStatus, getPublicBlock, putPublicBlock, deletePublicBlock,
+    getCors, putCors, deleteCors;  // setting_ops.cc
 Operation getObjectTags, putObjectTags, deleteObjectTags, getRetention, putRetention, getLegalHold,
     putLegalHold;  // version_ops.cc
 

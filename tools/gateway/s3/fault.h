@@ -55,6 +55,7 @@ inline constexpr Code kNoEncryption{"ServerSideEncryptionConfigurationNotFoundEr
 inline constexpr Code kNoLifecycle{"NoSuchLifecycleConfiguration", 404};
 inline constexpr Code kNoLockConfiguration{"ObjectLockConfigurationNotFoundError", 404};
 inline constexpr Code kNoPolicy{"NoSuchBucketPolicy", 404};
+inline constexpr Code kNoPublicBlock{"NoSuchPublicAccessBlockConfiguration", 404};
 inline constexpr Code kNoRetention{"NoSuchObjectLockConfiguration", 404};
 inline constexpr Code kNoSuchBucket{"NoSuchBucket", 404};
 inline constexpr Code kNoSuchKey{"NoSuchKey", 404};

@@ -49,6 +49,12 @@ constexpr Route kRoutes[] = {
     {"GET", kBucket, "policy", getPolicy, "GetBucketPolicy", "setting"},
     {"PUT", kBucket, "policy", putPolicy, "PutBucketPolicy", "change_setting"},
     {"DELETE", kBucket, "policy", deletePolicy, "DeleteBucketPolicy", "change_setting"},
+    {"GET", kBucket, "policyStatus", getPolicyStatus, "GetBucketPolicyStatus", "setting"},
+    {"GET", kBucket, "publicAccessBlock", getPublicBlock, "GetBucketPublicAccessBlock", "setting"},
+    {"PUT", kBucket, "publicAccessBlock", putPublicBlock, "PutBucketPublicAccessBlock",
+     "change_setting"},
+    {"DELETE", kBucket, "publicAccessBlock", deletePublicBlock, "PutBucketPublicAccessBlock",
+     "change_setting"},
     {"GET", kBucket, "cors", getCors, "GetBucketCORS", "setting"},
     {"PUT", kBucket, "cors", putCors, "PutBucketCORS", "change_setting"},
     {"DELETE", kBucket, "cors", deleteCors, "PutBucketCORS", "change_setting"},
@@ -104,7 +110,9 @@ Outcome<const Route*> routeOf(const Request& request, bool anonymous) {
   // Links to public objects often get parameters such as ?v=3, which mean nothing to the gateway.
   if (anonymous && !request.key.empty() && (request.method == "GET" || request.method == "HEAD"))
     std::erase_if(names, [](const std::string& name) {
-      return name != "attributes" && std::ranges::count(kRoutes, name, &Route::selectors) == 0;
+      return name != "attributes" && std::ranges::none_of(kRoutes, [&name](const Route& route) {
+               return route.level == kObject && route.selectors == name;
+             });
     });
   std::string selectors;
   for (const std::string& name : names) selectors += (selectors.empty() ? "" : "&") + name;

@@ -1,4 +1,4 @@
-// The settings of a bucket: versioning, object lock, tags, lifecycle rules, policy and CORS rules.
+// The settings of a bucket, such as its versioning, lifecycle rules and policy.
 #include "tools/gateway/s3/call.h"
 #include "tools/gateway/s3/lifecycle.h"
 
@@ -108,7 +108,7 @@ Task<Outcome<void>> deleteLifecycle(Call& call) {
 }
 
 Task<Outcome<void>> getPolicy(Call& call) {
-  const std::string& text = call.named.rules->policyText;
+  const std::string& text = call.named.rules->stored.policy;
   if (text.empty()) co_return refuse(kNoPolicy, "the bucket has no policy");
   co_await call.http.reply(200, replyFields(call.store.env, {{"Content-Type", "application/json"}}),
                            text);
@@ -116,7 +116,12 @@ Task<Outcome<void>> getPolicy(Call& call) {
 }
 
 Task<Outcome<void>> putPolicy(Call& call) {
-  CO_TRY(Policy::parse(call.body, call.request.bucket));
+  auto policy = Policy::parse(call.body, call.request.bucket);
+  CO_TRY(policy);
+  if (call.named.rules->publicBlock.blockPolicy && policy->isPublic())
+    co_return refuse(kAccessDenied,
+                     "the policy is public, and the bucket has BlockPublicPolicy; name its "
+                     "principals, or change that setting with PutPublicAccessBlock");
   co_return co_await storeSetting(call, kPolicyXattr, call.body, 204);
 }
 
@@ -124,8 +129,33 @@ Task<Outcome<void>> deletePolicy(Call& call) {
   return storeSetting(call, kPolicyXattr, "", 204);
 }
 
+Task<Outcome<void>> getPolicyStatus(Call& call) {
+  const BucketRules& rules = *call.named.rules;
+  if (rules.stored.policy.empty()) co_return refuse(kNoPolicy, "the bucket has no policy");
+  Xml xml("PolicyStatus");
+  xml.add("IsPublic", rules.policy && rules.policy->isPublic() ? "true" : "false");
+  co_return co_await call.replyXml(xml.finish());
+}
+
+Task<Outcome<void>> getPublicBlock(Call& call) {
+  const BucketRules& rules = *call.named.rules;
+  if (rules.stored.publicBlock.empty())
+    co_return refuse(kNoPublicBlock, "the bucket has no public access block");
+  co_return co_await call.replyXml(rules.publicBlock.document());
+}
+
+Task<Outcome<void>> putPublicBlock(Call& call) {
+  auto block = PublicBlock::parse(call.body);
+  CO_TRY(block);
+  co_return co_await storeSetting(call, kPublicBlockXattr, block->document(), 200);
+}
+
+Task<Outcome<void>> deletePublicBlock(Call& call) {
+  return storeSetting(call, kPublicBlockXattr, "", 204);
+}
+
 Task<Outcome<void>> getCors(Call& call) {
-  const std::string& document = call.named.rules->corsText;
+  const std::string& document = call.named.rules->stored.cors;
   if (document.empty()) co_return refuse(kNoCors, "the bucket has no CORS rules");
   co_return co_await call.replyXml(document);
 }

@@ -47,6 +47,16 @@ bool applies(const Policy::Statement& statement, const Question& question) {
          std::ranges::all_of(statement.conditions, [&](auto& one) { return holds(one, question); });
 }
 
+// The limits for the size of a network are those of Amazon S3.
+bool excludesStrangers(const Policy::Condition& condition) {
+  if (condition.fact == Fact::kUser) return !holds(condition, {"", "GetObject", ""});
+  return condition.test == kInSubnet && !condition.values.negated &&
+         std::ranges::all_of(condition.values.list, [](const std::string& text) {
+           const Subnet subnet = *Subnet::parse(text);
+           return subnet.bits >= (subnet.v6 ? 32u : 8u);
+         });
+}
+
 }  // namespace
 
 std::optional<Subnet> Subnet::parse(const std::string& text) {
@@ -82,6 +92,13 @@ bool Policy::allowsSomewhere(Question question) const {
   question.anyPath = true;
   return std::ranges::any_of(statements,
                              [&](auto& one) { return one.allows && applies(one, question); });
+}
+
+bool Policy::isPublic() const {
+  return std::ranges::any_of(statements, [](const Statement& one) {
+    return one.allows && std::ranges::count(one.accounts.list, "*") != 0 &&
+           std::ranges::none_of(one.conditions, excludesStrangers);
+  });
 }
 
 }  // namespace cairn::s3

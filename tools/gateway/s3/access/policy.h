@@ -16,14 +16,15 @@ inline constexpr std::string_view kActions[] = {
     "AbortMultipartUpload", "CreateBucket", "DeleteBucket", "DeleteBucketPolicy", "DeleteObject",
     "DeleteObjectTagging", "DeleteObjectVersion", "DeleteObjectVersionTagging", "GetBucketAcl",
     "GetBucketCORS", "GetBucketLocation", "GetBucketObjectLockConfiguration", "GetBucketPolicy",
-    "GetBucketTagging", "GetBucketVersioning", "GetEncryptionConfiguration",
-    "GetLifecycleConfiguration", "GetObject", "GetObjectAcl", "GetObjectLegalHold",
-    "GetObjectRetention", "GetObjectTagging", "GetObjectVersion", "GetObjectVersionAcl",
-    "GetObjectVersionTagging", "ListAllMyBuckets", "ListBucket", "ListBucketMultipartUploads",
-    "ListBucketVersions", "ListMultipartUploadParts", "PutBucketCORS",
-    "PutBucketObjectLockConfiguration", "PutBucketPolicy", "PutBucketTagging",
-    "PutBucketVersioning", "PutLifecycleConfiguration", "PutObject", "PutObjectLegalHold",
-    "PutObjectRetention", "PutObjectTagging", "PutObjectVersionTagging",
+    "GetBucketPolicyStatus", "GetBucketPublicAccessBlock", "GetBucketTagging",
+    "GetBucketVersioning", "GetEncryptionConfiguration", "GetLifecycleConfiguration", "GetObject",
+    "GetObjectAcl", "GetObjectLegalHold", "GetObjectRetention", "GetObjectTagging",
+    "GetObjectVersion", "GetObjectVersionAcl", "GetObjectVersionTagging", "ListAllMyBuckets",
+    "ListBucket", "ListBucketMultipartUploads", "ListBucketVersions", "ListMultipartUploadParts",
+    "PutBucketCORS", "PutBucketObjectLockConfiguration", "PutBucketPolicy",
+    "PutBucketPublicAccessBlock", "PutBucketTagging", "PutBucketVersioning",
+    "PutLifecycleConfiguration", "PutObject", "PutObjectLegalHold", "PutObjectRetention",
+    "PutObjectTagging", "PutObjectVersionTagging",
     // The gateway lacks these operations, but many existing policies name them.
     "GetObjectAttributes", "PutBucketAcl", "PutObjectAcl", "PutObjectVersionAcl"};
 // clang-format on
@@ -87,6 +88,9 @@ struct Policy {
   [[nodiscard]] Verdict judge(const Question& question) const;
   // True if an Allow statement would match the question for some resource.
   [[nodiscard]] bool allowsSomewhere(Question question) const;
+  // True if an Allow statement names the principal "*", and no condition limits it to signed
+  // requests or to certain networks. Denials are not considered.
+  [[nodiscard]] bool isPublic() const;
 
   std::vector<Statement> statements;
 };

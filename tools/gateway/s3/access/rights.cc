@@ -39,7 +39,13 @@ Question questionOf(const Rights& rights, Action action, const std::string& buck
   return question;
 }
 
+bool keptOutByBlock(const Account& account, const BucketRules& rules) {
+  return account.anonymous() && rules.publicBlock.restrictBucket && rules.policy &&
+         rules.policy->isPublic();
+}
+
 bool mayDeleteSome(const Rights& rights, const NamedBucket& bucket) {
+  if (keptOutByBlock(rights.account, *bucket.rules)) return false;
   const Outcome<Policy>& policy = bucket.rules->policy;
   const auto allows = [&](Action action) {
     return policy->allowsSomewhere(questionOf(rights, action, bucket.name, ""));
@@ -51,8 +57,8 @@ bool mayDeleteSome(const Rights& rights, const NamedBucket& bucket) {
 std::unexpected<Fault> notGranted(const Account& account, Action action) {
   const std::string lacking = "no bucket policy allows s3:" + std::string(action.name) + " here";
   if (account.anonymous())
-    return refuse(kAccessDenied,
-                  "the request is not signed, and " + lacking + "; use an access key");
+    return refuse(kAccessDenied, "the request is not signed, and " + lacking +
+                                     ", or public access is blocked; use an access key");
   return refuse(kAccessDenied, "this access key may not use this bucket, and " + lacking);
 }
 
@@ -77,7 +83,8 @@ Outcome<void> Rights::check(const NamedBucket& bucket, Action action, const std:
     if (verdict == Policy::kDeny)
       return refuse(kAccessDenied,
                     "the bucket's policy denies s3:" + std::string(question.action.name) + " here");
-    if (verdict == Policy::kAllow && !question.anyPath) return {};
+    if (verdict == Policy::kAllow && !question.anyPath && !keptOutByBlock(account, *bucket.rules))
+      return {};
   }
   if (!own) return notGranted(account, needed);
   return {};
@@ -87,13 +94,13 @@ Outcome<void> Rights::checkRequest(const NamedBucket& bucket, Action action) con
   const bool reads = request.method == "GET" || request.method == "HEAD";
   if (account.readOnly && !reads) return refuse(kAccessDenied, "this access key may only read");
   if (action == "ListAllMyBuckets" && !account.anonymous()) return {};
-  if (action.name.ends_with("BucketPolicy")) {
+  if (action.name.contains("BucketPolicy") || action.name.ends_with("PublicAccessBlock")) {
     // The policy is not asked, so a wrong one can always be replaced.
     if (account.managePolicies && account.mayUse(bucket.name)) return {};
     if (!reads)
       return refuse(kAccessDenied,
-                    "changing a policy needs an access key for this bucket with manage_policies = "
-                    "true in the file gateway.s3_keys");
+                    "changing a policy or a public access block needs an access key for this "
+                    "bucket with manage_policies = true in the file gateway.s3_keys");
   }
   // DeleteObjects checks each of its keys itself.
   if (action == "DeleteObject" && request.key.empty() && mayDeleteSome(*this, bucket)) return {};

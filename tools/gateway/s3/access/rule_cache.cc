@@ -11,11 +11,12 @@ bool sameState(const Attr& a, const Attr& b) {
   return a.ino == b.ino && a.changeVersion == b.changeVersion && a.ctimeNs == b.ctimeNs;
 }
 
-BucketRules parseBucketRules(const std::string& bucket, const std::string& policy,
-                             const std::string& cors) {
-  BucketRules rules{policy, cors};
-  if (!policy.empty()) rules.policy = Policy::parse(policy, bucket);
-  if (!cors.empty()) rules.cors = Cors::parse(cors).value_or(Cors{});
+BucketRules parseBucketRules(const std::string& bucket, const BucketRules::Texts& stored) {
+  BucketRules rules{stored};
+  if (!stored.policy.empty()) rules.policy = Policy::parse(stored.policy, bucket);
+  if (!stored.cors.empty()) rules.cors = Cors::parse(stored.cors).value_or(Cors{});
+  if (!stored.publicBlock.empty())
+    rules.publicBlock = PublicBlock::parse(stored.publicBlock).value_or(PublicBlock::all());
   return rules;
 }
 
@@ -34,7 +35,7 @@ Task<Outcome<NamedBucket>> RuleCache::find(Store& store, InodeId root, std::stri
     co_return NamedBucket{name, bucket, known.rules, known.versioning};
 
   std::vector<Task<Result<std::string>>> reads;
-  for (const char* attribute : {kPolicyXattr, kCorsXattr, kVersioningXattr})
+  for (const char* attribute : {kVersioningXattr, kPolicyXattr, kCorsXattr, kPublicBlockXattr})
     reads.push_back(store.fs.getxattr(directory.ino, attribute));
   auto texts = co_await whenAll(store.env.reactor, std::move(reads));
   for (auto& text : texts) {
@@ -45,10 +46,11 @@ Task<Outcome<NamedBucket>> RuleCache::find(Store& store, InodeId root, std::stri
   if (entries_.size() > kMostCachedBuckets) entries_.clear();
   Entry& entry = entries_[name];
   entry.directory = directory;
-  entry.versioning = *texts[2];
+  entry.versioning = *texts[0];
+  const BucketRules::Texts stored{*texts[1], *texts[2], *texts[3]};
   // Usually the inode has changed only because an object was added or removed.
-  if (!entry.rules || entry.rules->policyText != *texts[0] || entry.rules->corsText != *texts[1])
-    entry.rules = std::make_shared<BucketRules>(parseBucketRules(name, *texts[0], *texts[1]));
+  if (!entry.rules || entry.rules->stored != stored)
+    entry.rules = std::make_shared<BucketRules>(parseBucketRules(name, stored));
   co_return NamedBucket{name, bucket, entry.rules, entry.versioning};
 }
 

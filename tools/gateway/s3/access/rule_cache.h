@@ -1,21 +1,28 @@
-// Finds a bucket together with its policy and its CORS rules. Every request needs both, so they are
+// Finds a bucket together with its rules, such as its policy. Every request needs them, so they are
 // cached until the bucket's inode changes. A change through any gateway therefore applies to the
 // next request. One reactor thread.
 #pragma once
 
 #include "tools/gateway/s3/access/cors.h"
 #include "tools/gateway/s3/access/policy.h"
+#include "tools/gateway/s3/access/public_block.h"
 #include "tools/gateway/s3/bucket.h"
 
 namespace cairn::s3 {
 
 inline constexpr const char* kPolicyXattr = "trusted.cairn.s3.policy";
 inline constexpr const char* kCorsXattr = "trusted.cairn.s3.cors";
+inline constexpr const char* kPublicBlockXattr = "trusted.cairn.s3.public-block";
 
 struct BucketRules {
-  std::string policyText, corsText;  // as stored; empty if the bucket has no such setting
-  Outcome<Policy> policy = {};       // an error if the stored policy is invalid
-  Cors cors = {};                    // allows nothing if the stored rules are invalid
+  struct Texts {
+    std::string policy, cors, publicBlock;
+    bool operator==(const Texts&) const = default;
+  };
+  Texts stored;                  // a text is empty if the bucket has no such setting
+  Outcome<Policy> policy = {};   // an error if the stored policy is invalid
+  Cors cors = {};                // allows nothing if the stored rules are invalid
+  PublicBlock publicBlock = {};  // blocks everything if the stored setting is invalid
 };
 
 // The result of looking up a bucket's name.

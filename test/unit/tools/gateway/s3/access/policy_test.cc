@@ -88,3 +88,20 @@ TEST_CASE("s3: the conditions of a policy") {
     CHECK_MESSAGE((verdict == s3::Policy::kAllow) == allowed, condition);
   }
 }
+
+TEST_CASE("s3: a policy is public unless it keeps strangers out") {
+  CHECK_FALSE(changedPolicy("'*'", "'k'").value().isPublic());
+  CHECK_FALSE(changedPolicy("Allow", "Deny").value().isPublic());
+  for (const std::string condition :
+       {"{}", "{'StringEquals': {'aws:Referer': 'a'}}",
+        "{'NotIpAddress': {'aws:SourceIp': '10.0.0.1'}}",
+        "{'IpAddress': {'aws:SourceIp': ['10.0.0.0/8', '0.0.0.0/1']}}",
+        "{'IpAddress': {'aws:SourceIp': '2001::/16'}}",
+        "{'StringEqualsIfExists': {'aws:username': 'u'}}",
+        "{'StringNotEquals': {'aws:username': 'u'}}"})
+    CHECK_MESSAGE(changedPolicy("{}", condition).value().isPublic(), condition);
+  for (const std::string condition :
+       {"{'IpAddress': {'aws:SourceIp': ['10.0.0.0/8', '::1']}}",
+        "{'StringLike': {'aws:username': '*'}}", "{'Null': {'aws:username': 'false'}}"})
+    CHECK_FALSE_MESSAGE(changedPolicy("{}", condition).value().isPublic(), condition);
+}
