@@ -100,7 +100,7 @@ Operation createUpload, putPart, copyPart, completeUpload, abortUpload, listPart
 Operation getVersioning, putVersioning, getLockConfiguration, putLockConfiguration, getBucketTags,
     putBucketTags, deleteBucketTags, getLifecycle, putLifecycle, deleteLifecycle, getPolicy,
     putPolicy, deletePolicy, getPolicyStatus, getPublicBlock, putPublicBlock, deletePublicBlock,
-    getCors, putCors, deleteCors;  // setting_ops.cc
+    getCors, putCors, deleteCors, getWebsite, putWebsite, deleteWebsite;  // setting_ops.cc
 Operation getObjectTags, putObjectTags, deleteObjectTags, getRetention, putRetention, getLegalHold,
     putLegalHold;  // version_ops.cc
 

@@ -56,7 +56,12 @@ Task<Outcome<std::string>> copyWhole(Call& call) {
   CO_TRY(source);
   auto record = Record::ofRequest(call.request);
   CO_TRY(record);
-  if (call.request.header(kMetadata) != "REPLACE") record->headers = source->record.headers;
+  if (call.request.header(kMetadata) != "REPLACE") {
+    // As at Amazon, a redirect always comes from the request.
+    std::erase_if(record->headers, [](const HttpField& f) { return f.name != kRedirectHeader; });
+    for (const HttpField& field : source->record.headers)
+      if (field.name != kRedirectHeader) record->headers.push_back(field);
+  }
   if (withTags) record->tags = source->record.tags;
   record->etag = source->record.etag;
   if (key.ends_with('/') && source->attr.size == 0) {

@@ -67,6 +67,13 @@ Outcome<Record> Record::ofRequest(const Request& request) {
         (std::ranges::count(kStoredHeaders, name) != 0 && !value.empty()))
       record.headers.push_back({std::move(name), std::move(value)});
   }
+  if (const std::string target(request.header(kRedirectHeader)); !target.empty()) {
+    if (!target.starts_with('/') && !target.starts_with("http://") &&
+        !target.starts_with("https://"))
+      return refuse(kInvalidRedirect,
+                    std::string(kRedirectHeader) + " must begin with /, http:// or https://");
+    record.headers.push_back({kRedirectHeader, target});
+  }
   if (record.encode().size() > kMaxMetadataBytes)
     return refuse(kMetadataTooLarge, "the metadata of an object may have at most 8 KiB");
   auto tags = decodeTags(request.header("x-amz-tagging"), kMostObjectTags);

@@ -12,6 +12,8 @@
 namespace cairn::s3 {
 
 inline constexpr const char* kRecordXattr = "trusted.cairn.s3";
+// A website answers with a redirect in place of an object that has this header.
+inline constexpr const char* kRedirectHeader = "x-amz-website-redirect-location";
 
 struct Record {
   std::string stamp = {};    // the file's stamp (see stampOf()) when the record was written

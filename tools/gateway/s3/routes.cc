@@ -58,6 +58,9 @@ constexpr Route kRoutes[] = {
     {"GET", kBucket, "cors", getCors, "GetBucketCORS", "setting"},
     {"PUT", kBucket, "cors", putCors, "PutBucketCORS", "change_setting"},
     {"DELETE", kBucket, "cors", deleteCors, "PutBucketCORS", "change_setting"},
+    {"GET", kBucket, "website", getWebsite, "GetBucketWebsite", "setting"},
+    {"PUT", kBucket, "website", putWebsite, "PutBucketWebsite", "change_setting"},
+    {"DELETE", kBucket, "website", deleteWebsite, "DeleteBucketWebsite", "change_setting"},
     {"GET", kObject, "tagging", getObjectTags, "GetObjectTagging", "setting"},
     {"PUT", kObject, "tagging", putObjectTags, "PutObjectTagging", "change_setting"},
     {"DELETE", kObject, "tagging", deleteObjectTags, "DeleteObjectTagging", "change_setting"},
@@ -81,8 +84,7 @@ constexpr std::string_view kArguments[] = {
 constexpr std::string_view kUnsupportedHeaders[] = {
     "x-amz-checksum-md5", "x-amz-checksum-sha512", "x-amz-checksum-xxhash",
     "x-amz-copy-source-server-side-encryption", "x-amz-grant-", "x-amz-if-match-",
-    "x-amz-server-side-encryption", "x-amz-website-redirect-location",
-    "x-amz-write-offset-bytes"};
+    "x-amz-server-side-encryption", "x-amz-write-offset-bytes"};
 // clang-format on
 
 bool supported(const HttpField& header) {

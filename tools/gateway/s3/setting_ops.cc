@@ -170,4 +170,20 @@ Task<Outcome<void>> deleteCors(Call& call) {
   return storeSetting(call, kCorsXattr, "", 204);
 }
 
+Task<Outcome<void>> getWebsite(Call& call) {
+  const std::optional<Website>& website = call.named.rules->website;
+  if (!website) co_return refuse(kNoWebsite, "the bucket has no website configuration");
+  co_return co_await call.replyXml(website->document());
+}
+
+Task<Outcome<void>> putWebsite(Call& call) {
+  auto website = Website::parse(call.body);
+  CO_TRY(website);
+  co_return co_await storeSetting(call, kWebsiteXattr, website->document(), 200);
+}
+
+Task<Outcome<void>> deleteWebsite(Call& call) {
+  return storeSetting(call, kWebsiteXattr, "", 204);
+}
+
 }  // namespace cairn::s3

@@ -13,18 +13,19 @@ namespace cairn::s3 {
 
 // clang-format off
 inline constexpr std::string_view kActions[] = {
-    "AbortMultipartUpload", "CreateBucket", "DeleteBucket", "DeleteBucketPolicy", "DeleteObject",
-    "DeleteObjectTagging", "DeleteObjectVersion", "DeleteObjectVersionTagging", "GetBucketAcl",
-    "GetBucketCORS", "GetBucketLocation", "GetBucketObjectLockConfiguration", "GetBucketPolicy",
-    "GetBucketPolicyStatus", "GetBucketPublicAccessBlock", "GetBucketTagging",
-    "GetBucketVersioning", "GetEncryptionConfiguration", "GetLifecycleConfiguration", "GetObject",
-    "GetObjectAcl", "GetObjectLegalHold", "GetObjectRetention", "GetObjectTagging",
-    "GetObjectVersion", "GetObjectVersionAcl", "GetObjectVersionTagging", "ListAllMyBuckets",
-    "ListBucket", "ListBucketMultipartUploads", "ListBucketVersions", "ListMultipartUploadParts",
-    "PutBucketCORS", "PutBucketObjectLockConfiguration", "PutBucketPolicy",
-    "PutBucketPublicAccessBlock", "PutBucketTagging", "PutBucketVersioning",
-    "PutLifecycleConfiguration", "PutObject", "PutObjectLegalHold", "PutObjectRetention",
-    "PutObjectTagging", "PutObjectVersionTagging",
+    "AbortMultipartUpload", "CreateBucket", "DeleteBucket", "DeleteBucketPolicy",
+    "DeleteBucketWebsite", "DeleteObject", "DeleteObjectTagging", "DeleteObjectVersion",
+    "DeleteObjectVersionTagging", "GetBucketAcl", "GetBucketCORS", "GetBucketLocation",
+    "GetBucketObjectLockConfiguration", "GetBucketPolicy", "GetBucketPolicyStatus",
+    "GetBucketPublicAccessBlock", "GetBucketTagging", "GetBucketVersioning", "GetBucketWebsite",
+    "GetEncryptionConfiguration", "GetLifecycleConfiguration", "GetObject", "GetObjectAcl",
+    "GetObjectLegalHold", "GetObjectRetention", "GetObjectTagging", "GetObjectVersion",
+    "GetObjectVersionAcl", "GetObjectVersionTagging", "ListAllMyBuckets", "ListBucket",
+    "ListBucketMultipartUploads", "ListBucketVersions", "ListMultipartUploadParts", "PutBucketCORS",
+    "PutBucketObjectLockConfiguration", "PutBucketPolicy", "PutBucketPublicAccessBlock",
+    "PutBucketTagging", "PutBucketVersioning", "PutBucketWebsite", "PutLifecycleConfiguration",
+    "PutObject", "PutObjectLegalHold", "PutObjectRetention", "PutObjectTagging",
+    "PutObjectVersionTagging",
     // The gateway lacks these operations, but many existing policies name them.
     "GetObjectAttributes", "PutBucketAcl", "PutObjectAcl", "PutObjectVersionAcl"};
 // clang-format on

@@ -17,6 +17,7 @@ BucketRules parseBucketRules(const std::string& bucket, const BucketRules::Texts
   if (!stored.cors.empty()) rules.cors = Cors::parse(stored.cors).value_or(Cors{});
   if (!stored.publicBlock.empty())
     rules.publicBlock = PublicBlock::parse(stored.publicBlock).value_or(PublicBlock::all());
+  if (auto website = Website::parse(stored.website)) rules.website = std::move(*website);
   return rules;
 }
 
@@ -35,7 +36,8 @@ Task<Outcome<NamedBucket>> RuleCache::find(Store& store, InodeId root, std::stri
     co_return NamedBucket{name, bucket, known.rules, known.versioning};
 
   std::vector<Task<Result<std::string>>> reads;
-  for (const char* attribute : {kVersioningXattr, kPolicyXattr, kCorsXattr, kPublicBlockXattr})
+  for (const char* attribute :
+       {kVersioningXattr, kPolicyXattr, kCorsXattr, kPublicBlockXattr, kWebsiteXattr})
     reads.push_back(store.fs.getxattr(directory.ino, attribute));
   auto texts = co_await whenAll(store.env.reactor, std::move(reads));
   for (auto& text : texts) {
@@ -47,7 +49,7 @@ Task<Outcome<NamedBucket>> RuleCache::find(Store& store, InodeId root, std::stri
   Entry& entry = entries_[name];
   entry.directory = directory;
   entry.versioning = *texts[0];
-  const BucketRules::Texts stored{*texts[1], *texts[2], *texts[3]};
+  const BucketRules::Texts stored{*texts[1], *texts[2], *texts[3], *texts[4]};
   // Usually the inode has changed only because an object was added or removed.
   if (!entry.rules || entry.rules->stored != stored)
     entry.rules = std::make_shared<BucketRules>(parseBucketRules(name, stored));

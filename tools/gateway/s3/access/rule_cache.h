@@ -7,22 +7,25 @@
 #include "tools/gateway/s3/access/policy.h"
 #include "tools/gateway/s3/access/public_block.h"
 #include "tools/gateway/s3/bucket.h"
+#include "tools/gateway/s3/website/website.h"
 
 namespace cairn::s3 {
 
 inline constexpr const char* kPolicyXattr = "trusted.cairn.s3.policy";
 inline constexpr const char* kCorsXattr = "trusted.cairn.s3.cors";
 inline constexpr const char* kPublicBlockXattr = "trusted.cairn.s3.public-block";
+inline constexpr const char* kWebsiteXattr = "trusted.cairn.s3.website";
 
 struct BucketRules {
   struct Texts {
-    std::string policy, cors, publicBlock;
+    std::string policy, cors, publicBlock, website;
     bool operator==(const Texts&) const = default;
   };
-  Texts stored;                  // a text is empty if the bucket has no such setting
-  Outcome<Policy> policy = {};   // an error if the stored policy is invalid
-  Cors cors = {};                // allows nothing if the stored rules are invalid
-  PublicBlock publicBlock = {};  // blocks everything if the stored setting is invalid
+  Texts stored;                         // a text is empty if the bucket has no such setting
+  Outcome<Policy> policy = {};          // an error if the stored policy is invalid
+  Cors cors = {};                       // allows nothing if the stored rules are invalid
+  PublicBlock publicBlock = {};         // blocks everything if the stored setting is invalid
+  std::optional<Website> website = {};  // absent if the stored configuration is invalid
 };
 
 // The result of looking up a bucket's name.
