@@ -56,6 +56,27 @@ Task<void> replyFault(Env& env, gateway::HttpConnection& http, Fault fault) {
                         xml.finish());
 }
 
+Task<Outcome<void>> replyObject(Store& store, gateway::HttpConnection& http, int status,
+                                HttpFields fields, const Object& object,
+                                std::optional<ByteRange> part) {
+  ByteRange range = part.value_or(ByteRange{0, object.attr.size});
+  const uint64_t length = range.length;
+  if (part) fields.push_back(gateway::contentRange(range, object.attr.size));
+  if (http.head().method == "HEAD") range.length = 0;
+  // The first piece is read before the reply begins, so that its failure gets a status.
+  do {
+    Outcome<std::vector<Buffer>> pieces;
+    if (range.length != 0) pieces = co_await store.read(object, range);
+    CO_TRY(pieces);
+    if (!http.replying())
+      http.beginReply(status, replyFields(store.env, std::move(fields)), length);
+    std::vector<iovec> data;
+    for (const Buffer& piece : *pieces) data.push_back(piece.iov());
+    if (!co_await http.send(std::move(data))) break;  // a client may leave at any time
+  } while (range.length != 0 && !http.stopped());
+  co_return Outcome<void>{};
+}
+
 Task<void> replyPreflight(Env& env, gateway::HttpConnection& http, const Cors& cors,
                           const Request& request) {
   auto fields = cors.preflight(request);

@@ -74,6 +74,11 @@ HttpFields replyFields(Env& env, HttpFields more);
 // Sends `fault` as an XML error document. If the reply to a GET has already begun, sends nothing:
 // the connection then closes, and the client sees a short body.
 Task<void> replyFault(Env& env, gateway::HttpConnection& http, Fault fault);
+// Sends `part` of the object, or all of it. Requires: the object is open, unless the request is a
+// HEAD. An error can occur after the reply has begun.
+Task<Outcome<void>> replyObject(Store& store, gateway::HttpConnection& http, int status,
+                                HttpFields fields, const Object& object,
+                                std::optional<ByteRange> part);
 // Replies to an OPTIONS request.
 Task<void> replyPreflight(Env& env, gateway::HttpConnection& http, const Cors& cors,
                           const Request& request);

@@ -147,23 +147,8 @@ Task<Outcome<void>> getObject(Call& call) {
   auto fields = headersOf(call.request, *object, !*part || call.request.has("partNumber"));
   CO_TRY(fields);
   fields->insert(fields->end(), version.begin(), version.end());
-  ByteRange range = part->value_or(ByteRange{0, object->attr.size});
-  const uint64_t length = range.length;
-  if (*part) fields->push_back(gateway::contentRange(range, object->attr.size));
-  if (!withData) range.length = 0;
-  // The first piece is read before the reply begins, so that its failure gets a status.
-  do {
-    Outcome<std::vector<Buffer>> pieces;
-    if (range.length != 0) pieces = co_await call.store.read(*object, range);
-    CO_TRY(pieces);
-    if (!call.http.replying())
-      call.http.beginReply(*part ? 206 : 200, replyFields(call.store.env, std::move(*fields)),
-                           length);
-    std::vector<iovec> data;
-    for (const Buffer& piece : *pieces) data.push_back(piece.iov());
-    if (!co_await call.http.send(std::move(data))) break;  // a client may leave at any time
-  } while (range.length != 0 && !call.http.stopped());
-  co_return Outcome<void>{};
+  co_return co_await replyObject(call.store, call.http, *part ? 206 : 200, std::move(*fields),
+                                 *object, *part);
 }
 
 Task<Outcome<void>> putObject(Call& call) {
