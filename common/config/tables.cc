@@ -468,6 +468,20 @@ constexpr Setting kGateway[] = {
      "The pause between two passes over the lifecycle rules of all buckets. 0: this gateway "
      "applies no rules.",
      Unit::kDuration, "6h", 0, 168 * kHour},
+    {"gateway.website_listen",
+     "Address and port for the visitors of the buckets' websites: see cairn-s3-website(7). Unset: "
+     "websites are not served.",
+     Unit::kEndpoint, ""},
+    {"gateway.website_domain",
+     "A domain such as sites.example.org. The host BUCKET.sites.example.org then shows the website "
+     "of that bucket. Any other host needs a bucket with the whole name of the host.",
+     Unit::kText, ""},
+    {"gateway.website_certificate",
+     "PEM file with the TLS certificate for all websites, followed by those of its issuers. Unset: "
+     "websites are served without TLS.",
+     Unit::kPath, ""},
+    {"gateway.website_private_key", "PEM file with the private key of gateway.website_certificate.",
+     Unit::kPath, ""},
     {"gateway.dav_root",
      "The directory that WebDAV clients get, as a path from the root of the filesystem. Unset: "
      "WebDAV is not served.",
