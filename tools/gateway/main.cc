@@ -22,7 +22,8 @@ struct Port {
 // HTTP and Redis are served only if they have views, and S3 and WebDAV only if they have a root.
 struct Plan {
   Endpoint httpAt, redisAt;
-  Port s3Port, davPort;
+  Port s3Port, davPort, websitePort;
+  bool websites = false;
   std::map<std::string, std::string> httpViews;
   std::string redisViews, token;
   s3::Service::Options s3;
@@ -59,9 +60,11 @@ Result<void> planViews(const Config& config, Plan& plan) {
   return {};
 }
 
-// `listen`, `certificate` and `privateKey` are the names of settings.
+// `listen`, `certificate` and `privateKey` are the names of settings. A port that other machines
+// can reach needs TLS, unless it is `anonymous`: it carries no credentials, and only public data.
 Result<void> planPort(const Config& config, const std::string& listen,
-                      const std::string& certificate, const std::string& privateKey, Port& port) {
+                      const std::string& certificate, const std::string& privateKey, Port& port,
+                      bool anonymous = false) {
   TRY(config.require(listen));
   const std::string& address = config.text(listen);
   auto at = parseEndpoint(address);
@@ -73,7 +76,7 @@ Result<void> planPort(const Config& config, const std::string& listen,
     auto tls = tls::Acceptor::withCertificate({config.text(certificate), config.text(privateKey)});
     TRY(tls);
     port.tls = std::move(*tls);
-  } else if (!parseLoopback(address)) {
+  } else if (!anonymous && !parseLoopback(address)) {
     return fail(Errc::kInvalid, listen + ": other machines can connect to " + address +
                                     ", and their data would travel unencrypted; set " +
                                     certificate + " and " + privateKey + ", or use 127.0.0.1");
@@ -81,11 +84,26 @@ Result<void> planPort(const Config& config, const std::string& listen,
   return {};
 }
 
+Result<void> planDomain(const Config& config, const std::string& setting, std::string& domain) {
+  domain = lowerCase(config.text(setting));
+  if (domain != percentEncoded(domain) || domain.starts_with('.') || domain.ends_with('.'))
+    return fail(Errc::kInvalid, setting + ": give only a host name, such as s3.example.org");
+  return {};
+}
+
+Result<void> planWebsites(const Config& config, Plan& plan) {
+  TRY(config.require("gateway.s3_root"));
+  TRY(planDomain(config, "gateway.website_domain", plan.s3.websiteDomain));
+  TRY(planPort(config, "gateway.website_listen", "gateway.website_certificate",
+               "gateway.website_private_key", plan.websitePort, /*anonymous=*/true));
+  plan.s3.websiteTls = plan.websitePort.tls.has_value();
+  plan.websites = true;
+  return {};
+}
+
 Result<void> planS3(Env& env, const Config& config, Plan& plan) {
   plan.s3.root = config.text("gateway.s3_root");
-  const std::string& domain = plan.s3.domain = lowerCase(config.text("gateway.s3_domain"));
-  if (domain != percentEncoded(domain) || domain.starts_with('.') || domain.ends_with('.'))
-    return fail(Errc::kInvalid, "gateway.s3_domain: give only a host name, such as s3.example.org");
+  TRY(planDomain(config, "gateway.s3_domain", plan.s3.domain));
   plan.s3SweepPause = config.duration("gateway.s3_lifecycle_interval");
   TRY(planPort(config, "gateway.s3_listen", "gateway.s3_certificate", "gateway.s3_private_key",
                plan.s3Port));
@@ -121,6 +139,9 @@ Result<Plan> readPlan(Env& env, const Config& config) {
   if (views) TRY(planViews(config, plan));
   if (config.isSet("gateway.s3_root")) TRY(planS3(env, config, plan));
   if (config.isSet("gateway.dav_root")) TRY(planDav(env, config, plan));
+  if (config.isSet("gateway.website_listen") || config.isSet("gateway.website_domain") ||
+      config.isSet("gateway.website_certificate"))
+    TRY(planWebsites(config, plan));
   return plan;
 }
 
@@ -138,6 +159,10 @@ class Servers {
         s3Http_(
             env, plan.s3Port.at, [this](HttpConnection& http) { return s3_->serve(http); },
             plan.s3Port.acceptor()),
+        websiteHttp_(
+            env, plan.websitePort.at,
+            [this](HttpConnection& http) { return s3_->serveWebsite(http); },
+            plan.websitePort.acceptor()),
         davHttp_(
             env, plan.davPort.at, [this](HttpConnection& http) { return dav_->serve(http); },
             plan.davPort.acceptor()) {
@@ -145,7 +170,7 @@ class Servers {
     if (plan.davUsers) dav_.emplace(env, fs, plan.davRoot, std::move(*plan.davUsers));
   }
 
-  // Returns the addresses that are served, in the order HTTP, Redis, S3, WebDAV.
+  // Returns the addresses that are served, in the order HTTP, Redis, S3, WebDAV, websites.
   Task<Result<std::string>> start() {
     std::string addresses;
     if (!plan_.httpViews.empty()) {
@@ -169,6 +194,10 @@ class Servers {
       CO_TRY(davHttp_.start());
       addresses += " " + Endpoint{plan_.davPort.at.host, davHttp_.port()}.text();
     }
+    if (plan_.websites) {
+      CO_TRY(websiteHttp_.start());
+      addresses += " " + Endpoint{plan_.websitePort.at.host, websiteHttp_.port()}.text();
+    }
     co_return addresses.erase(0, 1);
   }
 
@@ -181,6 +210,7 @@ class Servers {
   Task<void> close() {
     if (s3_) s3_->stop();
     co_await s3Http_.close();
+    co_await websiteHttp_.close();
     if (s3_) co_await s3_->close();
     co_await davHttp_.close();
     if (dav_) co_await dav_->close();
@@ -196,7 +226,7 @@ class Servers {
   HttpServer http_;
   RedisServer redis_;
   std::optional<s3::Service> s3_;
-  HttpServer s3Http_;
+  HttpServer s3Http_, websiteHttp_;
   std::optional<dav::Service> dav_;
   HttpServer davHttp_;
 };

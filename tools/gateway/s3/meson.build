@@ -8,7 +8,7 @@ s3_lib = static_library('cairn_s3',
     'access/cors.cc', 'access/form.cc', 'access/identity_token.cc', 'access/json_input.cc', 'access/policy.cc',
     'access/policy_json.cc', 'access/provider_keys.cc', 'access/rights.cc', 'access/rule_cache.cc', 'access/sign_in.cc',
     'access/public_block.cc', 'access/temporary_key.cc',
-    'website/website.cc', 'website/website_xml.cc'),
+    'website/visit.cc', 'website/website.cc', 'website/website_xml.cc'),
   kwargs: edge_code,
   include_directories: root_inc,
   dependencies: [dep_gateway, dep_curl, dep_isal, dep_jose, dep_json, dep_pugixml])

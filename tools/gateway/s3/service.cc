@@ -4,6 +4,7 @@
 #include "common/logging/log.h"
 #include "common/metrics/metrics.h"
 #include "tools/gateway/s3/access/form.h"
+#include "tools/gateway/s3/website/visit.h"
 
 namespace cairn::s3 {
 
@@ -183,6 +184,29 @@ Task<void> Service::serve(gateway::HttpConnection& http) {
   if (SignIn::handles(*request)) co_return co_await signIn_.serve(http, std::move(*request));
   if (auto done = co_await answer(http, std::move(*request)); !done)
     co_await replyFault(env_, http, done.error());
+}
+
+Task<Outcome<void>> Service::answerVisitor(gateway::HttpConnection& http) {
+  auto request = parseVisit(http.head(), options_.websiteDomain);
+  CO_TRY(request);
+  Exchange exchange{http, std::move(*request), Store(env_, fs_, pending_)};
+  exchange.store.caller = client::ownCaller();
+  exchange.store.caller.process = Account{}.auditName();
+  auto named = co_await findBucket(exchange);
+  CO_TRY(named);
+  co_return co_await answerVisit(http, exchange.request, *named, options_.websiteTls);
+}
+
+Task<void> Service::serveWebsite(gateway::HttpConnection& http) {
+  OpTimer timer(env_.metrics.op("s3_website"), env_.reactor.clock());
+  auto done = co_await answerVisitor(http);
+  if (done || done.error().code.status < 500)
+    timer.ok();
+  else
+    env_.log.warning("a request to a website failed", {{"host", http.head().field("host")},
+                                                       {"path", http.head().path},
+                                                       {"reason", done.error().message}});
+  if (!done) co_await replyErrorPage(env_, http, done.error());
 }
 
 }  // namespace cairn::s3

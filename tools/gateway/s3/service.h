@@ -14,9 +14,11 @@ namespace cairn::s3 {
 class Service {
  public:
   struct Options {
-    std::string root;    // the directory's path in the filesystem
-    std::string domain;  // see Request::parse()
-    bool tls = false;    // true if the connections are encrypted
+    std::string root;           // the directory's path in the filesystem
+    std::string domain;         // see Request::parse()
+    bool tls = false;           // true if the connections are encrypted
+    std::string websiteDomain;  // see parseVisit()
+    bool websiteTls = false;
   };
   // `env` and `fs` must outlive the service.
   Service(Env& env, client::Filesystem& fs, Options options, Credentials credentials);
@@ -28,10 +30,12 @@ class Service {
   void startSweeps(Duration pause) { sweeper_.spawn(keepSweeping(pause)); }
   // Replies to the connection's current request.
   Task<void> serve(gateway::HttpConnection& http);
+  // Like serve(), for a connection to the port of the websites.
+  Task<void> serveWebsite(gateway::HttpConnection& http);
   Result<void> health() { return credentials_.health(); }
   // Makes requests stop waiting for locks, because another gateway may hold a lock for a long time.
   void stop();
-  // Requires: stop() was called, and no serve() is running.
+  // Requires: stop() was called, and no request is being served.
   Task<void> close();
 
  private:
@@ -48,6 +52,7 @@ class Service {
   Task<void> keepSweeping(Duration pause);
   Task<Outcome<void>> sweep(SweepProbe& probe);
   Task<Outcome<void>> answer(gateway::HttpConnection& http, Request parsed);
+  Task<Outcome<void>> answerVisitor(gateway::HttpConnection& http);
   Task<Outcome<NamedBucket>> findBucket(Exchange& exchange);
   Task<Outcome<Sender>> identify(Exchange& exchange);
   Task<Outcome<void>> perform(Exchange& exchange, const Route& route, const NamedBucket& named,
