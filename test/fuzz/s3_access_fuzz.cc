@@ -1,13 +1,15 @@
-// Arbitrary bytes as a bucket policy, CORS rules, a token, a set of keys, a form and its policy.
+// Arbitrary bytes as the settings of a bucket, a token, a set of keys, a form and its policy.
 #include "common/base/assert.h"
 #include "test/unit/tools/gateway/read_form.h"
 #include "tools/gateway/s3/access/cors.h"
 #include "tools/gateway/s3/access/form.h"
 #include "tools/gateway/s3/access/identity_token.h"
 #include "tools/gateway/s3/access/policy.h"
+#include "tools/gateway/s3/access/public_block.h"
 #include "tools/gateway/s3/access/temporary_key.h"
 #include "tools/gateway/s3/digest.h"
 #include "tools/gateway/s3/text.h"
+#include "tools/gateway/s3/website/website.h"
 
 using namespace cairn;
 
@@ -19,6 +21,21 @@ void fuzzRules(std::string_view text) {
     (void)policy->judge({"k", "GetObject", "b/u/x", {{kUser, "u"}, {kSourceIp, "::1"}}});
   if (const auto cors = s3::Cors::parse(text))
     CAIRN_ASSERT(s3::Cors::parse(cors->document()).has_value(), "stored rules can be read back");
+  (void)s3::PublicBlock::parse(text);
+}
+
+void fuzzWebsites(const std::string& text) {
+  const s3::PageUrl url{"http", "h", text, text};
+  const std::string path = s3::Website::Rule{}.location(url);
+  CAIRN_ASSERT(path.starts_with('/') && !path.starts_with("//") &&
+                   path.find_first_of("\\\t\r\n") == path.npos,
+               "a visitor cannot choose the host");
+  const auto website = s3::Website::parse(text);
+  if (!website) return;
+  CAIRN_ASSERT(s3::Website::parse(website->document()).has_value(), "a website can be read back");
+  for (const auto& rule : website->rules)
+    CAIRN_ASSERT(gateway::fitsHttpField(rule.location({"http", "h", rule.prefix + text, text})),
+                 "a redirect is one header");
 }
 
 void fuzzTokens(const std::string& text) {
@@ -61,6 +78,7 @@ void fuzzForms(const std::string& text) {
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string text(reinterpret_cast<const char*>(data), size);
   fuzzRules(text);
+  fuzzWebsites(text);
   fuzzTokens(text);
   fuzzForms(text);
   return 0;

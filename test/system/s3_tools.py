@@ -35,9 +35,11 @@ def make_certificate(directory: str) -> tuple[str, str]:
 
 
 class Gateway:
-    def __init__(self, cluster: Cluster, process: subprocess.Popen, certificate: str | None) -> None:
+    def __init__(self, cluster: Cluster, process: subprocess.Popen, certificate: str | None, websites: bool = False) -> None:
         self.process, self.certificate = process, certificate
-        self.address = process.stdout.readline().split()[-1]
+        ready = process.stdout.readline().split()
+        self.website_address = ready.pop() if websites else None
+        self.address = ready[-1]
         self.url = f"{'https' if certificate else 'http'}://{self.address}"
         with open(f"{cluster.root}/keys", encoding="ascii") as f:
             self.id, self.secret = (line.split()[-1] for line in f.readlines()[1:3])
@@ -87,7 +89,7 @@ class Gateway:
 def gateway(cluster: Cluster, **settings: str) -> Iterator[Gateway]:
     with subprocess.Popen(command(cluster, **settings), stdout=subprocess.PIPE, text=True) as process:
         try:
-            yield Gateway(cluster, process, settings.get("s3_certificate"))
+            yield Gateway(cluster, process, settings.get("s3_certificate"), "website_listen" in settings)
         finally:
             process.terminate()
     check(process.returncode in (0, -9), f"the gateway ended with {process.returncode}")
