@@ -65,7 +65,7 @@ std::string FileModel::adopt(uint64_t size, std::string found) {
     return "its size is " + std::to_string(size) + ", not in " + std::to_string(sizeLow_) + ".." +
            std::to_string(sizeHigh_);
   if (found.size() != (size > base_ ? size - base_ : 0)) return "a short read";
-  std::vector<bool> right(found.size());
+  std::vector<uint8_t> right(found.size());  // vector<bool> is several times slower
   for (size_t i = 0; i < found.size(); ++i)
     right[i] = found[i] == (i < stable_.size() ? stable_[i] : '\0');
   for (const Layer& l : layers_)

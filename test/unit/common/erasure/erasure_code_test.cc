@@ -55,10 +55,10 @@ class FencedMemory {
     return placed_.data();
   }
   [[nodiscard]] bool paintIsWhole() const {
-    for (const uint8_t* p = begin_; p < begin_ + kBytes; ++p)
-      if ((p < placed_.data() || p >= placed_.data() + placed_.size()) && *p != kPaint)
-        return false;
-    return true;
+    static const std::vector<uint8_t> paint(kBytes, kPaint);
+    uint8_t* const after = placed_.data() + placed_.size();
+    return std::equal(begin_, placed_.data(), paint.data()) &&
+           std::equal(after, begin_ + kBytes, paint.data());
   }
 
  private:

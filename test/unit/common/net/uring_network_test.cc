@@ -15,6 +15,7 @@
 #include "common/base/buffer.h"
 #include "common/net/socket_address.h"
 #include "test/unit/common/reactor/make_reactor.h"
+#include "test/unit/random_bytes.h"
 
 using namespace cairn;
 
@@ -85,7 +86,7 @@ Task<void> echo(Stream& s) {
 std::vector<uint8_t> socketPattern(size_t size) {
   std::vector<uint8_t> v(size);
   SeededRandom random(size);
-  for (size_t i = 0; i < size; ++i) v[i] = static_cast<uint8_t>(random.next());
+  test::fillRandom(random, v.data(), size);
   return v;
 }
 

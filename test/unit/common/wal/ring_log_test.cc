@@ -9,6 +9,7 @@
 
 #include "common/sim/sim_world.h"
 #include "common/wal/ring_format.h"
+#include "test/unit/random_bytes.h"
 
 using namespace cairn;
 using namespace cairn::sim;
@@ -24,10 +25,7 @@ const char* const kPath = "/log";
 std::vector<uint8_t> contentOf(uint64_t tag, size_t size) {
   std::vector<uint8_t> bytes(size);
   SeededRandom random(tag);
-  for (size_t i = 0; i < size; i += 8) {
-    uint64_t v = random.next();
-    std::memcpy(bytes.data() + i, &v, std::min<size_t>(8, size - i));
-  }
+  cairn::test::fillRandom(random, bytes.data(), size);
   return bytes;
 }
 
