@@ -1,6 +1,7 @@
 #include "common/cluster/cluster_map.h"
 
 #include <algorithm>
+#include <bitset>
 
 #include "common/cluster/mix64.h"
 
@@ -23,9 +24,9 @@ uint8_t PlacementGroup::shardOf(OsdId id) const {
 
 size_t PlacementGroup::inSync() const {
   if (shards.empty()) return osds.size();
-  std::set<uint8_t> different;
-  for (OsdId id : osds) different.insert(shardOf(id));
-  return different.size();
+  std::bitset<256> different;
+  for (OsdId id : osds) different.set(shardOf(id));
+  return different.count();
 }
 
 size_t PlacementGroup::upToDate() const {
