@@ -24,14 +24,17 @@ bool isOwnHost(const std::string& host) {
 SimFabric::SimFabric(SimWorld& world) : world_(world) {}
 SimFabric::~SimFabric() = default;
 
+SimFabric::Link& SimFabric::linkOf(const std::string& from, const std::string& to) {
+  return links_[from].try_emplace(to, Link{from == to ? loopback : defaults}).first->second;
+}
+
 LinkOptions& SimFabric::link(const std::string& from, const std::string& to) {
-  return links_.try_emplace({from, to}, from == to ? loopback : defaults).first->second;
+  return linkOf(from, to).options;
 }
 
 Duration SimFabric::transit(const std::string& from, const std::string& to, size_t bytes) {
-  const LinkOptions& o = link(from, to);
+  auto& [o, busy] = linkOf(from, to);
   // The link sends one segment after the other.
-  TimePoint& busy = busyUntil_[{from, to}];
   busy = std::max(busy, world_.now());
   if (o.bytesPerSec != 0)
     busy +=

@@ -16,6 +16,7 @@
 #include <memory>
 #include <set>
 #include <string>
+#include <unordered_map>
 #include <utility>
 #include <vector>
 
@@ -53,7 +54,7 @@ class SimFabric {
   void partition(const std::vector<std::string>& a, const std::vector<std::string>& b);
   void healAll();
   [[nodiscard]] bool isCut(const std::string& from, const std::string& to) const {
-    return cut_.contains({from, to});
+    return !cut_.empty() && cut_.contains({from, to});
   }
   // Resets the connections between two hosts, at both ends.
   void reset(const std::string& a, const std::string& b);
@@ -69,12 +70,16 @@ class SimFabric {
 
  private:
   using Way = std::pair<std::string, std::string>;
+  struct Link {
+    LinkOptions options;
+    TimePoint busyUntil{};
+  };
+  Link& linkOf(const std::string& from, const std::string& to);
   template <class F>
   void eachConnection(F f);
 
   SimWorld& world_;
-  std::map<Way, LinkOptions> links_;
-  std::map<Way, TimePoint> busyUntil_;
+  std::unordered_map<std::string, std::unordered_map<std::string, Link>> links_;  // [from][to]
   std::set<Way> cut_;
   std::vector<std::weak_ptr<Connection>> connections_;
 };
