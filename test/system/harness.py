@@ -5,7 +5,6 @@ is well, 77 when this machine cannot run it (the last line says why), anything e
 """
 import atexit
 import fcntl
-import hashlib
 import json
 import os
 import shutil
@@ -14,6 +13,7 @@ import stat
 import subprocess
 import sys
 import time
+import zlib
 
 BUILD = os.path.abspath(sys.argv[1]) if len(sys.argv) > 1 else os.path.abspath("build")
 CAIRN = os.path.join(BUILD, "tools/cairn")
@@ -269,8 +269,17 @@ def pipes_of(pid):
     return count
 
 
+def checksum(path):
+    """CRC-32 is several times faster than SHA-256, and independent of the CRC-32C that Cairn checks itself."""
+    crc = 0
+    with open(path, "rb") as f:
+        while piece := f.read(256 << 10):
+            crc = zlib.crc32(piece, crc)
+    return crc
+
+
 def fingerprint(root):
-    """Everything a backup would compare: type, mode, owner, times, links, targets, xattrs, sizes and digests."""
+    """Everything a backup would compare: type, mode, owner, times, links, targets, xattrs, sizes and checksums."""
     names = {}
     links = {}
     for directory, directories, files in os.walk(root):
@@ -279,8 +288,7 @@ def fingerprint(root):
             st = os.lstat(path)
             entry = [stat.S_IFMT(st.st_mode), stat.S_IMODE(st.st_mode), st.st_uid, st.st_gid, st.st_mtime_ns]
             if stat.S_ISREG(st.st_mode):
-                with open(path, "rb") as f:
-                    entry += [st.st_size, st.st_nlink, hashlib.file_digest(f, "sha256").hexdigest()]
+                entry += [st.st_size, st.st_nlink, checksum(path)]
                 if st.st_nlink > 1:
                     links.setdefault(st.st_ino, set()).add(os.path.relpath(path, root))
             elif stat.S_ISLNK(st.st_mode):
