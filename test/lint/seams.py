@@ -26,10 +26,11 @@ COMMENT = re.compile(r"//.*")
 
 
 def check(path, text):
+    rules = [(what, re.compile(pattern)) for what, pattern, seam in RULES if not str(path).startswith(seam)]
     for number, line in enumerate(text.split("\n"), 1):
         code = COMMENT.sub("", line)
-        for what, pattern, seam in RULES:
-            if re.search(pattern, code) and not str(path).startswith(seam):
+        for what, pattern in rules:
+            if pattern.search(code):
                 yield f"{path}:{number}: {what}: {line.strip()}"
 
 
