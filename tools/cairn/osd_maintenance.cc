@@ -2,13 +2,13 @@
 // rebuild. The MDS decides whether OSDs may stop (mds/ops/osd_maintenance.cc).
 #include <CLI/CLI.hpp>
 #include <iostream>
-#include <set>
 
 #include "common/base/text.h"
 #include "common/config/config.h"
 #include "common/reactor/sync.h"
 #include "tools/cairn/cluster_view.h"
 #include "tools/cairn/command.h"
+#include "tools/cairn/osd_selection.h"
 
 namespace cairn::tools {
 namespace maintenance {
@@ -16,34 +16,11 @@ namespace {
 
 constexpr Duration kLongest = 30 * 24h;
 
-struct Options {
+struct Options : OsdSelection {
   Target target;
-  std::vector<uint32_t> ids;
-  std::string host, rack, length = "2h";
+  std::string length = "2h";
   bool wait = false, force = false;
 };
-
-Result<std::vector<uint32_t>> selectedOsds(const Options& o, const ClusterMap& map) {
-  for (uint32_t id : o.ids)
-    if (map.osd(OsdId(id)) == nullptr)
-      return fail(Errc::kNotFound,
-                  "there is no osd." + std::to_string(id) + "; list the OSDs with: cairn osd ls");
-  if (!o.ids.empty()) return o.ids;
-  const bool byHost = !o.host.empty();
-  const std::string& wanted = byHost ? o.host : o.rack;
-  std::vector<uint32_t> ids;
-  std::set<std::string> others;
-  for (const auto& [id, osd] : map.osds) {
-    const std::string& place = byHost ? osd.host : osd.rack;
-    if (place == wanted) ids.push_back(id.value);
-    if (!place.empty()) others.insert(place);
-  }
-  if (!ids.empty()) return ids;
-  std::string text = std::string("no OSD is ") + (byHost ? "on the host " : "in the rack ") +
-                     quotedName(wanted) + "; the OSDs name " + (others.empty() ? "none" : "these:");
-  for (const std::string& place : others) text += " " + quotedName(place);
-  return fail(Errc::kNotFound, text);
-}
 
 // "osd.1 is" or "osd.1, osd.2 are"
 std::string subject(const std::vector<uint32_t>& ids) {

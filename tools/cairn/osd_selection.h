@@ -1,0 +1,17 @@
+// The OSDs that a command line names.
+#pragma once
+
+#include "common/cluster/cluster_map.h"
+
+namespace cairn::tools {
+
+// The first field that is not empty decides.
+struct OsdSelection {
+  std::vector<uint32_t> ids = {};
+  std::string host = {}, rack = {};
+};
+
+// Errors: kNotFound if the map has no such OSD, host or rack.
+Result<std::vector<uint32_t>> selectedOsds(const OsdSelection& o, const ClusterMap& map);
+
+}  // namespace cairn::tools
