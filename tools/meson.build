@@ -87,6 +87,10 @@ cairn_sources += files('cairn/dedupe.cc')
 dedupe_lib = static_library('cairn_dedupe', files('cairn/dedupe_run.cc'),
   include_directories: root_inc, dependencies: [dep_tierd, dep_json], kwargs: command_code)
 
+cairn_sources += files('cairn/find.cc')
+find_lib = static_library('cairn_find', files('cairn/find/chunk_filter.cc', 'cairn/find/matches.cc', 'cairn/find/search.cc'),
+  include_directories: root_inc, dependencies: [dep_tierd, dep_json], kwargs: command_code)
+
 cairn_sources += files('cairn/report.cc')
 report_lib = static_library('cairn_report',
   files('cairn/report/archive.cc', 'cairn/report/parts.cc', 'cairn/report/secrets.cc', 'cairn/report/sources.cc',
@@ -96,6 +100,6 @@ report_lib = static_library('cairn_report',
 # One translation unit: nearly all of each file's compilation is CLI11 and JSON.
 cairn_sources += files('cairn/cache.cc', 'cairn/daemon_starts.cc', 'cairn/embedded_metrics.cc', 'cairn/mds_group.cc', 'cairn/osd_add.cc',
   'cairn/osd_doubts.cc', 'cairn/osd_selection.cc', 'cairn/sync.cc')
-cairn = executable('cairn', cairn_sources, include_directories: root_inc, link_with: [web_page_lib, transfer_lib, mirror_lib, bulk_lib, speed_lib, mapping_lib, report_lib, watch_lib, dedupe_lib],
+cairn = executable('cairn', cairn_sources, include_directories: root_inc, link_with: [web_page_lib, transfer_lib, mirror_lib, bulk_lib, speed_lib, mapping_lib, report_lib, watch_lib, dedupe_lib, find_lib],
   dependencies: [dep_audit, dep_client_fuse, dep_client_views, dep_http, dep_nbd, dep_proof, dep_tierd, dep_cli11, dep_json, dep_libmount, dep_xxhash], install: true,
   kwargs: command_code + {'override_options': command_code['override_options'] + ['unity_size=100']})

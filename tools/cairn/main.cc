@@ -12,6 +12,7 @@
 #include "tools/cairn/audit.h"
 #include "tools/cairn/bulk.h"
 #include "tools/cairn/command.h"
+#include "tools/cairn/find.h"
 #include "tools/cairn/limit.h"
 #include "tools/cairn/mirror.h"
 #include "tools/cairn/proof.h"
@@ -35,7 +36,8 @@ void removeEndMarks(CLI::App& command) {
 // the bracket prevents that, and cannot occur in a real argument.
 void parseArguments(CLI::App& app, int argc, char** argv) {
   std::vector<std::string> words(argv + std::min(argc, 1), argv + argc);
-  const std::set<std::string> takeNames = {"cache", "du", "rm", "snapshot", "sync", "trash"};
+  const std::set<std::string> takeNames = {"cache",    "du",   "find", "rm",
+                                           "snapshot", "sync", "trash"};
   if (!words.empty() && takeNames.contains(words[0])) {
     for (std::string& word : words)
       if (word.starts_with('[') && word.ends_with(']')) word.push_back('\0');
@@ -81,6 +83,7 @@ int main(int argc, char** argv) {
   addLayoutCommand(app, exitCode);
   addStatCommand(app, exitCode);
   addWhyCommand(app, exitCode);
+  finder::addCommand(app, exitCode);
   bugreport::addCommand(app, exitCode);
   addScrubCommand(app, exitCode);
   addVolumeCommand(app, exitCode);

@@ -1,0 +1,24 @@
+// A path that `cairn find` has reached, with the attributes that the MDS has for it.
+#pragma once
+
+#include <dirent.h>
+
+#include <string>
+
+#include "common/base/ids.h"
+
+namespace cairn::tools::finder {
+
+struct Entry {
+  std::string path;
+  InodeId ino;
+  uint32_t mode, nlink, uid, gid, chunkCount;
+  uint64_t sizeBytes;  // 0 for a directory
+  int64_t mtimeNs;
+
+  // The letter of find(1).
+  [[nodiscard]] char type() const { return "?pc?d?b?f?l?s???"[IFTODT(mode)]; }
+  [[nodiscard]] bool hasOtherNames() const { return type() != 'd' && nlink > 1; }
+};
+
+}  // namespace cairn::tools::finder
