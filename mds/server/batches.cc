@@ -30,11 +30,15 @@ bool mayBeInView(StateMachine& state, const Inode& dir) {
 }
 
 // Batches are not refused by quotas. So they must end well before the usage reaches a limit.
-bool farFromLimits(const QuotaTable& quotas, InodeId nearest, WallNs now) {
+bool farFromLimits(const QuotaTable& quotas, InodeId nearest) {
   constexpr uint64_t kSpareBytes = kGiB, kSpareInodes = 10'000;
   if (nearest && !quotas.queue().empty()) return false;  // the usage is being counted
-  return std::ranges::all_of(quotas.chain(nearest), [now](const Quota* quota) {
-    return quota->bytes.left(now) >= kSpareBytes && quota->inodes.left(now) >= kSpareInodes;
+  const auto leaves = [](const QuotaMeter& meter, uint64_t spare) {
+    const uint64_t limit = meter.soft != 0 ? meter.soft : meter.hard;
+    return limit == 0 || meter.used + spare <= limit;
+  };
+  return std::ranges::all_of(quotas.chain(nearest), [&](const Quota* quota) {
+    return leaves(quota->bytes, kSpareBytes) && leaves(quota->inodes, kSpareInodes);
   });
 }
 
@@ -74,7 +78,7 @@ bool Server::mayBatch(SessionId session) const {
 // changes that are durable when they return.
 bool Server::isDelegable(const Inode& inode) {
   const QuotaTable& quotas = state_.quotas();
-  return !inode.realm && farFromLimits(quotas, quotas.inside(inode), env_.reactor.wallNow()) &&
+  return !inode.realm && farFromLimits(quotas, quotas.inside(inode)) &&
          placed_.contains(inode.pool) && !state_.trail().watched(inode) &&
          !(inode.isDirectory() && mayBeInView(state_, inode));
 }
