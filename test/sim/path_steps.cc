@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 
+#include <array>
 #include <set>
 
 #include "mds/log/command_log.h"
@@ -63,15 +64,20 @@ Result<void> withoutValue(const auto& result) {
 }  // namespace
 
 PathStep randomStep(Random& random) {
+  using enum PathStep::Kind;
+  constexpr std::array kKinds{kMkdir,  kMkdir,  kWrite,  kWrite,  kSymlink, kLink,
+                              kRename, kRename, kUnlink, kUnlink, kUnlink,  kRmdir,
+                              kRmdir,  kChmod,  kChown,  kTouch,  kList};
+  const auto kind = kKinds[random.below(kKinds.size())];
+  const bool directory =
+      kind == kMkdir || kind == kRmdir || (kind >= kRename && random.below(4) == 0);
   const auto path = [&] {
     std::string text;
-    for (uint64_t depth = 1 + random.below(5) / 2; depth > 0; --depth)
-      text += {'/', "abc"[random.below(3)]};
-    return text.substr(1);
+    for (uint64_t depth = random.below(5) / 2; depth > 0; --depth)
+      text += {"ab"[random.below(2)], '/'};
+    // A few directories get the name of a file, and the other way round.
+    return text + (directory != (random.below(200) == 0) ? "ab" : "cd")[random.below(2)];
   };
-  const auto kind = random.below(6) == 0
-                        ? PathStep::kMkdir
-                        : static_cast<PathStep::Kind>(random.below(PathStep::kSync));
   const bool empty = kind == PathStep::kWrite && random.below(3) == 0;
   return {kind, path(), empty ? "" : path(), static_cast<uint32_t>(random.below(03000))};
 }
@@ -114,7 +120,7 @@ Task<Result<void>> takeStep(Env& env, client::Filesystem& fs, InodeId top, PathS
 
 Task<Result<std::string>> describeTree(client::Filesystem& fs, InodeId top, TreeFacts facts,
                                        std::string path) {
-  std::set<std::string> names{"a", "b", "c"};
+  std::set<std::string> names{"a", "b", "c", "d"};
   if (facts == TreeFacts::kContents) {
     const auto page = co_await fs.readdir(top, 0, 1000, false);
     CO_TRY(page);

@@ -28,14 +28,14 @@ struct PathStep {
   uint32_t number = 0755;  // the mode or the owner
 };
 
-// Paths have up to three of the names a, b and c, so that many steps meet existing files.
+// Paths have up to three of the names a to d, so that many steps meet existing files.
 PathStep randomStep(Random& random);
 // Paths are relative to `top`.
 Task<Result<void>> takeStep(Env& env, client::Filesystem& fs, InodeId top, PathStep step);
 Task<Result<client::Attr>> statPath(client::Filesystem& fs, InodeId top, std::string path);
 
 enum class TreeFacts : uint8_t {
-  kStat,      // all attributes but the atime. Finds only a, b and c, and needs only lookups.
+  kStat,      // all attributes but the atime. Finds only the names a to d, and needs only lookups.
   kContents,  // the facts that are equal in a copy of the tree
 };
 // One line for each path.
