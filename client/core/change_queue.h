@@ -26,7 +26,7 @@ class ChangeQueue {
     size_t targetBytes = 0;  // of a new symlink
   };
   struct Hooks {
-    // Called for each inode of an acknowledged batch. The attributes have no lease.
+    // Called for each inode of an acknowledged batch that still exists. No lease is granted.
     std::function<void(ServerEntry)> stored;
     // The MDS has ended all delegations (BatchReply.revoked).
     std::function<void()> revoked;
@@ -50,8 +50,8 @@ class ChangeQueue {
   // up to the last one that affects `ino`. Errors: see intact(); kCanceled.
   Task<Result<void>> flush() { return flushThrough(last()); }
   Task<Result<void>> flush(InodeId ino) { return flushThrough(lastOf(ino)); }
-  // Waits for the queued changes that this request must not overtake. Fails like flush() if the
-  // request is a new change.
+  // Waits for the queued changes that this request must not overtake. Returns the errors of
+  // flush() only if isNewChange(request).
   Task<Result<void>> admit(const Session::Fill& request);
 
   // Fails with kIo once changes have been lost. The mount then refuses further changes: after a lost

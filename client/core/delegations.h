@@ -14,7 +14,7 @@ class Delegations {
  public:
   Delegations(Core& core, Session& session, FileTable& files);
 
-  // False if the mount does not batch, or the MDS cannot.
+  // False if the mount does not batch, or has found that the MDS is too old.
   [[nodiscard]] bool enabled() const { return enabled_; }
   [[nodiscard]] bool contains(InodeId ino) const { return held_.contains(ino); }
   // The inode's attributes if this mount may change it right now, otherwise nullopt. The answer
@@ -28,7 +28,8 @@ class Delegations {
   Task<void> acquire(InodeId dir, std::vector<InodeId> others);
   // Like acquire(), and also tries to get a number for a new inode in `dir`.
   Task<void> acquireToCreate(InodeId dir);
-  // Takes a number for a new inode in `dir`, with a write lease and a delegation. 0 if none is left.
+  // Returns the next reserved number for a new inode in `dir`, or 0 if none is left. Records a
+  // write lease and a delegation for the new inode.
   InodeId create(InodeId dir);
 
   // Call when the write lease is recalled. The mount then leaves the inode to others for a while.
@@ -56,7 +57,7 @@ class Delegations {
   std::unordered_map<InodeId, Held> held_;
   std::unordered_map<InodeId, TimePoint> pausedUntil_;
   TimePoint pausesSweptAt_{};
-  size_t siblings_ = 0;  // how many files the last request for a file included ahead
+  size_t siblings_ = 0;  // the limit on extra files in the last call of addSiblings()
   TimePoint siblingsAskedAt_{};
   uint64_t nextNumber_ = 0, endNumber_ = 0;  // both 0 before the session's first reservation
   uint32_t reservation_ = 64;                // the size of the next one

@@ -27,7 +27,7 @@ class LocalChanges {
   Task<std::optional<InodeId>> remove(const RemoveRequest& what);
   Task<std::optional<InodeId>> rename(const RenameRequest& what);
 
-  // If the inode is delegated, replaces "now" in the change by the time.
+  // If the inode is delegated, replaces an atime or mtime of "now" with the current time.
   [[nodiscard]] AttrChange withTimes(InodeId ino, AttrChange change) const;
 
  private:
@@ -38,7 +38,7 @@ class LocalChanges {
     uint32_t generation = 0;
   };
   [[nodiscard]] int64_t nowNs() const;
-  // Waits for room in the queue. False if no change must be made.
+  // Waits for room in the queue. False if the mount is stopping, or the call was canceled.
   Task<bool> ready();
   [[nodiscard]] bool refersTo(InodeId dir, const std::string& name, InodeId ino);
   // The attributes of `ino` after it has lost a name, or nullopt if it cannot lose one here.

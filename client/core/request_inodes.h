@@ -12,8 +12,8 @@ namespace cairn::client {
 // The inodes whose queued changes must reach the MDS first. Nullopt stands for all inodes.
 std::optional<std::vector<InodeId>> inodesNeededBy(schema::MdsRequest::Reader request);
 
-// True if the request starts a change for a program. False for queries, and for requests that
-// complete an earlier write or read.
+// True for an open for writing, and for every mutation except those that complete an earlier write,
+// read or held change.
 bool isNewChange(schema::MdsRequest::Reader request);
 
 }  // namespace cairn::client
