@@ -54,8 +54,8 @@ class ChangeQueue {
   // flush() only if isNewChange(request).
   Task<Result<void>> admit(const Session::Fill& request);
 
-  // Fails with kIo once changes have been lost. The mount then refuses further changes: after a lost
-  // link(a, b), for example, unlink(a) would destroy the file.
+  // Fails with kIo once changes have been lost. The mount then refuses further changes: after a
+  // lost link(a, b), for example, unlink(a) would destroy the file.
   [[nodiscard]] Result<void> intact() const;
   void sessionLost();
 

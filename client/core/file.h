@@ -136,7 +136,7 @@ class File : public std::enable_shared_from_this<File> {
   // Applies the reply to an open, create or lease request. Returns true if the file's data is
   // unchanged since this client last saw that data.
   bool learn(const ServerEntry& entry, Asked asked);
-  // Applies the reply to a request for a delegation, which grants a write lease without a chunk map.
+  // Applies the reply to `delegate`, which grants a write lease without a chunk map.
   void learnDelegated(const ServerAttr& a);
   // Call for a file that was created under a delegation. Its quota is then far from its limit, so a
   // small file that is written at once needs no reservation.

@@ -34,8 +34,9 @@ class KernelState {
   // and keeps its old file size.
   //
   // The recall of a lease causes such an invalidation only if the kernel may have attributes or
-  // pages cached (told()). So under each new lease, keepsAttrs() returns false for 1 s (kTakenUp),
-  // which gives the process time to run. This delay begins when the mount first sends attributes to
+  // pages cached (told()). So under each new lease, keepsAttrs() returns false for 1 s (kTakenUp).
+  // A recall in that time finds no cached attributes to invalidate, and the process has time to
+  // apply the reply. This delay begins when the mount first sends attributes to
   // the kernel under the lease. Another client can change the size only after this lease has ended,
   // and the next lease has the same delay.
   // keepsAttrs() also returns false while a write waits for its lease.

@@ -111,7 +111,7 @@ class Session {
   Task<Result<InMessage>> batch(Fill fill, uint32_t count) {
     return numbered(std::move(fill), count, Repeat::kNever, id_);
   }
-  // Treats the session as expired, and opens a new one. The MDS expires the old one for its silence.
+  // Treats the session as expired, and opens a new one. The old one times out at the MDS.
   Task<void> giveUp();
   // Tells the MDS that the session is over. Gives up if the MDS does not answer soon. The caller
   // must send no request afterwards.

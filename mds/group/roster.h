@@ -40,7 +40,7 @@ class Roster {
 
   FileVersions filesShared = {1, 1};  // the versions that all in-sync members must have
   // Earlier leaders may have granted longer leases than this leader does. True once
-  // Leader::inherit() has waited for the difference.
+  // Leader::inherit() has waited for the extra time that those leases may last.
   bool oldLeasesOver = false;
 
  private:

@@ -1,4 +1,4 @@
-// Reserves inode numbers for the batches of a session. The rest of its previous range is never used.
+// Reserves inode numbers for a session's batches. The rest of its previous range is never used.
 //
 // Errors: kInvalid (the count), kSessionExpired.
 #include "common/base/batch_limits.h"

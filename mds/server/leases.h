@@ -9,8 +9,8 @@
 //      claim waits only for earlier claims, so claims cannot wait for each other in a cycle.
 //   3. The return of leases on these inodes. The holder returns a lease once its operations under
 //      that lease have ended. These operations wait only for OSDs and for *holder requests* to the
-//      MDS: commitWrite and the like, batch, leaseReturn, reclaim, keepalive. A holder request never
-//      waits for another client. A client that does not answer is expired, see overdue().
+//      MDS: commitWrite and the like, batch, leaseReturn, reclaim, keepalive. These never wait for
+//      another client. A client that does not answer is expired, see overdue().
 //   4. The RemovalGate (victims.h), and the request's own command. Both wait only for the log.
 // The number of waiting requests on a connection is limited (Caller::kMaxWaits), so the connection
 // always has room for holder requests. A request stops waiting when its connection closes

@@ -23,13 +23,13 @@ class Discarder {
   // Sweeps the device, with `pause` between two sweeps. Ends when `stop` is set, or after the first
   // error, which it logs. Requires: the state from which the allocator was built is durable.
   Task<void> run(Duration pause);
-  // Call when `run` has entered the allocator.
+  // Call after these places have been returned to the allocator.
   void freed(PhysRun run);
 
  private:
   Task<Result<void>> sweep();
   Task<Result<void>> sweepRegion(size_t region);
-  // The bits of its region that the run touches. Requires: the run lies in one region.
+  // A mask for `marks_`, with the bits that `run` overlaps. Requires: `run` lies in one region.
   [[nodiscard]] uint64_t marksOf(PhysRun run) const;
   [[nodiscard]] PhysRun placesOf(size_t region) const;
 

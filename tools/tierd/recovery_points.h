@@ -1,5 +1,6 @@
-// Waits until the OSDs in buckets have saved recovery points that include a mover's copies
-// (README.md, "Buckets"). Many copies share one request for a point. One reactor thread.
+// Some OSDs keep their data in a bucket. After a mover has copied chunks to such OSDs, this class
+// waits until each has saved a recovery point that includes those chunks (README.md, "Buckets").
+// Many chunks share one request for a point. One reactor thread.
 #pragma once
 
 #include <map>
@@ -19,7 +20,7 @@ class RecoveryPoints {
     uint64_t incarnation = 0;
     auto operator<=>(const OsdRun&) const = default;
   };
-  // The OSDs that receive some copies, as of the time before the first write.
+  // The OSDs that will store the chunks, according to the cluster map before copying starts.
   struct Holders {
     std::set<OsdRun> inBuckets;
     PoolId pool;
@@ -37,8 +38,9 @@ class RecoveryPoints {
   // Call after the copies are written. The requests are sent after a while, or by sendNow().
   Requests request(const Holders& holders);
   void sendNow();
-  // On success, a rebuild of any holder has the copies, unless that holder saves no points on
-  // request. Calls `step` at least once a second. Errors: kUnavailable, and those of `step`.
+  // On success, each OSD in `holders.inBuckets` has saved a recovery point with the chunks. OSDs
+  // that do not support requests for points are skipped.
+  // Calls `step` at least once a second. Errors: kUnavailable, and those of `step`.
   Task<Result<void>> wait(Holders holders, Requests requests, ChunkCopy::Step step);
   // Call before the object is destroyed. Requires: no wait() is running.
   Task<void> join();
