@@ -112,7 +112,8 @@ def main():
                 lost.append(path)
         say(f"  {len(lost)} of {len(paths) + len(growing)} files are lost")
         for where in (cluster.mount, stripes):
-            check(0 < sum(os.path.dirname(path) == where for path in lost) < FILES, f"some of {where} are lost")
+            count = sum(os.path.dirname(path) == where for path in lost if path in paths)
+            check(0 < count < FILES, f"{count} of the {FILES} old files in {where} are lost")
         code, out = cairn(cluster, "fsck")
         check(code == 1, f"fsck finds something: {out}")
         for path in lost:
