@@ -74,6 +74,7 @@ Task<Result<ServerAttr>> MdsOps::lookup(InodeId parent, std::string name) {
     if (!*known) co_return fail(Errc::kNotFound);
     if (const ServerAttr* attr = names_.attr(*known)) co_return *attr;
   }
+  // If the changes are lost, the MDS's answer is the right one.
   if (queue_.affects(parent, name)) (void)co_await queue_.flush(parent);
   auto reply = co_await session_.query([&](Request r) {
     auto lookup = r.initLookup();

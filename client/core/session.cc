@@ -252,8 +252,8 @@ Task<Result<InMessage>> Session::numbered(Fill fill, uint32_t count, Repeat repe
 }
 
 Task<void> Session::giveUp() {
-  (void)co_await renew(id_,
-                       options_.requestTimeout);  // after an error, the next request tries again
+  // After an error, the next request tries again.
+  (void)co_await renew(id_, options_.requestTimeout);
 }
 
 void Session::identify(SessionId id) {
