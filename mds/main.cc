@@ -57,6 +57,7 @@ Result<MdsOptions> mdsOptions(Daemon& daemon) {
   o.server.replicas = static_cast<uint16_t>(config.integer("mds.replicas"));
   o.server.osdLease = config.duration("mds.osd_lease");
   o.server.clientLease = config.duration("mds.client_lease");
+  o.server.keptLeases = config.integer("mds.kept_leases");
   o.server.osdOutAfter = config.duration("mds.osd_out_after");
   o.server.sessionTimeout = config.duration("mds.session_timeout");
   o.server.reserve = config.bytes("mds.reserve");

@@ -97,6 +97,14 @@ bool File::learn(const ServerEntry& entry, Asked asked) {
   return known;
 }
 
+void File::learnCached(ServerAttr a) {
+  if (!state_.knows(a)) kernel_.dropAtOpen();
+  learn(a, asking());
+  // The chunk came with a read lease, so a writer could not trust its flag `frozen`.
+  if (a.onlyChunk && core_.leases.held(ino_) == LeaseMode::kRead)
+    chunks_.learn({a, {{{0, *a.onlyChunk}}, {}}});
+}
+
 void File::learnDelegated(const ServerAttr& a) {
   learn(a);
   chunks_.forget();  // a snapshot may have frozen the chunks under the read lease

@@ -136,6 +136,8 @@ class File : public std::enable_shared_from_this<File> {
   // Applies the reply to an open, create or lease request. Returns true if the file's data is
   // unchanged since this client last saw that data.
   bool learn(const ServerEntry& entry, Asked asked);
+  // Applies attributes that the NameCache has just returned.
+  void learnCached(ServerAttr a);
   // Applies the reply to `delegate`, which grants a write lease without a chunk map.
   void learnDelegated(const ServerAttr& a);
   // Call for a file that was created under a delegation. Its quota is then far from its limit, so a

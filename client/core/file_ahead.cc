@@ -1,5 +1,6 @@
 // Opens and reads files before a program asks for them (walk_pattern.h).
 //
+// A file that can be opened locally is only read. Any other file enters `ahead_`.
 // A file in `ahead_` is open at the MDS, so a removal keeps it. It does not count in File::opens,
 // because the kernel has not opened it. If open() takes the entry, the last close releases the
 // file. Otherwise releaseAhead() does.
@@ -21,7 +22,7 @@ void File::prefetch() {
 void FileTable::openAhead(InodeId ino) {
   if (core_.options.readaheadBytes == 0) return;
   // A release in flight must not reach the MDS after the open.
-  if (ahead_.size() >= kMaxOpenedAhead || ahead_.contains(ino) || releasing_.contains(ino) ||
+  if (ahead_.size() >= kMaxOpenedAhead || ahead_.contains(ino) || reports_.releasing(ino) ||
       closing_.contains(ino))
     return;
   auto file = get(ino);
@@ -29,7 +30,8 @@ void FileTable::openAhead(InodeId ino) {
   // The kernel may have pages from an earlier File, and a lookup may load this File before the
   // reply does.
   if (!file->loaded()) file->kernel().dropAtOpen();
-  toRelease_.erase(ino);
+  if (loadCached(*file)) return file->prefetch();
+  reports_.cancelRelease(ino);
   ahead_.emplace(ino, Ahead{file, std::nullopt, core_.io.session()});
   core_.scope.spawn(askAhead(std::move(file)));
 }

@@ -24,9 +24,8 @@ constexpr Duration kBatchTime = 10ms;
 constexpr size_t kBatchFiles = 24;
 // A file that was opened ahead is released if no program opens it within this time.
 constexpr Duration kAheadTime = 1s;
-// Releases within this time are sent to the MDS in one batch.
-constexpr Duration kReleaseDelay = 5ms;
-constexpr size_t kMaxReleases = 1024;
+// With more open files, each open asks the MDS, which enforces the limit for a session.
+constexpr size_t kMaxOpenLocally = 50'000;
 // The minimum time between two scans for data buffered for a nearly full pool.
 constexpr Duration kPushOutPause = 100ms;
 
@@ -38,11 +37,10 @@ bool mappable(int flags) {
 
 FileTable::FileTable(Core& core)
     : core_(core),
+      reports_(core.mds.reports()),
       batchFull_(core.env.reactor),
       batchBegins_(core.env.reactor),
-      aheadReplied_(core.env.reactor),
-      releaseWanted_(core.env.reactor),
-      released_(core.env.reactor) {
+      aheadReplied_(core.env.reactor) {
   core_.onPending = [this](File& file) {
     pending_.try_emplace(file.ino(), file.shared_from_this());
   };
@@ -122,7 +120,7 @@ void FileTable::opening(const std::shared_ptr<File>& file, int flags) {
     closed_.erase(it->second);
     closedAt_.erase(it);
   }
-  toRelease_.erase(file->ino());
+  reports_.cancelRelease(file->ino());
 }
 
 void FileTable::closed(const std::shared_ptr<File>& file, int flags) {
@@ -171,8 +169,19 @@ Task<Result<Filesystem::Opened>> FileTable::open(InodeId ino, int flags, bool cl
   co_return opened;
 }
 
-// Opens the file at the MDS and applies the reply. Returns true if the data is unchanged since this
-// client last saw it.
+// If the file may be opened locally, makes it current from the cache and returns true. The cache
+// hides each inode that a running mutation of this mount may remove.
+bool FileTable::loadCached(File& file) {
+  NameCache& names = core_.mds.names();
+  if (!reports_.acceptsOpen() || files_.size() - closed_.size() > kMaxOpenLocally) return false;
+  const ServerAttr* attr = names.knowsAllChanged() ? names.attr(file.ino()) : nullptr;
+  if (attr == nullptr || !S_ISREG(attr->mode)) return false;
+  file.learnCached(*attr);
+  return true;
+}
+
+// Opens the file at the MDS, or queues the report of a local open. Returns false if the reply shows
+// that the data has changed since this client last saw it.
 Task<Result<bool>> FileTable::openThere(std::shared_ptr<File> file, int flags) {
   const bool write = writable(flags);
   const bool ahead = ahead_.contains(file->ino()) && co_await takeAhead(file->ino());
@@ -182,8 +191,11 @@ Task<Result<bool>> FileTable::openThere(std::shared_ptr<File> file, int flags) {
   if ((ahead || closing || file->handles != 0) &&
       file->currentUnder(write ? LeaseMode::kWrite : LeaseMode::kRead))
     co_return true;
-  // An earlier release must not reach the MDS after this open.
-  while (releasing_.contains(file->ino())) co_await released_.wait();
+  if (!write && (flags & O_TRUNC) == 0 && loadCached(*file)) {
+    reports_.queueOpen(file->ino());
+    co_return true;
+  }
+  co_await reports_.awaitRelease(file->ino());
   const File::Asked asked = file->asking();
   auto entry = co_await core_.mds.open(file->ino(), write);
   CO_TRY(entry);
@@ -265,15 +277,13 @@ void FileTable::queueRelease(InodeId ino) {
   if (ahead_.contains(ino)) return;    // releaseAhead() does it
   if (closing_.contains(ino)) return;  // finishClosed() does it
   if (auto file = find(ino); file && file->attr().nlink == 0 && !file->pending()) forget(ino);
-  toRelease_.insert(ino);
-  releaseWanted_.set();
+  reports_.queueRelease(ino);
 }
 
 void FileTable::forgotten(InodeId ino) {
   if (closedAt_.contains(ino) && evictable(ino)) forget(ino);
   if (kept_.erase(ino) == 0) return;
-  toRelease_.insert(ino);
-  releaseWanted_.set();
+  reports_.queueRelease(ino);
 }
 
 std::vector<InodeId> FileTable::openInodes() const {
@@ -289,22 +299,6 @@ uint64_t FileTable::shownBytes() const {
   for (const auto& [ino, file] : files_)
     if (file->opens != 0) all += file->kernel().shownBytes(file->size());
   return all;
-}
-
-Task<void> FileTable::sendReleases() {
-  while (true) {
-    co_await releaseWanted_.wait();
-    if (core_.stop.isSet() || co_await core_.stop.waitFor(kReleaseDelay)) co_return;
-    std::vector<InodeId> batch;
-    while (!toRelease_.empty() && batch.size() < kMaxReleases)
-      batch.push_back(toRelease_.extract(toRelease_.begin()).value());
-    if (toRelease_.empty()) releaseWanted_.reset();
-    if (batch.empty()) continue;
-    releasing_.insert(batch.begin(), batch.end());
-    (void)co_await core_.mds.release(batch);  // on failure, the session's end releases them
-    releasing_.clear();
-    released_.fire();
-  }
 }
 
 // ---- Flushing ----
@@ -397,8 +391,7 @@ Task<Result<void>> FileTable::flushAll() {
 
 void FileTable::stop() {
   batchFull_.set();
-  releaseWanted_.set();
-  released_.fire();
+  reports_.wake();
 }
 
 void FileTable::abandon() {

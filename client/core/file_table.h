@@ -1,6 +1,6 @@
 // The open files of this mount, and a cache of closed ones. Tells the MDS which files are open.
 // Flushes dirty data when that data gets old, or when memory runs short. One reactor thread; `core`
-// outlives the table. Before destruction, call stop() and let flushAging() and sendReleases() end.
+// outlives the table. Before destruction, call stop() and let flushAging() end.
 #pragma once
 
 #include <fcntl.h>
@@ -38,8 +38,8 @@ class FileTable {
   Task<Result<std::shared_ptr<File>>> fetch(InodeId ino);
 
   Task<Result<Filesystem::Opened>> open(InodeId ino, int flags, bool clearSuid, Caller caller);
-  // Opens the file at the MDS in the background, and fetches the data of a small file too. If an
-  // open() for reading follows within a second, it needs no request to the MDS (file_ahead.cc).
+  // Prepares an open() for reading in the background, and fetches the data of a small file. If that
+  // open() follows within a second, it needs no request to the MDS (file_ahead.cc).
   void openAhead(InodeId ino);
   // Returns a handle for a file that the MDS has created and opened.
   Filesystem::Opened adopt(const ServerEntry& entry, int flags);
@@ -86,9 +86,8 @@ class FileTable {
   void save(schema::Handover::Core::Builder out, const Handles& handles) const;
   Handles restore(schema::Handover::Core::Reader in);
 
-  // Background loops. Both run until stop() is called.
+  // Runs until stop() is called.
   Task<void> flushAging();
-  Task<void> sendReleases();
   // Call after setting `core.stop`.
   void stop();
   // Drops unflushed data. Requires: no operation is running.
@@ -98,6 +97,7 @@ class FileTable {
   std::shared_ptr<File> get(InodeId ino);
   void opening(const std::shared_ptr<File>& file, int flags);
   void closed(const std::shared_ptr<File>& file, int flags);
+  [[nodiscard]] bool loadCached(File& file);
   Task<Result<bool>> openThere(std::shared_ptr<File> file, int flags);
   Task<void> askAhead(std::shared_ptr<File> file);
   Task<bool> takeAhead(InodeId ino);
@@ -115,6 +115,7 @@ class FileTable {
   static Task<void> settle(std::shared_ptr<File> file);
 
   Core& core_;
+  OpenReports& reports_;
   std::unordered_map<InodeId, std::shared_ptr<File>> files_;
   // Closed files, oldest first, and an index into that list.
   std::list<InodeId> closed_;
@@ -139,10 +140,6 @@ class FileTable {
   TimePoint pushOutFrom_{};
   std::map<InodeId, std::shared_ptr<File>> pending_;  // files that may need a flush or commit
   std::set<InodeId> kept_;                            // see keep()
-  std::set<InodeId> toRelease_;                       // release not yet sent to the MDS
-  std::set<InodeId> releasing_;                       // release in flight
-  Event releaseWanted_;
-  Pulse released_;
 };
 
 }  // namespace cairn::client

@@ -153,7 +153,8 @@ struct AccessPolicy {
 
 struct Options {
   std::vector<Endpoint> mds;
-  uint64_t cacheBytes = 256 * kMiB;  // clean data read ahead or just read
+  uint64_t cacheBytes = 256 * kMiB;          // clean data read ahead or just read
+  uint64_t metadataCacheBytes = 128 * kMiB;  // names and attributes that are kept while unused
   // Limit on the dirty data of all files. Writers wait when it is reached.
   uint64_t writeBufferBytes = 128 * kMiB;
   // Dirty data is flushed when it reaches this age. A file is also flushed if it has not been

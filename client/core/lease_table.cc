@@ -21,14 +21,22 @@ LeaseTable::LeaseTable(Env& env, Event& stop, TaskScope& scope, Hooks hooks)
 
 void LeaseTable::touch(Entry& entry) {
   entry.lastUsed = env_.reactor.now();
-  order_.splice(order_.end(), order_, entry.at);
+  order_.splice(order_.end(), std::exchange(entry.idle, false) ? idle_ : order_, entry.at);
 }
 
 void LeaseTable::drop(InodeId ino) {
   auto it = entries_.find(ino);
-  order_.erase(it->second.at);
+  (it->second.idle ? idle_ : order_).erase(it->second.at);
   entries_.erase(it);
   if (hooks_.dropped) hooks_.dropped(ino);
+}
+
+// Ends a lease that the MDS may have ended already.
+void LeaseTable::lose(InodeId ino) {
+  Entry& e = entries_.at(ino);
+  e.mode = LeaseMode::kNone;
+  if (hooks_.forget && !isIdle(ino, e)) scope_.spawn(hooks_.forget(ino));
+  if (!e.givingUp && e.users == 0) drop(ino);
 }
 
 // ---- Messages from the MDS ----
@@ -40,6 +48,7 @@ void LeaseTable::granted(InodeId ino, LeaseMode mode, uint64_t serial) {
   Entry& e = it->second;
   if (isNew) e.at = order_.insert(order_.end(), ino);
   e.serial = std::max(e.serial, serial);
+  e.soft = false;
   // A grant that arrives while the lease is being given up is returned with it.
   if (!e.givingUp) {
     if (e.mode == LeaseMode::kNone) e.since = e.stamp = ++lastSince_;
@@ -51,6 +60,7 @@ void LeaseTable::granted(InodeId ino, LeaseMode mode, uint64_t serial) {
 void LeaseTable::reclaimed(uint64_t serial) {
   lastSerial_ = std::max(lastSerial_, serial);
   for (auto& [ino, entry] : entries_) entry.serial = std::max(entry.serial, serial);
+  for (InodeId ino : softReads()) recalled(ino, serial, false);
 }
 
 void LeaseTable::learnBare(InodeId ino, bool bare) {
@@ -76,9 +86,10 @@ void LeaseTable::recalled(InodeId ino, uint64_t serial, bool toRead) {
     return;
   }
   if (toRead && e.mode == LeaseMode::kRead) {
-    give({ino, e.serial, true});
+    give({ino, e.serial, true, e.soft});
     return;
   }
+  if (returnIfIdle(ino)) return;
   e.givingUp = true;
   e.recalledAt = env_.reactor.now();
   recalls_.insert(e.recalledAt);
@@ -87,6 +98,7 @@ void LeaseTable::recalled(InodeId ino, uint64_t serial, bool toRead) {
 }
 
 void LeaseTable::renewed(TimePoint sentAt, Duration lease) {
+  if (!valid()) loseSoft();
   lease_ = lease;
   validUntil_ = std::max(validUntil_, sentAt + lease);
   if (!lapsed_ || !valid()) return;
@@ -127,12 +139,8 @@ void LeaseTable::sessionLost() {
   validUntil_ = {};
   returns_.clear();
   std::vector<InodeId> lost(order_.begin(), order_.end());
-  for (InodeId ino : lost) {
-    Entry& e = entries_.at(ino);
-    e.mode = LeaseMode::kNone;
-    if (hooks_.forget) scope_.spawn(hooks_.forget(ino));
-    if (!e.givingUp && e.users == 0) drop(ino);
-  }
+  lost.insert(lost.end(), idle_.begin(), idle_.end());
+  for (InodeId ino : lost) lose(ino);
   changed_.fire();
 }
 
@@ -297,6 +305,7 @@ Task<void> LeaseTable::giveUp(InodeId ino) {
   if (!back.keepRead && !mapped) co_await forget(ino);
   e.mode = back.keepRead ? LeaseMode::kRead : LeaseMode::kNone;
   back.serial = e.serial;
+  back.soft = back.keepRead && e.soft;
   e.givingUp = false;
   recalls_.erase(recalls_.find(e.recalledAt));
   // A stopping mount does not wait for Uses to end; the last Use then drops the entry.
@@ -321,28 +330,6 @@ Task<void> LeaseTable::sendReturns() {
     co_await hooks_.send(std::move(batch));
   }
   sending_ = false;
-}
-
-// The kernel's cache timeouts end with the lease period in which they were given. So a lease that
-// has been unused since then is returned without an invalidation.
-Task<void> LeaseTable::returnUnused() {
-  while (!co_await stop_.waitFor(std::max<Duration>(lease_, 1s))) {
-    const TimePoint old = env_.reactor.now() - 2 * lease_;
-    std::vector<InodeId> open;
-    for (auto it = order_.begin(); it != order_.end();) {
-      const InodeId ino = *it++;
-      Entry& e = entries_.at(ino);
-      if (e.lastUsed > old) break;
-      if (e.users != 0 || e.givingUp) continue;
-      if (hooks_.keep(ino)) {
-        open.push_back(ino);
-        continue;
-      }
-      give({ino, e.serial, false});
-      drop(ino);
-    }
-    for (InodeId ino : open) touch(entries_.at(ino));
-  }
 }
 
 }  // namespace cairn::client

@@ -12,6 +12,9 @@
 // requests: chunk lookups, and requests that only the lease holder may send. The MDS answers both
 // kinds without waiting for another client. So giving up a lease always completes, even if other
 // requests of this mount are waiting at the MDS.
+//
+// A lease that has been unused for two lease periods is returned, or becomes *soft*. The mount
+// loses its soft leases when it loses contact with the MDS (lease_table_soft.cc).
 #pragma once
 
 #include <functional>
@@ -54,6 +57,7 @@ struct LeaseReturn {
   InodeId ino;
   uint64_t serial = 0;
   bool keepRead = false;
+  bool soft = false;
 };
 
 class LeaseTable {
@@ -86,6 +90,10 @@ class LeaseTable {
     std::function<void()> lapsed;
     // Called when the inode's lease has left the table. May be empty.
     std::function<void(InodeId)> dropped = {};
+    // Whether an unused lease should become soft, instead of being returned. May be empty.
+    std::function<bool(InodeId)> worthKeeping = {};
+    // Whether the mount keeps too many leases. Required if `worthKeeping` is set.
+    std::function<bool()> crowded = {};
   };
   LeaseTable(Env& env, Event& stop, TaskScope& scope, Hooks hooks);
   LeaseTable(const LeaseTable&) = delete;
@@ -177,11 +185,17 @@ class LeaseTable {
   // reply. Zero without a lease.
   [[nodiscard]] Duration handOut(InodeId ino);
 
+  [[nodiscard]] bool soft(InodeId ino) const;
+  // Returns the lease if it is soft, and has been unused for two lease periods. True if it did.
+  bool returnIfIdle(InodeId ino);
+
+  // Call before listing the leases for a reclaim.
+  void reconnecting();
   // The inodes leased in `mode`, for the reclaim.
   [[nodiscard]] std::vector<InodeId> all(LeaseMode mode) const;
   [[nodiscard]] size_t size() const { return entries_.size(); }
 
-  // Gives back leases that have been unused for a while. Runs until `stop`.
+  // Returns or softens the leases that have been unused for a while. Runs until `stop`.
   Task<void> returnUnused();
   // Calls Hooks::lapsed when the leases have lapsed, and also earlier if Hooks::lapsesEarly returns
   // true. Runs until `stop`.
@@ -196,6 +210,8 @@ class LeaseTable {
   struct Entry {
     LeaseMode mode = LeaseMode::kNone;
     bool givingUp = false;
+    bool soft = false;
+    bool idle = false;                // the entry is in idle_, not in order_
     bool toRead = false;              // the current recall lets this mount keep a read lease
     bool dropping = false;            // mapped pages are being dropped to give up the lease
     Urgency admits{};                 // the lowest urgency admitted while dropping
@@ -208,11 +224,17 @@ class LeaseTable {
     TimePoint lastUsed{};             // time of the last grant, Use or handOut()
     TimePoint keptUntil{};            // see pageShown()
     TimePoint recalledAt{};           // valid while `givingUp`
-    std::list<InodeId>::iterator at;  // this entry's position in order_
+    std::list<InodeId>::iterator at;  // this entry's position in order_ or idle_
   };
   void leave(InodeId ino);
   void touch(Entry& entry);
   void drop(InodeId ino);
+  void lose(InodeId ino);
+  [[nodiscard]] bool isIdle(InodeId ino, const Entry& entry) const;
+  void retire(InodeId ino, Entry& entry);
+  void trimIdle();
+  [[nodiscard]] std::vector<InodeId> softReads() const;
+  void loseSoft();
   [[nodiscard]] bool admits(const Entry& entry, LeaseMode mode, Urgency urgency) const;
   Task<void> giveUp(InodeId ino);
   Task<void> unused(const Entry& entry);
@@ -231,7 +253,8 @@ class LeaseTable {
   TaskScope& scope_;
   const Hooks hooks_;
   std::unordered_map<InodeId, Entry> entries_;
-  std::list<InodeId> order_;          // the keys of entries_, least recently used first
+  std::list<InodeId> order_;          // the leases that are not idle, least recently used first
+  std::list<InodeId> idle_;           // the soft leases that are unused, in the same order
   std::multiset<TimePoint> recalls_;  // Entry::recalledAt of the leases that are being given up
   std::vector<LeaseReturn> returns_;
   bool sending_ = false;

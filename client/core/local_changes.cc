@@ -155,6 +155,7 @@ Task<std::optional<ServerAttr>> LocalChanges::link(InodeId ino, InodeId parent,
 std::optional<ServerAttr> LocalChanges::unnamed(InodeId ino, bool directory, int64_t atNs) {
   auto victim = delegations_.changeable(ino);
   if (!victim || S_ISDIR(victim->mode) != directory) return std::nullopt;
+  if (core_.mds.reports().openUnreported(ino)) return std::nullopt;
   if (directory && (victim->size != 0 || !delegations_.removable(ino))) return std::nullopt;
   victim->nlink = directory ? 0 : victim->nlink - 1;
   markChanged(*victim, atNs);

@@ -32,6 +32,7 @@ Result<void> MapCache::take(const InMessage& reply, bool keepalive) {
     nearlyFull_.clear();
     for (uint32_t pool : answer.getNearlyFull()) nearlyFull_.insert(PoolId{pool});
     freeing_ = answer.getFreeing();
+    keptLeases_ = answer.getKeptLeases();
     clockNs_ = answer.getClockNs();
     clockAt_ = reactor_.now();
     if (!answer.hasMap()) return std::shared_ptr<const ClusterMap>();

@@ -42,6 +42,8 @@ class MapCache {
   // The lease period; zero until the MDS has reported it. Each reply of the MDS renews this
   // client's leases for one period, counted from when the request was sent.
   [[nodiscard]] Duration lease() const { return lease_; }
+  // With more leases than this, the client must return its unused ones.
+  [[nodiscard]] size_t keptLeases() const { return keptLeases_; }
   // Whether the pool is low on space, according to the *latest reply*: the MDS's last reply to a
   // keepalive or to refresh().
   [[nodiscard]] bool nearlyFull(PoolId pool) const { return nearlyFull_.contains(pool); }
@@ -74,6 +76,7 @@ class MapCache {
   bool poked_ = false;
   bool inherited_ = false;  // map_ has come from inherit()
   Duration lease_{};
+  size_t keptLeases_ = 0;
   std::set<PoolId> nearlyFull_;
   bool freeing_ = false;
   int64_t clockNs_ = 0;

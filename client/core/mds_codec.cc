@@ -28,8 +28,7 @@ ChunkList readChunks(capnp::List<schema::ChunkRef>::Reader refs,
     const auto r = refs[i];
     const auto permit = i < permits.size() ? permits[i] : schema::Permits::Reader();
     const PoolId pool{r.getPool()};
-    list.chunks.emplace_back(r.getIndex(), ChunkAddr{ChunkId{r.getChunk()}, pool, r.getWritten(),
-                                                     r.getFrozen(), permit.getChunk()});
+    list.chunks.emplace_back(r.getIndex(), readChunkAddr(r, permit.getChunk()));
     if (r.getSpare() != 0)
       list.spares.push_back(
           {.chunk = ChunkId{r.getSpare()}, .pool = pool, .permit = permit.getSpare()});
@@ -39,6 +38,11 @@ ChunkList readChunks(capnp::List<schema::ChunkRef>::Reader refs,
 }
 
 }  // namespace
+
+ChunkAddr readChunkAddr(schema::ChunkRef::Reader ref, uint64_t permit) {
+  return {ChunkId{ref.getChunk()}, PoolId{ref.getPool()}, ref.getWritten(), ref.getFrozen(),
+          permit};
+}
 
 ServerAttr readAttr(schema::Attr::Reader a) {
   ServerAttr out;

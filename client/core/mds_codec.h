@@ -10,6 +10,7 @@ ServerAttr readAttr(schema::Attr::Reader a);
 // The inverse of readAttr(), except for the lease and the pass.
 void writeAttr(const ServerAttr& a, schema::Attr::Builder out);
 Attr readTimes(InodeId ino, uint32_t type, schema::Times::Reader times);
+ChunkAddr readChunkAddr(schema::ChunkRef::Reader ref, uint64_t permit = 0);
 ServerEntry readEntry(schema::Entry::Reader entry);
 Result<ServerAttr> readAttrReply(const InMessage& m);
 Result<ServerEntry> readEntryReply(const InMessage& m);

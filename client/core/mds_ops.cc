@@ -69,7 +69,7 @@ Result<ServerEntry> MdsOps::enterNamed(const InMessage& reply, NameCache::Change
 // Every Fill below refers to its coroutine's own parameters, which live as long as the call.
 using Request = schema::MdsRequest::Builder;
 
-Task<Result<ServerAttr>> MdsOps::lookup(InodeId parent, std::string name) {
+Task<Result<ServerAttr>> MdsOps::lookup(InodeId parent, std::string name, bool withChunk) {
   if (const std::optional<InodeId> known = names_.name(parent, name)) {
     if (!*known) co_return fail(Errc::kNotFound);
     if (const ServerAttr* attr = names_.attr(*known)) co_return *attr;
@@ -77,6 +77,7 @@ Task<Result<ServerAttr>> MdsOps::lookup(InodeId parent, std::string name) {
   // If the changes are lost, the MDS's answer is the right one.
   if (queue_.affects(parent, name)) (void)co_await queue_.flush(parent);
   auto reply = co_await session_.query([&](Request r) {
+    r.setWithChunk(withChunk);
     auto lookup = r.initLookup();
     lookup.setParent(parent.value);
     lookup.setName(bytes(name));
@@ -91,6 +92,8 @@ Task<Result<ServerAttr>> MdsOps::lookup(InodeId parent, std::string name) {
     if (body.isNone()) return fail(Errc::kNotFound);
     return readEntryReply(m);
   });
+  if (found && !found->chunks.chunks.empty())
+    found->attr.onlyChunk = found->chunks.chunks[0].second;
   auto entry = enter(std::move(found));
   CO_TRY(entry);
   co_return entry->attr;
@@ -168,9 +171,16 @@ Result<InodeId> readKept(const InMessage& m) {
 }
 }  // namespace
 
+// The MDS does not recall this mount's own lease before a removal. `victim` is empty if unknown.
+// Requires: the removal's Change exists, which prevents further local opens.
+Task<void> MdsOps::reportOpensOf(std::optional<InodeId> victim) {
+  if (!victim || reports_.openUnreported(*victim)) co_await reports_.flush();
+}
+
 Task<Result<InodeId>> MdsOps::remove(RemoveRequest what, std::optional<SessionId> only,
                                      const Attr* victim) {
   NameCache::Change changing(names_, {}, {{what.parent, what.name, true}});
+  co_await reportOpensOf(changing.before(0));
   auto reply = co_await session_.mutate(
       [&](Request r) {
         writeRemove(what, r);
@@ -187,6 +197,7 @@ Task<Result<InodeId>> MdsOps::rename(RenameRequest what, std::optional<SessionId
                                      const Attr* victim) {
   NameCache::Change changing(
       names_, {}, {{what.parent, what.name, true}, {what.newParent, what.newName, true}});
+  co_await reportOpensOf(changing.before(1));
   auto reply = co_await session_.mutate(
       [&](Request r) {
         writeRename(what, r);
@@ -234,9 +245,11 @@ std::optional<ServerPage> MdsOps::cachedPage(InodeId dir, uint64_t cookie, uint3
   return out;
 }
 
-Task<Result<ServerPage>> MdsOps::readdir(InodeId dir, uint64_t cookie, uint32_t limit, bool plus) {
+Task<Result<ServerPage>> MdsOps::readdir(InodeId dir, uint64_t cookie, uint32_t limit, bool plus,
+                                         bool withChunk) {
   if (auto cached = cachedPage(dir, cookie, limit, plus)) co_return std::move(*cached);
   auto reply = co_await session_.query([=](Request r) {
+    r.setWithChunk(withChunk);
     auto q = r.initReaddir();
     q.setIno(dir.value);
     q.setCookie(cookie);
@@ -261,6 +274,7 @@ Task<Result<ServerPage>> MdsOps::readdir(InodeId dir, uint64_t cookie, uint32_t 
       if (plus) {
         ServerAttr attr = readAttr(e.getAttr());
         attr.leaseSerial = serial;
+        if (e.hasChunk()) attr.onlyChunk = readChunkAddr(e.getChunk());
         if (attr.ino) enter(attr);
         out.attrs.push_back(std::move(attr));
       }
@@ -271,65 +285,6 @@ Task<Result<ServerPage>> MdsOps::readdir(InodeId dir, uint64_t cookie, uint32_t 
     out.directory = readTimes(dir, S_IFDIR, body.getTimes());
     return out;
   });
-}
-
-Task<Result<std::string>> MdsOps::getxattr(InodeId ino, std::string name) {
-  auto reply = co_await session_.query([&](Request r) {
-    auto q = r.initGetxattr();
-    q.setIno(ino.value);
-    q.setName(bytes(name));
-  });
-  CO_TRY(reply);
-  auto value = decode(*reply, readDataReply);
-  CO_TRY(value);
-  co_return users().xattr(name, std::move(*value));
-}
-
-Task<Result<std::vector<std::string>>> MdsOps::listxattr(InodeId ino) {
-  auto reply = co_await session_.query([ino](Request r) { r.setListxattr(ino.value); });
-  CO_TRY(reply);
-  auto data = decode(*reply, readDataReply);
-  CO_TRY(data);
-  std::vector<std::string> names;
-  for (size_t at = 0; at < data->size();) {
-    size_t zero = data->find('\0', at);
-    if (zero == std::string::npos)
-      co_return fail(Errc::kBadMessage, "an extended attribute's name is truncated");
-    names.push_back(data->substr(at, zero - at));
-    at = zero + 1;
-  }
-  co_return names;
-}
-
-Task<Result<void>> MdsOps::setxattr(InodeId ino, std::string name, std::string value,
-                                    uint32_t flags, bool dropSgid, Caller caller) {
-  value = users().xattr(name, std::move(value));
-  NameCache::Change changing(names_, ino);
-  CO_TRY(co_await session_.mutate(
-      [&](Request r) {
-        writeCaller(caller, r.initCaller());
-        auto m = r.initMutate().initSetxattr();
-        m.setIno(ino.value);
-        m.setName(bytes(name));
-        m.setValue(bytes(value));
-        m.setFlags(flags);
-        m.setDropSgid(dropSgid);
-      },
-      Repeat::kNever));
-  co_return Result<void>{};
-}
-
-Task<Result<void>> MdsOps::removexattr(InodeId ino, std::string name, Caller caller) {
-  NameCache::Change changing(names_, ino);
-  CO_TRY(co_await session_.mutate(
-      [&](Request r) {
-        writeCaller(caller, r.initCaller());
-        auto m = r.initMutate().initRemovexattr();
-        m.setIno(ino.value);
-        m.setName(bytes(name));
-      },
-      Repeat::kNever));
-  co_return Result<void>{};
 }
 
 Task<Result<void>> MdsOps::audit(Filesystem::Audited what, InodeId ino, std::string path,
@@ -388,21 +343,16 @@ Task<Result<ServerEntry>> MdsOps::lease(InodeId ino, bool write) {
 }
 
 Task<Result<void>> MdsOps::returnLeases(std::vector<LeaseReturn> leases) {
+  if (std::ranges::any_of(leases, [this](const auto& l) { return reports_.unreported(l.ino); }))
+    co_await reports_.flush();
   CO_TRY(co_await session_.query([&](Request r) {
     auto list = r.initLeaseReturn(static_cast<uint32_t>(leases.size()));
     for (uint32_t i = 0; i < list.size(); ++i) {
       list[i].setIno(leases[i].ino.value);
       list[i].setSerial(leases[i].serial);
       list[i].setKeepRead(leases[i].keepRead);
+      list[i].setSoft(leases[i].soft);
     }
-  }));
-  co_return Result<void>{};
-}
-
-Task<Result<void>> MdsOps::release(std::vector<InodeId> inodes) {
-  CO_TRY(co_await session_.query([&](Request r) {
-    auto list = r.initRelease(static_cast<uint32_t>(inodes.size()));
-    for (uint32_t i = 0; i < list.size(); ++i) list.set(i, inodes[i].value);
   }));
   co_return Result<void>{};
 }

@@ -11,6 +11,7 @@
 #include "client/core/filesystem.h"
 #include "client/core/lease_table.h"
 #include "client/core/name_cache.h"
+#include "client/core/open_reports.h"
 #include "client/core/session.h"
 
 namespace cairn::client {
@@ -105,14 +106,20 @@ struct LinkTarget {
 class MdsOps {
  public:
   // If a reply grants a lease, the operation records that lease in `leases` before it returns.
-  MdsOps(Session& session, LeaseTable& leases, ChangeQueue& queue)
-      : session_(session), leases_(leases), queue_(queue), names_(leases) {}
+  MdsOps(Session& session, LeaseTable& leases, ChangeQueue& queue, OpenReports& reports,
+         size_t cacheBytes)
+      : session_(session),
+        leases_(leases),
+        queue_(queue),
+        reports_(reports),
+        names_(leases, cacheBytes) {}
+  OpenReports& reports() { return reports_; }
   ChangeQueue& queue() { return queue_; }
   NameCache& names() { return names_; }
   [[nodiscard]] const UserMap& users() const { return session_.users(); }
 
-  // lookup() and getattr() answer from names() if they can.
-  Task<Result<ServerAttr>> lookup(InodeId parent, std::string name);
+  // Queries answer from names() if they can. For `withChunk`, see MdsRequest.withChunk.
+  Task<Result<ServerAttr>> lookup(InodeId parent, std::string name, bool withChunk = false);
   Task<Result<ServerAttr>> getattr(InodeId ino);
   // A *deferred* change is a change of mode, owner or times that the mount first kept in memory
   // under its write lease (held_changes.h).
@@ -135,7 +142,8 @@ class MdsOps {
   Task<Result<InodeId>> rename(RenameRequest what, std::optional<SessionId> only,
                                const Attr* victim);
   Task<Result<LinkTarget>> readlink(InodeId ino);
-  Task<Result<ServerPage>> readdir(InodeId dir, uint64_t cookie, uint32_t limit, bool plus);
+  Task<Result<ServerPage>> readdir(InodeId dir, uint64_t cookie, uint32_t limit, bool plus,
+                                   bool withChunk = false);
   Task<Result<std::string>> getxattr(InodeId ino, std::string name);
   Task<Result<std::vector<std::string>>> listxattr(InodeId ino);
   Task<Result<void>> setxattr(InodeId ino, std::string name, std::string value, uint32_t flags,
@@ -156,7 +164,6 @@ class MdsOps {
   // Waits until no other session has a conflicting lease. The reply grants the lease.
   Task<Result<ServerEntry>> lease(InodeId ino, bool write);
   Task<Result<void>> returnLeases(std::vector<LeaseReturn> leases);
-  Task<Result<void>> release(std::vector<InodeId> inodes);
   // Locks or unlocks.
   //  - `gone`: set it for an unlock if the lock's owner has exited or closed the file. The MDS then
   //    cancels the owner's outstanding requests.
@@ -209,9 +216,12 @@ class MdsOps {
   std::optional<ServerPage> cachedPage(InodeId dir, uint64_t cookie, uint32_t limit, bool plus);
   Result<void> enterChanged(const InMessage& reply);
   Result<ServerEntry> enterNamed(const InMessage& reply, NameCache::Change& change);
+  Task<void> reportOpensOf(std::optional<InodeId> victim);
+  Task<Result<std::string>> queryXattr(InodeId ino, std::string key, Session::Fill fill);
   Session& session_;
   LeaseTable& leases_;
   ChangeQueue& queue_;
+  OpenReports& reports_;
   NameCache names_;
 };
 

@@ -25,6 +25,7 @@ Mount::Mount(Env& env, Options options, MountInfo info)
                   [this] {
                     files_.doubtAccesses();  // pushes may have been lost
                     mds_.names().doubtAttrs();
+                    leases_.reconnecting();
                     return Session::Holdings{.open = files_.openInodes(),
                                              .read = leases_.all(LeaseMode::kRead),
                                              .write = leases_.all(LeaseMode::kWrite),
@@ -97,13 +98,16 @@ Mount::Mount(Env& env, Options options, MountInfo info)
                     mds_.names().drop(ino);
                     delegations_.drop(ino);
                   },
+              .worthKeeping = [this](InodeId ino) { return worthKeeping(ino); },
+              .crowded = [this] { return crowded(); },
           }),
       queue_(env_, stop_, session_,
              ChangeQueue::Hooks{
                  .stored = [this](ServerEntry entry) { batchStored(std::move(entry)); },
                  .revoked = [this] { delegations_.dropAll(); },
              }),
-      mds_(session_, leases_, queue_),
+      mds_(session_, leases_, queue_, reports_,
+           options_.metadataCacheBytes + NameCache::kLimitBytes),
       io_(env, options_, maps_, links_, throttle_, stop_),
       cache_(env.reactor, options_.cacheBytes),
       budget_(env.reactor, options_.writeBufferBytes),
@@ -213,7 +217,7 @@ Task<Result<void>> Mount::start() {
   maps_.activity = [this] { return activity(); };
   scope_.spawn(maps_.keepAlive());
   scope_.spawn(files_.flushAging());
-  scope_.spawn(files_.sendReleases());
+  scope_.spawn(reports_.run());
   scope_.spawn(leases_.returnUnused());
   scope_.spawn(leases_.watchTime());
   scope_.spawn(access_.run());
@@ -258,12 +262,16 @@ Activity Mount::activity() const {
 // Yields first, so that replies that preceded the recall on the connection are processed before it.
 Task<void> Mount::answerRecall(InodeId ino, uint64_t serial, bool toRead) {
   co_await yield(env_.reactor);
-  if (!toRead) access_.hurry(ino);
+  if (!toRead) {
+    access_.hurry(ino);
+    returnFilesIn(ino);
+  }
   leases_.recalled(ino, serial, toRead);
 }
 
 // Sends the whole queue. That is how a snapshot finds the new files below a recalled directory.
 Task<void> Mount::writeBack(InodeId ino) {
+  if (leases_.soft(ino)) delegations_.drop(ino);  // no other client has asked for the inode
   delegations_.recalled(ino);
   (void)co_await queue_.flush();  // fails if the session ends, with its leases
   co_await files_.writeBack(ino);

@@ -141,6 +141,15 @@ class Mount final : public Filesystem, private Succession {
   Task<Result<Opened>> createNew(MakeRequest what, int flags);
   Task<Result<void>> syncHandle(std::shared_ptr<Handle> h, bool sizeOnly);
 
+  // mount_cache.cc
+  [[nodiscard]] size_t cachedInodesLimit() const;
+  [[nodiscard]] bool worthKeeping(InodeId ino);
+  [[nodiscard]] bool crowded();
+  void returnFilesIn(InodeId dir);
+  [[nodiscard]] bool readsFiles() const;
+  void noteLookup(InodeId dir, const std::string& name);
+  Task<void> listAhead(InodeId dir);
+
   Env& env_;
   const Options options_;
   Event stop_;
@@ -152,6 +161,7 @@ class Mount final : public Filesystem, private Succession {
   MapCache maps_;
   LeaseTable leases_;
   ChangeQueue queue_;
+  OpenReports reports_{env_.reactor, stop_, session_};
   MdsOps mds_;
   ChunkIo io_;
   BlockCache cache_;
@@ -166,6 +176,7 @@ class Mount final : public Filesystem, private Succession {
   FileLocks locks_;
   AccessTimes access_;
   WalkPattern walks_;
+  std::optional<TimePoint> openedToReadAt_;
   uint64_t readBytes_ = 0, writtenBytes_ = 0;
   bool ending_ = false;
   bool reopening_ = options_.resumes;  // until reopenDiskCache() has ended

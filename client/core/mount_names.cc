@@ -65,7 +65,8 @@ Task<Result<Attr>> Mount::lookup(InodeId parent, std::string name) {
   if (const auto file = files_.find(mds_.names().name(parent, name).value_or(InodeId{}));
       file && file->pending() && file->currentUnder(LeaseMode::kWrite))
     co_return access_.shown(file->attr());
-  auto attr = co_await mds_.lookup(parent, std::move(name));
+  noteLookup(parent, name);
+  auto attr = co_await mds_.lookup(parent, std::move(name), readsFiles());
   CO_TRY(attr);
   co_return see(*attr);
 }
@@ -314,7 +315,7 @@ Task<Result<DirPage>> Mount::readdir(InodeId dir, uint64_t cookie, uint32_t limi
                                      bool quiet) {
   OpGate::Pass pass(gate_);
   CO_TRY(pass.admitted());
-  auto page = co_await mds_.readdir(dir, cookie, limit, plus);
+  auto page = co_await mds_.readdir(dir, cookie, limit, plus, readsFiles());
   CO_TRY(page);
   auto& [out, attrs, directory] = *page;
   if (!quiet) access_.read(directory);

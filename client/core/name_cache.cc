@@ -21,6 +21,10 @@ bool isEntryName(const std::string& name) {
          name != ".snap";
 }
 
+size_t cachedXattrBytes(const std::string& name, const NameCache::Xattr& value) {
+  return 2 * kNodeBytes + name.size() + (value ? value->size() : 0);
+}
+
 size_t listingBytes(const std::vector<DirEntry>& entries) {
   size_t bytes = 0;
   for (const DirEntry& entry : entries) bytes += sizeof entry + entry.name.size();
@@ -99,11 +103,39 @@ bool NameCache::knowsAllNames(InodeId dir) {
   return e != nullptr && e->complete;
 }
 
+const NameCache::Xattr* NameCache::xattr(InodeId ino, const std::string& name) {
+  const Entry* e = usable(ino);
+  if (e == nullptr || e->xattrEpoch != attrEpoch_) return nullptr;
+  const auto it = e->xattrs.find(name);
+  return it == e->xattrs.end() ? nullptr : &it->second;
+}
+
+uint32_t NameCache::countMiss(InodeId dir) {
+  Entry* e = usable(dir);
+  if (e == nullptr) return 0;
+  if (std::exchange(e->missEpoch, attrEpoch_) != attrEpoch_) e->misses = 0;
+  return ++e->misses;
+}
+
+bool NameCache::knowsAnythingOf(InodeId ino) const {
+  const auto it = entries_.find(ino);
+  return it != entries_.end() && (it->second.attrEpoch == attrEpoch_ || it->second.present != 0);
+}
+
+std::vector<InodeId> NameCache::nonDirectoriesIn(InodeId dir) const {
+  std::vector<InodeId> found;
+  if (!entries_.contains(dir)) return found;
+  for (const auto& [name, ino] : entries_.at(dir).names)
+    if (const auto it = entries_.find(ino); it != entries_.end() && !S_ISDIR(it->second.attr.mode))
+      found.push_back(ino);
+  return found;
+}
+
 NameCache::Entry* NameCache::toFill(InodeId ino) {
   const uint64_t since = leases_.since(ino);
   // Inodes in snapshots end with their snapshot, without a recall.
   if (since == 0 || inSnapshot(ino)) return nullptr;
-  // Entries that are not used go with their leases within seconds, so this is rare.
+  // The mount returns unused leases well before this limit, so this is rare.
   if (bytes_ > limitBytes_) {
     entries_.clear();
     bytes_ = 0;
@@ -142,6 +174,19 @@ void NameCache::learnListing(InodeId dir, const std::vector<DirEntry>& entries) 
   e->listingEpoch = attrEpoch_;
 }
 
+void NameCache::learnXattr(InodeId ino, const std::string& name, Xattr value) {
+  // An inode without a name has no cached attributes, and can end without a recall.
+  Entry* e = attr(ino) != nullptr ? toFill(ino) : nullptr;
+  if (e == nullptr) return;
+  bytes_ -= e->bytes;
+  if (std::exchange(e->xattrEpoch, attrEpoch_) != attrEpoch_)
+    for (const auto& [key, old] : std::exchange(e->xattrs, {}))
+      e->bytes -= cachedXattrBytes(key, old);
+  if (const auto [at, isNew] = e->xattrs.emplace(name, std::move(value)); isNew)
+    e->bytes += cachedXattrBytes(name, at->second);
+  bytes_ += e->bytes;
+}
+
 void NameCache::bind(Entry& dir, const std::string& name, std::optional<InodeId> ino) {
   if (!isEntryName(name)) return;
   const size_t cost = kNodeBytes + name.size();
@@ -177,7 +222,7 @@ void NameCache::accessed(InodeId ino, int64_t atNs) {
 
 void NameCache::doubtAttr(InodeId ino) {
   if (auto it = entries_.find(ino); it != entries_.end())
-    it->second.attrEpoch = it->second.listingEpoch = 0;
+    it->second.attrEpoch = it->second.listingEpoch = it->second.xattrEpoch = 0;
 }
 
 void NameCache::drop(InodeId ino) {

@@ -1,6 +1,6 @@
-// Caches names, attributes and listings from the MDS while their leases are valid. MdsOps passes
-// every reply to this cache, in the order of the replies. One reactor thread; `leases` outlives the
-// cache.
+// Caches names, listings, attributes and extended attributes from the MDS while their leases are
+// valid. MdsOps passes every reply to this cache, in the order of the replies. One reactor thread;
+// `leases` outlives the cache.
 //
 // Before another mount changes an inode, the MDS recalls this mount's lease, and the inode leaves
 // the cache (drop()). This mount's own mutations cause no recall. So the caller must announce each
@@ -8,6 +8,7 @@
 // affected inodes as unknown.
 #pragma once
 
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -39,6 +40,16 @@ class NameCache {
   [[nodiscard]] std::vector<InodeId> entries(InodeId dir, size_t limit,
                                              const std::function<bool(InodeId)>& wanted);
   [[nodiscard]] bool knowsAllNames(InodeId dir);
+  // The value of an extended attribute, or nullopt if the inode has none of that name.
+  using Xattr = std::optional<std::string>;
+  // Null if unknown. The pointer is valid until the cache is changed.
+  [[nodiscard]] const Xattr* xattr(InodeId ino, const std::string& name);
+  // Counts a lookup that the cache could not answer. Returns the directory's count. It starts anew
+  // with each lease, and after doubtAttrs().
+  uint32_t countMiss(InodeId dir);
+  // The next two do not count as a use of any lease.
+  [[nodiscard]] bool knowsAnythingOf(InodeId ino) const;
+  [[nodiscard]] std::vector<InodeId> nonDirectoriesIn(InodeId dir) const;
   // False if a Change has outlasted the lease of its directory. Another mount may then have given
   // its name to any inode, which the mutation would change too.
   [[nodiscard]] bool knowsAllChanged() const { return unleasedBusy_ == 0; }
@@ -48,9 +59,10 @@ class NameCache {
   void learn(const ServerAttr& attr);
   void learn(InodeId dir, const std::string& name, InodeId ino);
   void learnListing(InodeId dir, const std::vector<DirEntry>& entries);
+  void learnXattr(InodeId ino, const std::string& name, Xattr value);
   // Call when the MDS has stored the atime `atNs`. Updates the cached atime if `atNs` is later.
   void accessed(InodeId ino, int64_t atNs);
-  // Marks the inode's cached attributes as stale, and also its listing if it is a directory.
+  // Marks the inode's cached attributes, extended attributes and listing as stale.
   void doubtAttr(InodeId ino);
   void doubtAttrs() { ++attrEpoch_; }
   // Forgets everything about the inode. Call when its lease has ended.
@@ -108,6 +120,9 @@ class NameCache {
     std::unique_ptr<CaseIndex> byCase;  // null before the first call of spelling()
     std::vector<DirEntry> listing;
     uint64_t listingEpoch = 0;  // `listing` is valid while this number equals attrEpoch_
+    std::map<std::string, Xattr> xattrs;
+    uint64_t xattrEpoch = 0, missEpoch = 0;  // likewise, for `xattrs` and `misses`
+    uint32_t misses = 0;
     size_t bytes = 0;
   };
   struct Busy {

@@ -3,6 +3,7 @@
 
 #include <optional>
 
+#include "client/core/chunk_io.h"
 #include "client/core/filesystem.h"
 #include "client/core/lease_table.h"
 
@@ -25,7 +26,8 @@ struct ServerAttr : Attr {
   // A map epoch. It rises when a client's session expires, if that client may have written the
   // file. Empty if the MDS does not send this field.
   std::optional<MapEpoch> dataFence;
-  uint64_t pass = 0;  // see passes.h
+  uint64_t pass = 0;                   // see passes.h
+  std::optional<ChunkAddr> onlyChunk;  // see MdsRequest.withChunk
 };
 
 }  // namespace cairn::client

@@ -72,6 +72,7 @@ RpcClient::Options Session::connectionOptions() {
 
 Task<Result<void>> Session::reclaim(RpcClient& client) {
   if (client.peerIdentity().cluster) cluster_ = client.peerIdentity().cluster;
+  takesOpens_ = false;
   if (!id_) co_return Result<void>{};
   const Holdings held = hooks_.holdings();
   const size_t all = held.open.size() + held.read.size() + held.write.size();
@@ -107,7 +108,8 @@ Task<Result<void>> Session::reclaim(RpcClient& client) {
     reclaim.setSerial(held.serial);
     auto reply = co_await client.callNow(std::move(message), kReclaimTimeout);
     CO_TRY(reply);
-    auto given = decode(*reply, [](const InMessage& m) -> Result<uint64_t> {
+    auto given = decode(*reply, [this](const InMessage& m) -> Result<uint64_t> {
+      takesOpens_ = m.body<schema::MdsReply>().getTakesOpens();
       return m.body<schema::MdsReply>().getLeaseSerial();
     });
     CO_TRY(given);
@@ -134,8 +136,8 @@ Task<Result<InMessage>> Session::attempt(const Fill& fill, SessionId session, ui
     auto barrier = decode(*reply, [](const InMessage& m) -> Result<uint64_t> {
       return m.body<schema::MdsReply>().getBarrier();
     });
+    hooks_.onAnswered(sentAt);  // may end soft leases, whose data the barrier then puts in doubt
     if (barrier && *barrier != 0) hooks_.onBarrier(MapEpoch{*barrier});
-    hooks_.onAnswered(sentAt);
   }
   co_return reply;
 }

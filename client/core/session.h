@@ -113,6 +113,10 @@ class Session {
   }
   // Treats the session as expired, and opens a new one. The old one times out at the MDS.
   Task<void> giveUp();
+  // Closes the connection. The next request then follows a reclaim.
+  void reconnect() { mds_.disconnect(); }
+  // Whether the MDS accepts reports of local opens (open_reports.h).
+  [[nodiscard]] bool takesOpens() const { return takesOpens_; }
   // Tells the MDS that the session is over. Gives up if the MDS does not answer soon. The caller
   // must send no request afterwards.
   Task<void> end();
@@ -162,6 +166,7 @@ class Session {
   uint64_t nextSeq_ = 1;
   std::set<uint64_t> unanswered_;  // sequence numbers in session `id_` that await a reply
   AsyncMutex renewing_;
+  bool takesOpens_ = false;
 };
 
 }  // namespace cairn::client

@@ -120,7 +120,13 @@ void Passes::restore(Saved::Session::Reader in) {
 }
 
 void LeaseTable::save(Saved::Leases::Builder out) const {
-  const auto read = all(LeaseMode::kRead), write = all(LeaseMode::kWrite);
+  std::vector<InodeId> read, write, soft;
+  for (const auto& [ino, e] : entries_) {
+    if (e.mode == LeaseMode::kNone || isIdle(ino, e)) continue;
+    (e.mode == LeaseMode::kRead ? read : write).push_back(ino);
+    if (e.soft) soft.push_back(ino);
+  }
+  writeInodes(soft, out.initSoft(countOf(soft)));
   writeInodes(read, out.initRead(countOf(read)));
   writeInodes(write, out.initWrite(countOf(write)));
   out.setLastSerial(lastSerial_);
@@ -132,6 +138,7 @@ void LeaseTable::restore(Saved::Leases::Reader in) {
   lastSerial_ = in.getLastSerial();
   for (uint64_t ino : in.getRead()) granted(InodeId{ino}, LeaseMode::kRead, lastSerial_);
   for (uint64_t ino : in.getWrite()) granted(InodeId{ino}, LeaseMode::kWrite, lastSerial_);
+  for (uint64_t ino : in.getSoft()) entries_.at(InodeId{ino}).soft = true;
   lease_ = in.getPeriodNs() * 1ns;
   validUntil_ = TimePoint{} + in.getValidUntilNs() * 1ns + suspendedTime(env_.reactor.clock());
   lapsed_ = false;  // if the leases have run out meanwhile, watchTime() drops the kernel's pages
@@ -183,8 +190,7 @@ void FileTable::save(Saved::Core::Builder out, const Handles& handles) const {
 
   writeInodes(kept_, out.initKept(countOf(kept_)));
   std::vector<InodeId> unused = openInodes();
-  unused.insert(unused.end(), toRelease_.begin(), toRelease_.end());
-  unused.insert(unused.end(), releasing_.begin(), releasing_.end());
+  for (InodeId ino : reports_.unreleased()) unused.push_back(ino);
   std::erase_if(unused, [&](InodeId ino) { return open.contains(ino) || kept_.contains(ino); });
   writeInodes(unused, out.initToRelease(countOf(unused)));
 }

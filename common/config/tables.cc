@@ -116,6 +116,11 @@ constexpr Setting kMds[] = {
      "that, the client waits until it reaches the server again. If a client is silent, other "
      "clients wait for it for 1.25 times this period.",
      Unit::kDuration, "5s", 500 * kMs, kMinute},
+    {"mds.kept_leases",
+     "How many files and directories all clients together may keep in their metadata caches "
+     "while they do not use them. Each client gets an equal share, of at most 375,000. Each costs "
+     "the server about 110 bytes of memory. See cairn-cache(7).",
+     Unit::kCount, "2000000", 0, 1'000'000'000},
     {"mds.osd_out_after",
      "An OSD that has been down for this long is marked out, and its data is rebuilt on other OSDs "
      "from the remaining copies. It is marked in automatically when it returns. No OSD is marked "
@@ -297,6 +302,11 @@ constexpr Setting kOsd[] = {
 };
 
 constexpr Setting kClient[] = {
+    {"client.metadata_cache",
+     "Memory for the names and attributes of files that were used in the last hour; about 1 KiB "
+     "for each file. The cache is never stale. With 0, it holds only the last ten seconds, and "
+     "reads no directory ahead. See cairn-cache(7).",
+     Unit::kBytes, "128MiB", 0, 64 * kGiB},
     {"client.cache_bytes", "Memory for file data that was read or written.", Unit::kBytes, "256MiB",
      16 * kMi, 1 * kTi},
     {"client.disk_cache",

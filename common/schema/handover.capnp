@@ -99,6 +99,7 @@ struct Handover {
     lastSerial @2 :UInt64;
     validUntilNs @3 :Int64;       # CLOCK_MONOTONIC
     periodNs @4 :Int64;
+    soft @5 :List(UInt64);        # a part of `read`
   }
 
   struct File {

@@ -68,6 +68,8 @@ struct MdsRequest {
   statfsOf @45 :UInt64;     # statfs: the reply shows the quotas that apply to this inode; 0: the whole filesystem
   pass @51 :UInt64;         # from a user key: Attr.pass of the file that the request names (mds/users/README.md)
   batched @57 :Batched;     # of a request inside a batch
+  opened @58 :List(UInt64); # release: files that the session has opened under its leases; they are entered first
+  withChunk @59 :Bool;      # lookup, readdir: if a file gets a read lease and has only chunk 0, add that chunk
 }
 
 struct Batched {
@@ -133,6 +135,7 @@ struct LeaseReturn {
   ino @0 :UInt64;
   serial @1 :UInt64;        # the largest that the session has seen for this inode, in a reply or a recall
   keepRead @2 :Bool;        # a write lease becomes a read lease
+  soft @3 :Bool;            # with keepRead: the lease is soft until its next grant
 }
 
 # Locks: see LOCKS.md.
@@ -740,6 +743,7 @@ struct MdsReply {
     delegated @43 :List(Delegated);  # leaves out the inodes that are refused
     batch @44 :BatchReply;
   }
+  takesOpens @45 :Bool;       # reclaim: on this connection, the MDS accepts MdsRequest.opened
 }
 
 struct DumpReply {
@@ -813,7 +817,7 @@ struct LockReply {
 
 struct Entry {
   attr @0 :Types.Attr;
-  chunks @1 :List(Types.ChunkRef);  # open and make with open: those with an index below 16
+  chunks @1 :List(Types.ChunkRef);  # open and make with open: those with an index below 16; lookup: see withChunk
   permits @2 :List(Permits);
 }
 
@@ -830,6 +834,7 @@ struct ReaddirReply {
     type @2 :UInt8;           # DT_* of readdir(3)
     cookie @3 :UInt64;
     attr @4 :Types.Attr;      # plus only; ino 0: not known here, another session is writing the file: look it up
+    chunk @5 :Types.ChunkRef; # see MdsRequest.withChunk
   }
   entries @0 :List(DirEntry);
   end @1 :Bool;
@@ -874,6 +879,7 @@ struct MapReply {
   freeing @5 :Bool;           # to clients: space of deleted chunks is waiting to be freed, or soon may be
   clockNs @7 :Int64;          # to clients: the time of day at the MDS. 0: this MDS does not know Setattr.heldNs
   seal @8 :Data;              # heartbeat: the newest seal of the audit trail, for the OSD to keep
+  keptLeases @9 :UInt32;      # to clients: keep unused leases only up to this number of leases in all
 }
 
 struct MdsPush {

@@ -63,6 +63,7 @@ void LeaseTable::grant(SessionId id, InodeId ino, LeaseMode mode, uint64_t seria
   }
   setMode(lease, ino, mode);
   lease.keep = mode;
+  lease.soft = false;
   lease.serial = serial;
 }
 
@@ -123,6 +124,22 @@ std::vector<InodeId> LeaseTable::dropOlder(SessionId session, uint64_t serial) {
   if (it == sessions_.end()) return out;
   for (const auto& [ino, lease] : it->second.leases)
     if (lease.serial < serial) out.push_back(ino);
+  for (InodeId ino : out) remove(it->second, ino);
+  return out;
+}
+
+void LeaseTable::soften(SessionId session, InodeId ino, uint64_t serial) {
+  Lease* lease = find(session, ino);
+  if (lease != nullptr && lease->mode == LeaseMode::kRead && serial >= lease->serial)
+    lease->soft = lease->session->softened = true;
+}
+
+std::vector<InodeId> LeaseTable::dropSoft(SessionId session) {
+  std::vector<InodeId> out;
+  auto it = sessions_.find(session);
+  if (it == sessions_.end() || !std::exchange(it->second.softened, false)) return out;
+  for (const auto& [ino, lease] : it->second.leases)
+    if (lease.soft) out.push_back(ino);
   for (InodeId ino : out) remove(it->second, ino);
   return out;
 }

@@ -78,6 +78,10 @@ class LeaseTable {
   bool renew(SessionId session, InodeId ino, LeaseMode atMost, uint64_t serial, TimePoint now);
   // Drops the session's leases whose serial is below `serial`, and returns their inodes.
   std::vector<InodeId> dropOlder(SessionId session, uint64_t serial);
+  // Makes a read lease soft, until its next grant. `serial` is checked as in giveBack().
+  void soften(SessionId session, InodeId ino, uint64_t serial);
+  // Drops the session's soft leases and returns their inodes.
+  std::vector<InodeId> dropSoft(SessionId session);
   // Drops all leases of an ended session and returns their inodes.
   std::vector<InodeId> dropSession(SessionId session);
   // Drops all leases on a deleted inode. True if there were any.
@@ -111,12 +115,14 @@ class LeaseTable {
     Lease *previous = nullptr, *next = nullptr;
     LeaseMode mode = LeaseMode::kNone;
     LeaseMode keep = LeaseMode::kNone;  // the mode that an unanswered recall asks for, else `mode`
+    bool soft = false;
   };
   struct Session {
     SessionId id;
     std::unordered_map<InodeId, Lease> leases;
     std::map<InodeId, TimePoint> owed;  // when each unanswered recall was sent
     TimePoint progressedAt{};
+    bool softened = false;  // false if no lease is soft
   };
 
   [[nodiscard]] const Lease* find(SessionId session, InodeId ino) const;

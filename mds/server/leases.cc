@@ -291,7 +291,14 @@ void Leases::giveBack(SessionId session, schema::LeaseReturn::Reader back, TimeP
   const auto given = table_.giveBack(session, ino, back.getSerial(),
                                      back.getKeepRead() ? LeaseMode::kRead : LeaseMode::kNone, now);
   if (given.recalledAt) answers_.record(now - *given.recalledAt);
+  if (back.getSoft()) table_.soften(session, ino, back.getSerial());
   if (given.less) wake(ino);
+}
+
+bool Leases::revokeSoft(SessionId session) {
+  const std::vector<InodeId> revoked = table_.dropSoft(session);
+  if (!revoked.empty()) wake(revoked);
+  return !revoked.empty();
 }
 
 uint64_t Leases::reclaim(SessionId session, schema::Reclaim::Reader reclaim, uint64_t serial,

@@ -241,6 +241,8 @@ class Leases {
   // ---- returns, reclaims and the end of sessions ----
 
   void giveBack(SessionId session, schema::LeaseReturn::Reader back, TimePoint now);
+  // Ends the session's soft leases. True if it had any. Requires: its client's leases have lapsed.
+  bool revokeSoft(SessionId session);
   // Handles one part of a reclaim; a long reclaim arrives in several parts. For the first part on a
   // connection, pass `serial` 0. Returns the serial to pass with the other parts.
   // A listed lease is recalled at once if it conflicts with a Freeze, or with another session's

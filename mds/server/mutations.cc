@@ -391,7 +391,7 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
     CO_TRY(co_await announceWatch(callerOf(peer)));
   if (m.isRename() && isWatched(changed.otherDirectory) && !isWatched(changed.directory)) {
     auto arrived = state_.lookup(changed.otherDirectory, nameOf(m.getRename().getNewName()));
-    if (arrived && arrived->isDirectory()) recallWatched();
+    if (arrived && arrived->isDirectory()) co_await recallWatched();
   }
   if (!takesLeases) co_return answerOf(*reply);
   const bool forWriting = m.isMake() && m.getMake().getOpen();

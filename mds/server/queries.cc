@@ -16,14 +16,25 @@ kj::ArrayPtr<const kj::byte> asData(std::string_view text) {
   return {reinterpret_cast<const kj::byte*>(text.data()), text.size()};
 }
 
+void writeChunk(const Chunk& chunk, schema::ChunkRef::Builder out) {
+  out.setIndex(chunk.index);
+  out.setChunk(chunk.id.value);
+  out.setPool(chunk.pool.value);
+  out.setWritten(chunk.written);
+  out.setFrozen(chunk.frozen);
+}
+
 void writeChunks(const std::vector<Chunk>& chunks, capnp::List<schema::ChunkRef>::Builder list) {
-  for (uint32_t i = 0; i < chunks.size(); ++i) {
-    list[i].setIndex(chunks[i].index);
-    list[i].setChunk(chunks[i].id.value);
-    list[i].setPool(chunks[i].pool.value);
-    list[i].setWritten(chunks[i].written);
-    list[i].setFrozen(chunks[i].frozen);
-  }
+  for (uint32_t i = 0; i < chunks.size(); ++i) writeChunk(chunks[i], list[i]);
+}
+
+// See MdsRequest.withChunk. A damaged chunk map must fail the file's reads, but not a listing.
+std::optional<Chunk> onlyChunkOf(StateMachine& state, schema::Attr::Reader file) {
+  const InodeId ino{file.getIno()};
+  if (file.getChunkCount() != 1 || file.getLease() != schema::Lease::READ || inSnapshot(ino))
+    return std::nullopt;
+  const auto chunks = state.chunks(ino, 0, 1);
+  return chunks && chunks->size() == 1 ? std::optional(chunks->front()) : std::nullopt;
 }
 
 OutMessage dataReply(std::string_view bytes) {
@@ -34,7 +45,7 @@ OutMessage dataReply(std::string_view bytes) {
 
 // Approximate size of one entry in a reply.
 size_t entryBytes(const Dentry& entry, bool plus) {
-  constexpr size_t kEntry = 48, kAttr = 152;
+  constexpr size_t kEntry = 56, kAttr = 184;  // kAttr includes a chunk
   return kEntry + roundUp(entry.name.size(), 8) + (plus ? kAttr : 0);
 }
 
@@ -52,7 +63,7 @@ size_t fitting(const std::vector<Dentry>& entries, bool plus) {
 }  // namespace
 
 Result<OutMessage> Queries::lookup(InodeId parent, const Result<Inode>& found, bool leases,
-                                   Grants& grants) {
+                                   bool withChunk, Grants& grants) {
   if (!found && (found.error().code != Errc::kNotFound || !leases)) return fail(found.error());
   OutMessage out;
   auto reply = out.body<schema::MdsReply>();
@@ -60,6 +71,9 @@ Result<OutMessage> Queries::lookup(InodeId parent, const Result<Inode>& found, b
     grants.attr(*found, reply.initEntry().initAttr());
   else
     reply.setNone();
+  if (found && withChunk)
+    if (const auto chunk = onlyChunkOf(state_, reply.getEntry().getAttr()))
+      writeChunk(*chunk, reply.getEntry().initChunks(1)[0]);
   // "." names no entry of a directory, and may be asked of a file.
   if (!found || found->ino != parent) reply.setDirLease(grants.directory(parent));
   return out;
@@ -72,7 +86,7 @@ OutMessage Queries::attr(const Inode& inode, Grants& grants) {
 }
 
 Result<OutMessage> Queries::readdir(schema::Readdir::Reader args, SessionId session, bool leases,
-                                    const Shown& shown, Grants& grants) {
+                                    bool withChunk, const Shown& shown, Grants& grants) {
   const InodeId dir{args.getIno()};
   const size_t limit = std::clamp<size_t>(args.getLimit(), 1, kMaxReaddirEntries);
   auto entries = state_.readdir(dir, args.getCookie(), limit);
@@ -102,6 +116,9 @@ Result<OutMessage> Queries::readdir(schema::Readdir::Reader args, SessionId sess
     if (shown && !shown(entry, *inode)) continue;
     if (leases && leases_.behind(session, *inode)) continue;
     grants.attr(*inode, list[i].initAttr());
+    if (!withChunk) continue;
+    if (const auto chunk = onlyChunkOf(state_, list[i].getAttr()))
+      writeChunk(*chunk, list[i].initChunk());
   }
   out.body<schema::MdsReply>().setDirLease(grants.directory(dir));
   return out;

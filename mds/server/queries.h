@@ -18,7 +18,8 @@ class Queries {
   // `found` is the result of state.lookup(). `leases` is true if the session can hold leases. If
   // the name does not exist, such a session gets the reply `none`, which it can cache under a lease
   // on the directory. A session that cannot hold leases gets the error kNotFound instead.
-  Result<OutMessage> lookup(InodeId parent, const Result<Inode>& found, bool leases,
+  // For `withChunk`, see MdsRequest.withChunk.
+  Result<OutMessage> lookup(InodeId parent, const Result<Inode>& found, bool leases, bool withChunk,
                             Grants& grants);
   OutMessage attr(const Inode& inode, Grants& grants);
   // Returns a page of entries from StateMachine::readdir, within the limits of admission.h. If
@@ -26,7 +27,7 @@ class Queries {
   // writing. If `shown` is set, also omits the attributes for which it returns false.
   using Shown = std::function<bool(const Dentry&, const Inode&)>;
   Result<OutMessage> readdir(schema::Readdir::Reader args, SessionId session, bool leases,
-                             const Shown& shown, Grants& grants);
+                             bool withChunk, const Shown& shown, Grants& grants);
   Result<OutMessage> readlink(const Inode& inode);
   Result<OutMessage> getxattr(schema::XattrName::Reader args);
   Result<OutMessage> listxattr(InodeId ino);

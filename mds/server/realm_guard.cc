@@ -48,9 +48,11 @@ class RealmGuard {
         return insideOrGone(r.getLockTest().getIno());
       case Kind::QUOTA_RESERVE:
         return insideOrGone(r.getQuotaReserve().getIno());
+      case Kind::RELEASE:
+        for (uint64_t ino : r.getOpened()) TRY(insideOrGone(ino));
+        return {};
       // These affect only the sender's session.
       case Kind::QUOTA_RETURN:
-      case Kind::RELEASE:
       case Kind::LEASE_RETURN:
       case Kind::LOCK_CANCEL:
       case Kind::LOCK_PROBED:

@@ -17,6 +17,14 @@ namespace {
 
 using schema::MdsRequest;
 
+// Leaves a session room for the leases that it acquires before it next returns unused ones.
+constexpr uint64_t kMaxKeptLeases = Leases::kMaxLeasesPerSession * 3 / 4;
+
+// A confined key needs a permit with each chunk, so it must ask for the chunks separately.
+bool getsChunk(MdsRequest::Reader request, RpcPeer& peer) {
+  return request.getWithChunk() && !peer.identity().key.confined();
+}
+
 OutMessage none() {
   OutMessage out;
   out.body<schema::MdsReply>().setNone();
@@ -86,6 +94,7 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
       co_return none();
     }
     case MdsRequest::RELEASE:
+      if (!key.isOfUser()) CO_TRY(noteOpens(session, request.getOpened()));
       co_return release(session, request.getRelease());
     case MdsRequest::CHUNKS:
       co_return queries_.chunks(request.getChunks());
@@ -211,7 +220,8 @@ Task<Result<OutMessage>> Server::lookup(MdsRequest::Reader request, RpcPeer& pee
   // This refuses ".." of the realm's top, and snapshots that are older than the realm.
   if (found && realm && found->realm != realm) co_return fail(Errc::kAccess);
   Leases::Grants grants(leases_, session);
-  auto out = queries_.lookup(parent, found, sessions_.takesLeases(session), grants);
+  auto out = queries_.lookup(parent, found, sessions_.takesLeases(session),
+                             getsChunk(request, peer), grants);
   co_return sealed(std::move(out), grants);
 }
 
@@ -227,7 +237,7 @@ Task<Result<OutMessage>> Server::readdir(MdsRequest::Reader request, RpcPeer& pe
   }
   Leases::Grants grants(leases_, session);
   auto out = queries_.readdir(request.getReaddir(), session, sessions_.takesLeases(session),
-                              shownIn(dir, key), grants);
+                              getsChunk(request, peer), shownIn(dir, key), grants);
   addTimes(out, dir);
   co_return sealed(std::move(out), grants);
 }
@@ -350,6 +360,19 @@ Result<OutMessage> Server::leaseReturn(SessionId session,
   return none();
 }
 
+// These files are open already, and a lease return may be waiting for the reply. So this does not
+// wait, and refuses only a client that is far beyond its limit.
+Result<void> Server::noteOpens(SessionId session, capnp::List<uint64_t>::Reader inodes) {
+  if (inodes.size() != 0 &&
+      sessions_.opens().opensOf(session) + inodes.size() > 2 * Sessions::kMaxOpensPerSession)
+    return fail(Errc::kTooManyFiles, "the session reports more open files than it can have");
+  for (uint64_t id : inodes) {
+    sessions_.noteOpen(session, InodeId{id});
+    marker_.used(InodeId{id});
+  }
+  return {};
+}
+
 Result<OutMessage> Server::release(SessionId session, capnp::List<uint64_t>::Reader inodes) {
   for (uint64_t id : inodes) {
     const InodeId ino{id};
@@ -382,6 +405,8 @@ Result<OutMessage> Server::reclaim(SessionId session, schema::Reclaim::Reader re
   });
   OutMessage out = none();
   out.body<schema::MdsReply>().setLeaseSerial(serial);
+  // The permissions of a user key are checked at each open.
+  out.body<schema::MdsReply>().setTakesOpens(!peer.identity().key.isOfUser());
   if (reclaim.getLast()) {
     sessions_.reclaim(session, {}, leases, true);
     scope_.spawn(resend(session, leases_.reclaimed(session, std::exchange(serial, 0))));
@@ -419,6 +444,8 @@ void Server::writeSpace(schema::MapReply::Builder reply) {
   for (uint32_t i = 0; i < pools.size(); ++i) pools.set(i, full[i].value);
   reply.setFreeing(state_.counts().garbage != 0 || orphans_.busy() || trash_.mayFree());
   reply.setClockNs(env_.reactor.wallNow());
+  const uint64_t share = options_.keptLeases / std::max<size_t>(sessions_.size(), 1);
+  reply.setKeptLeases(static_cast<uint32_t>(std::min(share, kMaxKeptLeases)));
 }
 
 Task<Result<OutMessage>> Server::removeLeaked(capnp::List<schema::StoredChunk>::Reader suspects,

@@ -423,6 +423,10 @@ std::vector<SessionId> Server::toExpire() {
   auto refuse = [this](const std::vector<SessionId>& sessions) {
     for (SessionId id : sessions) sessions_.refuse(id);
   };
+  // A soft lease is no reason to expire a session. A client whose clock stood still has not seen
+  // the lapse, so close its connection: a reconnect ends soft leases too.
+  for (SessionId id : sessions_.silent(now, silence))
+    if (leases_.revokeSoft(id) && peerOf_.contains(id)) peerOf_.at(id)->disconnect();
   refuse(sessions_.expired(now));
   refuse(leases_.overdue(now, silence, options_.recallTimeout, osds_.writableSince()));
   refuse(locks_.overdue(now, silence));

@@ -56,6 +56,7 @@ struct ServerOptions {
   uint16_t replicas = 3;  // copies in the first pool of a new cluster
   Duration osdLease = 1500ms;
   Duration clientLease = 5s;
+  uint64_t keptLeases = 2'000'000;  // the setting mds.kept_leases
   Duration osdOutAfter = 10min;
   Duration sessionTimeout = 60s;
   Duration recallTimeout = 60s;  // time limit for a live session to answer a recall
@@ -168,7 +169,7 @@ class Server final : public RpcHandler {
   [[nodiscard]] Result<void> checkNotDrained(schema::MdsRequest::Reader request) const;
   // watches.cc
   [[nodiscard]] bool isWatched(InodeId ino);
-  std::vector<InodeId> recallWatched();
+  Task<std::vector<InodeId>> recallWatched();
   Task<Result<void>> announceWatch(Caller& caller);
   // access_times.cc
   Task<Answer> accessed(schema::MdsRequest::Reader request, Credential key);
@@ -187,6 +188,7 @@ class Server final : public RpcHandler {
   Task<Answer> open(schema::MdsRequest::Reader request, RpcPeer& peer);
   Task<Answer> lease(schema::MdsRequest::Reader request, RpcPeer& peer);
   Task<Result<void>> settle(SessionId session, InodeId ino, RpcPeer& peer, MaybeClaim& claim);
+  Result<void> noteOpens(SessionId session, capnp::List<uint64_t>::Reader inodes);
   Answer release(SessionId session, capnp::List<uint64_t>::Reader inodes);
   Answer leaseReturn(SessionId session, capnp::List<schema::LeaseReturn>::Reader leases);
   Answer reclaim(SessionId session, schema::Reclaim::Reader reclaim, RpcPeer& peer);

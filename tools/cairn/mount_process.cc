@@ -128,6 +128,7 @@ Result<Serving> applyConfig(const MountRecipe& a, client::MountOptions& o) {
   auto config = Config::load(clientSettings(), file, overrides);
   TRY(config);
   o.filesystem.cacheBytes = config->bytes("client.cache_bytes");
+  o.filesystem.metadataCacheBytes = config->bytes("client.metadata_cache");
   o.filesystem.diskCache = config->text("client.disk_cache");
   o.filesystem.diskCacheBytes = config->bytes("client.disk_cache_bytes");
   o.filesystem.writeBufferBytes = config->bytes("client.write_buffer_bytes");

@@ -1,0 +1,62 @@
+// Decides which metadata the mount fetches ahead, and which it keeps while unused.
+#include <algorithm>
+
+#include "client/core/mount.h"
+
+namespace cairn::client {
+
+namespace {
+// In a local network, one lookup takes as long as listing about this many entries. So a listing
+// that no program needs at most doubles the cost of the lookups that caused it.
+constexpr uint64_t kEntriesPerLookup = 32;
+constexpr uint32_t kEntriesListedAtOnce = 1024;
+constexpr uint64_t kBytesPerCachedInode = kKiB;
+}  // namespace
+
+size_t Mount::cachedInodesLimit() const {
+  return std::min<size_t>(maps_.keptLeases(), options_.metadataCacheBytes / kBytesPerCachedInode);
+}
+
+bool Mount::worthKeeping(InodeId ino) {
+  return cachedInodesLimit() != 0 && mds_.names().knowsAnythingOf(ino);
+}
+
+bool Mount::crowded() {
+  return leases_.size() > cachedInodesLimit() || mds_.names().bytes() > options_.metadataCacheBytes;
+}
+
+// A client that changes a directory often changes its files next, as `rm -r` does. Their leases are
+// of little use without their names, and returning them together saves a recall for each.
+void Mount::returnFilesIn(InodeId dir) {
+  for (InodeId ino : mds_.names().nonDirectoriesIn(dir)) leases_.returnIfIdle(ino);
+}
+
+// A chunk in a reply costs the MDS one more read, which would be wasted on `ls` or `du`.
+bool Mount::readsFiles() const {
+  return openedToReadAt_ && env_.reactor.now() - *openedToReadAt_ < 10s;
+}
+
+// Programs such as git and compilers ask for many names in a directory without listing it.
+void Mount::noteLookup(InodeId dir, const std::string& name) {
+  NameCache& names = mds_.names();
+  const std::optional<InodeId> known = names.name(dir, name);
+  if (known && (!*known || names.attr(*known) != nullptr)) return;
+  const ServerAttr* attr = names.attr(dir);
+  if (attr == nullptr || attr->size >= cachedInodesLimit() / 2) return;
+  // Listing a delegated directory would send its queued changes early.
+  if (leases_.held(dir) != LeaseMode::kRead) return;
+  if (names.countMiss(dir) == 2 + attr->size / kEntriesPerLookup) scope_.spawn(listAhead(dir));
+}
+
+// After an error, each lookup asks for itself and reports the cause.
+Task<void> Mount::listAhead(InodeId dir) {
+  const uint64_t since = leases_.since(dir);
+  for (uint64_t cookie = 0; since != 0 && leases_.since(dir) == since;) {
+    const auto listed =
+        co_await mds_.readdir(dir, cookie, kEntriesListedAtOnce, true, readsFiles());
+    if (!listed || listed->page.end || listed->page.entries.empty()) break;
+    cookie = listed->page.entries.back().cookie;
+  }
+}
+
+}  // namespace cairn::client
