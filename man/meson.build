@@ -3,6 +3,7 @@ install_man('cairn.1', 'cairn-audit.7', 'cairn-batch.7', 'cairn-cache.7', 'cairn
 install_man('cairn-mirror.7', 'cairn-monitoring.7', 'cairn-shares.7', 'cairn-watch.7', 'cairn-webdav.7')
 install_man('cairn-keys.7', 'cairn-proof.7', 'cairn-protection.7', 'cairn-s3-access.7', 'cairn-s3-website.7', 'cairn-user-keys.7')
 install_man('cairn-documents.7', 'cairn-expiry.7', 'cairn-kv.7', 'cairn-quota.7', 'cairn-s3.7', 'cairn-send.7', 'cairn-trash.7')
+install_man('cairn-totals.7')
 install_man('cairn-mds-backup.7', 'cairn-mds-group.7', 'cairn-web.7', 'cairn-nbd.8', 'cairn-gateway.8', 'cairn-tierd.8')
 install_man('cairn-limits.7', 'cairn-pools.7')
 install_man('libcairn.3')

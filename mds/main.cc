@@ -58,6 +58,7 @@ Result<MdsOptions> mdsOptions(Daemon& daemon) {
   o.server.osdLease = config.duration("mds.osd_lease");
   o.server.clientLease = config.duration("mds.client_lease");
   o.server.keptLeases = config.integer("mds.kept_leases");
+  o.server.keptTotals = config.integer("mds.kept_totals");
   o.server.osdOutAfter = config.duration("mds.osd_out_after");
   o.server.sessionTimeout = config.duration("mds.session_timeout");
   o.server.reserve = config.bytes("mds.reserve");

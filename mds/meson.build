@@ -9,6 +9,7 @@ subdir('audit')
 subdir('quota')
 subdir('trash')
 subdir('expiry')
+subdir('totals')
 subdir('users')
 subdir('backup')
 mds_lib = static_library('cairn_mds', mds_sources, kwargs: core_code, include_directories: root_inc,

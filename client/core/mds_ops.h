@@ -217,6 +217,7 @@ class MdsOps {
   Result<void> enterChanged(const InMessage& reply);
   Result<ServerEntry> enterNamed(const InMessage& reply, NameCache::Change& change);
   Task<void> reportOpensOf(std::optional<InodeId> victim);
+  Task<Result<std::string>> totals(InodeId dir);
   Task<Result<std::string>> queryXattr(InodeId ino, std::string key, Session::Fill fill);
   Session& session_;
   LeaseTable& leases_;

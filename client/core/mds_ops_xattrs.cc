@@ -2,6 +2,7 @@
 #include "client/core/decode.h"
 #include "client/core/mds_codec.h"
 #include "client/core/mds_ops.h"
+#include "client/core/totals.h"
 
 namespace cairn::client {
 
@@ -22,7 +23,32 @@ Task<Result<std::string>> MdsOps::queryXattr(InodeId ino, std::string key, Sessi
   co_return value;
 }
 
+// The MDS counts only while it is asked, so a count ends with its caller.
+Task<Result<std::string>> MdsOps::totals(InodeId dir) {
+  for (uint64_t resume = 0; !co_await unwanted();) {
+    const auto reply = co_await session_.query([&](Request r) {
+      r.initTotals().setDir(dir.value);
+      r.getTotals().setResume(resume);
+    });
+    CO_TRY(reply);
+    const auto json = decode(*reply, [&](const InMessage& m) -> Result<std::string> {
+      const auto body = m.body<schema::MdsReply>();
+      if (!body.isTotals()) return fail(Errc::kBadMessage, "unexpected type of reply from the MDS");
+      const auto sums = body.getTotals();
+      resume = sums.getResume();
+      return R"({"files":)" + std::to_string(sums.getFiles()) + R"(,"directories":)" +
+             std::to_string(sums.getDirectories()) + R"(,"apparent_bytes":)" +
+             std::to_string(sums.getApparentBytes()) + R"(,"stored_bytes":)" +
+             std::to_string(sums.getStoredBytes()) + R"(,"changed_ns":)" +
+             std::to_string(sums.getChangedNs()) + "}";
+    });
+    if (!json || resume == 0) co_return json;
+  }
+  co_return fail(Errc::kCanceled, "the calling process was killed");
+}
+
 Task<Result<std::string>> MdsOps::getxattr(InodeId ino, std::string name) {
+  if (name == kTotalsXattr) co_return co_await totals(ino);
   if (name.empty()) co_return fail(Errc::kInvalid, "the name of an extended attribute is empty");
   auto value = co_await queryXattr(ino, name, [&](Request r) {
     auto q = r.initGetxattr();

@@ -8,6 +8,7 @@
 
 #include "client/core/letter_case.h"
 #include "client/core/mount.h"
+#include "client/core/totals.h"
 #include "common/base/snapshot_inodes.h"
 
 namespace cairn::client {
@@ -338,7 +339,7 @@ Task<Result<std::string>> Mount::getxattr(InodeId ino, std::string name) {
   // The kernel caches an ACL, or its absence, until the inode is invalidated.
   if (auto file = files_.find(ino); file && name.starts_with("system.posix_acl_"))
     file->kernel().attrsKept();
-  if (hasNoXattrs(ino)) co_return fail(Errc::kNoAttribute);
+  if (hasNoXattrs(ino) && name != kTotalsXattr) co_return fail(Errc::kNoAttribute);
   const bool capability = name == "security.capability";
   const auto before = leases_.stamp(ino);
   auto value = co_await mds_.getxattr(ino, std::move(name));

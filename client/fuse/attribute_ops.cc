@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "client/core/totals.h"
 #include "client/fuse/asker.h"
 #include "client/fuse/edge.h"
 
@@ -160,8 +161,21 @@ Task<Result<std::string>> spellingForSamba(Filesystem& fs, InodeId dir, std::str
   co_return *stored + '\0';
 }
 
+Task<Result<std::string>> totalsFor(Asker asker, Filesystem& fs, InodeId ino, bool onlySize) {
+  const auto dir = co_await fs.getattr(ino);
+  CO_TRY(dir);
+  // Totals include the subdirectories that the caller cannot read.
+  if (!asker.isRoot() && !asker.is(dir->uid)) co_return fail(Errc::kPermission);
+  // The value could grow before the caller's next request, so give an upper bound.
+  if (onlySize) co_return std::string(kMaxTotalsBytes, ' ');
+  co_return co_await fs.getxattr(ino, kTotalsXattr);
+}
+
 void getxattr(fuse_req_t r, fuse_ino_t ino, const char* name, size_t size) {
   auto& e = FuseEdge::of(r);
+  if (std::string_view(name) == kTotalsXattr)
+    return e.run(r, "getxattr",
+                 replyXattr(r, size, totalsFor(Asker(r), e.fs, InodeId(ino), size == 0)));
   if (std::string_view(name).starts_with(kSpellingXattr))
     return e.run(
         r, "getxattr",

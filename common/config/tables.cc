@@ -121,6 +121,11 @@ constexpr Setting kMds[] = {
      "while they do not use them. Each client gets an equal share, of at most 375,000. Each costs "
      "the server about 110 bytes of memory. See cairn-cache(7).",
      Unit::kCount, "2000000", 0, 1'000'000'000},
+    {"mds.kept_totals",
+     "How many directories and hard links the server remembers for cairn du --fast. Each takes up "
+     "to 250 bytes of memory, from its first count on. Further directories are counted anew for "
+     "each request.",
+     Unit::kCount, "1000000", 0, 1'000'000'000},
     {"mds.osd_out_after",
      "An OSD that has been down for this long is marked out, and its data is rebuilt on other OSDs "
      "from the remaining copies. It is marked in automatically when it returns. No OSD is marked "

@@ -62,6 +62,7 @@ struct MdsRequest {
     expiryList @54 :ExpiryList;     # from administrators -> expiryPage
     delegate @55 :List(UInt64);     # asks for write leases on these inodes, for batches -> delegated. Never waits.
     batch @56 :List(MdsRequest);    # mutations with `batched`, numbered from `seq` upwards -> batch
+    totals @60 :TotalsRequest;      # -> totals
   }
   caller @39 :Caller;       # of a change, for the audit trail
   snapshotsFrom @41 :UInt64;  # snapshots: asks for one page, starting at this snapshot number; 0: all in one reply
@@ -90,6 +91,21 @@ struct Delegated {
 struct BatchReply {
   inodes @0 :List(Entry);   # the changed inodes that still exist; no lease is granted. Only new files list chunks.
   revoked @1 :Bool;         # the client must ask `delegate` again before its next batched change; it keeps its leases
+}
+
+struct TotalsRequest {
+  dir @0 :UInt64;
+  resume @1 :UInt64;        # from the previous reply. If it is 0 or unknown, a new count begins.
+}
+
+struct Totals {
+  # Of a directory and everything below it (mds/totals/README.md).
+  resume @0 :UInt64;        # if not 0, the count is unfinished and the other fields are unset: ask again
+  files @1 :UInt64;
+  directories @2 :UInt64;
+  apparentBytes @3 :UInt64;
+  storedBytes @4 :UInt64;
+  changedNs @5 :Int64;      # the newest ctime
 }
 
 struct Reach {
@@ -742,6 +758,7 @@ struct MdsReply {
     expiryPage @42 :ExpiryPage;
     delegated @43 :List(Delegated);  # leaves out the inodes that are refused
     batch @44 :BatchReply;
+    totals @46 :Totals;
   }
   takesOpens @45 :Bool;       # reclaim: on this connection, the MDS accepts MdsRequest.opened
 }

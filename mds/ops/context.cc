@@ -161,6 +161,7 @@ void OpContext::attach(Inode& dir, std::string_view name, Inode& child) {
   ++dir.size;
   if (child.isDirectory()) ++dir.nlink;
   if (!child.isDirectory() && child.nlink != 1) {
+    if (state_.inodeObserver) state_.inodeObserver(child);
     child.parent = {};
     return;
   }
@@ -281,7 +282,9 @@ void OpContext::replyChunks(const std::vector<Chunk>& chunks) {
 }
 
 void OpContext::finish() {
+  const bool observed = state_.inodeObserver && !command_.getMutation().isAccessed();
   for (auto& [ino, entry] : inodes_) {
+    if (observed && (entry.gone || entry.dirty)) state_.inodeObserver(entry.inode);
     if (entry.gone)
       state_.dropInode(ino);
     else if (entry.dirty)

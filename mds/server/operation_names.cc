@@ -142,6 +142,8 @@ std::string_view operationName(MdsRequest::Reader request) {
       return "session_close";
     case MdsRequest::RECLAIM:
       return "reclaim";
+    case MdsRequest::TOTALS:
+      return "totals";
     case MdsRequest::DELEGATE:
       return "delegate";
     case MdsRequest::BATCH:

@@ -29,6 +29,8 @@ class RealmGuard {
         return inside(r.getGetxattr().getIno());
       case Kind::LISTXATTR:
         return inside(r.getListxattr());
+      case Kind::TOTALS:
+        return inside(r.getTotals().getDir());
       case Kind::OPEN:
         return inside(r.getOpen().getIno());
       case Kind::CHUNKS:

@@ -71,6 +71,8 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
       co_return co_await queryInode(request, InodeId{request.getListxattr()}, peer);
     case MdsRequest::READDIR:
       co_return co_await readdir(request, peer);
+    case MdsRequest::TOTALS:
+      co_return co_await totals_.answer(request.getTotals());
     case MdsRequest::DELEGATE:
       co_return delegate(session, request.getDelegate());
     case MdsRequest::BATCH:

@@ -153,6 +153,7 @@ KeyRole roleNeeded(schema::MdsRequest::Reader request) {
     case Kind::READDIR:
     case Kind::READLINK:
     case Kind::GETXATTR:
+    case Kind::TOTALS:
     case Kind::LISTXATTR:
     case Kind::CHUNKS:
     case Kind::RELEASE:

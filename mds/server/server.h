@@ -43,6 +43,7 @@
 #include "mds/server/unfit_osds.h"
 #include "mds/server/unreached_osds.h"
 #include "mds/server/victims.h"
+#include "mds/totals/service.h"
 #include "mds/trash/expiry.h"
 
 namespace cairn::mds {
@@ -57,6 +58,7 @@ struct ServerOptions {
   Duration osdLease = 1500ms;
   Duration clientLease = 5s;
   uint64_t keptLeases = 2'000'000;  // the setting mds.kept_leases
+  uint64_t keptTotals = 1'000'000;  // the setting mds.kept_totals
   Duration osdOutAfter = 10min;
   Duration sessionTimeout = 60s;
   Duration recallTimeout = 60s;  // time limit for a live session to answer a recall
@@ -303,6 +305,7 @@ class Server final : public RpcHandler {
   WallNs backupCopied_ = 0;
   MapSearch search_;
   QuotaService quotas_{env_, state_, proposer_, leases_};
+  TotalsService totals_{env_, state_, options_.keptTotals};
   TrashExpiry trash_{env_, state_, proposer_, osds_};
   OpenFileMarker marker_{env_, state_, proposer_, sessions_};
   ExpiryService expiry_{env_, state_, proposer_,

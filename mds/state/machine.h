@@ -67,6 +67,9 @@ class Machine final : public StateMachine {
   TrashTable& trash() override { return state_.trash; }
   std::vector<std::string> verify() override;
   Result<std::vector<FileChunk>> fileChunks(InodeId ino, uint32_t index, size_t limit) override;
+  void observeInodes(std::function<void(const Inode&)> observer) override {
+    state_.inodeObserver = std::move(observer);
+  }
   [[nodiscard]] bool mapLost() const override { return state_.cluster.mapLost; }
   Result<std::unique_ptr<KvIterator>> records() override;
   Result<IntervalSet> foreignChunks() override { return state_.foreignChunks(); }

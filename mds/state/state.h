@@ -153,6 +153,7 @@ struct State {
   void putTimeline(uint64_t timeline);
   // The methods from here to setCluster() also change the in-memory parts, which cannot be rolled
   // back. Only OpContext::finish() may call these methods.
+  std::function<void(const Inode&)> inodeObserver;  // see StateMachine::observeInodes()
   void setInode(const Inode& record);
   void dropInode(InodeId ino);
   void setOrphan(InodeId ino, std::vector<SessionId> holders);

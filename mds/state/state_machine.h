@@ -293,6 +293,11 @@ class StateMachine {
   // For queries only (mds/expiry/rules.h).
   virtual ExpiryRules expiry() = 0;
 
+  // apply() calls `observer` with each inode that a command changes or frees, unless only the atime
+  // changes. If a file loses its Inode::parent, an earlier call shows that parent. Extra calls are
+  // possible. The observer must not use this object. An empty function ends the calls.
+  virtual void observeInodes(std::function<void(const Inode&)> observer) = 0;
+
   // Reads all records and reports each broken invariant; for tests.
   virtual std::vector<std::string> verify() = 0;
 

@@ -54,6 +54,8 @@ Result<void> UserGuard::admit() {
       return need(r.getListxattr());
     case Kind::GETXATTR:
       return admitGetxattr(r.getGetxattr());
+    case Kind::TOTALS:
+      return admitTotals(InodeId{r.getTotals().getDir()});
     case Kind::READDIR:
       return need(r.getReaddir().getIno(), R_OK);
     case Kind::OPEN:
@@ -172,6 +174,14 @@ Result<void> UserGuard::admitGetxattr(schema::XattrName::Reader args) {
   TRY(need(args.getIno(), forAll ? 0 : R_OK));
   if (isOnlyForRoot(name)) return fail(Errc::kNoAttribute);
   return {};
+}
+
+// Totals include the subdirectories that the user cannot read.
+Result<void> UserGuard::admitTotals(InodeId dir) {
+  auto top = reach(dir);
+  TRY(top);
+  if (may_.owns(*top)) return {};
+  return fail(Errc::kPermission, "only its owner may read the totals of a directory");
 }
 
 Result<void> UserGuard::admitOpen(uint64_t ino, bool write) {

@@ -27,6 +27,7 @@ class UserGuard {
   Result<void> admitSession();
   Result<void> admitLookup(schema::Lookup::Reader args);
   Result<void> admitGetxattr(schema::XattrName::Reader args);
+  Result<void> admitTotals(InodeId dir);
   Result<void> admitOpen(uint64_t ino, bool write);
   [[nodiscard]] Result<void> admitQuota(schema::OwnerQuotaList::Reader args) const;
 

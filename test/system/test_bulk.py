@@ -68,6 +68,29 @@ def du_counts() -> None:
           f"errors are named, and the rest is counted: {told}")
 
 
+def du_is_fast() -> None:
+    def agree(path: str = "fast") -> None:
+        for mount in (top, c.mount):
+            c.cairn("sync", mount)
+        walked, asked = (run("du", "--json", "--depth", "2", path, *more).stdout for more in ([], ["--fast"]))
+        check(asked == walked, f"the MDS counts {asked}, and a walk {walked}")
+
+    here("mkdir fast && cd fast && cp -r /usr/include/linux/netfilter . && mkdir own && ln -s own sym && "
+         f"truncate -s 1G sparse && echo end >> sparse && chown {USER} own && mkdir .snap/old")
+    agree()
+    c.cairn("trash", "set", f"{top}/fast", "--keep", "1d")
+    for change in ("head -c 9999 /dev/urandom >> netfilter/ipset/ip_set.h", "mv netfilter/ipset own", "rm -r own/ipset",
+                   f"{CAIRN} trash restore own/ipset", "truncate -s 1 own/ipset/ip_set.h"):
+        sh(change, cwd=f"{c.mount}/fast")
+        agree()
+    agree("fast/.snap/old")
+    check(json.loads(os.getxattr(f"{top}/fast", "cairn.totals"))["directories"] == 4, "the attribute for scripts")
+    check(os.listxattr(f"{top}/fast") == [], "a backup would copy the totals")
+    told = run("du", "--fast", "--depth", "0", "fast", "fast/own", user=USER, code=1)
+    check("only root and its owner" in told.stderr and len(told.stdout.splitlines()) == 2, f"another user: {told}")
+    check("leave out --fast" in run("du", "--fast", "fast/.snap", code=1).stderr, "the list of snapshots")
+
+
 def rm_goes_to_the_trash() -> None:
     here(f"mkdir -p kept/outside && cd kept && touch outside/f && mkdir t && for d in $(seq 20); do mkdir -p t/$d/in && "
          f"touch t/$d/a t/$d/in/b; done && ln -s ../outside t/sym && mkfifo t/pipe && chown -hR {USER} .")
@@ -187,7 +210,7 @@ with Cluster("bulk", osds=1, replicas=1, osd_size="512MiB") as c, tempfile.Tempo
     os.chmod(public, 0o755)
     shutil.copy(CAIRN, public)
     with cairn_mount("top") as top:
-        for part in (du_counts, rm_goes_to_the_trash, rm_leaves_what_rm_leaves, rm_refuses, rm_is_interrupted,
+        for part in (du_counts, du_is_fast, rm_goes_to_the_trash, rm_leaves_what_rm_leaves, rm_refuses, rm_is_interrupted,
                      deep_trees_and_links, warm_fills_the_cache):
             say(part.__name__.replace("_", " "))
             part()

@@ -32,6 +32,7 @@ void addDuCommand(CLI::App& app, int& exitCode) {
       ->check(CLI::Range(0, 100));
   c->add_option("--top", o->top, "Subdirectories to show of each directory (default 10; 0: all)")
       ->check(CLI::Range(0, 1'000'000'000));
+  c->add_flag("--fast", o->fast, "Ask the metadata server, which remembers earlier counts");
   c->add_flag("--json", o->json, "Print JSON");
   c->callback([o, &exitCode] { exitCode = showUsage(*o); });
 }

@@ -3,6 +3,7 @@ subdir('state')
 subdir('ops')
 subdir('log')
 subdir('quota')
+subdir('totals')
 subdir('trash')
 cases = static_library('mds_state_cases', mds_state_tests, dependencies: dep_mds, kwargs: compiled_at['0'])
 test('mds_state', executable('test_mds_state', link_whole: [common_lib, mds_lib, cases, doctest_main], dependencies: dep_mds),

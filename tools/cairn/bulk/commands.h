@@ -12,6 +12,7 @@ struct UsageOptions {
   std::vector<std::string> paths;
   size_t depth = 1;
   size_t top = 10;  // 0: all
+  bool fast = false;
   bool json = false;
 };
 int showUsage(const UsageOptions& options);

@@ -1,0 +1,44 @@
+// Sums up one tree, in small steps between which the tree may change. Reads only the directories
+// that the memo lacks, and adds them to the memo. `state` and `memo` must outlive this object.
+#pragma once
+
+#include "mds/state/state_machine.h"
+#include "mds/totals/memo.h"
+
+namespace cairn::mds {
+
+class TreeCount {
+ public:
+  TreeCount(StateMachine& state, TotalsMemo& memo, InodeId top)
+      : state_(state), memo_(memo), top_(top), epoch_(memo.beginCount()) {}
+
+  [[nodiscard]] InodeId top() const { return top_; }
+  // Handles about `entries` directory entries. Returns the sums if the count is finished; the
+  // object is then used up. Errors: kIo or kCorrupt from the database.
+  Result<std::optional<TreeSums>> advance(size_t entries);
+
+ private:
+  // A directory on the path to the place that the count has reached.
+  struct Visit {
+    InodeId dir;
+    std::shared_ptr<TotalsMemo::Directory> remembered;
+    TotalsMemo::Level level = {};
+    std::optional<uint64_t> cookie = {};  // where the listing continues; empty if `level` is whole
+    size_t entered = 0;                   // counts the subdirectories
+    TreeSums below = {};                  // of the finished subdirectories
+    bool lasting = true;  // false if the memo would miss a change of a part of the tree
+  };
+  Result<void> enter(InodeId dir);
+  Result<size_t> list(Visit& visit, size_t entries);
+  void leave();
+  void deliver(const TreeSums& sums, bool lasting);
+
+  StateMachine& state_;
+  TotalsMemo& memo_;
+  const InodeId top_;
+  const TotalsMemo::Epoch epoch_;
+  std::vector<Visit> path_;
+  std::optional<TreeSums> result_;
+};
+
+}  // namespace cairn::mds

@@ -1,0 +1,1 @@
+mds_sources += files('count.cc', 'memo.cc', 'service.cc')

@@ -1,0 +1,1 @@
+mds_state_tests += files('count_test.cc')
