@@ -175,7 +175,8 @@ bool FileTable::loadCached(File& file) {
   NameCache& names = core_.mds.names();
   if (!reports_.acceptsOpen() || files_.size() - closed_.size() > kMaxOpenLocally) return false;
   const ServerAttr* attr = names.knowsAllChanged() ? names.attr(file.ino()) : nullptr;
-  if (attr == nullptr || !S_ISREG(attr->mode)) return false;
+  // The end of a watch recalls no lease, so only the MDS knows if the file is still watched.
+  if (attr == nullptr || !S_ISREG(attr->mode) || attr->watched) return false;
   file.learnCached(*attr);
   return true;
 }

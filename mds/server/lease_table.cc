@@ -115,6 +115,7 @@ bool LeaseTable::renew(SessionId session, InodeId ino, LeaseMode atMost, uint64_
   CAIRN_ASSERT(atMost != LeaseMode::kNone, "a reclaimed lease has a mode");
   const bool less = atMost < lease->mode && giveBack(session, ino, lease->serial, atMost, now).less;
   lease->serial = serial;
+  lease->soft = false;  // after a reload, the client may be too old to know soft leases
   return less;
 }
 
@@ -213,7 +214,6 @@ std::vector<InodeId> LeaseTable::inodes(const std::function<bool(InodeId)>& want
   std::vector<InodeId> out;
   for (const auto& [ino, lease] : byInode_)
     if (wanted(ino)) out.push_back(ino);
-  std::ranges::sort(out);
   return out;
 }
 

@@ -50,7 +50,7 @@ class LeaseTable {
   [[nodiscard]] size_t heldBy(SessionId session) const;
   // Inodes with a write lease.
   [[nodiscard]] const std::set<InodeId>& written() const { return written_; }
-  // All leased inodes for which `wanted` is true, ascending.
+  // All leased inodes for which `wanted` is true, in no order.
   [[nodiscard]] std::vector<InodeId> inodes(const std::function<bool(InodeId)>& wanted) const;
 
   // Sets the session's lease to exactly `mode`. Cancels an unanswered recall of the previous lease.

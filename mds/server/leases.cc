@@ -204,8 +204,7 @@ Task<Result<Leases::Moving>> Leases::move(Caller& caller) {
 }
 
 void Leases::recallAll(const std::function<bool(InodeId)>& wanted) {
-  for (InodeId ino : table_.inodes(wanted))
-    push(table_.recall(ino, {}, LeaseMode::kNone, reactor_.now()));
+  for (InodeId ino : table_.inodes(wanted)) recall(ino);
 }
 
 // Wakes the claims that no lease on this inode blocks any more. A return by one of many holders

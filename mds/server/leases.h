@@ -159,6 +159,8 @@ class Leases {
   void look() {
     for (Freeze* freeze : freezes_) freeze->wait_.wake();
   }
+  // Recalls all leases on the inode. Does not wait.
+  void recall(InodeId ino) { push(table_.recall(ino, {}, LeaseMode::kNone, reactor_.now())); }
   // Recalls all leases on inodes for which `wanted` is true. Does not wait.
   void recallAll(const std::function<bool(InodeId)>& wanted);
   // Reduces the write lease on the file, if there is one, to a read lease. Does not wait.

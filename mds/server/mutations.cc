@@ -159,7 +159,8 @@ bool isInSnapshotList(Mutation::Reader m) {
 }
 
 // The kernel asks for a directory's attributes after each change of a name. These grant no lease.
-void addDirectories(OutMessage& answer, const Changed& changed, StateMachine& state) {
+void addDirectories(OutMessage& answer, const Changed& changed, StateMachine& state,
+                    const Leases& leases) {
   std::vector<Inode> directories;
   for (InodeId dir : std::set{changed.directory, changed.otherDirectory}) {
     if (!dir || viewOf(dir) != 0) continue;
@@ -167,7 +168,7 @@ void addDirectories(OutMessage& answer, const Changed& changed, StateMachine& st
   }
   auto body = answer.header().getBody().getAs<schema::MdsReply>();
   auto list = body.initChanged(static_cast<uint32_t>(directories.size()));
-  for (uint32_t i = 0; i < list.size(); ++i) directories[i].write(list[i]);
+  for (uint32_t i = 0; i < list.size(); ++i) leases.describe({}, directories[i], list[i]);
 }
 
 uint64_t idOf(const std::string& reply) {
@@ -389,9 +390,13 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
   if (m.isQuotaSet() || m.isQuotaRemove()) CO_TRY(co_await quotas_.announce(m, callerOf(peer)));
   if (m.isAudit() && m.getAudit().isWatch() && m.getAudit().getWatch())
     CO_TRY(co_await announceWatch(callerOf(peer)));
-  if (m.isRename() && isWatched(changed.otherDirectory) && !isWatched(changed.directory)) {
-    auto arrived = state_.lookup(changed.otherDirectory, nameOf(m.getRename().getNewName()));
-    if (arrived && arrived->isDirectory()) co_await recallWatched();
+  if (m.isRename() && movedTreeIntoWatch(m.getRename())) {
+    // A request that waits for new claims must hold nothing that others wait for (leases.h).
+    removal = {};
+    moving = {};
+    claim.reset();
+    locks.clear();
+    CO_TRY(co_await announceWatch(callerOf(peer)));
   }
   if (!takesLeases) co_return answerOf(*reply);
   const bool forWriting = m.isMake() && m.getMake().getOpen();
@@ -399,7 +404,7 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
                                  forWriting ? LeaseMode::kWrite : LeaseMode::kRead);
   // UserGuard does not check the directories that a repeated request names.
   if (answer && changed.directory && !(repeated && peer.identity().key.isOfUser()))
-    addDirectories(*answer, changed, state_);
+    addDirectories(*answer, changed, state_, leases_);
   co_return answer;
 }
 

@@ -171,7 +171,7 @@ class Server final : public RpcHandler {
   [[nodiscard]] Result<void> checkNotDrained(schema::MdsRequest::Reader request) const;
   // watches.cc
   [[nodiscard]] bool isWatched(InodeId ino);
-  Task<std::vector<InodeId>> recallWatched();
+  bool movedTreeIntoWatch(schema::Rename::Reader rename);
   Task<Result<void>> announceWatch(Caller& caller);
   // access_times.cc
   Task<Answer> accessed(schema::MdsRequest::Reader request, Credential key);

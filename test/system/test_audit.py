@@ -2,6 +2,7 @@
 """The audit trail on real mounts: users, paths, rights, watched reads, receivers, bounds, and tampering."""
 import base64
 import contextlib
+import ctypes
 import glob
 import json
 import os
@@ -116,7 +117,7 @@ def reads(c, second):
         sh("cat free late d/g outside d/.snap/first/g; mv late d; cat d/late", cwd=second)
     check(state(c)["watched"] == ["/d"] and state(c)["watched_base64"] == ["L2Q="], state(c))
     c.cairn("audit", "unwatch", c.mount + "/d")
-    sh("cat d/g", cwd=c.mount)
+    sh(["cat", c.mount + "/d/g", second + "/d/g"])
     found = [(r["path"], r["process"], r["uid"], r.get("detail")) for r in search(c, "--op", "read")]
     check(found == [("/d/late", "cat", 0, None), ("/d/g", "cat", 0, "in snapshot first")] + [("/d/g", "cat", 0, None)] * 2,
           found)
@@ -132,6 +133,12 @@ def reads(c, second):
     found = [(r["path"], r.get("new_path")) for r in search(c, "--op", "read", "--path", c.mount + "/w")]
     check(found == [("/w/c", None), (f"/w/#{moved}/b", "/out/b"), (f"/w/#{gone}/#{a}", None)],
           search(c, "--op", "read", "-n", "3"))
+
+    say("a cached file that an exchange moves below a watch")
+    sh("mkdir w/swapped; cat out/b", cwd=second)
+    exchange = ctypes.CDLL(None).renameat2(0, f"{c.mount}/w/swapped".encode(), 0, f"{c.mount}/out".encode(), 2)
+    sh("cat w/swapped/b", cwd=second)
+    check(exchange == 0 and search(c, "--op", "read", "-n", "1")[0]["path"] == "/w/swapped/b", "the read is not recorded")
 
 
 def receivers(c):
