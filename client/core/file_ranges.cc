@@ -59,7 +59,7 @@ Task<Result<Filesystem::DataRanges>> File::dataRanges(uint64_t offset, uint64_t 
     auto use = co_await enter(LeaseMode::kRead);
     CO_TRY(use);
     auto found = co_await rangesHeld(offset, offset + length, core_.io.session());
-    if (found || !leaseWent(found.error())) co_return found;
+    if (!use->lost() && (found || !leaseWent(found.error()))) co_return found;
   }
 }
 

@@ -26,12 +26,10 @@ Task<Result<std::vector<Buffer>>> File::read(Handle& handle, uint64_t offset, ui
     if (how.intoPages) handle.filledPages = true;
     if (how.intoPages && offset + length > size()) kernel_.showEnd(size());
     request.beginAnew();
-    const uint64_t since = core_.leases.since(ino_);
     const SessionId session = core_.io.session();
     if (mayBeChanged) co_await kernel_.beforeMappedFill();
     auto parts = co_await readHeld(handle, offset, length, how, session);
-    if (!parts && leaseWent(parts.error())) continue;
-    if (core_.leases.since(ino_) != since) continue;  // a soft lease can end during a Use
+    if (use->lost() || (!parts && leaseWent(parts.error()))) continue;
     if (!parts || !request.lapsed()) co_return parts;
   }
 }

@@ -358,7 +358,7 @@ Task<Result<uint64_t>> File::seek(uint64_t offset, int whence) {
     auto use = co_await enter(LeaseMode::kRead);
     CO_TRY(use);
     auto found = co_await seekHeld(offset, data, core_.io.session());
-    if (found || !leaseWent(found.error())) co_return found;
+    if (!use->lost() && (found || !leaseWent(found.error()))) co_return found;
   }
 }
 

@@ -184,7 +184,7 @@ LeaseTable::Use LeaseTable::tryUse(InodeId ino, LeaseMode mode, Urgency urgency)
   }
   ++e.users;
   touch(e);
-  return {this, ino};
+  return {this, ino, e.since};
 }
 
 // Does not require a renewed session: the lease is ours until it is returned, and write-back does

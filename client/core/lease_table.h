@@ -102,16 +102,20 @@ class LeaseTable {
   class Use {
    public:
     Use() = default;
-    Use(LeaseTable* table, InodeId ino) : table_(table), ino_(ino) {}
-    Use(Use&& o) noexcept : table_(std::exchange(o.table_, nullptr)), ino_(o.ino_) {}
+    Use(LeaseTable* table, InodeId ino, uint64_t since) : table_(table), ino_(ino), since_(since) {}
+    Use(Use&& o) noexcept
+        : table_(std::exchange(o.table_, nullptr)), ino_(o.ino_), since_(o.since_) {}
     Use& operator=(Use&& o) noexcept {
       end();
       table_ = std::exchange(o.table_, nullptr);
       ino_ = o.ino_;
+      since_ = o.since_;
       return *this;
     }
     ~Use() { end(); }
     explicit operator bool() const { return table_ != nullptr; }
+    // True if the lease has ended during this Use: with its session, or because it was soft.
+    [[nodiscard]] bool lost() const { return table_->since(ino_) != since_; }
 
    private:
     void end() {
@@ -119,6 +123,7 @@ class LeaseTable {
     }
     LeaseTable* table_ = nullptr;
     InodeId ino_;
+    uint64_t since_ = 0;
   };
 
   // ---- Messages from the MDS ----

@@ -146,6 +146,8 @@ class Mount final : public Filesystem, private Succession {
   [[nodiscard]] bool worthKeeping(InodeId ino);
   [[nodiscard]] bool crowded();
   void returnFilesIn(InodeId dir);
+  void noteOpenToRead(const Attr& file);
+  Task<void> harden(InodeId ino);
   [[nodiscard]] bool readsFiles() const;
   void noteLookup(InodeId dir, const std::string& name);
   Task<void> listAhead(InodeId dir);

@@ -31,6 +31,17 @@ void Mount::returnFilesIn(InodeId dir) {
   for (InodeId ino : mds_.names().nonDirectoriesIn(dir)) leases_.returnIfIdle(ino);
 }
 
+// A reconnect ends soft leases, and so drops the pages of open files. Spare large files that cost.
+void Mount::noteOpenToRead(const Attr& file) {
+  openedToReadAt_ = env_.reactor.now();
+  if (file.size > kPieceSize && leases_.soft(file.ino)) scope_.spawn(harden(file.ino));
+}
+
+// After an error, the lease stays soft.
+Task<void> Mount::harden(InodeId ino) {
+  if (const auto granted = co_await mds_.lease(ino, false)) files_.see(granted->attr);
+}
+
 // A chunk in a reply costs the MDS one more read, which would be wasted on `ls` or `du`.
 bool Mount::readsFiles() const {
   return openedToReadAt_ && env_.reactor.now() - *openedToReadAt_ < 10s;

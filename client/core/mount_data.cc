@@ -34,7 +34,7 @@ Task<Result<Filesystem::Opened>> Mount::open(InodeId ino, int flags, bool clearS
   CO_TRY(pass.admitted());
   auto opened = co_await files_.open(ino, flags, clearSuid, caller);
   CO_TRY(opened);
-  if (!writable(flags)) openedToReadAt_ = env_.reactor.now();
+  if (!writable(flags)) noteOpenToRead(opened->attr);
   if (!writable(flags) && (flags & O_DIRECT) == 0)
     for (InodeId next : walks_.opened(ino)) files_.openAhead(next);
   if (opened->attr.watched && (flags & O_ACCMODE) != O_WRONLY) {
