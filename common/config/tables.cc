@@ -309,7 +309,7 @@ constexpr Setting kOsd[] = {
 constexpr Setting kClient[] = {
     {"client.metadata_cache",
      "Memory for the names and attributes of files that were used in the last hour; about 1 KiB "
-     "for each file. The cache is never stale. With 0, it holds only the last ten seconds, and "
+     "for each file. The cache is never stale. With 0, it holds only the last few seconds, and "
      "reads no directory ahead. See cairn-cache(7).",
      Unit::kBytes, "128MiB", 0, 64 * kGiB},
     {"client.cache_bytes", "Memory for file data that was read or written.", Unit::kBytes, "256MiB",
