@@ -31,7 +31,9 @@ Result<void> writeKeyFile(const std::string& path, const std::string& name, KeyA
   if (ok) {
     const std::string parent = name.substr(0, name.rfind('/') + 1) + ".";
     const int directory = ::open(parent.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    ok = (directory < 0 ? ::syncfs(fd) : ::fsync(directory)) == 0;
+    // The directory may be unreadable. syncfs(2) does not reach a Cairn mount, but there fsync(2)
+    // covers all names.
+    ok = directory >= 0 ? ::fsync(directory) == 0 : ::syncfs(fd) == 0 && ::fsync(fd) == 0;
     if (directory >= 0) ::close(directory);
   }
   const int err = errno;
