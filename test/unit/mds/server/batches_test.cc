@@ -1,4 +1,5 @@
 // The MDS's guards and waits for batches. test/sim/batch_sim_test.cc tests them with real clients.
+#include "mds/state/versions.h"
 #include "test/unit/mds/server/lease_client.h"
 
 using namespace cairn;
@@ -22,7 +23,7 @@ struct BatchRig {
     const Got got = holder.ask([](auto r) { r.initDelegate(1).set(0, kRootInode.value); });
     return got.reply().getDelegated().size() == 1;
   }
-  Errc send(const std::vector<Item>& items) {
+  Client::Slot start(const std::vector<Item>& items) {
     const uint64_t seq = std::exchange(holder.nextSeq, holder.nextSeq + items.size());
     const auto fill = [&](schema::MdsRequest::Builder request) {
       request.setSeq(seq);
@@ -35,7 +36,18 @@ struct BatchRig {
         list[i].getBatched().setVictim(items[i].victim.value);
       }
     };
-    return holder.ask(fill).code();
+    return holder.startAsk(fill);
+  }
+  Errc outcome(const Client::Slot& request) {
+    REQUIRE(rig.until([&] { return request->has_value(); }, 2s));
+    return (*request)->code();
+  }
+  Errc send(const std::vector<Item>& items) { return outcome(start(items)); }
+  // Waits until the holder's latest recall is for `ino`, and returns its serial.
+  uint64_t recallOf(InodeId ino) {
+    const auto& recalls = holder.recalls;
+    REQUIRE(rig.until([&] { return !recalls.empty() && recalls.back().ino == ino; }, 2s));
+    return recalls.back().serial;
   }
 
   Rig rig;
@@ -72,7 +84,55 @@ TEST_CASE_FIXTURE(BatchRig,
   REQUIRE(rig.until([&] { return holder.recalls.size() == 2; }));
   CHECK(!removal->has_value());
   holder.giveBackAs(fresh, holder.recalls[1].serial);
-  REQUIRE(rig.until([&] { return removal->has_value(); }));
-  CHECK((*removal)->code() == Errc::kOk);
+  CHECK(outcome(removal) == Errc::kOk);
   CHECK(holder.getattr(fresh).code() == Errc::kOk);  // it is still open
+}
+
+TEST_CASE_FIXTURE(BatchRig, "a directory that is delegated again does not starve a lookup") {
+  REQUIRE(delegateRoot());
+  Client::Slot query;
+  SUBCASE("of a name") {
+    query = other.startAsk([](auto r) {
+      r.initLookup().setParent(kRootInode.value);
+      r.getLookup().setName(kj::StringPtr("f").asBytes());
+    });
+  }
+  SUBCASE("of a path") {
+    query = other.startAsk([](auto r) { r.setResolve("/f"); });
+  }
+  holder.giveBackAs(kRootInode, recallOf(kRootInode));
+  const uint64_t serial = recallOf(file);
+  REQUIRE(delegateRoot());
+  holder.giveBackAs(file, serial);
+  CHECK(outcome(query) == Errc::kOk);
+  CHECK(holder.recalls.size() == 2);
+}
+
+// A file with two names counts as part of every snapshot.
+TEST_CASE_FIXTURE(BatchRig, "a snapshot recalls a file to which a batch gives a second name") {
+  const InodeId dir = inoOf(holder.makeDirectory(kRootInode, "d"));
+  const Change take = changes::makeDirectory(inView(kListView, dir), "s");
+  const Item link{changes::link(file, kRootInode, "g")};
+  Client::Slot snapshot;
+  SUBCASE("the batch is still waiting for the log") {
+    REQUIRE(delegateRoot());
+    start({link});
+    snapshot = holder.startMutate(take);  // the same connection keeps the order
+  }
+  SUBCASE("the snapshot has made its recalls, and waits for the OSDs to fence a client") {
+    REQUIRE(other.lookup(kRootInode, "absent").code() != Errc::kTimeout);
+    other.die();
+    for (auto& osd : rig.osds) osd->takesMaps = false;
+    const auto expiring = holder.startMutate(changes::makeDirectory(kRootInode, "e"));
+    REQUIRE(rig.until([&] { return expiring->has_value(); }));
+    REQUIRE(delegateRoot());
+    snapshot = holder.startMutate(take);
+    rig.world.run(10ms);
+    REQUIRE(send({link}) == Errc::kOk);
+    for (auto& osd : rig.osds) osd->takesMaps = true;
+  }
+  const uint64_t serial = recallOf(file);
+  CHECK(rig.state().snapshots().empty());
+  holder.giveBackAs(file, serial);
+  CHECK(outcome(snapshot) == Errc::kOk);
 }

@@ -185,6 +185,23 @@ TEST_CASE_FIXTURE(UserRig, "user keys: a false reclaim takes nothing from a writ
   }
 }
 
+TEST_CASE_FIXTURE(UserRig, "user keys: a reclaim gives write leases only on regular files") {
+  const InodeId regular = file(shared, "f", 0666);
+  const InodeId reserved{admin.mutate([](auto m) { m.setReserveInodes(1); }).reply().getId()};
+  const InodeId future{reserved.value + 1};
+  for (InodeId ino : {regular, shared, reserved, future}) {
+    CAPTURE(ino.value);
+    restart();
+    const Got got = user.ask([&](auto r) {
+      r.initReclaim().initWrite(1).set(0, ino.value);
+      r.getReclaim().setLast(true);
+    });
+    REQUIRE(got.code() == Errc::kOk);
+    CHECK(rig.mds->server().leases().table().held(SessionId{user.session}, ino) ==
+          (ino == regular ? LeaseMode::kWrite : LeaseMode::kNone));
+  }
+}
+
 TEST_CASE_FIXTURE(UserRig, "user keys: a key with a directory reaches nothing outside of it") {
   chmod(closed, 0777);
   const uint32_t view = snapshot(kRootInode, "s");
