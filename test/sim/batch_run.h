@@ -58,14 +58,18 @@ class BatchRun : public Load {
   }
 
   InodeId top;
-  size_t instant = 0;  // changes that waited for no server
+  size_t instant = 0;       // changes that waited for no server
+  size_t instantNames = 0;  // those that changed a name; only batches make these instant
   size_t lostSessions = 0;
 
  private:
   Task<Result<void>> counted(size_t m, InodeId in, PathStep step) {
     const TimePoint start = cluster.world.now();
     const auto done = co_await takeStep(cluster.clientEnv(m), cluster.fs(m), in, step);
-    if (done && step.kind < PathStep::kList && cluster.world.now() - start < 20us) ++instant;
+    if (done && step.kind < PathStep::kList && cluster.world.now() - start < 20us) {
+      ++instant;
+      if (step.kind <= PathStep::kRmdir && step.kind != PathStep::kWrite) ++instantNames;
+    }
     co_return done;
   }
   // All agents work for a moment at the same times, with rests in which delegations resume.

@@ -12,7 +12,9 @@ TEST_CASE("batches: a mount shows exactly what the MDS stores afterwards") {
     BatchRun run(seed);
     SimWorld& world = run.cluster.world;
     const InodeId copy = run.value(2, run.cluster.fs(2).mkdir(kRootInode, "copy", 0755, {})).ino;
-    for (int round = 0; round < 16; ++round) {
+    // Some seeds need more rounds to batch enough changes.
+    for (int round = 0; round < 16 || run.instantNames < 20; ++round) {
+      REQUIRE_MESSAGE(round < 200, "too few changes are batched");
       const size_t m = world.random().below(2);
       std::vector<std::pair<PathStep, Errc>> taken;
       for (uint64_t left = world.random().below(120); left > 0; --left) {
@@ -31,7 +33,6 @@ TEST_CASE("batches: a mount shows exactly what the MDS stores afterwards") {
       REQUIRE(run.tree(m) == run.tree(BatchRun::kPlain, TreeFacts::kContents, copy));
       world.run(world.chance(0.8) ? 16s : 1s);  // unused leases go back
     }
-    CHECK(run.instant > 0);
     run.check();
   });
 }
@@ -48,7 +49,7 @@ TEST_CASE("batches: three mounts change one tree under faults, and no batch is r
       const std::string shown = run.tree(m, TreeFacts::kStat) + run.tree(m);
       CHECK(shown == run.tree(BatchRun::kPlain, TreeFacts::kStat) + run.tree(BatchRun::kPlain));
     }
-    CHECK(run.instant > 0);
+    CHECK(run.instant > 50);  // about 200 on average, and about 20 without batches
     run.check();
   });
 }
@@ -100,6 +101,55 @@ TEST_CASE("batches: after a loss, the mount refuses further changes") {
     c.killMount(0);
     c.mount(0);
     run.check(1);
+  });
+}
+
+TEST_CASE("batches: after a refusal, the mount drops its session and the changes that it showed") {
+  forSeeds(1, [](uint64_t seed) {
+    BatchRun run(seed);
+    SimCluster& c = run.cluster;
+    run.must({{PathStep::kWrite, "a", "precious"}});
+    REQUIRE(run.result(0, c.fs(0).sync()));
+    const std::string before = run.tree(0);
+    run.must({{PathStep::kRename, "a", "b"}, {PathStep::kMkdir, "c"}});
+    // A correct MDS refuses no batch, so the test makes it forget the delegation.
+    const_cast<mds::Leases&>(c.mds().server().leases()).dropInode(run.top);
+    REQUIRE(c.world.runUntil([&] { return run.lostSessions == 1; }, 1s));
+    CHECK(run.take(0, {PathStep::kSync}) == Errc::kIo);
+    CHECK(run.take(0, {PathStep::kUnlink, "a"}) == Errc::kIo);
+    for (size_t m : {0, 1}) CHECK(run.tree(m) == before);
+    c.killMount(0);
+    c.mount(0);
+    run.check(1);
+  });
+}
+
+TEST_CASE("batches: reads and changes of the atime take effect in their order") {
+  forSeeds(1, [](uint64_t seed) {
+    BatchRun run(seed);
+    client::Filesystem& fs = run.cluster.fs(0);
+    client::AttrChange backdate;
+    backdate.atime = {.ns = 1};
+    std::map<InodeId, int64_t> shown;
+    // Reads are reported after one second. Some changes are in the queue at that time.
+    for (int i = 0; i < 400; ++i) {
+      for (const bool readLast : {false, true}) {
+        const auto file =
+            run.value(0, fs.create(run.top, std::to_string(shown.size()), 0644, {}, O_RDWR));
+        const InodeId ino = file.attr.ino;
+        if (!readLast) run.value(0, fs.read(file.handle, 0, 1, {}));
+        run.value(0, fs.setattr(ino, backdate));
+        if (readLast) run.value(0, fs.read(file.handle, 0, 1, {}));
+        shown[ino] = run.value(0, fs.getattr(ino)).atimeNs;
+        REQUIRE((shown[ino] > 1) == readLast);
+        REQUIRE(run.cluster.world.await(run.cluster.clientNode(0), fs.release(file.handle)));
+      }
+      run.cluster.world.run(3ms);
+    }
+    run.cluster.world.run(3s);
+    for (const auto& [ino, atimeNs] : shown)
+      REQUIRE(run.cluster.metadata().inode(ino)->atimeNs == atimeNs);
+    run.check();
   });
 }
 
