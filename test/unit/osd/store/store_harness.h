@@ -53,13 +53,12 @@ inline constexpr uint64_t kCompressible = uint64_t{1} << 60;
 // the memcpy().
 [[clang::disable_sanitizer_instrumentation]] inline void fillBlock(uint64_t tag, MutBytes block) {
   uint64_t words[kBlockSize / sizeof(uint64_t)];
-  uint64_t x = tag;
-  for (uint64_t& word : words) {
-    word = x;
-    if (tag != 0) x = x * 0x9e3779b97f4a7c15u + tag;
-  }
-  std::memcpy(block.data(), words, kBlockSize);
-  if ((tag & kCompressible) != 0) std::memset(block.data() + 840, 0, kBlockSize - 840);
+  const size_t filled = tag == 0 ? 0 : (tag & kCompressible) != 0 ? 840 : kBlockSize;
+  uint64_t x = 0;
+  for (uint64_t *word = words, *end = words + filled / sizeof x; word != end; ++word)
+    *word = x = x * 0x9e3779b97f4a7c15u + tag;
+  std::memcpy(block.data(), words, filled);
+  std::memset(block.data() + filled, 0, kBlockSize - filled);
 }
 
 inline uint64_t tagOf(Bytes block) {
