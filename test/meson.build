@@ -4,7 +4,11 @@ doctest_main = static_library('doctest_main', 'unit/main.cc', include_directorie
 
 # Several sources make one translation unit, so that what they all share is compiled once: for the
 # tests of mds/ops a fifth of the time. Names in anonymous namespaces must differ within a program.
-test_program = compiled_at['0'] + {'link_with': doctest_main, 'include_directories': root_inc}
+
+# Each assertion is one function call. An exception in its expression then fails and ends the whole test case.
+fast_asserts = '-DDOCTEST_CONFIG_SUPER_FAST_ASSERTS'
+test_code = compiled_at['0'] + {'cpp_args': compiled_at['0']['cpp_args'] + [fast_asserts]}
+test_program = test_code + {'link_with': doctest_main, 'include_directories': root_inc}
 # Of all copies of a template function, the linker keeps the first. So the long tests name the optimised libraries before
 # their own cases in `link_whole`, which saves up to 40 % of their time.
 
