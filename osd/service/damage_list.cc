@@ -11,7 +11,7 @@ namespace cairn::osd {
 
 namespace {
 
-constexpr Duration kLookEvery = 1s;
+constexpr Duration kDamageLookEvery = 1s;
 // Minimum time between two checks of a chunk, which may be rewritten piece by piece.
 constexpr Duration kRest = 5s;
 constexpr Duration kRecordEvery = 1s;
@@ -245,7 +245,7 @@ Task<void> DamageList::run(Look look) {
       co_await record();
     }
     co_await record();
-    co_await work_.waitFor(kLookEvery);
+    co_await work_.waitFor(kDamageLookEvery);
   }
   // The store is closed next, which writes the note.
   if (unrecorded_) (void)store_.putNote(kNote, toKeep());

@@ -11,7 +11,7 @@ namespace cairn::osd {
 
 namespace {
 
-constexpr size_t kGroupsAtOnce = 16;  // groups read concurrently
+constexpr size_t kGroupsReadAtOnce = 16;  // groups read concurrently
 constexpr uint64_t kCacheBytes = 64 * kMiB;
 constexpr uint64_t kProgressBlocks = 10 * kGiB / kBlockSize;
 constexpr uint64_t kReportedBlocks = 1000;  // further bad blocks are only counted
@@ -47,7 +47,7 @@ class Checker {
         [&history](ChunkId chunk, const ChunkHeader& header) { history.header(chunk, header); });
     for (bool more = true; more;) {
       std::vector<GroupToCheck> groups;
-      auto next = scanner.next(kGroupsAtOnce,
+      auto next = scanner.next(kGroupsReadAtOnce,
                                [&groups](ChunkId chunk, uint32_t group, const ExtentGroup& map) {
                                  groups.push_back({chunk, group, map});
                                });

@@ -22,7 +22,7 @@ constexpr size_t kMetadataBytes = 128 * kKiB;
 // and could otherwise leave an erasure-coded pool no room for a change that frees space.
 constexpr uint64_t kReplacementShare = 16;
 
-Result<void> checkRange(uint64_t offset, uint64_t length) {
+Result<void> checkBlockRange(uint64_t offset, uint64_t length) {
   if (offset % kBlockSize != 0 || length % kBlockSize != 0 || length == 0 || offset > kChunkSize ||
       length > kChunkSize - offset)
     return fail(Errc::kInvalid, "a range of " + std::to_string(length) + " bytes at " +
@@ -31,7 +31,7 @@ Result<void> checkRange(uint64_t offset, uint64_t length) {
 }
 
 Result<void> checkData(uint64_t offset, uint64_t length, size_t crcs) {
-  TRY(checkRange(offset, length));
+  TRY(checkBlockRange(offset, length));
   if (crcs == length / kBlockSize) return {};
   return fail(Errc::kInvalid, std::to_string(crcs) + " checksums for " +
                                   std::to_string(length / kBlockSize) + " blocks");
@@ -319,7 +319,7 @@ Task<Result<void>> ChunkStore::writeInline(Record record, Buffer data) {
 // ---- The other mutations ----
 
 Task<Result<void>> ChunkStore::zero(ChunkId chunk, uint32_t offset, uint32_t length, Stamp stamp) {
-  CO_TRY(checkRange(offset, length));
+  CO_TRY(checkBlockRange(offset, length));
   CO_TRY(alive());
   const uint32_t first = blockOf(offset), count = blockOf(length);
   auto opened = openToChange(chunk, first, count, stamp.group);
@@ -336,7 +336,7 @@ Task<Result<void>> ChunkStore::zero(ChunkId chunk, uint32_t offset, uint32_t len
 
 Task<Result<void>> ChunkStore::unfill(ChunkId chunk, uint32_t offset, uint32_t length,
                                       Stamp stamp) {
-  CO_TRY(checkRange(offset, length));
+  CO_TRY(checkBlockRange(offset, length));
   CO_TRY(alive());
   const uint32_t first = blockOf(offset), count = blockOf(length);
   const Fill* fill = history_.fillOf(stamp.group, stamp.version);
@@ -366,7 +366,7 @@ Task<Result<void>> ChunkStore::noteCommitted(GroupId group, ChunkVersion committ
 
 Task<Result<void>> ChunkStore::allocate(ChunkId chunk, uint32_t offset, uint32_t length,
                                         Stamp stamp) {
-  CO_TRY(checkRange(offset, length));
+  CO_TRY(checkBlockRange(offset, length));
   CO_TRY(alive());
   const uint32_t first = blockOf(offset), count = blockOf(length);
   auto opened = openToChange(chunk, first, count, stamp.group);
@@ -394,8 +394,8 @@ Task<Result<void>> ChunkStore::allocate(ChunkId chunk, uint32_t offset, uint32_t
 
 Task<Result<void>> ChunkStore::clone(ChunkId source, uint32_t sourceOffset, ChunkId target,
                                      uint32_t targetOffset, uint32_t length, Stamp stamp) {
-  CO_TRY(checkRange(sourceOffset, length));
-  CO_TRY(checkRange(targetOffset, length));
+  CO_TRY(checkBlockRange(sourceOffset, length));
+  CO_TRY(checkBlockRange(targetOffset, length));
   if (source == target && sourceOffset < uint64_t{targetOffset} + length &&
       targetOffset < uint64_t{sourceOffset} + length)
     co_return fail(Errc::kInvalid, "source and target of a clone overlap");

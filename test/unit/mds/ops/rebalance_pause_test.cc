@@ -11,11 +11,11 @@ using namespace cairn::mds::statetest;
 namespace {
 
 using Osds = std::vector<OsdId>;
-using Groups = std::vector<PlacementGroup>;
+using GroupList = std::vector<PlacementGroup>;
 
 // A cluster in which something is stored.
-struct Stored {
-  Stored(uint32_t osds, uint16_t replicas) : mds(osds, {}, replicas) {
+struct PauseCluster {
+  PauseCluster(uint32_t osds, uint16_t replicas) : mds(osds, {}, replicas) {
     CHECK(mds.alloc(mds.file("f"), 0, 1).ok());
   }
   const Pool& pool() { return *mds->map().pool(PoolId(1)); }
@@ -50,7 +50,7 @@ struct Stored {
 }  // namespace
 
 TEST_CASE("rebalancePause: groups that are whole do not move, until it goes on") {
-  Stored c(3, 2);
+  PauseCluster c(3, 2);
   const auto placed = c.inSync();
   CHECK(c.mds.pause(true).ok());
   c.mds.addOsd(4);
@@ -86,11 +86,11 @@ TEST_CASE("rebalancePause: groups that are whole do not move, until it goes on")
 }
 
 TEST_CASE("rebalancePause: who was on the way is let go, and comes again") {
-  Stored c(3, 2);
+  PauseCluster c(3, 2);
   c.mds.addOsd(4);
   const size_t moving = c.joining();
   REQUIRE(moving > 1);
-  const Groups before = c.pool().pgs;
+  const GroupList before = c.pool().pgs;
   CHECK(c.mds.pause(true).ok());
   CHECK(c.joining() == 0);
   for (size_t i = 0; i < before.size(); ++i) {
@@ -107,7 +107,7 @@ TEST_CASE("rebalancePause: who was on the way is let go, and comes again") {
 }
 
 TEST_CASE("rebalancePause: copies that are missing are made") {
-  Stored c(3, 2);
+  PauseCluster c(3, 2);
   CHECK(c.mds.pause(true).ok());
   c.mds.addOsd(4);
   SUBCASE("of an OSD that is lost") {
@@ -128,7 +128,7 @@ TEST_CASE("rebalancePause: copies that are missing are made") {
 }
 
 TEST_CASE("rebalancePause: a short absence moves nothing") {
-  Stored c(3, 2);
+  PauseCluster c(3, 2);
   const auto placed = c.inSync();
   CHECK(c.mds.pause(true).ok());
   c.mds.addOsd(4);
@@ -186,7 +186,7 @@ TEST_CASE("rebalancePause: who makes a group whole is in a failure domain that h
 }
 
 TEST_CASE("rebalancePause: copies that a pool is to have more of are made") {
-  Stored c(3, 2);
+  PauseCluster c(3, 2);
   CHECK(c.mds.pause(true).ok());
   CHECK(c.mds
             .run([](auto m) {
@@ -209,7 +209,7 @@ TEST_CASE("rebalancePause: of shards, who holds one that nobody has joins, and n
                          })
               .ok());
   auto pool = [&]() -> const Pool& { return *mds->map().poolByName("ec"); };
-  const Groups placed = pool().pgs;
+  const GroupList placed = pool().pgs;
   CHECK(mds.pause(true).ok());
   mds.addOsd(5);
   mds.addOsd(6);

@@ -40,8 +40,8 @@ void setUp(Mds& mds, uint32_t osds, uint16_t data, uint16_t parity, uint32_t gro
 }
 
 // `first` are the OSDs of its only group as they were placed.
-struct Placed {
-  Placed(uint32_t osds, uint16_t data, uint16_t parity) : mds(0, {}, 1) {
+struct PlacedShards {
+  PlacedShards(uint32_t osds, uint16_t data, uint16_t parity) : mds(0, {}, 1) {
     setUp(mds, osds, data, parity, 1);
     first = group().osds;
   }
@@ -70,7 +70,7 @@ struct Placed {
 }  // namespace
 
 TEST_CASE("shards: the first list holds them in its order, and so do all who know") {
-  Placed c(6, 4, 2);
+  PlacedShards c(6, 4, 2);
   REQUIRE(c.first.size() == 6);
   CHECK(c.first == c.target());
   for (uint8_t i = 0; i < 6; ++i) CHECK(c.group().shardOf(c.first[i]) == i);
@@ -100,7 +100,7 @@ TEST_CASE("shards: they follow the target while nothing is stored") {
 }
 
 TEST_CASE("shards: who is back has the one that it had, and only catches up") {
-  Placed c(3, 2, 1);
+  PlacedShards c(3, 2, 1);
   const OsdId a = c.first[0], b = c.first[1], d = c.first[2];
   const auto shards = c.group().shards;
   c.down(a);
@@ -117,7 +117,7 @@ TEST_CASE("shards: who is back has the one that it had, and only catches up") {
 }
 
 TEST_CASE("shards: who comes takes over from who goes, which stays until then") {
-  Placed c(5, 2, 2);
+  PlacedShards c(5, 2, 2);
   const OsdId b = c.first[1];
   c.out(b);
   REQUIRE(c.group().joining.size() == 1);
@@ -147,7 +147,7 @@ TEST_CASE("shards: who comes takes over from who goes, which stays until then") 
 }
 
 TEST_CASE("shards: copies of one shard are not counted twice") {
-  Placed c(5, 2, 2);
+  PlacedShards c(5, 2, 2);
   const OsdId b = c.first[1];
   c.out(b);
   const OsdId other = c.group().joining[0];
@@ -223,7 +223,7 @@ TEST_CASE("shards: of two in the target with one shard the better one keeps it")
 }
 
 TEST_CASE("shards: what left while nothing could be acknowledged returns when too few are up") {
-  Placed c(6, 4, 2);
+  PlacedShards c(6, 4, 2);
   const auto& f = c.first;
   c.down(f[5]);
   CHECK(c.group().complete.empty());
@@ -260,7 +260,7 @@ TEST_CASE("shards: what left while nothing could be acknowledged returns when to
 }
 
 TEST_CASE("shards: nobody is reported away without whom nothing could be read") {
-  Placed c(4, 2, 2);
+  PlacedShards c(4, 2, 2);
   const auto& f = c.first;
   c.failed(f[3]);
   CHECK(c.group().osds == Osds{f[0], f[1], f[2]});
@@ -275,7 +275,7 @@ TEST_CASE("shards: nobody is reported away without whom nothing could be read") 
 }
 
 TEST_CASE("shards: who is reported is trusted no longer, in whichever lists it is") {
-  Placed c(6, 4, 2);
+  PlacedShards c(6, 4, 2);
   const auto& f = c.first;
   c.down(f[5]);
   c.down(f[4]);
@@ -297,7 +297,7 @@ TEST_CASE("shards: who is reported is trusted no longer, in whichever lists it i
 }
 
 TEST_CASE("shards: an OSD is not removed if too few shards would be left") {
-  Placed c(4, 2, 2);
+  PlacedShards c(4, 2, 2);
   const auto& f = c.first;
   SUBCASE("all went one after another") {
     for (int i : {3, 2, 1, 0}) c.down(f[i]);

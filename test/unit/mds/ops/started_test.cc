@@ -10,10 +10,10 @@ using namespace cairn::mds::statetest;
 
 namespace {
 
-constexpr int64_t kYear2020 = 1'577'836'800, kSecond = 1'000'000'000;
+constexpr int64_t kYear2020 = 1'577'836'800, kNsPerSec = 1'000'000'000;
 
 Answer start(Mds& mds, int64_t seconds) {
-  return mds.run([](auto m) { m.setStarted(); }, {.timeNs = (kYear2020 + seconds) * kSecond});
+  return mds.run([](auto m) { m.setStarted(); }, {.timeNs = (kYear2020 + seconds) * kNsPerSec});
 }
 
 }  // namespace
@@ -113,7 +113,7 @@ TEST_CASE("started: old copies skip ids although an earlier start had a future d
       now += 10;
       if (m != &mds) {
         REQUIRE(
-            m->run([](auto c) { c.setMapLost(); }, {.timeNs = (kYear2020 + now) * kSecond}).ok());
+            m->run([](auto c) { c.setMapLost(); }, {.timeNs = (kYear2020 + now) * kNsPerSec}).ok());
         CHECK((*m)->foreignChunks()->contains(chunk));
       }
       const auto f = m->file("f");
