@@ -4,10 +4,10 @@ project('cairn', 'cpp',
   meson_version: '>=1.0',
   default_options: [
     'buildtype=release',
-    # 32 sources make one translation unit, so headers and templates are compiled once for all of them.
+    # The sources of a target make one translation unit, so headers and templates are compiled once for all of them.
     # It is the default, so that users and packages build what tools/check has built.
     'unity=on',
-    'unity_size=32',
+    'unity_size=256',
     'b_ndebug=false',
     'warning_level=3',
     'werror=true',

@@ -43,8 +43,9 @@ subdir('daemon')
 subdir('sim')
 subdir('tiering')
 
+# Several units, because a program links each unit as a whole, and few programs need all of this library.
 common_lib = static_library('cairn_common', common_sources,
-  kwargs: core_code, include_directories: root_inc,
+  kwargs: core_code + {'override_options': core_code['override_options'] + ['unity_size=32']}, include_directories: root_inc,
   dependencies: [dep_schema, dep_uring, dep_isal, dep_jerasure, dep_openssl, dep_toml, dep_cli11, dep_leveldb, dep_threads])
 dep_common = declare_dependency(link_with: common_lib, include_directories: root_inc,
   dependencies: [dep_schema, dep_uring, dep_isal, dep_jerasure, dep_openssl, dep_leveldb, dep_threads])

@@ -20,35 +20,27 @@ cairn_sources = files(
   'cairn/second_look.cc', 'cairn/snapshot_list.cc', 'cairn/fsck.cc', 'cairn/key.cc', 'cairn/mds.cc', 'cairn/view.cc')
 cairn_sources += files('cairn/quota.cc', 'cairn/quota_owners.cc', 'cairn/quota_report.cc')
 cairn_sources += files('cairn/volume.cc', 'cairn/volume_export.cc', 'cairn/volume_use.cc')
-mapping_lib = static_library('cairn_mapping', files('cairn/loop_device.cc', 'cairn/volume_holders.cc', 'cairn/volume_map.cc'),
-  include_directories: root_inc, dependencies: [dep_client_fuse, dep_nbd, dep_json], kwargs: command_code)
+# The parts of the commands that need no CLI11. They form a second unit, which compiles beside the first.
+work_sources = files('cairn/loop_device.cc', 'cairn/volume_holders.cc', 'cairn/volume_map.cc')
 cairn_sources += files('cairn/pool_migrate.cc', 'cairn/tier.cc', 'cairn/tier_run.cc', 'cairn/tier_show.cc')
 cairn_sources += files('cairn/expire.cc', 'cairn/trash.cc', 'cairn/trash_files.cc', 'cairn/trash_tree.cc')
 cairn_sources += files('cairn/client.cc', 'cairn/osd_maintenance.cc', 'cairn/exit_note.cc', 'cairn/umount.cc', 'cairn/utab.cc')
 cairn_sources += files('cairn/limit.cc', 'cairn/mount_control.cc', 'cairn/mount_process.cc', 'cairn/reload.cc', 'cairn/successor.cc')
 cairn_sources += files('cairn/snapshot_schedule.cc', 'cairn/snapshot_transfer.cc')
-# A library without CLI11, so that a change here does not recompile the commands.
-transfer_lib = static_library('cairn_transfer',
-  files('cairn/transfer/applier.cc', 'cairn/transfer/commands.cc', 'cairn/transfer/file_changes.cc',
-    'cairn/transfer/flag_changes.cc',
-    'cairn/transfer/ledger.cc', 'cairn/transfer/new_tree.cc', 'cairn/transfer/site.cc', 'cairn/transfer/stream.cc',
-    'cairn/transfer/stream_io.cc', 'cairn/transfer/tree_changes.cc', 'cairn/transfer/tree_update.cc'),
-  include_directories: root_inc, dependencies: [dep_client_views, dep_json, dep_xxhash], kwargs: command_code)
+work_sources += files('cairn/transfer/applier.cc', 'cairn/transfer/commands.cc', 'cairn/transfer/file_changes.cc',
+  'cairn/transfer/flag_changes.cc',
+  'cairn/transfer/ledger.cc', 'cairn/transfer/new_tree.cc', 'cairn/transfer/site.cc', 'cairn/transfer/stream.cc',
+  'cairn/transfer/stream_io.cc', 'cairn/transfer/tree_changes.cc', 'cairn/transfer/tree_update.cc')
 cairn_sources += files('cairn/mirror.cc')
-mirror_lib = static_library('cairn_mirror',
-  files('cairn/mirror/link.cc', 'cairn/mirror/records.cc', 'cairn/mirror/remote.cc', 'cairn/mirror/report.cc',
-    'cairn/mirror/roles.cc', 'cairn/mirror/round.cc', 'cairn/mirror/runner.cc', 'cairn/mirror/serve.cc',
-    'cairn/mirror/side.cc'),
-  include_directories: root_inc, link_with: transfer_lib, dependencies: [dep_client_views, dep_json],
-  kwargs: command_code)
+work_sources += files('cairn/mirror/link.cc', 'cairn/mirror/records.cc', 'cairn/mirror/remote.cc', 'cairn/mirror/report.cc',
+  'cairn/mirror/roles.cc', 'cairn/mirror/round.cc', 'cairn/mirror/runner.cc', 'cairn/mirror/serve.cc',
+  'cairn/mirror/side.cc')
 
 walk_lib = static_library('cairn_walk', files('cairn/tree_walk.cc'), include_directories: root_inc, kwargs: edge_code)
 cairn_sources += files('cairn/bulk.cc')
-bulk_lib = static_library('cairn_bulk',
-  files('cairn/bulk/mount_visitor.cc', 'cairn/bulk/removal.cc', 'cairn/bulk/usage.cc', 'cairn/bulk/warming.cc',
-    'cairn/bulk/copier.cc', 'cairn/bulk/copy.cc', 'cairn/bulk/copy_attributes.cc', 'cairn/bulk/copy_data.cc',
-    'cairn/bulk/copy_ends.cc', 'cairn/bulk/new_file.cc', 'cairn/bulk/node.cc', 'cairn/bulk/unsynced_files.cc'),
-  include_directories: root_inc, link_with: walk_lib, dependencies: [dep_client_fuse, dep_json], kwargs: command_code)
+work_sources += files('cairn/bulk/mount_visitor.cc', 'cairn/bulk/removal.cc', 'cairn/bulk/usage.cc', 'cairn/bulk/warming.cc',
+  'cairn/bulk/copier.cc', 'cairn/bulk/copy.cc', 'cairn/bulk/copy_attributes.cc', 'cairn/bulk/copy_data.cc',
+  'cairn/bulk/copy_ends.cc', 'cairn/bulk/new_file.cc', 'cairn/bulk/node.cc', 'cairn/bulk/unsynced_files.cc')
 
 cairn_sources += files('cairn/proof.cc', 'cairn/proof_verify.cc', 'cairn/proof/snapshot_plan.cc')
 proof_lib = static_library('cairn_proof',
@@ -68,38 +60,31 @@ web_page = custom_target('web_page', output: 'web_page.cc',
 web_page_lib = static_library('cairn_web_page', web_page, include_directories: root_inc, override_options: ['unity=off'])
 
 cairn_sources += files('cairn/bench.cc', 'cairn/trace.cc')
-speed_lib = static_library('cairn_speed',
-  files('cairn/speed/bench_files.cc', 'cairn/speed/bench_report.cc', 'cairn/speed/bench_run.cc', 'cairn/speed/figures.cc',
-    'cairn/speed/stop_signals.cc', 'cairn/speed/trace_paths.cc', 'cairn/speed/trace_run.cc', 'cairn/speed/trace_stream.cc',
-    'cairn/speed/trace_summary.cc'),
-  include_directories: root_inc, dependencies: [dep_client_fuse, dep_json], kwargs: command_code)
+work_sources += files('cairn/speed/bench_files.cc', 'cairn/speed/bench_report.cc', 'cairn/speed/bench_run.cc', 'cairn/speed/figures.cc',
+  'cairn/speed/stop_signals.cc', 'cairn/speed/trace_paths.cc', 'cairn/speed/trace_run.cc', 'cairn/speed/trace_stream.cc',
+  'cairn/speed/trace_summary.cc')
 
 cairn_sources += files('cairn/watch.cc')
-watch_lib = static_library('cairn_watch',
-  files('cairn/watch/arrivals.cc', 'cairn/watch/closes.cc', 'cairn/watch/messages.cc', 'cairn/watch/position.cc', 'cairn/watch/receiver.cc',
-    'cairn/watch/trail_reader.cc', 'cairn/watch/translate.cc', 'cairn/watch/watcher.cc', 'gateway/download.cc'),
-  include_directories: root_inc, link_with: speed_lib, dependencies: [dep_audit, dep_curl, dep_http, dep_json],
-  kwargs: command_code)
+work_sources += files('cairn/watch/arrivals.cc', 'cairn/watch/closes.cc', 'cairn/watch/messages.cc', 'cairn/watch/position.cc', 'cairn/watch/receiver.cc',
+  'cairn/watch/trail_reader.cc', 'cairn/watch/translate.cc', 'cairn/watch/watcher.cc', 'gateway/download.cc')
 
 cairn_sources += files('cairn/backup_directory.cc', 'cairn/mds_backup.cc')
 
 cairn_sources += files('cairn/dedupe.cc')
-dedupe_lib = static_library('cairn_dedupe', files('cairn/dedupe_run.cc'),
-  include_directories: root_inc, dependencies: [dep_tierd, dep_json], kwargs: command_code)
+work_sources += files('cairn/dedupe_run.cc')
 
 cairn_sources += files('cairn/find.cc')
-find_lib = static_library('cairn_find', files('cairn/find/chunk_filter.cc', 'cairn/find/matches.cc', 'cairn/find/search.cc'),
-  include_directories: root_inc, dependencies: [dep_tierd, dep_json], kwargs: command_code)
+work_sources += files('cairn/find/chunk_filter.cc', 'cairn/find/matches.cc', 'cairn/find/search.cc')
 
 cairn_sources += files('cairn/report.cc')
-report_lib = static_library('cairn_report',
-  files('cairn/report/archive.cc', 'cairn/report/parts.cc', 'cairn/report/secrets.cc', 'cairn/report/sources.cc',
-    'cairn/report/tar.cc'),
-  include_directories: root_inc, link_with: mapping_lib, dependencies: [dep_client_fuse, dep_json], kwargs: command_code)
+work_sources += files('cairn/report/archive.cc', 'cairn/report/parts.cc', 'cairn/report/secrets.cc', 'cairn/report/sources.cc',
+  'cairn/report/tar.cc')
 
-# One translation unit: nearly all of each file's compilation is CLI11 and JSON.
 cairn_sources += files('cairn/cache.cc', 'cairn/daemon_starts.cc', 'cairn/embedded_metrics.cc', 'cairn/mds_group.cc', 'cairn/osd_add.cc',
   'cairn/osd_doubts.cc', 'cairn/osd_selection.cc', 'cairn/sync.cc')
-cairn = executable('cairn', cairn_sources, include_directories: root_inc, link_with: [web_page_lib, transfer_lib, mirror_lib, bulk_lib, speed_lib, mapping_lib, report_lib, watch_lib, dedupe_lib, find_lib],
+work_lib = static_library('cairn_work', work_sources, include_directories: root_inc, link_with: walk_lib,
+  dependencies: [dep_audit, dep_client_fuse, dep_client_views, dep_curl, dep_http, dep_json, dep_nbd, dep_tierd, dep_xxhash],
+  kwargs: command_code)
+cairn = executable('cairn', cairn_sources, include_directories: root_inc, link_with: [web_page_lib, work_lib],
   dependencies: [dep_audit, dep_client_fuse, dep_client_views, dep_http, dep_nbd, dep_proof, dep_tierd, dep_cli11, dep_json, dep_libmount, dep_xxhash], install: true,
-  kwargs: command_code + {'override_options': command_code['override_options'] + ['unity_size=100']})
+  kwargs: command_code)
