@@ -86,8 +86,9 @@ Task<void> Delegations::acquire(InodeId dir, std::vector<InodeId> others) {
   if (endNumber_ == 0 && !co_await reserve()) co_return;
   if (wantsOldFile) addSiblings(dir, wanted);
   (void)co_await ask(wanted);  // after an error, the caller's own request reports the cause
+  // The first refusal is often due to an old lease, which the caller's own request then recalls.
   for (InodeId ino : wanted)
-    if (!contains(ino)) pause(ino, kPauseAfterRefusal);
+    if (!contains(ino)) pause(ino, pausedUntil_.contains(ino) ? kPauseAfterRefusal : 0ms);
 }
 
 Task<void> Delegations::acquireToCreate(InodeId dir) {

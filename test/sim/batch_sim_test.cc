@@ -31,7 +31,7 @@ TEST_CASE("batches: a mount shows exactly what the MDS stores afterwards") {
       for (const auto& [step, outcome] : taken)
         REQUIRE(run.take(BatchRun::kPlain, step, copy) == outcome);
       REQUIRE(run.tree(m) == run.tree(BatchRun::kPlain, TreeFacts::kContents, copy));
-      world.run(world.chance(0.8) ? 16s : 1s);  // unused leases go back
+      world.run(world.chance(0.8) ? 16s : 1s);  // unused leases become soft
     }
     run.check();
   });

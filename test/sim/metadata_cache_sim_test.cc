@@ -79,6 +79,18 @@ TEST_CASE("metadata cache: a few lookups fetch the directory, with the chunks of
   });
 }
 
+TEST_CASE("metadata cache: an idle reader hardly slows the removal of a directory") {
+  forSeeds(1, [](uint64_t seed) {
+    CacheRun run(seed);
+    for (int i = 0; i < 100; ++i) run.must({{PathStep::kWrite, std::to_string(i)}});
+    run.tree(2);
+    run.rest();
+    for (int i = 0; i < 100; ++i) run.must({{PathStep::kUnlink, std::to_string(i)}});
+    CHECK(run.instantNames > 80);
+    run.check();
+  });
+}
+
 TEST_CASE("metadata cache: a file survives a removal right after its local open") {
   forSeeds(2, [](uint64_t seed) {
     CacheRun run(seed);
