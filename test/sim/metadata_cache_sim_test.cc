@@ -25,6 +25,8 @@ class CacheRun : public BatchRun {
     cluster.world.network().healAll();
     CHECK(cluster.world.now() - start < 1s);
   }
+  // A kernel does this before it uses a directory.
+  void statTop(size_t m) { value(m, cluster.fs(m).getattr(top)); }
   InodeId inodeAt(size_t m, std::string path) {
     return value(m, statPath(cluster.fs(m), top, std::move(path))).ino;
   }
@@ -49,7 +51,7 @@ TEST_CASE("metadata cache: after a rest, a mount reads a tree without the MDS") 
               {PathStep::kWrite, "a/c", "one"},
               {PathStep::kWrite, "d", "two"}});
     for (size_t m : {0, 2}) {  // the writer, then a reader
-      run.value(m, run.cluster.fs(m).getattr(run.top));  // as a kernel does before a listing
+      run.statTop(m);
       const std::string shown = run.tree(m);
       run.rest();
       run.withoutMds(m, [&] { CHECK(run.tree(m) == shown); });
@@ -85,6 +87,7 @@ TEST_CASE("metadata cache: an idle reader hardly slows the removal of a director
     for (int i = 0; i < 100; ++i) run.must({{PathStep::kWrite, std::to_string(i)}});
     run.tree(2);
     run.rest();
+    run.value(0, run.cluster.fs(0).readdir(run.top, 0, 1000, true));
     for (int i = 0; i < 100; ++i) run.must({{PathStep::kUnlink, std::to_string(i)}});
     CHECK(run.instantNames > 80);
     run.check();
@@ -121,6 +124,7 @@ TEST_CASE("metadata cache: a mount that was away keeps its session, and shows no
     for (int round = 0; round < 6; ++round) {
       run.tree(2);
       world.run(3s);  // a new atime from another mount takes attributes out of the cache
+      run.statTop(2);
       run.tree(2, TreeFacts::kStat);
       run.rest();
       if (round % 2 == 0) run.tree(2, TreeFacts::kStat);  // the soft leases are in use again
