@@ -244,9 +244,6 @@ Task<Result<InMessage>> Session::numbered(Fill fill, uint32_t count, Repeat repe
       break;
     }
     if (auto r = co_await retry.pause(why); !r) {
-      // The MDS could apply the mutation later, after the cache has fetched the old state again. A
-      // new connection begins only when the requests of the old one have ended.
-      if (why.code == Errc::kTimeout && !stop_.isSet()) reconnect();
       outcome = fail(r.error());
       break;
     }
