@@ -70,7 +70,7 @@ void HttpConnection::stop() {
 
 Task<Result<size_t>> HttpConnection::receive(MutBytes into) {
   if (stopped_) co_return serverStops();
-  arm(readDeadline_.value_or(reactor_.now() + kProgressTime));
+  arm(readDeadline_.value_or(reactor_.now() + patience_));
   const iovec part{into.data(), into.size()};
   receiving_ = true;
   auto got = co_await stream_.read({&part, 1});
@@ -80,7 +80,7 @@ Task<Result<size_t>> HttpConnection::receive(MutBytes into) {
 }
 
 Task<Result<void>> HttpConnection::transmit(std::span<const iovec> parts) {
-  arm(reactor_.now() + (stopped_ ? kTimeAfterStop : kProgressTime));
+  arm(reactor_.now() + (stopped_ ? kTimeAfterStop : patience_));
   auto sent = co_await stream_.write(parts);
   disarm();
   if (!sent) reusable_ = false;
@@ -107,6 +107,7 @@ Task<Result<HttpHead>> HttpConnection::readHead() {
 
 Task<bool> HttpConnection::nextRequest() {
   if (stopped_ || !reusable_ || !replied_) co_return false;
+  patience_ = kProgressTime;
   guest_.enter(reactor_.now());
   readDeadline_ = reactor_.now() + (head_.method.empty() ? kProgressTime : kIdleTime);
   auto head = co_await readHead();

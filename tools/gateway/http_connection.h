@@ -42,6 +42,8 @@ class HttpConnection final : Timer {
   // Makes read() fail with kTooBig as soon as the request announces more than `bytes`. Also ends
   // the connection if the body takes longer than `time`.
   void limitBody(uint64_t bytes, Duration time);
+  // Until the current request ends, each call waits for the peer this long, instead of a minute.
+  void allowPauses(Duration time) { patience_ = time; }
   void liftTimeLimit() { readDeadline_.reset(); }
   // Reads at least one byte of the request's body, or returns 0 at its end. Requires: `into` is not
   // empty. Errors: kInvalid for bad syntax, kUnavailable if the peer is gone.
@@ -75,8 +77,9 @@ class HttpConnection final : Timer {
   Lobby::Guest guest_;
   HttpInput in_;
   bool stopped_ = false, receiving_ = false;
-  std::optional<TimePoint> readDeadline_;  // if set, replaces the 1-minute timeout of each read
-  bool reusable_ = true;                   // another request may follow
+  std::optional<TimePoint> readDeadline_;  // if set, replaces `patience_` for reads
+  Duration patience_{};
+  bool reusable_ = true;  // another request may follow
 
   HttpHead head_;
   uint64_t allowed_ = 0;  // body bytes that limitBody() still allows

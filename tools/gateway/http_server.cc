@@ -11,7 +11,6 @@ namespace cairn::gateway {
 
 namespace {
 
-constexpr uint64_t kMaxConnections = 512;  // Prometheus opens up to 200
 constexpr uint64_t kMaxBodiesBytes = 256 * kMiB;
 constexpr Duration kAcceptRetry = 1s;
 
@@ -87,7 +86,8 @@ HttpServer::~HttpServer() {
   CAIRN_ASSERT(tasks_.size() == 0, "a server must be closed before it is destroyed");
 }
 
-Result<void> HttpServer::start() {
+Result<void> HttpServer::start(size_t mostConnections) {
+  mostConnections_ = mostConnections;
   auto listener = env_.network.listen(at_);
   TRY(listener);
   listener_ = std::move(*listener);
@@ -112,7 +112,7 @@ void HttpServer::refreshCertificate() {
 // Connections that are idle or not authenticated give way. They have a second to send a request, so
 // that a crowd of busy clients waits instead of pushing each other out.
 Task<void> HttpServer::makeRoom() {
-  for (bool evicted = false; accepted_ >= kMaxConnections;) {
+  for (bool evicted = false; accepted_ >= mostConnections_;) {
     ended_.reset();
     evicted = evicted || lobby_.evictOne(env_.reactor.now() - 1s);
     co_await ended_.waitFor(100ms);

@@ -34,7 +34,7 @@ class HttpServer {
   HttpServer& operator=(const HttpServer&) = delete;
 
   // Errors: kBusy if the port is in use.
-  Result<void> start();
+  Result<void> start(size_t mostConnections = 512);  // Prometheus opens up to 200
   // Stops all connections (HttpConnection::stop), and waits for their handlers.
   Task<void> close();
   [[nodiscard]] uint16_t port() const { return listener_ ? listener_->port() : 0; }
@@ -53,6 +53,7 @@ class HttpServer {
   std::unique_ptr<Listener> listener_;
   Lobby lobby_;
   std::list<HttpConnection> connections_;
+  size_t mostConnections_ = 0;
   size_t accepted_ = 0;  // connections that have not ended yet
   Event ended_, stopped_;
   TaskScope tasks_;
