@@ -1,20 +1,20 @@
 // Arbitrary bytes as a URL, a header or the XML body of a WebDAV request, and as a file of users.
 #include "common/base/assert.h"
 #include "tools/gateway/dav/if_header.h"
-#include "tools/gateway/dav/path.h"
-#include "tools/gateway/dav/users.h"
 #include "tools/gateway/dav/xml.h"
+#include "tools/gateway/share/path.h"
+#include "tools/gateway/share/users.h"
 
 using namespace cairn;
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string_view text(reinterpret_cast<const char*>(data), size);
   (void)dav::IfHeader::parse(text);
-  (void)dav::parseAccounts(text);
-  (void)dav::parseLogin(text);
-  if (const auto path = dav::parsePath(text, "h")) {
+  (void)share::parseAccounts(text);
+  (void)share::parseLogin(text);
+  if (const auto path = share::parsePath(text, "h")) {
     CAIRN_ASSERT(!(*path + '/').contains("/../"), "a path stays in the exported directory");
-    CAIRN_ASSERT(dav::parsePath(dav::urlOf(*path, true), "h") == *path, "a URL names its path");
+    CAIRN_ASSERT(share::parsePath(share::urlOf(*path, true), "h") == *path, "a URL names its path");
   }
   const auto root = dav::parseXml(text, "prop");
   if (!root) return 0;

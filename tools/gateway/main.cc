@@ -30,7 +30,7 @@ struct Plan {
   Duration s3SweepPause{};
   std::optional<s3::Credentials> s3Keys;
   std::string davRoot;
-  std::optional<dav::Users> davUsers;
+  std::optional<share::Users> davUsers;
   std::string sessionFile;
 };
 
@@ -121,7 +121,7 @@ Result<void> planDav(Env& env, const Config& config, Plan& plan) {
   TRY(planPort(config, "gateway.dav_listen", "gateway.dav_certificate", "gateway.dav_private_key",
                plan.davPort));
   TRY(config.require("gateway.dav_users"));
-  auto users = dav::Users::load(env, config.text("gateway.dav_users"));
+  auto users = share::Users::load(env, dav::kProtocol, config.text("gateway.dav_users"));
   TRY(users);
   plan.davUsers.emplace(std::move(*users));
   if (plan.sessionFile.empty()) plan.sessionFile = config.text("gateway.dav_users") + ".session";

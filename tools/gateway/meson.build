@@ -14,6 +14,7 @@ redis_lib = static_library('cairn_redis',
   kwargs: edge_code,
   include_directories: root_inc, dependencies: dep_gateway)
 dep_redis = declare_dependency(link_with: redis_lib, dependencies: dep_gateway)
+subdir('share')
 subdir('dav')
 subdir('s3')
 cairn_gateway = executable('cairn-gateway', 'main.cc', dependencies: [dep_dav, dep_redis, dep_s3, dep_cli11], include_directories: root_inc,

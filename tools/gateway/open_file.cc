@@ -23,8 +23,7 @@ Task<Result<void>> checkUnchanged(client::Filesystem& fs, const client::Attr& se
   co_return Result<void>{};
 }
 
-Task<Result<std::vector<Buffer>>> readPiece(client::Filesystem& fs, File file,
-                                            const client::Attr& seen, ByteRange& range) {
+Task<Result<std::vector<Buffer>>> readPiece(client::Filesystem& fs, File file, ByteRange& range) {
   const uint64_t length = std::min(range.length, kMiB - range.offset % kMiB);
   auto parts = co_await fs.read(file->handle, range.offset, static_cast<uint32_t>(length));
   CO_TRY(parts);
@@ -32,7 +31,13 @@ Task<Result<std::vector<Buffer>>> readPiece(client::Filesystem& fs, File file,
   for (const Buffer& part : *parts) got += part.size();
   if (got != length) co_return changedWhileRead();
   range = {range.offset + length, range.length - length};
-  if (range.length == 0) CO_TRY(co_await checkUnchanged(fs, seen));
+  co_return parts;
+}
+
+Task<Result<std::vector<Buffer>>> readPiece(client::Filesystem& fs, File file,
+                                            const client::Attr& seen, ByteRange& range) {
+  auto parts = co_await readPiece(fs, file, range);
+  if (parts && range.length == 0) CO_TRY(co_await checkUnchanged(fs, seen));
   co_return parts;
 }
 

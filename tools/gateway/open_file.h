@@ -1,4 +1,4 @@
-// Opens and reads files for S3 and WebDAV. One reactor thread. Each argument that is a reference
+// Opens and reads files for the protocols that serve them. One reactor thread. Each argument that is a reference
 // must outlive the call.
 #pragma once
 
@@ -23,8 +23,10 @@ File own(client::Filesystem& fs, TaskScope& closes, client::Filesystem::Opened o
 
 // Fails with kBusy if the file no longer has the size and the mtime of `seen`.
 Task<Result<void>> checkUnchanged(client::Filesystem& fs, const client::Attr& seen);
-// Reads the next piece of the range, at most 1 MiB, and removes it from `range`. Reading the last
-// piece includes checkUnchanged().
+// Reads the next piece of the range, at most 1 MiB, and removes it from `range`.
+// Errors: kBusy if the file ends before the piece does.
+Task<Result<std::vector<Buffer>>> readPiece(client::Filesystem& fs, File file, ByteRange& range);
+// The same, but reading the last piece includes checkUnchanged().
 Task<Result<std::vector<Buffer>>> readPiece(client::Filesystem& fs, File file,
                                             const client::Attr& seen, ByteRange& range);
 

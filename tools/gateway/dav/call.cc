@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/base/text.h"
+#include "tools/gateway/share/draft.h"
 
 namespace cairn::dav {
 
@@ -48,6 +49,26 @@ std::string descriptionXml(const Fault& fault) {
   return tag("responsedescription", percentEncoded(fault.message, " /:;,'`()@"));
 }
 
+std::string etagOf(const Attr& attr) {
+  return std::to_string(attr.ino.value) + '-' + std::to_string(attr.size) + '-' +
+         std::to_string(attr.mtimeNs);
+}
+
+Task<Outcome<void>> storeProperties(Tree& tree, InodeId ino, std::string value) {
+  if (value.empty()) co_return co_await dropAttribute(tree, ino, kPropertiesXattr);
+  CO_TRY(co_await tree.fs.setxattr(ino, kPropertiesXattr, value, 0, false, tree.user.caller));
+  co_return Outcome<void>{};
+}
+
+Outcome<client::AttrChange> mtimeChange(const Tree& tree, std::optional<int64_t> seconds) {
+  client::AttrChange change;
+  change.caller = tree.user.caller;
+  change.mtime = client::AttrChange::Time{};
+  if (!seconds || __builtin_mul_overflow(*seconds, gateway::kSecondNs, &change.mtime->ns))
+    return refuse(400, "the modification time must lie in the years 1678 to 2261");
+  return change;
+}
+
 std::string typeOf(const Resource& resource) {
   if (resource.isDirectory()) return "httpd/unix-directory";
   const std::string_view type = gateway::typeOfName(resource.path);
@@ -65,11 +86,6 @@ Outcome<Depth> Call::depth() const {
 bool Call::conditional() const {
   return !header("if-match").empty() || !header("if-unmodified-since").empty() ||
          header("if").contains('[');
-}
-
-Outcome<void> Call::goOn() const {
-  if (http.stopped()) return refuse(503, "the gateway is stopping; repeat the request");
-  return {};
 }
 
 Task<Outcome<Resource>> Call::target() {
@@ -98,16 +114,6 @@ Task<Outcome<void>> Call::mayRemove(const Resource& r) {
   CO_TRY(co_await tree.mayRemove(r));
   CO_TRY(locks.check(parentOf(r.path), false, tree.user.name, conditions));
   co_return locks.check(r.path, true, tree.user.name, conditions);
-}
-
-Task<Outcome<void>> Call::sendPart(Reply& reply) {
-  if (reply.body.size() >= 64 * kKiB) {
-    if (!http.replying()) http.beginReply(reply.status, reply.fields, std::nullopt);
-    if (!co_await http.send({{reply.body.data(), reply.body.size()}}))
-      co_return refuse(400, "the client has left");
-    reply.body.clear();
-  }
-  co_return goOn();
 }
 
 }  // namespace cairn::dav

@@ -3,38 +3,26 @@
 
 #include "tools/gateway/dav/claims.h"
 #include "tools/gateway/dav/locks.h"
-#include "tools/gateway/dav/tree.h"
 #include "tools/gateway/dav/xml.h"
-#include "tools/gateway/http_connection.h"
+#include "tools/gateway/share/exchange.h"
 
 namespace cairn::dav {
 
 using gateway::HttpFields;
+using share::Attr, share::File, share::kMostLookups, share::Reply, share::Resource, share::Tree;
 
 inline constexpr const char* kXmlType = "application/xml; charset=utf-8";
-// A lookup is repeated if another client replaces the file before the request has used it. This
-// constant limits the attempts.
-inline constexpr int kMostLookups = 32;
+inline constexpr const char* kPropertiesXattr = "user.dav.properties";
 
-// The service sends an operation's reply after the operation has released its claim. If the
-// operation has begun a reply with Call::sendPart(), `body` is the last part.
-struct Reply {
-  int status = 200;
-  HttpFields fields = {};
-  std::string body = {};
-};
 Reply xmlReply(int status, std::string body);
 std::string statusXml(int status);
 std::string descriptionXml(const Fault& fault);
 
 enum class Depth : uint8_t { kZero, kOne, kInfinity };
 
-struct Call {
-  Env& env;
-  gateway::HttpConnection& http;
+struct Call : share::Exchange {
   Locks& locks;
   Claims& claims;
-  Tree tree;
   std::string path;
   IfHeader conditions;
   std::string body = {};  // empty for PUT, which reads the body itself
@@ -45,8 +33,6 @@ struct Call {
   [[nodiscard]] Outcome<Depth> depth() const;
   // True if the request applies only to a certain version of its target.
   [[nodiscard]] bool conditional() const;
-  // Fails if the gateway is stopping. A long operation calls it between its steps.
-  [[nodiscard]] Outcome<void> goOn() const;
 
   // Looks `path` up, and tests the request's conditions. For GET and HEAD, it tests only the header
   // If. Errors: 412; those of Tree::find().
@@ -54,13 +40,16 @@ struct Call {
   // Like the checks of Tree, but these also fail with 423 if a lock is in the way.
   Task<Outcome<void>> mayWrite(const Resource& resource);
   Task<Outcome<void>> mayRemove(const Resource& resource);
-
-  // Sends and clears the body if it has grown large, so that a listing needs little memory.
-  Task<Outcome<void>> sendPart(Reply& reply);
 };
 
 std::string typeOf(const Resource& resource);  // its content type
+std::string etagOf(const Attr& attr);          // without quotes
+// Stores the value of kPropertiesXattr. An empty value removes the attribute.
+Task<Outcome<void>> storeProperties(Tree& tree, InodeId ino, std::string value);
+// Errors: 400 if `seconds` is empty or out of range.
+Outcome<client::AttrChange> mtimeChange(const Tree& tree, std::optional<int64_t> seconds);
 
+// The service sends an operation's reply after the operation has released its claim.
 Task<Outcome<Reply>> get(Call& call);  // also HEAD
 Task<Outcome<Reply>> put(Call& call);
 Task<Outcome<Reply>> makeCollection(Call& call);

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "tools/gateway/dav/path.h"
+#include "tools/gateway/dav/names.h"
 
 namespace cairn::dav {
 

@@ -4,7 +4,7 @@
 
 #include <vector>
 
-#include "tools/gateway/dav/fault.h"
+#include "tools/gateway/dav/names.h"
 
 namespace cairn::dav {
 

@@ -61,7 +61,7 @@ Outcome<Reply> refreshLock(Call& call) {
 }
 
 Outcome<Reply> releaseLock(Call& call, std::string_view token) {
-  const User& user = call.tree.user;
+  const share::User& user = call.tree.user;
   for (const Lock* lock : call.locks.covering(call.path)) {
     if (lock->token != token) continue;
     if (lock->user != user.name && user.caller.uid != 0)

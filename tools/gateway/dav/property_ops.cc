@@ -5,7 +5,7 @@
 #include <set>
 
 #include "tools/gateway/dav/call.h"
-#include "tools/gateway/dav/draft.h"
+#include "tools/gateway/share/draft.h"
 
 namespace cairn::dav {
 

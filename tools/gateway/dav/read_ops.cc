@@ -68,20 +68,8 @@ Task<Outcome<Reply>> sendFile(Call& call, File file, std::string type) {
   if (part) fields.push_back(gateway::contentRange(*part, attr.size));
   if (part && part->length == 0) co_return Reply{416, fields};
   fields.insert(fields.end(), {{"Content-Type", type}, {"Accept-Ranges", "bytes"}});
-  gateway::ByteRange range = part.value_or(gateway::ByteRange{0, attr.size});
-  const uint64_t length = range.length;
-  if (call.http.head().method == "HEAD") range.length = 0;
-  // The first piece is read before the reply begins, so that its failure gets a status.
-  do {
-    Result<std::vector<Buffer>> pieces;
-    if (range.length != 0) pieces = co_await gateway::readPiece(call.tree.fs, file, attr, range);
-    CO_TRY(pieces);
-    if (!call.http.replying()) call.http.beginReply(part ? 206 : 200, fields, length);
-    std::vector<iovec> data;
-    for (const Buffer& piece : *pieces) data.push_back(piece.iov());
-    if (!co_await call.http.send(std::move(data))) break;  // a client may leave at any time
-  } while (range.length != 0 && call.goOn());
-  co_return Reply{};
+  const gateway::ByteRange range = part.value_or(gateway::ByteRange{0, attr.size});
+  co_return co_await call.sendRange({part ? 206 : 200, fields}, file, range, true);
 }
 
 }  // namespace

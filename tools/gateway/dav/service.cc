@@ -47,7 +47,9 @@ Task<Outcome<Reply>> options(Call& call) {
       200, {{"DAV", readOnly ? "1" : "1, 2"}, {"MS-Author-Via", "DAV"}, allowField(readOnly)}};
 }
 
-Reply faultReply(const gateway::HttpHead& head, const Fault& fault) {
+Reply faultReply(const gateway::HttpHead& head, Fault fault) {
+  if (fault.code == Errc::kQuota) fault.condition = "<D:quota-not-exceeded/>";  // RFC 4331
+  if (fault.code == Errc::kNoSpace) fault.condition = "<D:sufficient-disk-space/>";
   if (!fault.condition.empty())
     return xmlReply(fault.status, document("error", fault.condition + descriptionXml(fault)));
   Reply reply{fault.status,
@@ -64,7 +66,7 @@ Reply faultReply(const gateway::HttpHead& head, const Fault& fault) {
 Service::Service(Env& env, client::Filesystem& fs, std::string root, Users users)
     : env_(env),
       fs_(fs),
-      root_(std::move(root)),
+      root_{std::move(root), "gateway.dav_root"},
       users_(std::move(users)),
       locks_([&env] { return env.reactor.now(); }),
       claims_(env.reactor),
@@ -73,11 +75,7 @@ Service::Service(Env& env, client::Filesystem& fs, std::string root, Users users
                                    "WebDAV requests with a wrong name or password")) {}
 
 Task<Result<void>> Service::open() {
-  Tree tree(fs_, closes_, root_, {}, false);
-  auto top = co_await tree.find("");
-  if (top) co_return Result<void>{};
-  co_return fail(top.error().status == 503 ? Errc::kUnavailable : Errc::kInvalid,
-                 top.error().message);
+  return share::checkRoot(fs_, closes_, root_);
 }
 
 Task<void> Service::close() {
@@ -92,11 +90,9 @@ Task<Outcome<Reply>> Service::perform(gateway::HttpConnection& http, const Metho
   CO_TRY(path);
   auto conditions = IfHeader::parse(http.head().field("if"));
   CO_TRY(conditions);
-  Call call{env_,
-            http,
+  Call call{{env_, http, Tree(fs_, closes_, root_, std::move(user), method.changes)},
             locks_,
             claims_,
-            Tree(fs_, closes_, root_, std::move(user), method.changes),
             std::move(*path),
             std::move(*conditions)};
   if (method.operation != put && (http.contentLength() || http.chunked())) {
@@ -112,7 +108,7 @@ Task<Outcome<Reply>> Service::perform(gateway::HttpConnection& http, const Metho
 Task<Outcome<Reply>> Service::answer(gateway::HttpConnection& http) {
   const gateway::HttpHead& head = http.head();
   const std::string authorization(head.field("authorization"));
-  auto user = co_await users_.signIn(authorization);
+  auto user = co_await users_.signIn(share::parseLogin(authorization));
   if (!user && !authorization.empty()) ++refused_;  // most clients first ask without a password
   CO_TRY(user);
   http.authenticated();
@@ -131,20 +127,11 @@ Task<Outcome<Reply>> Service::answer(gateway::HttpConnection& http) {
 }
 
 Task<void> Service::serve(gateway::HttpConnection& http) {
-  // Without the sandbox, one user's page could send requests with the password of its reader.
-  http.setExtraFields({{"Date", gateway::httpDate(env_.reactor.wallNow())},
-                       {"Server", "Cairn"},
-                       {"Cache-Control", "private, no-cache"},
-                       {"Content-Security-Policy", "sandbox allow-downloads"},
-                       {"X-Content-Type-Options", "nosniff"}});
+  share::setCommonFields(env_, http);
   auto reply = co_await answer(http);
-  if (!http.replying()) {
-    if (!reply) reply = faultReply(http.head(), reply.error());
-    co_await http.reply(reply->status, std::move(reply->fields), std::move(reply->body));
-  } else if (reply && !reply->body.empty()) {
-    if (co_await http.send({{reply->body.data(), reply->body.size()}})) co_await http.endReply();
-  }
+  if (!reply && !http.replying()) reply = faultReply(http.head(), reply.error());
   // A fault in the middle of a reply ends the connection, so the client sees a short body.
+  if (reply) co_await share::finishReply(http, std::move(*reply));
 }
 
 }  // namespace cairn::dav

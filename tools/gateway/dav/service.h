@@ -6,6 +6,11 @@
 
 namespace cairn::dav {
 
+using share::User, share::Users;
+
+inline constexpr share::Protocol kProtocol{"dav", "cairn-webdav(7)",
+                                           "the previous WebDAV users stay in use"};
+
 class Service {
  public:
   // `root` is the directory's path in the filesystem. `env` and `fs` must outlive the service.
@@ -27,7 +32,7 @@ class Service {
 
   Env& env_;
   client::Filesystem& fs_;
-  const std::string root_;
+  const share::Root root_;
   Users users_;
   Locks locks_;
   Claims claims_;

@@ -3,110 +3,38 @@
 
 #include <cstdio>
 
-#include "client/core/own_snapshots.h"
 #include "tools/gateway/dav/call.h"
-#include "tools/gateway/dav/draft.h"
+#include "tools/gateway/share/draft.h"
+#include "tools/gateway/share/removal.h"
 
 namespace cairn::dav {
 
 namespace {
 
-// Copies or removes a tree. A failure at its top is returned. A failure below is collected for the
-// reply, and the walk goes on with the next entry.
-class Walk {
+// Copies or removes a tree. A copy treats failures as a removal does.
+class Walk : public share::Removal {
  public:
-  explicit Walk(Call& call) : call_(call), tree_(call.tree) {}
+  explicit Walk(Call& call)
+      : Removal(call, [&call](const std::string& path) { call.locks.removeTree(path); }),
+        call_(call) {}
 
-  // If `exact` is true, a file must not have changed since its lookup.
-  Task<Outcome<void>> remove(Resource victim, bool exact = false);
-  // Changes nothing. Fails if remove() would refuse a part of the tree.
-  Task<Outcome<void>> mayRemoveAll(Resource victim);
   // Requires: the user may write `to`. If `to` exists, both are files.
   Task<Outcome<void>> copy(const Resource& from, Resource to, bool deep);
-
-  [[nodiscard]] const Outcome<void>& firstFailure() const { return firstFailure_; }
-  [[nodiscard]] Reply reply(int success) const {
-    return failures_ != 0 ? xmlReply(207, document("multistatus", responses_)) : Reply{success};
-  }
+  [[nodiscard]] Reply reply(int success) const;
 
  private:
-  Task<Outcome<void>> mayRemove(Resource& victim);
-  Task<Outcome<void>> removeEntries(const Resource& directory);
   Task<Outcome<void>> copyFile(const Resource& from, const Resource& to, std::string properties);
-  void note(const Resource& entry, const Outcome<void>& outcome);
-  [[nodiscard]] bool givenUp() const { return failures_ >= 100; }
 
   Call& call_;
-  Tree& tree_;
-  size_t failures_ = 0;
-  Outcome<void> firstFailure_;
-  std::string responses_;
 };
 
-void Walk::note(const Resource& entry, const Outcome<void>& outcome) {
-  if (outcome) return;
-  if (failures_++ == 0) firstFailure_ = outcome;
-  responses_ += tag("response", tag("href", entry.url()) + statusXml(outcome.error().status) +
-                                    descriptionXml(outcome.error()));
-}
-
-Task<Outcome<void>> Walk::mayRemove(Resource& victim) {
-  if (victim.isDirectory() && !victim.served())
-    co_return refuse(
-        403, shown(victim.path) + " is a view or has a reserved name; remove it on a mount");
-  CO_TRY(co_await tree_.examine(victim));
-  CO_TRY(co_await tree_.mayRemove(victim));
-  if (!victim.isDirectory()) co_return Outcome<void>{};
-  auto snapshots = co_await client::hasOwnSnapshots(tree_.fs, victim.attr->ino);
-  CO_TRY(snapshots);
-  if (*snapshots)
-    co_return refuse(403, shown(victim.path) + " has snapshots; remove them on a mount first");
-  co_return Outcome<void>{};
-}
-
-Task<Outcome<void>> Walk::mayRemoveAll(Resource victim) {
-  CO_TRY(co_await mayRemove(victim));
-  for (Tree::Page page; victim.isDirectory() && victim.attr->size != 0 && !page.last;) {
-    CO_TRY(co_await tree_.list(victim, page));
-    for (const Resource& entry : page.entries) {
-      auto allowed = co_await mayRemoveAll(entry);
-      if (!allowed && allowed.error().status != 404) co_return allowed;
-    }
-  }
-  co_return call_.goOn();
-}
-
-Task<Outcome<void>> Walk::removeEntries(const Resource& directory) {
-  // The size of a directory counts its entries. An empty one need not be readable.
-  for (Tree::Page page; directory.attr->size != 0 && !page.last && !givenUp();) {
-    CO_TRY(co_await tree_.list(directory, page));
-    for (const Resource& entry : page.entries) {
-      auto removed = co_await remove(entry);
-      CO_TRY(call_.goOn());
-      if (!removed && removed.error().status != 404) note(entry, removed);
-    }
-  }
-  co_return Outcome<void>{};
-}
-
-Task<Outcome<void>> Walk::remove(Resource victim, bool exact) {
-  const client::Caller& caller = tree_.user.caller;
-  CO_TRY(co_await mayRemove(victim));
-  if (victim.isDirectory()) {
-    const size_t before = failures_;
-    CO_TRY(co_await removeEntries(victim));
-    if (failures_ != before || givenUp()) co_return Outcome<void>{};
-    CO_TRY(co_await tree_.fs.rmdir(victim.parent->ino, victim.name(), caller));
-  } else {
-    exact |= (victim.parent->mode & S_ISVTX) != 0;  // the permission depends on the file's owner
-    auto removed = co_await tree_.fs.unlink(victim.parent->ino, victim.name(), caller, {},
-                                            exact ? &*victim.attr : nullptr);
-    if (!removed && removed.error().code == Errc::kBusy)
-      co_return refuse(412, removed.error().message);
-    CO_TRY(removed);
-  }
-  call_.locks.removeTree(victim.path);
-  co_return Outcome<void>{};
+Reply Walk::reply(int success) const {
+  if (failures_.empty()) return {success};
+  std::string responses;
+  for (const auto& [url, fault] : failures_)
+    responses +=
+        tag("response", tag("href", url) + statusXml(fault.status) + descriptionXml(fault));
+  return xmlReply(207, document("multistatus", responses));
 }
 
 Task<Outcome<void>> Walk::copyFile(const Resource& from, const Resource& to,

@@ -1,9 +1,8 @@
 // PUT and MKCOL.
-#include <algorithm>
 #include <charconv>
 
 #include "tools/gateway/dav/call.h"
-#include "tools/gateway/dav/draft.h"
+#include "tools/gateway/share/draft.h"
 
 namespace cairn::dav {
 
@@ -29,25 +28,10 @@ Task<Outcome<Resource>> uploadTarget(Call& call) {
 
 // Stores the request's body durably.
 Task<Outcome<void>> receive(Call& call, File draft) {
-  const size_t pieceBytes =
-      std::clamp<uint64_t>(call.http.contentLength().value_or(kMiB), 4 * kKiB, kMiB);
-  uint64_t offset = 0;
-  for (bool ended = false; !ended;) {
-    const Buffer piece = call.env.buffers.get(pieceBytes);
-    size_t filled = 0;
-    while (filled < pieceBytes && !ended) {
-      auto got = co_await call.http.read(piece.bytes().subspan(filled));
-      CO_TRY(call.goOn());
-      if (!got) co_return refuse(400, got.error().message);
-      filled += *got;
-      ended = *got == 0;
-    }
-    if (filled != 0)
-      CO_TRY(co_await call.tree.fs.write(draft->handle, offset, piece.slice(0, filled)));
-    offset += filled;
-  }
+  auto bytes = co_await call.receive(draft, kMiB);
+  CO_TRY(bytes);
   // Finder sends chunks, and announces their total. Some proxies drop such a body.
-  if (gateway::wholeNumber(call.header("x-expected-entity-length")).value_or(offset) != offset)
+  if (gateway::wholeNumber(call.header("x-expected-entity-length")).value_or(*bytes) != *bytes)
     co_return refuse(400, "the body's length differs from X-Expected-Entity-Length; send it again");
   CO_TRY(co_await call.tree.fs.fsync(draft->handle));
   co_return Outcome<void>{};

@@ -5,7 +5,7 @@
 #include <map>
 #include <vector>
 
-#include "tools/gateway/dav/fault.h"
+#include "tools/gateway/dav/names.h"
 
 namespace cairn::dav {
 

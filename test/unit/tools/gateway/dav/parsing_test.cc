@@ -4,19 +4,19 @@
 #include "common/base/text.h"
 #include "common/reactor/uring_reactor.h"
 #include "tools/gateway/dav/if_header.h"
-#include "tools/gateway/dav/path.h"
-#include "tools/gateway/dav/users.h"
 #include "tools/gateway/dav/xml.h"
+#include "tools/gateway/share/path.h"
+#include "tools/gateway/share/users.h"
 
 using namespace cairn;
 
 TEST_CASE("dav: a URL cannot leave the exported directory") {
-  CHECK(dav::parsePath("//a%20b/c+%252e/?q", "h").value() == "/a b/c+%2e");
-  CHECK(dav::parsePath("https://user@H:443", "h").value() == "");
+  CHECK(share::parsePath("//a%20b/c+%252e/?q", "h").value() == "/a b/c+%2e");
+  CHECK(share::parsePath("https://user@H:443", "h").value() == "");
   for (const std::string url :
        {"", "a", "/..", "/a/%2e%2E/b", "/./a", "/a%2fb", "/a%00", "/%4", "/a#b", "http://h:1/a"})
-    CHECK_MESSAGE(!dav::parsePath(url, "h"), url);
-  CHECK(!dav::parsePath('/' + std::string(256, 'n'), "h"));
+    CHECK_MESSAGE(!share::parsePath(url, "h"), url);
+  CHECK(!share::parsePath('/' + std::string(256, 'n'), "h"));
 }
 
 TEST_CASE("dav: a URL in the header If applies to all lists up to the next URL") {
@@ -50,13 +50,15 @@ TEST_CASE("dav: XML that would spoil a listing is refused") {
 
 TEST_CASE("dav: only the whole password signs in") {
   const auto accounts =
-      dav::parseAccounts("# users\r\na 01234567:9abcdef 1:2,3 read-only\r\n").value();
+      share::parseAccounts("# users\r\na 01234567:9abcdef 1:2,3 read-only\r\n").value();
   CHECK(accounts.at("a").readOnly);
   CHECK(accounts.at("a").ids.value().groups == std::vector<uint32_t>{2, 3});
   const auto reactor = UringReactor::create().value();
-  dav::Passwords passwords(*reactor);
+  share::Passwords passwords(*reactor);
   const auto admits = [&](const char* pair) {
-    return reactor->run(dav::authenticate(passwords, accounts, "Basic " + toBase64(pair)))
+    return reactor
+        ->run(
+            share::authenticate(passwords, accounts, share::parseLogin("Basic " + toBase64(pair))))
         .has_value();
   };
   CHECK(admits("a:01234567:9abcdef"));
@@ -66,10 +68,12 @@ TEST_CASE("dav: only the whole password signs in") {
 
 TEST_CASE("dav: a hash admits only its password, and only under its name") {
   const auto reactor = UringReactor::create().value();
-  dav::Passwords passwords(*reactor);
+  share::Passwords passwords(*reactor);
   const auto admits = [&](const std::string& line, const std::string& pair) {
-    const auto accounts = dav::parseAccounts(line + " u").value();
-    return reactor->run(dav::authenticate(passwords, accounts, "Basic " + toBase64(pair)))
+    const auto accounts = share::parseAccounts(line + " u").value();
+    return reactor
+        ->run(
+            share::authenticate(passwords, accounts, share::parseLogin("Basic " + toBase64(pair))))
         .has_value();
   };
   const std::string right = "a:0123456789abcdef";
@@ -85,21 +89,22 @@ TEST_CASE("dav: a hash admits only its password, and only under its name") {
     CHECK(!admits("a " + hash.substr(0, hash.size() - 2) + "..", right));
   }
   CHECK(admits("a $6$in$the$clear$", "a:$6$in$the$clear$"));
-  CHECK(!dav::parseAccounts("a $apr1$salt$0123456789012345678901 u"));
+  CHECK(!share::parseAccounts("a $apr1$salt$0123456789012345678901 u"));
 }
 
 TEST_CASE("dav: unknown names wait for a hash in a bounded queue; remembered passwords do not") {
   const auto reactor = UringReactor::create().value();
-  dav::Passwords passwords(*reactor);
+  share::Passwords passwords(*reactor);
   const auto accounts =
-      dav::parseAccounts("a $5$rounds=1000$salt$sTZ.FJedW6A4QYCipNP/FyKA/aRlgC6LP022KH7D97. u")
+      share::parseAccounts("a $5$rounds=1000$salt$sTZ.FJedW6A4QYCipNP/FyKA/aRlgC6LP022KH7D97. u")
           .value();
   const auto signIn = [&](const std::string& name) {
-    return dav::authenticate(passwords, accounts, "Basic " + toBase64(name + ":0123456789abcdef"));
+    return share::authenticate(passwords, accounts,
+                               share::parseLogin("Basic " + toBase64(name + ":0123456789abcdef")));
   };
   REQUIRE(reactor->run(signIn("a")));
   std::vector<decltype(signIn(""))> crowd;
-  while (crowd.size() < dav::Passwords::kMostWaiting + 2) crowd.push_back(signIn("b"));
+  while (crowd.size() < share::Passwords::kMostWaiting + 2) crowd.push_back(signIn("b"));
   crowd.push_back(signIn("a"));
   const auto outcomes = reactor->run(whenAll(*reactor, std::move(crowd)));
   CHECK(outcomes.front().error().status == 401);
@@ -110,7 +115,7 @@ TEST_CASE("dav: unknown names wait for a hash in a bounded queue; remembered pas
 TEST_CASE("dav: a mistake in the file of users is refused, without showing the password") {
   for (const std::string rest : {"", "5", "5:", "1,2:3", "4294967296:0", "u readonly",
                                  "u\nb short u", "u\na 0123456789abcdef u"}) {
-    const auto accounts = dav::parseAccounts("a 0123456789abcdef " + rest);
+    const auto accounts = share::parseAccounts("a 0123456789abcdef " + rest);
     REQUIRE_MESSAGE(!accounts, rest);
     CHECK(!accounts.error().message.contains("abcdef"));
   }

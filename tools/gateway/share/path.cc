@@ -1,9 +1,9 @@
-#include "tools/gateway/dav/path.h"
+#include "tools/gateway/share/path.h"
 
 #include "common/base/text.h"
 #include "tools/gateway/http_content.h"
 
-namespace cairn::dav {
+namespace cairn::share {
 
 namespace {
 std::string normalHost(std::string_view host) {
@@ -59,4 +59,4 @@ bool within(std::string_view path, std::string_view top) {
   return path.starts_with(top) && (path.size() == top.size() || path[top.size()] == '/');
 }
 
-}  // namespace cairn::dav
+}  // namespace cairn::share

@@ -1,4 +1,4 @@
-#include "tools/gateway/dav/passwords.h"
+#include "tools/gateway/share/passwords.h"
 
 #include <crypt.h>
 #include <re2/re2.h>
@@ -10,7 +10,7 @@
 #include "common/crypto/secret_file.h"
 #include "tools/gateway/http_input.h"
 
-namespace cairn::dav {
+namespace cairn::share {
 
 namespace {
 
@@ -89,4 +89,4 @@ Task<Outcome<bool>> Passwords::matches(Login login, std::string stored, bool dec
   co_return true;
 }
 
-}  // namespace cairn::dav
+}  // namespace cairn::share

@@ -4,18 +4,28 @@
 // One reactor thread. Each argument that is a reference must outlive the call.
 #pragma once
 
-#include "tools/gateway/dav/path.h"
-#include "tools/gateway/dav/users.h"
 #include "tools/gateway/open_file.h"
+#include "tools/gateway/share/path.h"
+#include "tools/gateway/share/users.h"
 
-namespace cairn::dav {
+namespace cairn::share {
 
 using client::Attr;
 using gateway::File;
 
 // Begins the name that a draft has for a moment, before it replaces a file.
 inline constexpr const char* kSparePrefix = ".cairn-dav-";
-inline constexpr const char* kPropertiesXattr = "user.dav.properties";
+// A lookup is repeated if another client replaces the file before the request has used it. This
+// constant limits the attempts.
+inline constexpr int kMostLookups = 32;
+
+// The exported directory.
+struct Root {
+  std::string path;     // in the filesystem
+  std::string setting;  // for messages
+};
+// Looks the directory up, so that a wrong path is reported at startup.
+Task<Result<void>> checkRoot(client::Filesystem& fs, TaskScope& closes, const Root& root);
 
 // A path, and what a lookup has found there.
 struct Resource {
@@ -33,12 +43,13 @@ struct Resource {
   [[nodiscard]] Outcome<void> exists() const;  // errors: 404
 };
 
-std::string etagOf(const Attr& attr);  // without quotes
+// Fails with 403 for a snapshot, a bucket with versions, and an immutable or append-only inode.
+Outcome<void> checkChangeable(const Resource& resource);
 
 class Tree {
  public:
   // The references must outlive the tree. The checks of changes require that `changing` is true.
-  Tree(client::Filesystem& f, TaskScope& closes, const std::string& root, User u, bool changing)
+  Tree(client::Filesystem& f, TaskScope& closes, const Root& root, User u, bool changing)
       : fs(f), user(std::move(u)), closes_(closes), root_(root), changing_(changing) {}
 
   // Succeeds also if the path does not exist. Errors: 403 if the user may not search a directory
@@ -65,6 +76,9 @@ class Tree {
   Task<Outcome<void>> mayWrite(const Resource& resource);
   Task<Outcome<void>> mayRemove(const Resource& resource);
 
+  [[nodiscard]] bool owns(const Attr& attr) const {
+    return user.caller.uid == 0 || user.caller.uid == attr.uid;
+  }
   [[nodiscard]] client::Maker maker() const {
     return {user.caller.uid, user.caller.gid, 022, user.caller};
   }
@@ -78,13 +92,10 @@ class Tree {
  private:
   Task<Outcome<Resource>> top();
   Task<Outcome<void>> descend(Resource& at, std::string name);
-  [[nodiscard]] bool owns(const Attr& attr) const {
-    return user.caller.uid == 0 || user.caller.uid == attr.uid;
-  }
 
   TaskScope& closes_;
-  const std::string& root_;
+  const Root& root_;
   const bool changing_;
 };
 
-}  // namespace cairn::dav
+}  // namespace cairn::share

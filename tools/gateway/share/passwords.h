@@ -7,9 +7,9 @@
 
 #include "common/crypto/ciphers.h"
 #include "common/reactor/sync.h"
-#include "tools/gateway/dav/fault.h"
+#include "tools/gateway/share/fault.h"
 
-namespace cairn::dav {
+namespace cairn::share {
 
 // Errors: kInvalid if `stored` is too weak. The message never quotes it.
 Result<void> checkStoredPassword(std::string_view stored);
@@ -41,4 +41,4 @@ class Passwords {
   size_t waiting_ = 0;
 };
 
-}  // namespace cairn::dav
+}  // namespace cairn::share

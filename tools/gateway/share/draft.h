@@ -2,9 +2,9 @@
 // dies, the MDS frees it. One reactor thread. The references must outlive each call.
 #pragma once
 
-#include "tools/gateway/dav/tree.h"
+#include "tools/gateway/share/tree.h"
 
-namespace cairn::dav {
+namespace cairn::share {
 
 // Requires: `target` has a parent.
 Task<Outcome<File>> makeDraft(Tree& tree, const Resource& target, uint32_t mode);
@@ -17,9 +17,7 @@ Task<Outcome<void>> inherit(Tree& tree, File draft, const Attr& old);
 // replaced has changed since its lookup.
 Task<Outcome<void>> publish(Tree& tree, File draft, const Resource& target, bool exact);
 
-// Stores the value of kPropertiesXattr. An empty value removes the attribute.
-Task<Outcome<void>> storeProperties(Tree& tree, InodeId ino, std::string value);
-// Errors: 400 if `seconds` is empty or out of range.
-Outcome<client::AttrChange> mtimeChange(const Tree& tree, std::optional<int64_t> seconds);
+// Removes the extended attribute, unless it is absent or empty. Checks no permission.
+Task<Outcome<void>> dropAttribute(Tree& tree, InodeId ino, const char* name);
 
-}  // namespace cairn::dav
+}  // namespace cairn::share

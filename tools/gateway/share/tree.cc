@@ -1,4 +1,4 @@
-#include "tools/gateway/dav/tree.h"
+#include "tools/gateway/share/tree.h"
 
 #include <fcntl.h>
 
@@ -8,9 +8,8 @@
 #include "tools/cairn/transfer/ledger_names.h"
 #include "tools/gateway/s3/versioning.h"
 
-namespace cairn::dav {
+namespace cairn::share {
 
-namespace {
 Outcome<void> checkChangeable(const Resource& r) {
   if ((r.attr && inSnapshot(r.attr->ino)) || (r.parent && inSnapshot(r.parent->ino)))
     return refuse(403, shown(r.path) + " belongs to a snapshot; change a copy instead");
@@ -21,7 +20,6 @@ Outcome<void> checkChangeable(const Resource& r) {
       return refuse(403, shown(r.path) + " cannot change: " + allowed.error().message);
   return {};
 }
-}  // namespace
 
 Resource Resource::child(const std::string& name, std::optional<Attr> found) const {
   return {path + '/' + name, found, isDirectory() ? attr : std::nullopt, versioned};
@@ -42,9 +40,12 @@ Outcome<void> Resource::exists() const {
   return {};
 }
 
-std::string etagOf(const Attr& attr) {
-  return std::to_string(attr.ino.value) + '-' + std::to_string(attr.size) + '-' +
-         std::to_string(attr.mtimeNs);
+Task<Result<void>> checkRoot(client::Filesystem& fs, TaskScope& closes, const Root& root) {
+  Tree tree(fs, closes, root, {}, false);
+  auto top = co_await tree.find("");
+  if (top) co_return Result<void>{};
+  co_return fail(top.error().status == 503 ? Errc::kUnavailable : Errc::kInvalid,
+                 top.error().message);
 }
 
 Task<Outcome<std::string>> Tree::attribute(InodeId ino, std::string name) {
@@ -78,10 +79,10 @@ Task<Outcome<Resource>> Tree::top() {
   CO_TRY(root);
   Resource at{"", *root};
   CO_TRY(co_await examine(at));
-  for (const std::string& name : gateway::split(root_, '/')) {
+  for (const std::string& name : gateway::split(root_.path, '/')) {
     if (!name.empty()) CO_TRY(co_await descend(at, name));
     if (!at.isDirectory() || !at.served())
-      co_return refuse(500, "gateway.dav_root: " + shown(root_) +
+      co_return refuse(500, root_.setting + ": " + shown(root_.path) +
                                 " is not an ordinary directory of the filesystem; make it on a "
                                 "mount, and give its path without the mount point");
   }
@@ -168,4 +169,4 @@ Task<Outcome<void>> Tree::mayRemove(const Resource& r) {
   co_return co_await may(W_OK, *r.parent, parentOf(r.path));
 }
 
-}  // namespace cairn::dav
+}  // namespace cairn::share

@@ -1,19 +1,17 @@
-#include "tools/gateway/dav/draft.h"
+#include "tools/gateway/share/draft.h"
 
 #include <fcntl.h>
 
 #include "client/views/acl.h"
 
-namespace cairn::dav {
+namespace cairn::share {
 
-namespace {
 Task<Outcome<void>> dropAttribute(Tree& tree, InodeId ino, const char* name) {
   auto old = co_await tree.attribute(ino, name);  // usually needs no request
   CO_TRY(old);
   if (!old->empty()) CO_TRY(co_await tree.fs.removexattr(ino, name, tree.user.caller));
   co_return Outcome<void>{};
 }
-}  // namespace
 
 Task<Outcome<File>> makeDraft(Tree& tree, const Resource& target, uint32_t mode) {
   auto made = co_await tree.fs.tmpfile(target.parent->ino, S_IFREG | mode, tree.maker(), O_WRONLY);
@@ -68,19 +66,4 @@ Task<Outcome<void>> publish(Tree& tree, File draft, const Resource& target, bool
   co_return fail(renamed.error());
 }
 
-Task<Outcome<void>> storeProperties(Tree& tree, InodeId ino, std::string value) {
-  if (value.empty()) co_return co_await dropAttribute(tree, ino, kPropertiesXattr);
-  CO_TRY(co_await tree.fs.setxattr(ino, kPropertiesXattr, value, 0, false, tree.user.caller));
-  co_return Outcome<void>{};
-}
-
-Outcome<client::AttrChange> mtimeChange(const Tree& tree, std::optional<int64_t> seconds) {
-  client::AttrChange change;
-  change.caller = tree.user.caller;
-  change.mtime = client::AttrChange::Time{};
-  if (!seconds || __builtin_mul_overflow(*seconds, gateway::kSecondNs, &change.mtime->ns))
-    return refuse(400, "the modification time must lie in the years 1678 to 2261");
-  return change;
-}
-
-}  // namespace cairn::dav
+}  // namespace cairn::share

@@ -1,9 +1,9 @@
-// The failure of a WebDAV request. Clients act on its HTTP status.
+// The failure of a request, with the HTTP status that WebDAV gives it.
 #pragma once
 
 #include "common/base/result.h"
 
-namespace cairn::dav {
+namespace cairn::share {
 
 struct Fault {
   Fault(int s, std::string m, std::string c)
@@ -12,7 +12,10 @@ struct Fault {
   Fault(const Error& error);
   int status;
   std::string message;
-  std::string condition;  // an XML element of RFC 4918, section 16; may be empty
+  // The protocol's name for the failure; may be empty. For WebDAV, an XML element of RFC 4918,
+  // section 16. For WebHDFS, a Java class.
+  std::string condition;
+  Errc code = Errc::kOk;  // set if the filesystem has reported the failure
 };
 
 template <class T = void>
@@ -20,8 +23,8 @@ using Outcome = std::expected<T, Fault>;
 
 std::unexpected<Fault> refuse(int status, std::string message, std::string condition = {});
 
-}  // namespace cairn::dav
+}  // namespace cairn::share
 
 namespace cairn {
-std::unexpected<dav::Fault> fail(dav::Fault fault);  // for TRY
+std::unexpected<share::Fault> fail(share::Fault fault);  // for TRY
 }

@@ -6,11 +6,11 @@
 #include <memory>
 
 #include "client/views/credentials.h"
-#include "tools/gateway/dav/fault.h"
-#include "tools/gateway/dav/passwords.h"
 #include "tools/gateway/reloaded_file.h"
+#include "tools/gateway/share/fault.h"
+#include "tools/gateway/share/passwords.h"
 
-namespace cairn::dav {
+namespace cairn::share {
 
 struct UnixIds {
   uint32_t uid = 0;
@@ -27,10 +27,10 @@ struct Account {
 using Accounts = std::map<std::string, Account>;
 // Errors: kInvalid. The message names the line, and never quotes it.
 Result<Accounts> parseAccounts(std::string_view text);
-// Finds the account whose name and password are in the value of an Authorization header.
+// Finds the account that has the name and the password of `login`.
 // `passwords` must outlive the call; `accounts` may change while it waits. Errors: 401, 503.
 Task<Outcome<Accounts::value_type>> authenticate(Passwords& passwords, const Accounts& accounts,
-                                                 std::string authorization);
+                                                 std::optional<Login> login);
 
 // The sender of a request.
 struct User : client::views::Credentials {
@@ -38,27 +38,37 @@ struct User : client::views::Credentials {
   bool readOnly = false;
 };
 
+// The words that differ between the protocols.
+struct Protocol {
+  const char* prefix;  // of its settings, and of process names in the audit trail
+  const char* manual;
+  const char* complaint;  // logged when its file of users becomes invalid
+};
+
 class Users {
  public:
   // Reads the file. If it does not exist, creates it with one user. `env` must outlive the result.
-  static Result<Users> load(Env& env, std::string path);
+  static Result<Users> load(Env& env, const Protocol& protocol, std::string path);
 
   // Errors: 401; 503; 403 if this machine does not know the account's Unix user.
-  Task<Outcome<User>> signIn(std::string authorization);
+  Task<Outcome<User>> signIn(std::optional<Login> login);
   Result<void> health() { return file_.health(); }
 
  private:
-  Users(Env& env, std::string path);
+  Users(Env& env, const Protocol& protocol, std::string path);
   Task<std::optional<UnixIds>> idsOf(std::string unixUser);
+  Task<Outcome<User>> userOf(std::string name, Account account);
+  [[nodiscard]] std::string setting() const { return "gateway." + prefix_ + "_users"; }
 
   struct Cached {
     UnixIds ids;
     TimePoint until;
   };
   Reactor& reactor_;
+  std::string prefix_;
   gateway::ReloadedFile<Accounts> file_;
   std::unique_ptr<Passwords> passwords_;
   std::map<std::string, Cached> unixUsers_;
 };
 
-}  // namespace cairn::dav
+}  // namespace cairn::share

@@ -1,6 +1,6 @@
-#include "tools/gateway/dav/fault.h"
+#include "tools/gateway/share/fault.h"
 
-namespace cairn::dav {
+namespace cairn::share {
 
 namespace {
 // Returns the status and the advice.
@@ -41,17 +41,16 @@ std::pair<int, const char*> meaningOf(const Error& error) {
 }  // namespace
 
 Fault::Fault(const Error& error)
-    : status(meaningOf(error).first), message(error.text() + meaningOf(error).second) {
-  if (error.code == Errc::kQuota) condition = "<D:quota-not-exceeded/>";  // RFC 4331, section 6
-  if (error.code == Errc::kNoSpace) condition = "<D:sufficient-disk-space/>";
-}
+    : status(meaningOf(error).first),
+      message(error.text() + meaningOf(error).second),
+      code(error.code) {}
 
 std::unexpected<Fault> refuse(int status, std::string message, std::string condition) {
   return std::unexpected(Fault(status, std::move(message), std::move(condition)));
 }
 
-}  // namespace cairn::dav
+}  // namespace cairn::share
 
-std::unexpected<cairn::dav::Fault> cairn::fail(dav::Fault fault) {
+std::unexpected<cairn::share::Fault> cairn::fail(share::Fault fault) {
   return std::unexpected(std::move(fault));
 }

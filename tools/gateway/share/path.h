@@ -2,9 +2,9 @@
 // is decoded, and has no empty name, no "." and no "..". Pure; any thread.
 #pragma once
 
-#include "tools/gateway/dav/fault.h"
+#include "tools/gateway/share/fault.h"
 
-namespace cairn::dav {
+namespace cairn::share {
 
 inline constexpr size_t kLongestPath = 4096;
 
@@ -22,4 +22,4 @@ inline bool overlap(std::string_view a, std::string_view b) {
   return within(a, b) || within(b, a);
 }
 
-}  // namespace cairn::dav
+}  // namespace cairn::share

@@ -1,4 +1,4 @@
-#include "tools/gateway/dav/users.h"
+#include "tools/gateway/share/users.h"
 
 #include <grp.h>
 #include <pwd.h>
@@ -10,11 +10,12 @@
 #include "common/base/text.h"
 #include "tools/gateway/http_content.h"
 
-namespace cairn::dav {
+namespace cairn::share {
 
 namespace {
 
-constexpr size_t kLongestUserName = 60;  // the audit trail takes 64 bytes, with "dav:"
+constexpr size_t kLongestUserName = 60;
+constexpr size_t kLongestProcessName = 64;  // in the audit trail
 
 // Parses UID:GID[,GID...].
 std::optional<UnixIds> parseIds(std::string text) {
@@ -75,10 +76,8 @@ Result<Accounts> parseAccounts(std::string_view text) {
 }
 
 Task<Outcome<Accounts::value_type>> authenticate(Passwords& passwords, const Accounts& accounts,
-                                                 std::string authorization) {
-  constexpr const char* kAdvice =
-      "sign in as a user of the file gateway.dav_users; a password has 16 bytes or more";
-  const auto login = parseLogin(authorization);
+                                                 std::optional<Login> login) {
+  constexpr const char* kAdvice = "a password has 16 bytes or more";
   if (!login || accounts.empty()) co_return refuse(401, kAdvice);
   // Accounts differ in the cost of their hashes. An unknown name always costs as much as the same
   // one of them, so the time of a refusal does not show whether the name exists.
@@ -93,19 +92,20 @@ Task<Outcome<Accounts::value_type>> authenticate(Passwords& passwords, const Acc
   co_return account;
 }
 
-Users::Users(Env& env, std::string path)
+Users::Users(Env& env, const Protocol& protocol, std::string path)
     : reactor_(env.reactor),
-      file_(env, std::move(path), parseAccounts, "the previous WebDAV users stay in use"),
+      prefix_(protocol.prefix),
+      file_(env, std::move(path), parseAccounts, protocol.complaint),
       passwords_(std::make_unique<Passwords>(env.reactor)) {}
 
-Result<Users> Users::load(Env& env, std::string path) {
+Result<Users> Users::load(Env& env, const Protocol& protocol, std::string path) {
   const client::Caller& own = client::ownCaller();
   const std::string first =
       "cairn " + randomHex(24) + ' ' + std::to_string(own.uid) + ':' + std::to_string(own.gid);
-  TRY(ensureSecretFile(
-      path, "gateway.dav_users",
-      "# NAME PASSWORD UNIX-USER [read-only]; see cairn-webdav(7)\n" + first + '\n'));
-  Users users(env, std::move(path));
+  Users users(env, protocol, path);
+  TRY(ensureSecretFile(path, users.setting(),
+                       "# NAME PASSWORD UNIX-USER [read-only]; see " +
+                           std::string(protocol.manual) + '\n' + first + '\n'));
   TRY(users.file_.read());
   return users;
 }
@@ -120,17 +120,24 @@ Task<std::optional<UnixIds>> Users::idsOf(std::string unixUser) {
   co_return ids;
 }
 
-Task<Outcome<User>> Users::signIn(std::string authorization) {
-  auto found = co_await authenticate(*passwords_, file_.content(), std::move(authorization));
+Task<Outcome<User>> Users::signIn(std::optional<Login> login) {
+  auto found = co_await authenticate(*passwords_, file_.content(), std::move(login));
+  if (!found && found.error().status == 401)
+    co_return refuse(401,
+                     "sign in as a user of the file " + setting() + "; " + found.error().message);
   CO_TRY(found);
-  auto& [name, account] = *found;
+  co_return co_await userOf(found->first, found->second);
+}
+
+Task<Outcome<User>> Users::userOf(std::string name, Account account) {
   if (!account.ids) account.ids = co_await idsOf(account.unixUser);
   if (!account.ids)
     co_return refuse(403, "the gateway's machine has no Unix user " + quotedName(account.unixUser) +
-                              "; correct the file gateway.dav_users");
+                              "; correct the file " + setting());
   const auto& [uid, groups] = *account.ids;
-  const client::Caller caller{uid, groups[0], uid, client::ownCaller().pid, "dav:" + name};
+  const client::Caller caller{uid, groups[0], uid, client::ownCaller().pid,
+                              (prefix_ + ':' + name).substr(0, kLongestProcessName)};
   co_return User{{caller, groups}, name, account.readOnly};
 }
 
-}  // namespace cairn::dav
+}  // namespace cairn::share

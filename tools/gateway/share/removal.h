@@ -1,0 +1,36 @@
+// Removes a tree, entry by entry, with the permissions of a user. A failure at the top is returned.
+// A failure below is noted, and the removal goes on with the next entry. One reactor thread.
+#pragma once
+
+#include "tools/gateway/share/exchange.h"
+
+namespace cairn::share {
+
+class Removal {
+ public:
+  // `exchange` must outlive the object. `onRemoved` gets the path of each removed entry.
+  explicit Removal(Exchange& exchange, std::function<void(const std::string&)> onRemoved = {})
+      : tree_(exchange.tree), exchange_(exchange), onRemoved_(std::move(onRemoved)) {}
+
+  // If `exact` is true, a file must not have changed since its lookup.
+  Task<Outcome<void>> remove(Resource victim, bool exact = false);
+  // Changes nothing. Fails if remove() would refuse a part of the tree.
+  Task<Outcome<void>> mayRemoveAll(Resource victim);
+  [[nodiscard]] Outcome<void> firstFailure() const;
+
+ protected:
+  void note(const Resource& entry, const Outcome<void>& outcome);
+  [[nodiscard]] bool givenUp() const { return failures_.size() >= 100; }
+
+  Tree& tree_;
+  std::vector<std::pair<std::string, Fault>> failures_;  // each with the URL of its entry
+
+ private:
+  Task<Outcome<void>> mayRemove(Resource& victim);
+  Task<Outcome<void>> removeEntries(const Resource& directory);
+
+  Exchange& exchange_;
+  const std::function<void(const std::string&)> onRemoved_;
+};
+
+}  // namespace cairn::share
