@@ -4,6 +4,7 @@
 #include <charconv>
 #include <cstring>
 
+#include "common/base/text.h"
 #include "common/metrics/http.h"
 
 namespace cairn::gateway {
@@ -11,6 +12,19 @@ namespace cairn::gateway {
 namespace {
 std::unexpected<Error> endedEarly() {
   return fail(Errc::kUnavailable, "the request ends too early");
+}
+
+// Hadoop's client does not encode the letters of a path that are outside of ASCII.
+std::string withAsciiRequestLine(std::string_view head) {
+  const std::string_view line = head.substr(0, head.find('\n'));
+  std::string out;
+  for (const char c : line) {
+    if (static_cast<uint8_t>(c) < 0x80)
+      out += c;
+    else
+      out += percentEncoded({&c, 1});
+  }
+  return out.append(head.substr(line.size()));
 }
 }  // namespace
 
@@ -56,6 +70,8 @@ Result<HttpHead> parseHttpHead(std::string_view text) {
   // A question about the whole server (RFC 9112, section 3.2.4) gets the answer of its root.
   if (constexpr std::string_view kServer = "OPTIONS * "; text.starts_with(kServer))
     return parseHttpHead("OPTIONS / " + std::string(text.substr(kServer.size())));
+  const std::string ascii = withAsciiRequestLine(text);
+  text = ascii;
   auto first = parseHttpRequest(text);
   TRY(first);
   HttpHead head;

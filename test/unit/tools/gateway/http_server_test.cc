@@ -116,6 +116,7 @@ TEST_CASE("http: heads") {
   CHECK(head->path == "/a/b");
   CHECK(head->field("content-length") == "7");
   CHECK(head->keepAlive);
+  CHECK(parseHttpHead("GET /\xc3\xbc%20 HTTP/1.1\r\n\r\n").value().path == "/%C3%BC%20");
   CHECK_FALSE(parseHttpHead("GET / HTTP/1.1\r\nConnection: close\r\n\r\n")->keepAlive);
   CHECK_FALSE(parseHttpHead("GET / HTTP/1.0\r\n\r\n")->keepAlive);
   for (const char* bad :
