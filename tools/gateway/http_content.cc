@@ -16,6 +16,20 @@ std::vector<std::string> split(std::string_view text, char at) {
   return pieces;
 }
 
+std::optional<HttpFields> parseQuery(std::string_view query) {
+  HttpFields parameters;
+  for (std::string& pair : split(query, '&')) {
+    if (pair.empty()) continue;
+    std::ranges::replace(pair, '+', ' ');
+    const size_t equals = pair.find('=');
+    auto name = percentDecoded(pair.substr(0, equals));
+    auto value = percentDecoded(equals == pair.npos ? "" : pair.substr(equals + 1));
+    if (!name || !value) return std::nullopt;
+    parameters.push_back({std::move(*name), std::move(*value)});
+  }
+  return parameters;
+}
+
 std::string xmlEscaped(std::string_view text) {
   std::string out;
   for (const char c : closestUtf8(text)) {

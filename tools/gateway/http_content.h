@@ -12,6 +12,8 @@ inline constexpr WallNs kSecondNs = 1'000'000'000;
 
 // Splitting "a//b" at '/' gives "a", "" and "b". Splitting "" gives one empty piece.
 std::vector<std::string> split(std::string_view text, char at);
+// Decodes "a=1&b=2". Fails if a '%' is not followed by two hexadecimal digits.
+std::optional<HttpFields> parseQuery(std::string_view query);
 // Escapes the text of an XML or HTML element.
 std::string xmlEscaped(std::string_view text);
 

@@ -1,5 +1,5 @@
-// Opens and reads files for the protocols that serve them. One reactor thread. Each argument that is a reference
-// must outlive the call.
+// Opens and reads files for the protocols that serve them. One reactor thread. Each argument that
+// is a reference must outlive the call.
 #pragma once
 
 #include "client/core/filesystem.h"

@@ -18,15 +18,9 @@ Outcome<Target> parseTarget(std::string_view path, std::string_view query) {
   const size_t slash = rest.find('/');
   target.bucket = rest.substr(0, slash);
   if (slash != rest.npos) target.key = rest.substr(slash + 1);
-  for (std::string& pair : split(query, '&')) {
-    if (pair.empty()) continue;
-    std::ranges::replace(pair, '+', ' ');
-    const size_t equals = pair.find('=');
-    auto name = percentDecoded(pair.substr(0, equals));
-    auto value = percentDecoded(equals == pair.npos ? "" : pair.substr(equals + 1));
-    if (!name || !value) return badEscape();
-    target.query.push_back({std::move(*name), std::move(*value)});
-  }
+  auto parameters = gateway::parseQuery(query);
+  if (!parameters) return badEscape();
+  target.query = std::move(*parameters);
   return target;
 }
 
