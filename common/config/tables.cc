@@ -515,6 +515,28 @@ constexpr Setting kGateway[] = {
      Unit::kPath, ""},
     {"gateway.dav_private_key", "PEM file with the private key of gateway.dav_certificate.",
      Unit::kPath, ""},
+    {"gateway.hdfs_root",
+     "The directory that Hadoop's clients get, as a path from the root of the filesystem. Unset: "
+     "WebHDFS is not served.",
+     Unit::kText, ""},
+    {"gateway.hdfs_listen",
+     "Address and port for WebHDFS clients. An address that other machines can reach needs "
+     "gateway.hdfs_certificate.",
+     Unit::kEndpoint, "127.0.0.1:7715"},
+    {"gateway.hdfs_users",
+     "File with the names and passwords of WebHDFS users: see cairn-hadoop(7). The gateway creates "
+     "it with one user at its first start, readable only by the gateway's user.",
+     Unit::kPath, ""},
+    {"gateway.hdfs_trust_names",
+     "Whether a WebHDFS client may act as any user of gateway.hdfs_users without a password. Users "
+     "with the uid 0 or the group 0 always need theirs.",
+     Unit::kBool, "false"},
+    {"gateway.hdfs_certificate",
+     "PEM file with the gateway's TLS certificate, followed by those of its issuers. Unset: "
+     "WebHDFS is served without TLS.",
+     Unit::kPath, ""},
+    {"gateway.hdfs_private_key", "PEM file with the private key of gateway.hdfs_certificate.",
+     Unit::kPath, ""},
     {"gateway.key",
      "File with the cluster's secret key, as client.key. Unset: the file that the metadata server "
      "names, if root or the user of the gateway owns it.",

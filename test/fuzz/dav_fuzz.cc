@@ -1,7 +1,11 @@
 // Arbitrary bytes as a URL, a header or the XML body of a WebDAV request, and as a file of users.
+// Also as the query or the token of a WebHDFS request.
 #include "common/base/assert.h"
+#include "common/base/text.h"
 #include "tools/gateway/dav/if_header.h"
 #include "tools/gateway/dav/xml.h"
+#include "tools/gateway/hdfs/delegation.h"
+#include "tools/gateway/hdfs/request.h"
 #include "tools/gateway/share/path.h"
 #include "tools/gateway/share/users.h"
 
@@ -16,6 +20,15 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     CAIRN_ASSERT(!(*path + '/').contains("/../"), "a path stays in the exported directory");
     CAIRN_ASSERT(share::parsePath(share::urlOf(*path, true), "h") == *path, "a URL names its path");
   }
+  (void)hdfs::parseXattrValue(text);
+  (void)hdfs::parseToken(std::string(text));
+  if (const auto login = hdfs::parseToken(toBase64(text.substr(0, gateway::kMaxHeadBytes)))) {
+    const auto again = hdfs::parseToken(hdfs::makeToken(*login, "h:1", false));
+    CAIRN_ASSERT(again && again->name == login->name && again->password == login->password,
+                 "a token keeps its login");
+  }
+  if (const auto request = hdfs::Request::parse("/webhdfs/v1/a", text))
+    CAIRN_ASSERT(gateway::fitsHttpField(request->url()), "a redirection is one header");
   const auto root = dav::parseXml(text, "prop");
   if (!root) return 0;
   for (const dav::Node& property : root->children) {

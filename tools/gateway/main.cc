@@ -1,8 +1,9 @@
-// cairn-gateway: views over HTTP and for Redis clients, and files over S3 and WebDAV.
+// cairn-gateway: views over HTTP and for Redis clients, and files over S3, WebDAV and WebHDFS.
 // See cairn-gateway(8).
 #include "common/daemon/daemon.h"
 #include "common/logging/log.h"
 #include "tools/gateway/dav/service.h"
+#include "tools/gateway/hdfs/service.h"
 #include "tools/gateway/last_session.h"
 #include "tools/gateway/redis_server.h"
 #include "tools/gateway/s3/service.h"
@@ -19,10 +20,10 @@ struct Port {
   tls::Acceptor* acceptor() { return tls ? &*tls : nullptr; }
 };
 
-// HTTP and Redis are served only if they have views, and S3 and WebDAV only if they have a root.
+// HTTP and Redis are served only if they have views, and the others only if they have a root.
 struct Plan {
   Endpoint httpAt, redisAt;
-  Port s3Port, davPort, websitePort;
+  Port s3Port, davPort, hdfsPort, websitePort;
   bool websites = false;
   std::map<std::string, std::string> httpViews;
   std::string redisViews, token;
@@ -31,6 +32,8 @@ struct Plan {
   std::optional<s3::Credentials> s3Keys;
   std::string davRoot;
   std::optional<share::Users> davUsers;
+  hdfs::Service::Options hdfs;
+  std::optional<share::Users> hdfsUsers;
   std::string sessionFile;
 };
 
@@ -128,17 +131,34 @@ Result<void> planDav(Env& env, const Config& config, Plan& plan) {
   return {};
 }
 
+Result<void> planHdfs(Env& env, const Config& config, Plan& plan) {
+  plan.hdfs.root = config.text("gateway.hdfs_root");
+  TRY(planPort(config, "gateway.hdfs_listen", "gateway.hdfs_certificate",
+               "gateway.hdfs_private_key", plan.hdfsPort));
+  plan.hdfs.tls = plan.hdfsPort.tls.has_value();
+  plan.hdfs.trustNames = config.boolean("gateway.hdfs_trust_names");
+  TRY(config.require("gateway.hdfs_users"));
+  auto users = share::Users::load(env, hdfs::kProtocol, config.text("gateway.hdfs_users"));
+  TRY(users);
+  plan.hdfsUsers.emplace(std::move(*users));
+  if (plan.sessionFile.empty()) plan.sessionFile = config.text("gateway.hdfs_users") + ".session";
+  return {};
+}
+
 Result<Plan> readPlan(Env& env, const Config& config) {
   TRY(config.require("gateway.mds"));
   const bool views = config.isSet("gateway.views") || config.isSet("gateway.redis_views");
-  if (!views && !config.isSet("gateway.s3_root") && !config.isSet("gateway.dav_root"))
-    return fail(Errc::kInvalid,
-                config.require("gateway.views").error().message +
-                    "; or set gateway.redis_views, gateway.s3_root or gateway.dav_root");
+  if (!views && !config.isSet("gateway.s3_root") && !config.isSet("gateway.dav_root") &&
+      !config.isSet("gateway.hdfs_root"))
+    return fail(
+        Errc::kInvalid,
+        config.require("gateway.views").error().message +
+            "; or set gateway.redis_views, gateway.s3_root, gateway.dav_root or gateway.hdfs_root");
   Plan plan;
   if (views) TRY(planViews(config, plan));
   if (config.isSet("gateway.s3_root")) TRY(planS3(env, config, plan));
   if (config.isSet("gateway.dav_root")) TRY(planDav(env, config, plan));
+  if (config.isSet("gateway.hdfs_root")) TRY(planHdfs(env, config, plan));
   if (config.isSet("gateway.website_listen") || config.isSet("gateway.website_domain") ||
       config.isSet("gateway.website_certificate"))
     TRY(planWebsites(config, plan));
@@ -165,12 +185,16 @@ class Servers {
             plan.websitePort.acceptor()),
         davHttp_(
             env, plan.davPort.at, [this](HttpConnection& http) { return dav_->serve(http); },
-            plan.davPort.acceptor()) {
+            plan.davPort.acceptor()),
+        hdfsHttp_(
+            env, plan.hdfsPort.at, [this](HttpConnection& http) { return hdfs_->serve(http); },
+            plan.hdfsPort.acceptor()) {
     if (plan.s3Keys) s3_.emplace(env, fs, plan.s3, *plan.s3Keys);
     if (plan.davUsers) dav_.emplace(env, fs, plan.davRoot, std::move(*plan.davUsers));
+    if (plan.hdfsUsers) hdfs_.emplace(env, fs, plan.hdfs, std::move(*plan.hdfsUsers));
   }
 
-  // Returns the addresses that are served, in the order HTTP, Redis, S3, WebDAV, websites.
+  // Returns the addresses that are served, in the order HTTP, Redis, S3, WebDAV, websites, WebHDFS.
   Task<Result<std::string>> start() {
     std::string addresses;
     if (!plan_.httpViews.empty()) {
@@ -198,12 +222,18 @@ class Servers {
       CO_TRY(websiteHttp_.start());
       addresses += " " + Endpoint{plan_.websitePort.at.host, websiteHttp_.port()}.text();
     }
+    if (hdfs_) {
+      CO_TRY(co_await hdfs_->open());
+      CO_TRY(hdfsHttp_.start(hdfs::kMostConnections));
+      addresses += " " + Endpoint{plan_.hdfsPort.at.host, hdfsHttp_.port()}.text();
+    }
     co_return addresses.erase(0, 1);
   }
 
   Result<void> health() {
     TRY(fs_.health());
     if (dav_) TRY(dav_->health());
+    if (hdfs_) TRY(hdfs_->health());
     return s3_ ? s3_->health() : Result<void>{};
   }
 
@@ -214,6 +244,8 @@ class Servers {
     if (s3_) co_await s3_->close();
     co_await davHttp_.close();
     if (dav_) co_await dav_->close();
+    co_await hdfsHttp_.close();
+    if (hdfs_) co_await hdfs_->close();
     co_await redis_.close();
     co_await http_.close();
     co_await views_.close();
@@ -229,6 +261,8 @@ class Servers {
   HttpServer s3Http_, websiteHttp_;
   std::optional<dav::Service> dav_;
   HttpServer davHttp_;
+  std::optional<hdfs::Service> hdfs_;
+  HttpServer hdfsHttp_;
 };
 
 Task<Result<int>> serve(Daemon& daemon, client::Filesystem& fs, Plan& plan) {
@@ -263,7 +297,7 @@ Task<Result<int>> run(Daemon& daemon) {
   auto near = client::parseLocation(daemon.config().text("gateway.read_near"), Daemon::hostName());
   CO_TRY(near);
   options.readNear = *near;
-  if (plan->s3.root.empty() && plan->davRoot.empty()) {
+  if (plan->s3.root.empty() && plan->davRoot.empty() && plan->hdfs.root.empty()) {
     // The engines of views have caches of their own.
     options.cacheBytes = options.writeBufferBytes = 32 * kMiB;
     options.readaheadBytes = 2 * kMiB;
@@ -302,7 +336,7 @@ int main(int argc, char** argv) {
   DaemonSpec spec;
   spec.program = "cairn-gateway";
   spec.description =
-      "Serves files over S3 and WebDAV, time series over HTTP, and keys to Redis clients.";
+      "Serves files over S3, WebDAV and WebHDFS, time series over HTTP, and keys to Redis clients.";
   spec.section = "gateway";
   spec.settings = gatewaySettings();
   return runDaemon(argc, argv, spec, gateway::run);

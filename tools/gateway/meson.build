@@ -17,5 +17,6 @@ dep_redis = declare_dependency(link_with: redis_lib, dependencies: dep_gateway)
 subdir('share')
 subdir('dav')
 subdir('s3')
-cairn_gateway = executable('cairn-gateway', 'main.cc', dependencies: [dep_dav, dep_redis, dep_s3, dep_cli11], include_directories: root_inc,
-  install: true, kwargs: edge_code)
+subdir('hdfs')
+cairn_gateway = executable('cairn-gateway', 'main.cc', dependencies: [dep_dav, dep_hdfs, dep_redis, dep_s3, dep_cli11],
+  include_directories: root_inc, install: true, kwargs: edge_code)

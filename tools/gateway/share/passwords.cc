@@ -44,17 +44,20 @@ Result<void> checkStoredPassword(std::string_view stored) {
   return {};
 }
 
+std::optional<Login> makeLogin(std::string_view name, std::string_view password) {
+  // libcrypt would ignore the bytes after a zero.
+  if (password.size() < kShortestPassword || password.contains('\0')) return std::nullopt;
+  return Login{std::string(name), std::string(password)};
+}
+
 std::optional<Login> parseLogin(std::string_view authorization) {
   constexpr std::string_view kScheme = "basic ";
   if (!gateway::lowerCase(authorization).starts_with(kScheme)) return std::nullopt;
   const std::string pair =
       fromBase64(gateway::withoutBlanks(authorization.substr(kScheme.size()))).value_or("");
   const size_t colon = pair.find(':');
-  // libcrypt would ignore the bytes after a zero.
-  if (colon == pair.npos || pair.contains('\0')) return std::nullopt;
-  Login login{pair.substr(0, colon), pair.substr(colon + 1)};
-  if (login.password.size() < kShortestPassword) return std::nullopt;
-  return login;
+  if (colon == pair.npos) return std::nullopt;
+  return makeLogin(pair.substr(0, colon), pair.substr(colon + 1));
 }
 
 Passwords::Passwords(Reactor& reactor)

@@ -17,7 +17,9 @@ Result<void> checkStoredPassword(std::string_view stored);
 struct Login {
   std::string name, password;
 };
-// Parses the value of an Authorization header. nullopt if it cannot match any account.
+// nullopt if the password cannot match any account.
+std::optional<Login> makeLogin(std::string_view name, std::string_view password);
+// The same for the value of an Authorization header.
 std::optional<Login> parseLogin(std::string_view authorization);
 
 class Passwords {

@@ -3,6 +3,7 @@
 #include <grp.h>
 #include <pwd.h>
 
+#include <algorithm>
 #include <climits>
 #include <iterator>
 #include <sstream>
@@ -127,6 +128,16 @@ Task<Outcome<User>> Users::signIn(std::optional<Login> login) {
                      "sign in as a user of the file " + setting() + "; " + found.error().message);
   CO_TRY(found);
   co_return co_await userOf(found->first, found->second);
+}
+
+Task<Outcome<User>> Users::trust(std::string name) {
+  const Accounts& all = accounts();
+  if (!all.contains(name))
+    co_return refuse(403, "the file " + setting() + " has no user " + quotedName(name));
+  auto user = co_await userOf(name, all.at(name));
+  if (user && (user->caller.uid == 0 || std::ranges::count(*user->groups, 0u) != 0))
+    co_return refuse(403, name + " has the uid or the group of root, and so needs a password");
+  co_return user;
 }
 
 Task<Outcome<User>> Users::userOf(std::string name, Account account) {

@@ -52,6 +52,9 @@ class Users {
 
   // Errors: 401; 503; 403 if this machine does not know the account's Unix user.
   Task<Outcome<User>> signIn(std::optional<Login> login);
+  // Signs in without a password. Errors: 403, also if the account has the uid 0 or the group 0.
+  Task<Outcome<User>> trust(std::string name);
+  const Accounts& accounts() { return file_.content(); }  // valid until the next call or wait
   Result<void> health() { return file_.health(); }
 
  private:

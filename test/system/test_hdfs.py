@@ -1,0 +1,220 @@
+#!/usr/bin/python3
+"""WebHDFS through two gateways, beside a mount of the same files. The requests are those of Hadoop's client."""
+# mypy: allow-untyped-calls
+import concurrent.futures
+import contextlib
+import hashlib
+import http.client
+import json
+import os
+import subprocess
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+from urllib.parse import quote, urlencode
+
+from dav_tools import PASSWORD, USERS, basic, command
+from harness import Cluster, check, eventually, say, sh
+
+MIB = 1 << 20
+DATA = os.urandom(MIB + 5)
+DENIED, EXISTS, MISSING, ILLEGAL = "AccessControl", "FileAlreadyExists", "FileNotFound", "IllegalArgument"
+METHODS = {"GET": ("GET", "LIST", "OPEN", "CHECK"), "POST": ("APPEND", "TRUNCATE"), "DELETE": ("DELETE",), "PUT": ("",)}
+
+
+def result(connection: http.client.HTTPConnection) -> Any:
+    """Returns a redirection's URL, an exception's short name, the only value of a JSON object, or the body."""
+    with contextlib.closing(connection):
+        reply = connection.getresponse()
+        body = reply.read()
+    if reply.status == 307:
+        return "/" + reply.headers["Location"].split("/", 3)[3]
+    if reply.headers["Content-Type"] != "application/json":
+        return body
+    (value,) = json.loads(body).values()
+    return value["exception"].removesuffix("Exception") if reply.status >= 400 else value
+
+
+class Gateway:
+    def __init__(self, process: subprocess.Popen[str]) -> None:
+        assert process.stdout
+        self.process, self.address = process, process.stdout.readline().split()[-1]
+
+    def send(self, op: str, url: str, body: Any = None, user: str = "root", **headers: str) -> http.client.HTTPConnection:
+        connection = http.client.HTTPConnection(self.address, timeout=120)
+        method = next(method for method, prefixes in METHODS.items() if op.startswith(prefixes))
+        connection.request(method, url, body, headers | ({"Authorization": basic(user)} if user else {}))
+        return connection
+
+    def ask(self, op: str, path: str, body: Any = b"", user: str = "root", **parameters: object) -> Any:
+        """Follows a redirection, unless `body` is None. In the names of `parameters`, an underscore stands for a dot."""
+        query = urlencode({name.replace("_", "."): value for name, value in parameters.items()})
+        got = result(self.send(op, f"/webhdfs/v1{quote(path)}?op={op}&{query}", None, user))
+        return result(self.send(op, got, body, user)) if body is not None and str(got).startswith("/webhdfs/") else got
+
+    def expect(self, wanted: object, op: str, path: str, body: Any = b"", **more: Any) -> None:
+        got = self.ask(op, path, body, **more)
+        check(got == wanted, f"{op} {path} {more}: expected {wanted!r:.200}, got {got!r:.200}")
+
+    def stalled_upload(self, path: str) -> http.client.HTTPConnection:
+        """Sends all of a file but its last byte."""
+        upload = self.send("CREATE", self.ask("CREATE", path, None), DATA, **{"Content-Length": str(len(DATA) + 1)})
+        eventually(lambda: self.ask("GETFILESTATUS", path)["length"] == MIB, "the file grows")
+        return upload
+
+
+@contextlib.contextmanager
+def gateway(name: str, **settings: str) -> Iterator[Gateway]:
+    users = Path(c.root, name)
+    users.touch(0o600)
+    users.write_text("".join(f"{user} {PASSWORD} {rest}\n" for user, rest in USERS.items()))
+    words = command(c, dav_root="", hdfs_root="/share", hdfs_listen="127.0.0.1:0", hdfs_users=str(users), **settings)
+    with subprocess.Popen(words, stdout=subprocess.PIPE, text=True) as process:
+        try:
+            yield Gateway(process)
+        finally:
+            process.terminate()
+    check(process.returncode in (0, -9), f"the gateway ended with {process.returncode}")
+
+
+def prepare(script: str) -> None:
+    sh(f"set -e; {script}", cwd=share)
+
+
+def race(request: Callable[[Gateway, int], Any]) -> list[Any]:
+    with concurrent.futures.ThreadPoolExecutor(6) as pool:
+        return list(pool.map(request, [one, two] * 3, range(6)))
+
+
+def signing_in() -> None:
+    token = one.ask("GETDELEGATIONTOKEN", "/", user="owner")["urlString"]
+    two.expect("/user/owner", "GETHOMEDIRECTORY", "/", user="", delegation=token, user_name="root")
+    two.expect(DENIED, "LISTSTATUS", "/", user="", delegation=token[:24] + "AAAA" + token[28:])
+    expect("Security", "LISTSTATUS", "/", user="")
+    expect(DENIED, "LISTSTATUS", "/", user="", user_name="owner")
+    two.expect({"FileStatus": []}, "LISTSTATUS", "/", user="", user_name="owner")
+    two.expect(None, "GETDELEGATIONTOKEN", "/", user="", user_name="owner")
+    for name in ("root", "reader", "stranger"):
+        two.expect(DENIED, "LISTSTATUS", "/", user="", user_name=name)
+    expect(DENIED, "LISTSTATUS", "/", user="owner", doas="root")
+    expect(DENIED, "MKDIRS", "/d", user="reader")
+    check(result(one.send("GET", "/webhdfs/v1/d?op=MKDIRS", user="reader")) == ILLEGAL, "GET changes nothing")
+    check(result(one.send("MKDIRS", "/webhdfs/v1/d?op=MKDIRS", Origin="null")) == DENIED, "web pages are refused")
+    expect("UnsupportedOperation", "SETACL", "/")
+
+
+def files() -> None:
+    path = "/files/day=1 +%3A/ü"
+    expect(b"", "CREATE", path, iter([DATA[:7], DATA[7:]]))
+    two.expect(b"", "APPEND", path, b"end")
+    check((share / path[1:]).read_bytes() == DATA + b"end", "a mount sees the bytes")
+    expect(DATA[MIB - 2:MIB + 2], "OPEN", path, offset=MIB - 2, length=4)
+    expect("EOF", "OPEN", path, offset=2 * MIB)
+    expect(ILLEGAL, "OPEN", path, offset=-1)
+    expect(MISSING, "OPEN", "/files")
+    expect(EXISTS, "CREATE", "/files", overwrite=True)
+    expect(EXISTS, "MKDIRS", path)
+    expect("ParentNotDirectory", "CREATE", path + "/a/b")
+    expect(MISSING, "CREATE", "/absent/f", createparent=False)
+    expect(b"", "CREATE", path, b"1234567890", overwrite=True)
+    expect(ILLEGAL, "TRUNCATE", path, newlength=11)
+    expect(True, "TRUNCATE", path, newlength=9)
+    digest = hashlib.md5(hashlib.md5(bytes.fromhex("e3069283")).digest() + bytes(16)).hexdigest()
+    check(two.ask("GETFILECHECKSUM", path)["bytes"] == f"{512:08x}{0:016x}{digest}", "the checksum of 123456789")
+    prepare("cd files; touch c b; truncate -s 129M a")
+    blocks = one.ask("GETFILEBLOCKLOCATIONS", "/files/a")["BlockLocation"]
+    check([block["length"] for block in blocks] == [128 * MIB, MIB], f"two blocks: {blocks}")
+    batch = one.ask("LISTSTATUS_BATCH", "/files", startAfter="a")["partialListing"]["FileStatuses"]["FileStatus"]
+    check([entry["pathSuffix"] for entry in batch] == ["b", "c", "day=1 +%3A"], f"a listing is sorted: {batch}")
+    total = one.ask("GETCONTENTSUMMARY", "/files")
+    check((total["directoryCount"], total["fileCount"], total["length"]) == (2, 4, 129 * MIB + 9), f"the totals: {total}")
+
+
+def one_writer_wins() -> None:
+    got = race(lambda g, n: g.ask("CREATE", "/race/a/b/lock", b"%d" % n))
+    check(got.count(EXISTS) == 5 and int(one.ask("OPEN", "/race/a/b/lock")) == got.index(b""), f"one creation: {got}")
+    race(lambda g, n: g.ask("CREATE", f"/race/{n}", b"%d" % n))
+    got = race(lambda g, n: g.ask("RENAME", f"/race/{n}", destination="/race/commit", renameoptions="NONE"))
+    check(got.count(EXISTS) == 5 and int(one.ask("OPEN", "/race/commit")) == got.index(b""), f"one rename: {got}")
+    upload = one.stalled_upload("/race/open")
+    expect("AlreadyBeingCreated", "APPEND", "/race/open", None)
+    two.expect("AlreadyBeingCreated", "TRUNCATE", "/race/open", newlength=0)
+    first, second = (two.ask("CREATE", "/race/open", None, overwrite=True) for _ in range(2))
+    upload.send(b"x")
+    check(result(upload) == MISSING, "the upload of a replaced file is not acknowledged")
+    got = [result(two.send("CREATE", url, b"new")) for url in (first, second, second)]
+    check(got == [MISSING, b"", EXISTS], f"a redirection fills only its own file, and only once: {got}")
+
+
+def renaming_and_deleting() -> None:
+    prepare("mkdir -p n/d/sub n/e; echo f > n/f; echo g > n/g")
+    for source, to, plain, strict in (("x", "y", False, MISSING), ("f", "g", False, EXISTS), ("f", "f", True, EXISTS),
+                                      ("f", "x/y", False, MISSING), ("d", "d/sub/x", False, "IO")):
+        expect(plain, "RENAME", f"/n/{source}", destination=f"/n/{to}")
+        expect(strict, "RENAME", f"/n/{source}", destination=f"/n/{to}", renameoptions="NONE")
+    expect("PathIsNotEmptyDirectory", "RENAME", "/n/e", destination="/n/d", renameoptions="OVERWRITE")
+    expect(b"", "RENAME", "/n/f", destination="/n/g", renameoptions="OVERWRITE")
+    expect(True, "RENAME", "/n/g", destination="/n/d")
+    expect("/n/.snap/s", "CREATESNAPSHOT", "/n", snapshotname="s")
+    check(one.ask("DELETESNAPSHOT", "/n/d", snapshotname="s") != b"", "the snapshot of a parent stays")
+    expect(DENIED, "DELETESNAPSHOT", "/n", snapshotname="s", user="other")
+    expect(DENIED, "DELETE", "/n", recursive=True)
+    expect("PathIsNotEmptyDirectory", "DELETE", "/n/d")
+    expect(False, "DELETE", "/", recursive=True)
+    got = race(lambda g, _: g.ask("DELETE", "/n/d", recursive=True))
+    check(got.count(True) == 1 and got.count(False) == 5 and os.listdir(share / "n") == ["e"], f"one deletion: {got}")
+    expect(b"f\n", "OPEN", "/n/.snap/s/d/g")
+    expect(b"", "DELETESNAPSHOT", "/n", snapshotname="s")
+
+
+def permissions_apply() -> None:
+    prepare("mkdir -m 1777 p; touch ../outside; ln -s ../.. p/link")
+    expect(b"", "CREATE", "/p/d/f", b"x", user="owner", permission=440)
+    for path in ("/p/d", "/p/d/f"):
+        expect(b"", "SETOWNER", path, user="owner", group=6000)
+    expect(b"", "SETTIMES", "/p/d/f", user="owner", modificationtime=1234, accesstime=-1)
+    status = two.ask("GETFILESTATUS", "/p/d/f", user="member")
+    check([status[k] for k in ("owner", "permission", "modificationTime")] == ["owner", "440", 1234], f"the status: {status}")
+    for op in ("CREATE", "APPEND", "TRUNCATE", "DELETE", "RENAME", "SETPERMISSION", "SETOWNER", "SETTIMES", "SETXATTR"):
+        expect(DENIED, op, "/p/d/f", user="member", overwrite=True, destination="/p/g", group=6000, xattr_name="user.a")
+    expect(DENIED, "CREATE", "/p/d/f", user="member", fileid=status["fileId"])
+    expect(DENIED, "CHECKACCESS", "/p/d/f", user="member", fsaction="rw-")
+    expect(DENIED, "OPEN", "/p/d/f", user="other")
+    expect(DENIED, "SETOWNER", "/p/d/f", user="owner", owner="other")
+    expect(DENIED, "SETOWNER", "/p/d/f", user="owner", group=0)
+    expect(ILLEGAL, "SETPERMISSION", "/p/d/f", permission=4755)
+    expect(b"", "SETXATTR", "/p/d", xattr_name="user.a", xattr_value="0x00FF", flag="CREATE")
+    expect([{"name": "user.a", "value": "0sAP8="}], "GETXATTRS", "/p/d", encoding="BASE64")
+    for name in ("trusted.a", "user.cairn.kind"):
+        expect(DENIED, "SETXATTR", "/p/d", xattr_name=name)
+    expect(True, "MKDIRS", "/p/d/of/root")
+    expect(DENIED, "DELETE", "/p/d", user="owner", recursive=True)
+    expect(b"x", "OPEN", "/p/d/f", user="member")
+    for path, refusal in (("/p/link/outside", DENIED), ("/../outside", ILLEGAL)):
+        expect(refusal, "OPEN", path)
+        expect(refusal, "RENAME", "/p/d/f", destination=path)
+    expect(True, "DELETE", "/p", recursive=True)
+    check((share / "../outside").exists(), "a deletion follows no link")
+
+
+def acknowledged_data_survives_a_kill() -> None:
+    with gateway("users3") as victim, contextlib.closing(victim.stalled_upload("/cut")):
+        victim.expect(b"", "CREATE", "/whole", DATA)
+        victim.process.kill()
+        victim.process.wait()
+    with gateway("users3") as successor:
+        successor.expect(DATA, "OPEN", "/whole")
+        successor.expect(b"", "APPEND", "/cut", DATA[successor.ask("GETFILESTATUS", "/cut")["length"]:])
+        successor.expect(DATA, "OPEN", "/cut")
+
+
+with Cluster("hdfs", osds=1, replicas=1) as c:
+    share = Path(c.mount, "share")
+    os.umask(0o022)
+    share.mkdir()
+    with gateway("users") as one, gateway("users2", hdfs_trust_names="true") as two:
+        expect = one.expect
+        for test in (signing_in, files, one_writer_wins, renaming_and_deleting, permissions_apply,
+                     acknowledged_data_survives_a_kill):
+            say(test.__name__)
+            test()

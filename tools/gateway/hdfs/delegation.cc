@@ -1,0 +1,60 @@
+#include "tools/gateway/hdfs/delegation.h"
+
+#include <algorithm>
+
+#include "common/base/text.h"
+#include "tools/gateway/hdfs/request.h"
+
+namespace cairn::hdfs {
+
+namespace {
+
+constexpr size_t kOneLengthByte = 0x8f, kTwoLengthBytes = 0x8e;
+
+std::string tokenField(std::string_view bytes) {
+  std::string length{static_cast<char>(bytes.size())};
+  if (bytes.size() > 0xff)
+    length.insert(0, {static_cast<char>(kTwoLengthBytes), static_cast<char>(bytes.size() >> 8)});
+  else if (bytes.size() > 0x7f)
+    length.insert(0, 1, static_cast<char>(kOneLengthByte));
+  return length.append(bytes);
+}
+
+// Returns 0 at the end of the input.
+size_t takeByte(std::string_view& in) {
+  if (in.empty()) return 0;
+  return static_cast<uint8_t>(std::exchange(in, in.substr(1))[0]);
+}
+
+// Returns an empty field if the input is too short.
+std::string_view takeField(std::string_view& in) {
+  size_t length = takeByte(in);
+  if (length == kOneLengthByte || length == kTwoLengthBytes) {
+    length = length == kTwoLengthBytes ? takeByte(in) << 8 : 0;
+    length |= takeByte(in);
+  }
+  if (length > in.size()) return {};
+  return std::exchange(in, in.substr(length)).substr(0, length);
+}
+
+}  // namespace
+
+std::string makeToken(const share::Login& login, std::string_view service, bool tls) {
+  const std::string identifier = '\0' + tokenField(login.name) + std::string(6, '\0');
+  std::string text = toBase64(tokenField(identifier) + tokenField(login.password) +
+                              tokenField(tls ? "SWEBHDFS delegation" : "WEBHDFS delegation") +
+                              tokenField(service));
+  std::ranges::replace(text, '+', '-');
+  std::ranges::replace(text, '/', '_');
+  std::erase(text, '=');
+  return text;
+}
+
+std::optional<share::Login> parseToken(std::string text) {
+  const std::string bytes = fromAnyBase64(std::move(text)).value_or("");
+  std::string_view in = bytes, identifier = takeField(in);
+  if (takeByte(identifier) != 0) return std::nullopt;
+  return share::makeLogin(takeField(identifier), takeField(in));
+}
+
+}  // namespace cairn::hdfs

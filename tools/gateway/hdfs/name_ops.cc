@@ -1,0 +1,155 @@
+// MKDIRS, RENAME, DELETE and snapshots.
+#include <cstdio>
+
+#include "common/base/snapshot_inodes.h"
+#include "common/base/text.h"
+#include "tools/gateway/hdfs/call.h"
+#include "tools/gateway/share/removal.h"
+
+namespace cairn::hdfs {
+
+namespace {
+
+// Without `overwrite`, the MDS refuses an existing name, so only one of two renames succeeds.
+Task<Outcome<void>> moveEntry(Tree& tree, const Resource& from, const Resource& to,
+                              bool overwrite) {
+  if (to.attr && (!overwrite || to.path == from.path))
+    co_return kAlreadyExists(shown(to.path) + " already exists");
+  if (share::overlap(from.path, to.path) || (to.attr && to.isDirectory() != from.isDirectory()))
+    co_return kRefused(shown(from.path) + " and " + shown(to.path) +
+                       " overlap, or only one of them is a directory");
+  CO_TRY(co_await checkParent(tree, to));
+  CO_TRY(co_await tree.mayRemove(from));
+  CO_TRY(co_await (to.attr ? tree.mayRemove(to) : tree.mayWrite(to)));
+  if (from.isDirectory() && from.parent->ino != to.parent->ino)  // as in rename(2)
+    CO_TRY(co_await tree.may(W_OK, *from.attr, from.path));
+  // For two links to one file, rename() would keep both names.
+  if (to.attr && to.attr->ino == from.attr->ino && to.attr->nlink > 1 && !to.isDirectory()) {
+    CO_TRY(co_await tree.fs.unlink(from.parent->ino, from.name(), tree.user.caller));
+    co_return Outcome<void>{};
+  }
+  // In a sticky directory, only the file whose owner was checked may be replaced.
+  const bool sticky = (to.parent->mode & S_ISVTX) != 0;
+  const uint32_t flags = overwrite && (to.attr || !sticky) ? 0 : RENAME_NOREPLACE;
+  CO_TRY(co_await tree.fs.rename(from.parent->ino, from.name(), to.parent->ino, to.name(), flags,
+                                 tree.user.caller, {}, sticky && to.attr ? &*to.attr : nullptr));
+  co_return Outcome<void>{};
+}
+
+Task<Outcome<void>> moveToDestination(Call& call, bool plain) {
+  const std::string destination = call.request.text("destination");
+  if (!destination.starts_with('/')) co_return kIllegalArgument("destination must begin with /");
+  auto path = share::parsePath(share::urlOf(destination, false), "");
+  CO_TRY(path);
+  auto from = co_await call.existing();
+  CO_TRY(from);
+  if (!from->parent) co_return kRefused("the root directory cannot be renamed");
+  auto to = co_await call.tree.find(*path);
+  if (plain && to && to->isDirectory()) to = co_await call.tree.find(*path + '/' + from->name());
+  CO_TRY(to);
+  if (plain && to->path == from->path) co_return Outcome<void>{};
+  co_return co_await moveEntry(call.tree, *from, *to,
+                               call.request.lists("renameoptions", "overwrite"));
+}
+
+// A request that has looked its path up before the tree was hidden can still add an entry. Another
+// pass removes that entry.
+Task<Outcome<void>> removeHidden(Call& call, Resource hidden) {
+  for (int pass = 1;; ++pass) {
+    auto attr = co_await call.tree.fs.lookup(hidden.parent->ino, hidden.name());
+    CO_TRY(attr);
+    hidden.attr = *attr;
+    share::Removal removal(call);
+    auto removed = co_await removal.remove(hidden);
+    if (removed) removed = removal.firstFailure();
+    if (removed || removed.error().code != Errc::kNotEmpty || pass == share::kMostLookups)
+      co_return removed;
+  }
+}
+
+Task<Outcome<void>> deleteEntry(Call& call, const Resource& victim) {
+  share::Removal removal(call);
+  if (!victim.isDirectory() || victim.attr->size == 0) {
+    auto removed = co_await removal.remove(victim);
+    if (removed || removed.error().code != Errc::kNotEmpty) co_return removed;
+  }
+  if (!call.request.flag("recursive")) co_return kHasEntries(shown(victim.path));
+  CO_TRY(co_await removal.mayRemoveAll(victim));
+  // The old name helps to find the tree in the trash and in the audit trail.
+  std::string name = kDeletingPrefix + randomHex(12);
+  if (name.size() + victim.name().size() < kMaxNameBytes) name += '-' + victim.name();
+  const Resource hidden{share::parentOf(victim.path) + '/' + name, {}, victim.parent};
+  CO_TRY(co_await moveEntry(call.tree, victim, hidden, false));
+  auto removed = co_await removeHidden(call, hidden);
+  if (removed || kFileNotFound.describes(removed.error())) co_return Outcome<void>{};
+  co_return kRefused(removed.error().message + "; the rest of the tree is in " +
+                     shown(hidden.path));
+}
+
+// Returns the entry of `.snap` that has this name.
+Task<Outcome<Resource>> snapshotEntry(Call& call, std::string name) {
+  auto entry = share::parsePath('/' + percentEncoded(name), "");
+  CO_TRY(entry);
+  if (name.empty()) co_return kIllegalArgument("snapshotname is missing");
+  auto found = co_await call.tree.find(call.request.path + "/.snap" + *entry);
+  CO_TRY(found);
+  if (!found->parent || viewOf(found->parent->ino) != kListView)
+    co_return kFileNotFound(shown(call.request.path) + " is no directory that can have snapshots");
+  if (!call.tree.owns(*found->parent))
+    co_return kAccessDenied(call.tree.user.name + " does not own " + shown(call.request.path));
+  co_return found;
+}
+
+}  // namespace
+
+Answer makeDirectories(Call& call) {
+  auto target = co_await call.tree.find(call.request.path);
+  CO_TRY(target);
+  if (target->attr && !target->isDirectory())
+    co_return kAlreadyExists(shown(target->path) + " is a file");
+  CO_TRY(co_await ensureDirectory(call.tree, target->path, NewMode::of(call.request, 0777)));
+  co_return jsonReply("boolean", true);
+}
+
+// A plain rename has no options. It moves into an existing directory, as mv(1) does, and returns
+// false if the paths do not fit.
+Answer renamePath(Call& call) {
+  const bool plain = call.request.text("renameoptions").empty();
+  auto moved = co_await moveToDestination(call, plain);
+  if (moved) co_return plain ? jsonReply("boolean", true) : Reply{};
+  for (const Exception& misfit : {kAlreadyExists, kFileNotFound, kRefused})
+    if (plain && moved.error().code != Errc::kNoSpace && misfit.describes(moved.error()))
+      co_return jsonReply("boolean", false);
+  co_return fail(moved.error());
+}
+
+Answer deletePath(Call& call) {
+  auto victim = co_await call.tree.find(call.request.path);
+  CO_TRY(victim);
+  if (victim->path.empty() && victim->attr->size != 0 && !call.request.flag("recursive"))
+    co_return kHasEntries("/");
+  if (!victim->attr || victim->path.empty()) co_return jsonReply("boolean", false);
+  auto deleted = co_await deleteEntry(call, *victim);
+  if (!deleted && !kFileNotFound.describes(deleted.error())) co_return fail(deleted.error());
+  co_return jsonReply("boolean", deleted.has_value());
+}
+
+Answer createSnapshot(Call& call) {
+  std::string name = call.request.text("snapshotname");
+  if (name.empty())
+    name = gateway::formatTime(call.env.reactor.wallNow() / gateway::kSecondNs, "s%Y%m%d-%H%M%S");
+  auto entry = co_await snapshotEntry(call, name);
+  CO_TRY(entry);
+  CO_TRY(co_await call.tree.fs.mkdir(entry->parent->ino, name, 0755, call.tree.maker()));
+  co_return jsonReply("Path", entry->path);
+}
+
+Answer deleteSnapshot(Call& call) {
+  auto entry = co_await snapshotEntry(call, call.request.text("snapshotname"));
+  CO_TRY(entry);
+  CO_TRY(entry->exists());
+  CO_TRY(co_await call.tree.fs.rmdir(entry->parent->ino, entry->name(), call.caller()));
+  co_return Reply{};
+}
+
+}  // namespace cairn::hdfs
