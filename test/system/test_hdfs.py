@@ -1,9 +1,11 @@
 #!/usr/bin/python3
 """WebHDFS through two gateways, beside a mount of the same files. The requests are those of Hadoop's client."""
 # mypy: allow-untyped-calls
+import base64
 import concurrent.futures
 import contextlib
 import hashlib
+import hmac
 import http.client
 import json
 import os
@@ -101,6 +103,20 @@ def signing_in() -> None:
     check(result(one.send("GET", "/webhdfs/v1/d?op=MKDIRS", user="reader")) == ILLEGAL, "GET changes nothing")
     check(result(one.send("MKDIRS", "/webhdfs/v1/d?op=MKDIRS", Origin="null")) == DENIED, "web pages are refused")
     expect("UnsupportedOperation", "SETACL", "/")
+
+
+def tokens_hide_the_password() -> None:
+    token = one.ask("GETDELEGATIONTOKEN", "/", user="other")["urlString"]
+    raw = base64.urlsafe_b64decode(token + "==")
+    proof = bytes.fromhex(Path(c.data, "key").read_text().split("cairn1:")[1])
+    for text in ("cairn tls key", "cairn hdfs token", f"other\0{PASSWORD}"):
+        proof = hmac.digest(proof, text.encode(), "sha256")
+    check(PASSWORD.encode() not in raw and proof.hex().encode() in raw, "a token has a proof made with the cluster's key")
+    for name in (b"owner", b"ghost"):
+        expect(DENIED, "LISTSTATUS", "/", user="", delegation=base64.b64encode(raw.replace(b"other", name)))
+    two.expect(None, "GETDELEGATIONTOKEN", "/", user="", delegation=token)
+    sh(["sed", "-i", "s/^other /other new/", f"{c.root}/users2"])
+    eventually(lambda: two.ask("LISTSTATUS", "/", user="", delegation=token) == DENIED, "a new password ends the token")
 
 
 def files() -> None:
@@ -215,6 +231,6 @@ with Cluster("hdfs", osds=1, replicas=1) as c:
     with gateway("users") as one, gateway("users2", hdfs_trust_names="true") as two:
         expect = one.expect
         for test in (signing_in, files, one_writer_wins, renaming_and_deleting, permissions_apply,
-                     acknowledged_data_survives_a_kill):
+                     acknowledged_data_survives_a_kill, tokens_hide_the_password):
             say(test.__name__)
             test()

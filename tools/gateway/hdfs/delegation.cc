@@ -1,8 +1,11 @@
 #include "tools/gateway/hdfs/delegation.h"
 
+#include <openssl/crypto.h>
+
 #include <algorithm>
 
 #include "common/base/text.h"
+#include "common/wire/cluster_key.h"
 #include "tools/gateway/hdfs/request.h"
 
 namespace cairn::hdfs {
@@ -37,7 +40,38 @@ std::string_view takeField(std::string_view& in) {
   return std::exchange(in, in.substr(length)).substr(0, length);
 }
 
+// Returns one proof for each key in the gateway's key file, and at least one.
+std::vector<std::string> validProofs(Env& env, const std::string& name, const std::string& stored) {
+  std::vector<TlsSecret> secrets(1);
+  if (env.keys != nullptr && env.keys->known()) {
+    env.keys->refresh(env.log);
+    secrets = env.keys->tlsSecrets();
+  }
+  std::vector<std::string> proofs;
+  for (const TlsSecret& secret : secrets) {
+    const Secret mac = hmac(hmac(secret.key, "cairn hdfs token"), name + '\0' + stored);
+    proofs.push_back(toHex(std::string(mac.begin(), mac.end())));
+  }
+  return proofs;
+}
+
 }  // namespace
+
+std::string makeProof(Env& env, const share::User& user) {
+  return validProofs(env, user.name, user.storedPassword).front();
+}
+
+// An unknown name takes as long as a wrong proof.
+std::optional<share::Account> provenAccount(Env& env, const share::Accounts& accounts,
+                                            const share::Login& login) {
+  const auto found = accounts.find(login.name);
+  const bool known = found != accounts.end();
+  for (const std::string& proof : validProofs(env, login.name, known ? found->second.password : ""))
+    if (proof.size() == login.password.size() &&
+        ::CRYPTO_memcmp(proof.data(), login.password.data(), proof.size()) == 0 && known)
+      return found->second;
+  return std::nullopt;
+}
 
 std::string makeToken(const share::Login& login, std::string_view service, bool tls) {
   const std::string identifier = '\0' + tokenField(login.name) + std::string(6, '\0');

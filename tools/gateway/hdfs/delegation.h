@@ -1,10 +1,16 @@
-// A *delegation token* carries a name and a password in a form that Hadoop's client can send.
-// README.md has the format. Pure; any thread.
+// A *delegation token* carries a name and a *proof* in a form that Hadoop's client can send. The
+// proof takes the place of the password in a Login. README.md has the format. One reactor thread.
 #pragma once
 
-#include "tools/gateway/share/passwords.h"
+#include "tools/gateway/share/users.h"
 
 namespace cairn::hdfs {
+
+// The proof for a new token of the user.
+std::string makeProof(Env& env, const share::User& user);
+// Returns the account for which the proof in `login` is valid.
+std::optional<share::Account> provenAccount(Env& env, const share::Accounts& accounts,
+                                            const share::Login& login);
 
 // The client uses the token only for the address `service`, and only if `tls` fits the scheme.
 // Requires: each string has less than 64 KiB.

@@ -11,11 +11,11 @@ namespace {
 
 // A client without a password gets null, as from an HDFS without Kerberos.
 Answer delegationToken(Call& call) {
-  const auto login = share::parseLogin(call.http.head().field("authorization"));
-  if (!login) co_return jsonReply("Token", nullptr);
+  if (call.http.head().field("authorization").empty()) co_return jsonReply("Token", nullptr);
+  const share::Login login{call.tree.user.name, makeProof(call.env, call.tree.user)};
   std::string service = call.request.text("service");
   if (service.empty()) service = call.http.head().field("host");
-  co_return jsonReply("Token", {{"urlString", makeToken(*login, service, call.tls)}});
+  co_return jsonReply("Token", {{"urlString", makeToken(login, service, call.tls)}});
 }
 
 struct Operation {
@@ -93,9 +93,10 @@ Task<Outcome<share::User>> Service::signIn(const gateway::HttpHead& head, const 
   if (!head.field("authorization").empty() || (token.empty() && name.empty()))
     co_return co_await users_.signIn(share::parseLogin(head.field("authorization")));
   if (!token.empty()) {
-    auto user = co_await users_.signIn(parseToken(token));
-    if (user || user.error().status != 401) co_return user;
-    co_return kAccessDenied("the token has a wrong name or password; fetch a new one");
+    const auto login = parseToken(token);
+    const auto account = login ? provenAccount(env_, users_.accounts(), *login) : std::nullopt;
+    if (account) co_return co_await users_.userOf(login->name, *account);
+    co_return kAccessDenied("the token does not fit this gateway's users and key; fetch a new one");
   }
   if (trustNames_) co_return co_await users_.trust(name);
   co_return kAccessDenied(
@@ -134,7 +135,7 @@ Answer Service::answer(gateway::HttpConnection& http) {
   auto reply = co_await operation->run(call);
   if (reply || reply.error().status < 500 || reply.error().code == Errc::kNoAttribute)
     timer.ok();
-  else  // the query can hold a password, and is never logged
+  else  // the query can hold a token, and is never logged
     env_.log.warning("a WebHDFS request failed",
                      {{"op", name}, {"path", head.path}, {"reason", reply.error().message}});
   co_return reply;

@@ -148,7 +148,7 @@ Task<Outcome<User>> Users::userOf(std::string name, Account account) {
   const auto& [uid, groups] = *account.ids;
   const client::Caller caller{uid, groups[0], uid, client::ownCaller().pid,
                               (prefix_ + ':' + name).substr(0, kLongestProcessName)};
-  co_return User{{caller, groups}, name, account.readOnly};
+  co_return User{{caller, groups}, name, account.readOnly, account.password};
 }
 
 }  // namespace cairn::share

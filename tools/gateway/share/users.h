@@ -36,6 +36,7 @@ Task<Outcome<Accounts::value_type>> authenticate(Passwords& passwords, const Acc
 struct User : client::views::Credentials {
   std::string name;
   bool readOnly = false;
+  std::string storedPassword = {};  // of the account at the time of the sign-in
 };
 
 // The words that differ between the protocols.
@@ -54,13 +55,14 @@ class Users {
   Task<Outcome<User>> signIn(std::optional<Login> login);
   // Signs in without a password. Errors: 403, also if the account has the uid 0 or the group 0.
   Task<Outcome<User>> trust(std::string name);
+  // Requires: the caller has authenticated the sender. Errors: 403, as for signIn().
+  Task<Outcome<User>> userOf(std::string name, Account account);
   const Accounts& accounts() { return file_.content(); }  // valid until the next call or wait
   Result<void> health() { return file_.health(); }
 
  private:
   Users(Env& env, const Protocol& protocol, std::string path);
   Task<std::optional<UnixIds>> idsOf(std::string unixUser);
-  Task<Outcome<User>> userOf(std::string name, Account account);
   [[nodiscard]] std::string setting() const { return "gateway." + prefix_ + "_users"; }
 
   struct Cached {
