@@ -160,6 +160,9 @@ def one_writer_wins() -> None:
     check(result(upload) == MISSING, "the upload of a replaced file is not acknowledged")
     got = [result(two.send("CREATE", url, b"new")) for url in (first, second, second)]
     check(got == [MISSING, b"", EXISTS], f"a redirection fills only its own file, and only once: {got}")
+    late = one.ask("APPEND", "/race/open", None)
+    two.expect(b"", "CREATE", "/race/open", b"newer", overwrite=True)
+    check(result(one.send("APPEND", late, b"old")) == MISSING, "an append does not reach the file that replaced its own")
 
 
 def renaming_and_deleting() -> None:

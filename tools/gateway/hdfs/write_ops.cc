@@ -32,7 +32,8 @@ Answer asOnlyWriter(Call& call, InodeId ino, Answer (*work)(Call&, File)) {
 }
 
 Answer appendBody(Call& call, File file) {
-  if (!call.secondStep()) co_return call.redirect();
+  if (!call.secondStep())
+    co_return call.redirect({{"fileid", std::to_string(file->attr.ino.value)}});
   call.http.allowPauses(kLongestPause);
   auto received =
       co_await call.receive(file, kUploadBufferBytes, {.clearSuid = true, .dropCapability = true});
@@ -109,19 +110,26 @@ Task<Outcome<InodeId>> beginFile(Call& call) {
   co_return fail(Errc::kBusy, "other clients keep replacing the file");
 }
 
+// Fails if the request's `fileid` names another inode than its path does.
+Task<Outcome<Resource>> intendedFile(Call& call) {
+  auto target = co_await call.existingFile();
+  const auto id = call.request.number("fileid");
+  if (target && id && *id != target->attr->ino.value)
+    co_return kFileNotFound(shown(target->path) + " was replaced before the upload began");
+  co_return target;
+}
+
 // The file of the first step. Its mode may forbid writing, but its owner could change that anyway.
 Task<Outcome<InodeId>> begunFile(Call& call) {
-  auto target = co_await call.existingFile();
+  auto target = co_await intendedFile(call);
   CO_TRY(target);
-  if (call.request.number("fileid") != target->attr->ino.value)
-    co_return kFileNotFound(shown(target->path) + " was replaced before the upload began");
   CO_TRY(checkChangeable(*target));
   if (!call.tree.owns(*target->attr)) CO_TRY(co_await call.tree.mayWrite(*target));
   co_return target->attr->ino;
 }
 
 Answer changeFile(Call& call, Answer (*work)(Call&, File)) {
-  auto target = co_await call.existingFile();
+  auto target = co_await intendedFile(call);
   CO_TRY(target);
   CO_TRY(co_await call.tree.mayWrite(*target));
   co_return co_await asOnlyWriter(call, target->attr->ino, work);
