@@ -102,6 +102,8 @@ def signing_in() -> None:
     expect(DENIED, "MKDIRS", "/d", user="reader")
     check(result(one.send("GET", "/webhdfs/v1/d?op=MKDIRS", user="reader")) == ILLEGAL, "GET changes nothing")
     check(result(one.send("MKDIRS", "/webhdfs/v1/d?op=MKDIRS", Origin="null")) == DENIED, "web pages are refused")
+    rebound = two.send("LISTSTATUS", "/webhdfs/v1/?op=LISTSTATUS&user.name=owner", user="", Host="page.example:7715")
+    check(result(rebound) == DENIED, "a name is not enough under a foreign host name")
     expect("UnsupportedOperation", "SETACL", "/")
 
 

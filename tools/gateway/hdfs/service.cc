@@ -4,6 +4,7 @@
 #include "common/metrics/metrics.h"
 #include "tools/gateway/hdfs/call.h"
 #include "tools/gateway/hdfs/delegation.h"
+#include "tools/gateway/http_server.h"
 
 namespace cairn::hdfs {
 
@@ -67,6 +68,12 @@ Reply exceptionReply(const Fault& fault) {
   return reply;
 }
 
+bool namesLoopback(const gateway::HttpHead& head) {
+  const std::string host = gateway::lowerCase(head.field("host"));
+  const auto at = parseEndpoint(host);
+  return gateway::isLoopback(at ? at->host : host);
+}
+
 }  // namespace
 
 Service::Service(Env& env, client::Filesystem& fs, const Options& options, share::Users users)
@@ -98,6 +105,9 @@ Task<Outcome<share::User>> Service::signIn(const gateway::HttpHead& head, const 
     if (account) co_return co_await users_.userOf(login->name, *account);
     co_return kAccessDenied("the token does not fit this gateway's users and key; fetch a new one");
   }
+  // A web page can point its own host name at 127.0.0.1 (DNS rebinding). Its GET has no Origin.
+  if (trustNames_ && !tls_ && !namesLoopback(head))
+    co_return kAccessDenied("without a token or a password, use the host name localhost");
   if (trustNames_) co_return co_await users_.trust(name);
   co_return kAccessDenied(
       "the request has no token; set HADOOP_TOKEN to one for the gateway's IP address and port, "
