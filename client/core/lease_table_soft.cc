@@ -1,8 +1,8 @@
 // Unused leases, and the soft leases that they can become (common/schema/LEASES.md).
 //
-// A soft lease is *idle* while it has been unused for two lease periods. The kernel's cache
-// timeouts end with the lease period in which they were given. So such a lease can end at once,
-// without an invalidation.
+// A soft lease is *idle* if it has been unused for two lease periods. The kernel caches a name or
+// attributes for at most one lease period. So the mount can return an idle lease at once, without
+// invalidating the kernel's cache.
 #include "client/core/lease_table.h"
 
 namespace cairn::client {
@@ -85,8 +85,9 @@ void LeaseTable::loseSoft() {
   }
 }
 
-// The reclaim returns the leases that it does not list. It must list those that the kernel may
-// still rely on; reclaimed() gives them up.
+// After a reconnect, the mount lists its leases in a *reclaim* request, and the MDS drops all
+// unlisted leases. The list must include the soft leases that the kernel may still rely on.
+// reclaimed() gives up these soft leases afterwards.
 void LeaseTable::reconnecting() {
   for (InodeId ino : softReads())
     if (!valid() || isIdle(ino, entries_.at(ino))) lose(ino);

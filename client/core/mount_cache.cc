@@ -25,13 +25,15 @@ bool Mount::crowded() {
   return leases_.size() > cachedInodesLimit() || mds_.names().bytes() > options_.metadataCacheBytes;
 }
 
-// A client that changes a directory often changes its files next, as `rm -r` does. Their leases are
-// of little use without their names, and returning them together saves a recall for each.
+// After another client has changed `dir`, it is likely to change the files in `dir`, as `rm -r`
+// does. Returning the files' idle leases now saves one recall for each file. These leases are of
+// little use anyway, because the mount forgets the names in `dir`.
 void Mount::returnFilesIn(InodeId dir) {
   for (InodeId ino : mds_.names().nonDirectoriesIn(dir)) leases_.returnIfIdle(ino);
 }
 
-// A reconnect ends soft leases, and so drops the pages of open files. Spare large files that cost.
+// A reconnect ends soft leases, and so drops the pages of open files. To keep the pages of a large
+// file, the mount replaces the file's soft lease with a normal one.
 void Mount::noteOpenToRead(const Attr& file) {
   openedToReadAt_ = env_.reactor.now();
   if (file.size > kPieceSize && leases_.soft(file.ino)) scope_.spawn(harden(file.ino));
@@ -42,7 +44,8 @@ Task<void> Mount::harden(InodeId ino) {
   if (const auto granted = co_await mds_.lease(ino, false)) files_.see(granted->attr);
 }
 
-// A chunk in a reply costs the MDS one more read, which would be wasted on `ls` or `du`.
+// If true, lookups and listings also ask for the chunk id of small files (MdsRequest.withChunk).
+// That costs the MDS one more read for each file, which would be wasted on `ls` or `du`.
 bool Mount::readsFiles() const {
   return openedToReadAt_ && env_.reactor.now() - *openedToReadAt_ < 10s;
 }
@@ -59,7 +62,7 @@ void Mount::noteLookup(InodeId dir, const std::string& name) {
   if (names.countMiss(dir) == 2 + attr->size / kEntriesPerLookup) scope_.spawn(listAhead(dir));
 }
 
-// After an error, each lookup asks for itself and reports the cause.
+// Ignores errors: each later lookup then sends its own request, and reports its own error.
 Task<void> Mount::listAhead(InodeId dir) {
   const uint64_t since = leases_.since(dir);
   for (uint64_t cookie = 0; since != 0 && leases_.since(dir) == since;) {

@@ -2,9 +2,9 @@
 // reactor thread; the constructor's arguments outlive this object.
 //
 // A *local open* is an open for reading that asks no server, because the file is cached under a
-// lease (common/schema/LEASES.md). The MDS keeps a removed file only for the opens that it knows.
-// So the caller must flush() an open's report before it returns the file's lease, and before it
-// removes the file itself.
+// lease (common/schema/LEASES.md). The MDS keeps a removed file only if it knows that the file is
+// open. So after a local open, this mount must call flush() before it returns the file's lease or
+// removes the file.
 //
 // One message is in flight at a time, so the MDS sees the opens and releases of a file in order.
 #pragma once
@@ -29,11 +29,12 @@ class OpenReports {
   // Call when any open of the file begins.
   void cancelRelease(InodeId ino) { queued_.released.erase(ino); }
 
-  // Whether the MDS has yet to confirm a local open of the file. The file may be closed again.
+  // Whether the MDS has yet to confirm a local open of the file. Closing the file does not change
+  // the result.
   [[nodiscard]] bool unreported(InodeId ino) const {
     return queued_.opened.contains(ino) || inFlight_.opened.contains(ino);
   }
-  // Like unreported(), but false if the file is closed again.
+  // Like unreported(), but false if the file has been closed since that open.
   [[nodiscard]] bool openUnreported(InodeId ino) const;
   // Waits until the MDS has confirmed all earlier local opens. Never waits for another client.
   Task<void> flush();

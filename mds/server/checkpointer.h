@@ -15,8 +15,8 @@ class ChangeWriter;
 
 class Checkpointer {
  public:
-  // All arguments must outlive this object. If `changes` is set, it gets time to write the commands
-  // before the log drops them.
+  // All arguments must outlive this object. If `changes` is set, a checkpoint waits up to 500 ms
+  // for `changes` to back up the commands, before it trims the log.
   Checkpointer(Env& env, StateMachine& state, LogSpace& log, ChangeWriter* changes = nullptr);
 
   // Call after commands were applied. Wakes run() if the log is filling up.

@@ -26,7 +26,9 @@ class TreeCount {
     std::optional<uint64_t> cookie = {};  // where the listing continues; empty if `level` is whole
     size_t entered = 0;                   // counts the subdirectories
     TreeSums below = {};                  // of the finished subdirectories
-    bool lasting = true;  // false if the memo would miss a change of a part of the tree
+    // False if the sums must not enter the memo: a part of the tree has changed during the count,
+    // or the memo cannot follow the changes of that part.
+    bool lasting = true;
   };
   Result<void> enter(InodeId dir);
   Result<size_t> list(Visit& visit, size_t entries);

@@ -45,10 +45,12 @@ class TotalsMemo {
   Epoch beginCount() { return ++epoch_; }
   // Null unless the memo follows the changes of the directory.
   [[nodiscard]] std::shared_ptr<Directory> find(InodeId dir) const;
-  // Starts to follow the changes of a directory for which find() is null. If that is impossible,
-  // the result counts as changed in all epochs.
+  // Starts to follow the changes of a directory for which find() is null. That is impossible if the
+  // memo is full, or if the directory is removed or in a snapshot. The returned entry is then not
+  // part of the memo, and its stamps are above every epoch.
   std::shared_ptr<Directory> follow(const Inode& dir);
-  // Notes that `dir` has a name of a file without an Inode::parent. False if the memo is full.
+  // Notes that `dir` contains a hard link to `file`. Call if the file's Inode::parent is 0. Returns
+  // false if the memo has no room for the link.
   bool noteLink(InodeId file, InodeId dir);
 
   // See StateMachine::observeInodes().

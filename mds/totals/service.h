@@ -17,7 +17,8 @@ class TotalsService {
   TotalsService(const TotalsService&) = delete;
   TotalsService& operator=(const TotalsService&) = delete;
 
-  // Counts for a short time, and waits for no client. Errors: kStale, kNotDirectory, kBusyTryLater.
+  // Counts for a short time, and waits for no client. Errors: kStale, kNotDirectory, kBusyTryLater,
+  // kInvalid for a directory `.snap`, and those of the database.
   Task<Result<OutMessage>> answer(schema::TotalsRequest::Reader request);
 
  private:

@@ -15,25 +15,29 @@ class Uploader {
   // All references must outlive the Uploader. `delay` is the setting osd.bucket_delay.
   Uploader(Env& env, Bucket& bucket, SegmentRecords& records, Spool& spool, Duration delay);
 
-  // Begins the work. The data of the allocator's free blocks is not kept. So a block may enter the
-  // allocator only when its release is durable. After a success, call close().
+  // Begins the work. The Uploader discards the data of blocks that are free in `allocator`. So the
+  // caller may mark a block as free only after the block's release is durable. If start() succeeds,
+  // call close() before destroying the Uploader.
   Result<void> start(const Allocator& allocator);
   // For a store without recovery points: from this call on, garbage is removed at once.
   void allowRemovals();
   // Waits for the requests in flight. Spooled blocks stay in the spool.
   Task<void> close();
 
-  // A *cut* gets the present contents of all used blocks into objects, while writes go on.
+  // A *cut* uploads the spooled segments, so that the bucket holds every used block as it was at
+  // beginCut(). Writes continue during a cut.
   struct Cut {
     // The objects of the segments that were in the spool at beginCut(). Every other segment has
     // the object that its record named at that time.
     std::map<SegmentId, SegmentObject> uploaded;
     size_t garbage = 0;  // this many of the oldest garbage objects are not part of the cut
   };
-  // One cut runs at a time. A failed upload ends it, so that an outage makes no write wait.
+  // One cut runs at a time. If an upload fails, the cut fails. So writes do not keep waiting for
+  // the cut while the bucket is unreachable.
   void beginCut();
   Task<Result<Cut>> finishCut();
-  // Garbage is held until this call. Requires: the newest recovery point consists of the last cut.
+  // Allows the removal of the objects that were garbage when `cut` began. Requires: `cut` is the
+  // latest cut, and the newest recovery point was made from it.
   void releaseGarbage(const Cut& cut);
   [[nodiscard]] bool holdsGarbage() const { return !held_.empty(); }
 

@@ -6,7 +6,8 @@
 //   while (h.state() == kNegotiating) { read h.wants() bytes; send(h.take(bytes)); }
 //
 // With TLS (the protocol's FORCEDTLS mode) there are two objects: beforeTls(), then insideTls().
-// The first does not know the export. The second knows nothing that was asked in plain text.
+// The first does not know the export. Options that the client sent before TLS do not affect the
+// second.
 #pragma once
 
 #include <string>
