@@ -46,7 +46,8 @@ struct DiffEntry {
 // A name of one inode in both states. An added name has no `before`. A removed name has no `after`.
 struct EntryPair {
   std::optional<DiffEntry> before, after;
-  // In its place, its data, or an attribute other than atime, ctime, nlink and protection.
+  // True if the two states differ in the entry's place, its data, or an attribute other than atime,
+  // ctime, nlink and protection.
   bool differs = true;
 
   [[nodiscard]] bool touched() const {

@@ -1,6 +1,7 @@
 // Walks directory trees with several threads, because on a network filesystem one thread waits most
 // of the time. The walk uses ordinary system calls, so the kernel checks the caller's permissions.
-// Below a top it opens each name relative to its open directory, and follows no symbolic link.
+// A *top* is a path at which the walk starts. Below a top, the walk opens each name relative to the
+// open parent directory, and follows no symbolic link.
 #pragma once
 
 #include <dirent.h>
@@ -68,11 +69,12 @@ struct WalkOptions {
 // Returns when all trees are done. Raises the process's limit of open files.
 void walkTrees(const std::vector<std::string>& tops, TreeVisitor& visitor, WalkOptions options);
 
-// Calls `each` for the entries of an open directory, except "." and "..". Both return 0 or an
-// errno, and the first error ends the listing.
+// Calls `each` for the entries of an open directory, except "." and "..". `each` returns 0 or an
+// errno. The first error ends the listing. Returns that errno, or 0.
 int listNames(int directory, const std::function<int(const dirent64&)>& each);
 
-// Calls `work` in `count` threads, for a visitor that divides one entry. Returns when all are done.
+// Calls `work` in `count` threads, and waits for all of them. A visitor can use this to divide the
+// work on one entry.
 void runInThreads(size_t count, const std::function<void()>& work);
 
 }  // namespace cairn::tools

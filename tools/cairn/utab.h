@@ -19,7 +19,7 @@ class UtabEntry {
 
   // Call after mounting. Does nothing for users other than root, who cannot write the table.
   Result<void> add();
-  // In place of add(), after a reload: the old program has added the entry.
+  // Call this instead of add() after a reload of the mount: the old program has added the entry.
   void inherit();
 
  private:

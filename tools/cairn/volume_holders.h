@@ -13,7 +13,7 @@ struct Mapped {
   std::string device;
   std::string host;   // empty if this command's key may not ask for it
   uint32_t pid = 0;   // of the mount; 0 if `host` is empty
-  bool here = false;  // the device is one of this machine
+  bool here = false;  // true if the device is on this machine
 
   [[nodiscard]] std::string text() const;
   [[nodiscard]] nlohmann::json json() const;
@@ -23,7 +23,8 @@ struct MappedVolumes {
   std::map<InodeId, std::vector<Mapped>> found;
   std::set<InodeId> uncertain;  // volumes that may have more mappings than those found
 
-  // True if a device of this machine, whose path names `volume`, is known to hold no lock.
+  // True if `device` is known to hold no lock. `device` is a loop device of this machine, and
+  // `volume` is the volume that the path of its backing file names.
   [[nodiscard]] bool isLost(const std::string& device, InodeId volume) const;
 };
 

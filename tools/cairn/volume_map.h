@@ -19,9 +19,9 @@ struct Mapping {
 // True if `mount` names one of these metadata servers, in the same spelling.
 bool isMountOf(const client::MountLine& mount, const std::vector<Endpoint>& mds);
 
-// These three send no request to a mount, so they work while it hangs.
+// The next three functions send no request to a mount, so they work even if a mount hangs.
 std::vector<Mapping> mappings();
-// Only those on mounts of the cluster with these metadata servers.
+// Only the mappings on mounts of the cluster with these metadata servers.
 std::vector<Mapping> mappingsOf(const std::vector<Endpoint>& mds);
 // Errors: kBusy, with advice, if mappings keep the mount at `directory` busy.
 Result<void> checkNoneMapped(const std::string& directory);

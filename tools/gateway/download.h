@@ -1,4 +1,4 @@
-// Fetches small documents from other servers, and posts them. Any thread.
+// An HTTP client that fetches and posts small documents. Any thread.
 #pragma once
 
 #include <functional>

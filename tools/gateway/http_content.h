@@ -27,7 +27,7 @@ struct ByteRange {
   uint64_t offset = 0, length = 0;
 };
 // Applies a Range header to a file of `size` bytes. Returns no range if the header is not a single
-// range of bytes, and an empty range if it begins past the last byte.
+// range of bytes. Returns an empty range if the requested range begins past the last byte.
 std::optional<ByteRange> requestedRange(std::string_view header, uint64_t size);
 // False if If-Range names another version of the file.
 bool rangeApplies(const HttpFields& fields, const std::string& etag, WallNs modifiedNs);

@@ -20,8 +20,9 @@ class Connection {
  public:
   // `what.size` is ignored; run() gets the size from the volume. run() awaits `beforeServing` just
   // before it sends the last reply of the negotiation. That reply allows the client to send
-  // requests. `secured`: null, or the result of the Gate, whose stream `stream` then is.
-  // `arrivals` must grow with each call of `beforeServing`, by any connection.
+  // requests. `secured` is null without TLS. With TLS it is the result of Gate::admit(), and
+  // `stream` must be `secured->stream`. `arrivals` is a counter that all connections share. Each
+  // call of `beforeServing` must increase that counter.
   Connection(Env& env, Volume& volume, Stream& stream, const Secured* secured, Export what,
              const uint64_t& arrivals, std::function<Task<void>(const Connection&)> beforeServing);
   ~Connection();
@@ -71,7 +72,7 @@ class Connection {
   // For stillOpen(), which only TLS over TCP uses.
   const bool remote_;
   const uint64_t& arrivals_;
-  uint64_t openAt_ = 0;  // the client had not closed this connection at that count of arrivals
+  uint64_t openAt_ = 0;  // the value of `arrivals_` when the connection was last known to be open
   AsyncMutex asking_;
   bool firstByteSent_ = false;  // of the next reply
 

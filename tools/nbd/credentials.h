@@ -17,7 +17,7 @@ Result<tls::SharedKeys> readKeys(const std::string& file);
 // Creates `file` with one random key, unless it exists. Returns true if it has created the file.
 Result<bool> ensureKeys(const std::string& file);
 
-// The user that QEMU names unless it is told another.
+// The user name that QEMU sends by default.
 inline constexpr std::string_view kDefaultUser = "qemu";
 
 // Loads a file of keys, or a directory of certificates. Returns nullopt if both paths are empty.

@@ -1,7 +1,8 @@
 // Takes new connections through NBD_OPT_STARTTLS and the TLS handshake, in which the client proves
 // its key or certificate. The gate does not know the export, so it can reveal nothing about it.
 // Connections in the gate have a time limit, and do not count as clients of the server.
-// One reactor thread. The references must outlive the gate, and the gate all calls of admit().
+// One reactor thread. The references must outlive the gate, and the gate must outlive all calls of
+// admit().
 #pragma once
 
 #include <memory>
@@ -38,7 +39,7 @@ class Gate {
   Lobby lobby_;
   bool closed_ = false;
   TimePoint minuteEnds_;
-  size_t refusals_ = 0;  // in the minute that ends then
+  size_t refusals_ = 0;  // in the minute that ends at `minuteEnds_`
 };
 
 }  // namespace cairn::nbd

@@ -11,8 +11,9 @@ inline constexpr uint64_t kLockOwner = 1;  // LockRequest::owner of the lock
 
 // A *mapping* is a loop device on the volume's file in a mount (`cairn volume map`). It holds the
 // lock through that mount's session. The lock of /dev/loopN ends far past the end of any file, at
-// byte kMappingEnd + TAG * 2^20 + N. TAG is the first 32 bits of the kernel's boot id. So other
-// machines learn the device, a machine knows its own locks, and no record outlives the mapping.
+// byte kMappingEnd + TAG * 2^20 + N. TAG is the first 32 bits of the kernel's boot id. So the lock
+// tells other machines the device's name, and a machine recognizes its own locks by TAG. No
+// other record is kept in the cluster, so none can outlive the mapping.
 inline constexpr uint64_t kMappingEnd = uint64_t{1} << 62;
 // The last byte of the lock for a loop device of this machine.
 uint64_t mappingEnd(unsigned loopNumber);
@@ -20,7 +21,7 @@ uint64_t mappingEnd(unsigned loopNumber);
 std::string mappedDevice(uint64_t start, uint64_t end);
 // True if the lock of a mapping with this last byte belongs to this machine.
 bool isMappedHere(uint64_t end);
-// If only mappings hold the lock, the message of own() begins with this.
+// If only mappings hold the lock, the error message of own() begins with this text.
 inline constexpr std::string_view kMapped = "mapped ";
 
 // This extended attribute of a volume names the last machine that exported it for writing:

@@ -12,7 +12,7 @@ Endpoint publicAddress(Endpoint listen);
 // "nbds://[USER@]HOST:PORT/NAME", with the host of publicAddress().
 std::string tlsUri(const Endpoint& listen, const std::string& name, const std::string& user = "");
 
-// A daemon's session is called "nbd:FILE". With TLS on TCP, this text and the URI follow.
+// A daemon's session is called "nbd:FILE". With TLS on TCP, the name is "nbd:FILE at URI".
 inline constexpr std::string_view kBeforeUri = " at ";
 
 }  // namespace cairn::nbd

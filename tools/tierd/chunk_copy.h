@@ -32,7 +32,8 @@ class ChunkCopy {
   // kNotFound if `original` is gone, or differs from the source.
   //
   // The comparison does not read the clone's redundant data, which may have been damaged long ago.
-  // So that is checked too, unless `original` is in `checked`. The original is then added.
+  // So share() also calls checkAllMembers() for the clone, unless `original` is in `checked`. If
+  // that check passes, share() adds `original` to `checked`.
   Task<Result<void>> share(ChunkId original, std::unordered_set<ChunkId>& checked,
                            uint32_t pieceBytes, Step step);
   [[nodiscard]] const ChunkPlace& target() const { return to_; }

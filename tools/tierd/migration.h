@@ -1,5 +1,6 @@
-// Makes everything that uses one pool use another (README.md, "Migration"). It saves no progress:
-// the next run finds the rest. One reactor thread.
+// Moves the chunks of one pool to another, and changes the layouts, rules and pins that name the
+// old pool (README.md, "Migration"). A migration saves no progress: the next run finds the
+// remaining work. One reactor thread.
 #pragma once
 
 #include <set>
@@ -44,7 +45,7 @@ class Migration {
   // The path from the root of the filesystem; "inode N" if it is not known.
   Task<Result<std::string>> pathOf(InodeId ino);
 
-  // What prepare() has found, or what run() has left.
+  // Everything that still uses the old pool, as of the last survey by prepare() or run().
   [[nodiscard]] const PoolSurvey& left() const { return left_; }
   // Grows during run().
   [[nodiscard]] const PoolUsers& done() const { return done_; }

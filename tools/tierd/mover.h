@@ -13,7 +13,7 @@
 
 namespace cairn::tiering {
 
-// A command gives up when daemons are away and nothing has moved for so long.
+// A command gives up if daemons are unavailable and it has made no progress for this long.
 inline constexpr Duration kCommandPatience = 30s;
 inline constexpr Duration kBetweenTries = 250ms;
 
@@ -59,7 +59,7 @@ class Mover {
     TimePoint rested{}, renewed{};
     std::map<OsdId, uint64_t> reserved = {};
   };
-  // Both do nothing if the turn is in that state already.
+  // take() does nothing if the turn is already taken. release() does nothing if it is not taken.
   Task<void> take(Turn& turn, const Move& move);
   void release(Turn& turn);
   Task<void> moveAndTell(const Move& move, Turn turn);

@@ -53,8 +53,8 @@ class RecoveryPoints {
   Link& link_;
   Event& stop_;
   std::map<OsdRun, std::shared_ptr<Request>> unsent_;
-  std::set<OsdId> failing_;  // their last answer was an error
-  std::set<OsdId> tooOld_;   // a warning has named them
+  std::set<OsdId> failing_;  // OSDs whose last request for a point has failed
+  std::set<OsdId> tooOld_;   // OSDs that do not support such requests; each is logged once
   TaskScope tasks_;
 };
 

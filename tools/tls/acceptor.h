@@ -45,7 +45,7 @@ class Acceptor {
 
   std::vector<std::string> files_;
   std::function<Result<Context>()> load_;
-  std::string stamps_;  // of the files, from before `context_` was read from them
+  std::string stamps_;  // each file's inode, size and ctime, taken before `context_` was loaded
   Context context_;
 };
 

@@ -50,7 +50,7 @@ class ServerStream final : public Stream {
   const std::unique_ptr<Stream> below_;
   const std::unique_ptr<ssl_st, void (*)(ssl_st*)> ssl_;
   std::string user_;
-  std::string failure_;  // why OpenSSL has given up; it must not be called afterwards
+  std::string failure_;  // why OpenSSL has failed; once this is set, OpenSSL must not be called
 
   std::vector<uint8_t> in_;
   Bytes received_;  // the part of `in_` that OpenSSL has not taken yet

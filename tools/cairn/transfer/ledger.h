@@ -26,9 +26,9 @@ class Ledger {
   // An empty `value` removes the note. The change is durable when the call returns.
   Task<Result<void>> set(std::string note, std::string value);
 
-  // Notes flags that a command has set or is about to set, so that a rollback to the snapshot with
-  // the number `snapshot` may lift them. Adds to the earlier notes for that snapshot. Durable when
-  // it returns.
+  // Records the protection flags that a command has set or is about to set. A rollback to the
+  // snapshot with the number `snapshot` may then clear these flags. Adds to the earlier notes for
+  // that snapshot. Durable when it returns.
   Task<Result<void>> noteFlags(uint64_t snapshot, FlagMap flags);
   Task<Result<FlagMap>> notedFlags(uint64_t snapshot);
   // Removes kUnfinished and the noted flags.

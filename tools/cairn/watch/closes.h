@@ -6,8 +6,9 @@
 
 namespace cairn::tools::watch {
 
-// Sets the state of each file that none of its sessions has open. `round` counts the calls: most
-// rounds skip the files that have been open for long. The arguments must outlive the task.
+// Sets `state` of each file that is no longer open in any of its `sessions`. `round` counts the
+// calls. Most rounds skip the files that have been open for a long time. The arguments must outlive
+// the task.
 Task<Result<void>> findCloses(Reactor& reactor, MdsConnection& mds, PendingFiles& files,
                               uint64_t round);
 

@@ -15,7 +15,9 @@ namespace cairn::tools::watch {
 struct PendingFile {
   audit::Record cause;
   std::set<uint64_t> sessions;
-  bool published = false;  // it came from a draft, and has had no event yet
+  // True if the file was prepared under a temporary name or without a name, for example by the S3
+  // gateway, and has had no event yet.
+  bool published = false;
   bool writerLost = false;
   uint64_t cookie = 0;  // of a directory: where its listing continues
 
@@ -43,8 +45,8 @@ struct Position {
 
 // Returns nothing if the file does not exist. Errors: kInvalid if it holds no position.
 Result<std::optional<Position>> loadPosition(const std::string& file);
-// A new file is durable when this returns. After a power cut, an existing file may hold the
-// previous position, which only repeats events.
+// If `file` did not exist, it is durable when this returns. Otherwise a power cut may bring the
+// previous position back. The only effect is that the watcher repeats events.
 Result<void> savePosition(const std::string& file, const Position& position);
 
 }  // namespace cairn::tools::watch

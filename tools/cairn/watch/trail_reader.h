@@ -26,7 +26,7 @@ class TrailReader {
 
  private:
   MdsConnection& mds_;
-  uint64_t checkedConnection_ = 0;  // its server is known to have the marked record
+  uint64_t checkedConnection_ = 0;  // the MDS connection on which read() last checked the mark
   uint64_t nextAhead_ = 0;          // the first record that findLostWriters() has not searched
   std::map<uint64_t, uint64_t> expiredAhead_;  // record numbers, by session
 };

@@ -8,8 +8,9 @@ namespace cairn::tools::watch {
 // Appends the changes of `record` to `position.undelivered`, and updates `position.pending`.
 void translate(const audit::Record& record, Position& position);
 
-// True if `record` is a change in a directory of unknown path, which may be watched. False for a
-// file without any name, because programs often write to removed files.
+// True if `record` is a change in a directory whose path is unknown, so that the change may lie in
+// the watched tree. False for a file without any name, because programs often write to removed
+// files.
 bool lacksPath(const audit::Record& record);
 
 // Removes the pending files that are no longer open, and appends their changes.

@@ -1,5 +1,5 @@
-// A request *claims* the paths that it changes. Other requests of this gateway then cannot change
-// or lock them between its checks and its effect. One reactor thread.
+// A request *claims* the paths that it changes. Between that request's checks and its change, no
+// other request of this gateway can change or lock those paths. One reactor thread.
 #pragma once
 
 #include <list>

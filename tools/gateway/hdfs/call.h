@@ -20,7 +20,7 @@ inline constexpr uint64_t kHdfsBlockBytes = 128 * kMiB, kBytesPerCrc = 512, kRep
 inline constexpr int64_t kMillisecondNs = 1'000'000;
 // An application may leave its stream idle this long. TCP keepalives detect a dead machine sooner.
 inline constexpr Duration kLongestPause = 24h;
-// Begins the name of a tree while it is deleted.
+// While a tree is being deleted, its name starts with this prefix.
 inline constexpr const char* kDeletingPrefix = ".hdfs-deleting-";
 
 std::string jsonText(const Json& value);
@@ -36,7 +36,7 @@ struct Call : share::Exchange {
   // These look the request's path up. Errors: kFileNotFound; those of Tree::find().
   Task<Outcome<Resource>> existing();
   Task<Outcome<Resource>> existingFile();
-  Task<Outcome<Resource>> owned();  // also fails unless the user may change it as its owner
+  Task<Outcome<Resource>> owned();  // also requires Tree::owns() and checkChangeable() to pass
 
   // OPEN, CREATE and APPEND take two steps. The first redirects to the second, which has the data.
   [[nodiscard]] bool secondStep() const { return request.flag("data"); }

@@ -12,7 +12,8 @@ std::string makeProof(Env& env, const share::User& user);
 std::optional<share::Account> provenAccount(Env& env, const share::Accounts& accounts,
                                             const share::Login& login);
 
-// The client uses the token only for the address `service`, and only if `tls` fits the scheme.
+// Hadoop's client uses the token only for the address `service`, and only with one URL scheme:
+// swebhdfs if `tls` is true, otherwise webhdfs.
 // Requires: each string has less than 64 KiB.
 std::string makeToken(const share::Login& login, std::string_view service, bool tls);
 // nullopt if the token cannot match any account.

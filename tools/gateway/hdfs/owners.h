@@ -1,5 +1,6 @@
 // Hadoop knows owners and groups by name, and Cairn by number. The names are those of the gateway's
-// machine. A uid without one takes the name of an account; any other id is written as a number.
+// machine. If that machine has no name for a uid, the name of a gateway account with that uid is
+// used. An id that still has no name is written as a number.
 // One reactor thread.
 #pragma once
 

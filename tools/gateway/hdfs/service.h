@@ -10,7 +10,7 @@ namespace cairn::hdfs {
 
 inline constexpr share::Protocol kProtocol{"hdfs", "cairn-hadoop(7)",
                                            "the previous WebHDFS users stay in use"};
-inline constexpr size_t kMostConnections = 4096;  // each open stream of each task has one
+inline constexpr size_t kMostConnections = 4096;  // one for each open stream of each Hadoop task
 
 class Service {
  public:

@@ -23,10 +23,11 @@ struct Exchange {
   [[nodiscard]] Outcome<void> goOn() const;
   // Writes the request's body to the file, and returns its length. Does not sync the file.
   Task<Outcome<uint64_t>> receive(File file, size_t bufferBytes, client::Writing how = {});
-  // Sends and clears the body if it has grown large, so that a listing needs little memory.
+  // Sends and clears `reply.body` if it has at least `largeBytes`, so that a listing needs little
+  // memory.
   Task<Outcome<void>> sendPart(Reply& reply, size_t largeBytes = 64 * kKiB);
-  // Sends `head` with the range as its body, and returns an empty reply. If `exact` is true, fails
-  // before the last piece if the file has changed since it was opened.
+  // Sends `head` with the range as its body, and returns an empty reply. If `exact` is true and the
+  // file has changed since it was opened, the call fails before it sends the last piece.
   Task<Outcome<Reply>> sendRange(Reply head, File file, gateway::ByteRange range, bool exact);
 };
 

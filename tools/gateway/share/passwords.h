@@ -19,7 +19,7 @@ struct Login {
 };
 // nullopt if the password cannot match any account.
 std::optional<Login> makeLogin(std::string_view name, std::string_view password);
-// The same for the value of an Authorization header.
+// Like makeLogin(), but takes the name and the password from the value of an Authorization header.
 std::optional<Login> parseLogin(std::string_view authorization);
 
 class Passwords {
@@ -30,7 +30,7 @@ class Passwords {
 
   // A match is remembered for the name, so only the first check computes the hash. If `decoy` is
   // set, the check takes as long as for a wrong password, and returns false.
-  // Errors: 503 if kMostWaiting checks wait for their hashes.
+  // Errors: 503 if kMostWaiting other checks are already waiting to compute a hash.
   Task<Outcome<bool>> matches(Login login, std::string stored, bool decoy);
   // A number that stays the same for `name`, and that clients cannot predict.
   [[nodiscard]] uint64_t lotOf(std::string_view name) const;

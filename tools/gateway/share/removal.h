@@ -1,5 +1,6 @@
-// Removes a tree, entry by entry, with the permissions of a user. A failure at the top is returned.
-// A failure below is noted, and the removal goes on with the next entry. One reactor thread.
+// Removes a tree, entry by entry, with the permissions of a user. remove() returns a failure of the
+// tree's top entry. If an entry below the top fails, remove() records the failure (firstFailure()),
+// and continues with the next entry. One reactor thread.
 #pragma once
 
 #include "tools/gateway/share/exchange.h"

@@ -13,7 +13,7 @@ namespace cairn::share {
 using client::Attr;
 using gateway::File;
 
-// Begins the name that a draft has for a moment, before it replaces a file.
+// Just before a draft (draft.h) replaces a file, the draft gets a temporary name with this prefix.
 inline constexpr const char* kSparePrefix = ".cairn-dav-";
 // A lookup is repeated if another client replaces the file before the request has used it. This
 // constant limits the attempts.
@@ -48,14 +48,16 @@ Outcome<void> checkChangeable(const Resource& resource);
 
 class Tree {
  public:
-  // The references must outlive the tree. The checks of changes require that `changing` is true.
+  // The references must outlive the tree. `changing` must be true if the request may change
+  // anything. Otherwise the checks do not detect S3 buckets with versioning.
   Tree(client::Filesystem& f, TaskScope& closes, const Root& root, User u, bool changing)
       : fs(f), user(std::move(u)), closes_(closes), root_(root), changing_(changing) {}
 
   // Succeeds also if the path does not exist. Errors: 403 if the user may not search a directory
   // on the way, or if a part of the path is not served.
   Task<Outcome<Resource>> find(std::string path);
-  // Sets `versioned` if the resource is such a bucket. find() does this, but list() does not.
+  // Sets `versioned` if the resource is an S3 bucket with versioning. Does nothing unless
+  // `changing` is true. find() calls this function, but list() does not.
   Task<Outcome<void>> examine(Resource& resource);
 
   struct Page {
@@ -71,8 +73,8 @@ class Tree {
 
   // These fail with 403 and the reason. `rights` combines R_OK, W_OK and X_OK.
   Task<Outcome<void>> may(uint32_t rights, const Attr& attr, std::string path);
-  // For a change of the content or the properties. If the path does not exist, for its creation;
-  // that fails with 409 if the directory is missing too.
+  // Checks that the user may change the content or the properties. If the path does not exist,
+  // checks that the user may create it, and fails with 409 if the parent directory is missing too.
   Task<Outcome<void>> mayWrite(const Resource& resource);
   Task<Outcome<void>> mayRemove(const Resource& resource);
 

@@ -44,7 +44,7 @@ class RuleCache {
 
  private:
   struct Entry {
-    Attr directory;  // from before the rules were read
+    Attr directory;  // the bucket's attributes, fetched before the rules were read
     std::shared_ptr<const BucketRules> rules;
     std::string versioning;
   };

@@ -1,5 +1,6 @@
 // A *temporary key* is an access key that a user gets by signing in to a role. The gateways store
-// nothing about it: each can compute the key's secret from its session token (README.md).
+// nothing about the key: each gateway can compute the secret from the key's session token
+// (README.md).
 // Any thread.
 #pragma once
 
