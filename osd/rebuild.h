@@ -5,8 +5,8 @@
 
 namespace cairn::osd {
 
-// `which` is the number of an OSD that is down, or the uuid of a store. Only a number needs the
-// MDS. Prints the outcome.
+// `which` is the number of an OSD that is down, or the uuid of a store. The MDS is needed only if
+// `which` is a number. Prints the outcome.
 Task<Result<void>> rebuildOsd(Env& env, OsdOptions options, std::string which, Event& stopping);
 
 }  // namespace cairn::osd

@@ -80,8 +80,8 @@ struct StoreOptions {
   std::function<Result<void>(const std::string& path, uint64_t bytes, uint64_t spareBytes)>
       reserveAgain = {};
   BucketOptions bucket = {};
-  // If set, the store discards its free space (the setting osd.discard). After each sweep over the
-  // device, it collects freed blocks for this long.
+  // If set, the store discards its free space (the setting osd.discard). The value is the pause
+  // between two sweeps over the device, during which freed blocks accumulate.
   std::optional<Duration> discardPause = {};
 };
 
@@ -210,7 +210,8 @@ class Store {
   // was before `since`, the bucket counts as reachable.
   [[nodiscard]] virtual Result<void> reachable(TimePoint since = {}) const { return {}; }
   // Call when the MDS has accepted this store. Until then, the store saves no recovery point and
-  // removes no object. It might be a copy, whose original needs the objects.
+  // removes no object. The reason is that this store might be a copy of another store that still
+  // needs the objects.
   virtual void accepted() {}
   // Asks for a recovery point that includes the log record `record` (see logged()). Returns true
   // while that point is pending; the caller must then ask again. Returns false if the store saves

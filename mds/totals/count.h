@@ -1,5 +1,6 @@
-// Sums up one tree, in small steps between which the tree may change. Reads only the directories
-// that the memo lacks, and adds them to the memo. `state` and `memo` must outlive this object.
+// Sums up one directory tree in small steps. The tree may change between two steps. Reads only the
+// directories that the memo lacks, and adds them to the memo. `state` and `memo` must outlive this
+// object.
 #pragma once
 
 #include "mds/state/state_machine.h"
@@ -13,8 +14,8 @@ class TreeCount {
       : state_(state), memo_(memo), top_(top), epoch_(memo.beginCount()) {}
 
   [[nodiscard]] InodeId top() const { return top_; }
-  // Handles about `entries` directory entries. Returns the sums if the count is finished; the
-  // object is then used up. Errors: kIo or kCorrupt from the database.
+  // Handles about `entries` directory entries. Returns the sums if the count is finished; do not
+  // call advance() again after that. Errors: kIo or kCorrupt from the database.
   Result<std::optional<TreeSums>> advance(size_t entries);
 
  private:
@@ -24,7 +25,7 @@ class TreeCount {
     std::shared_ptr<TotalsMemo::Directory> remembered;
     TotalsMemo::Level level = {};
     std::optional<uint64_t> cookie = {};  // where the listing continues; empty if `level` is whole
-    size_t entered = 0;                   // counts the subdirectories
+    size_t entered = 0;                   // the number of subdirectories entered so far
     TreeSums below = {};                  // of the finished subdirectories
     // False if the sums must not enter the memo: a part of the tree has changed during the count,
     // or the memo cannot follow the changes of that part.

@@ -39,7 +39,7 @@ class TotalsMemo {
     Epoch levelChanged = 0, treeChanged = 0;
   };
 
-  // `limit` bounds the directories and the noted links together.
+  // `limit` bounds the number of directories plus the number of links from noteLink().
   explicit TotalsMemo(size_t limit) : limit_(limit) {}
 
   Epoch beginCount() { return ++epoch_; }

@@ -17,8 +17,9 @@ class TotalsService {
   TotalsService(const TotalsService&) = delete;
   TotalsService& operator=(const TotalsService&) = delete;
 
-  // Counts for a short time, and waits for no client. Errors: kStale, kNotDirectory, kBusyTryLater,
-  // kInvalid for a directory `.snap`, and those of the database.
+  // Counts for a short time, and waits for no client. If the count is unfinished, the reply has a
+  // token (Totals.resume) with which the next request continues. Errors: kStale, kNotDirectory,
+  // kBusyTryLater, kInvalid for a directory `.snap`, and those of the database.
   Task<Result<OutMessage>> answer(schema::TotalsRequest::Reader request);
 
  private:

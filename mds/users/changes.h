@@ -1,4 +1,4 @@
-// The commands of a user key: whose they are, and whether that user may make them (README.md).
+// Attributes the commands of a user key to its user, and checks their permissions (README.md).
 #pragma once
 
 #include "common/cluster/client_keys.h"

@@ -13,7 +13,7 @@ class UserGuard {
   UserGuard(StateMachine& state, const ClientKey& key, schema::MdsRequest::Reader request);
 
   // Checks that the user can reach each inode of the request. For a query, also checks the right to
-  // read. Errors: kAccess, kPermission if no user may make the request, kStale.
+  // read. Errors: kAccess; kStale; kPermission if no user key may make the request.
   Result<void> admit();
   [[nodiscard]] const Permissions& permissions() const { return may_; }
 
@@ -43,7 +43,7 @@ class UserGuard {
   const ClientKey& key_;
   const schema::MdsRequest::Reader request_;
   const Permissions may_;
-  uint32_t stepsLeft_ = 4096;  // bounds the time of a request; any user can nest directories
+  uint32_t stepsLeft_ = 4096;  // limits parentOf() calls, as any user can build a deep tree
 };
 
 }  // namespace cairn::mds

@@ -21,10 +21,11 @@ class Permissions {
   Permissions(const KeyUser& user, XattrReader xattr) : user_(user), xattr_(std::move(xattr)) {}
 
   [[nodiscard]] bool owns(const Inode& inode) const { return inode.uid == user_.uid; }
-  // True if a file with this mode and group runs with a group that the user lacks.
+  // True if `mode` is that of a set-group-ID program, and the user is not in the group `gid`.
   [[nodiscard]] bool lendsForeignGroup(uint32_t mode, uint32_t gid) const;
 
-  // Fails with kAccess unless the user has all `rights`, a sum of R_OK, W_OK and X_OK.
+  // Fails with kAccess unless the user has all `rights`, a sum of R_OK, W_OK and X_OK. The owner
+  // has all rights, whatever the mode says. No user has rights on a view, not even its owner.
   [[nodiscard]] Result<void> check(const Inode& inode, uint32_t rights) const;
   // Fails with kAccess unless the user may change the file's data.
   [[nodiscard]] Result<void> checkWriteData(const Inode& file) const;

@@ -1,5 +1,5 @@
-// The objects of one store. Names them, counts the requests, and judges the service's health.
-// One reactor thread.
+// Accesses the objects of one OSD's store in an object service, such as S3. Names the objects,
+// counts the requests, and judges the service's health. One reactor thread.
 //
 // The store has a *marker* object, which never changes. If the marker is missing, the URL is wrong
 // or the service has a fault. All requests then fail with kUnavailable, so no data counts as lost.

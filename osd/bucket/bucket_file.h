@@ -1,5 +1,5 @@
 // The data file of a store whose data is in a bucket. The first kHeadBytes, with the superblocks,
-// stay in a local file. The rest of that local file is the spool. One reactor thread.
+// stay in a local file. The rest of that local file is the spool (spool.h). One reactor thread.
 //
 // The contract differs from that of a File on a disk:
 //  - A read of a block that was never written, or was freed, may fail with kIo.
@@ -22,8 +22,8 @@ class BucketFile final : public File {
   BucketFile(Env& env, std::unique_ptr<File> local, const Superblock& layout,
              const BucketOptions& options, Kv& kv, const std::optional<Secret>& secret);
   // Call once, before any other function. Changes nothing. Succeeds if the service is down.
-  // Errors: kInvalid if the bucket does not hold this store, or if the directory is an outdated
-  // copy; kCorrupt, kIo.
+  // Errors: kInvalid if the bucket does not hold this store, or if the store's local directory is
+  // an outdated copy; kCorrupt, kIo.
   Task<Result<void>> open();
 
   Task<Result<void>> read(Buffer into, uint64_t offset) override;

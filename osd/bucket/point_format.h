@@ -15,12 +15,14 @@ struct PointId {
   uint64_t number = 0;
   uint64_t owner = 0;  // 0 for the store's first directory; each rebuild draws a new value
 
-  // The name of the point's head. Newer points have greater names.
+  // The name of the point's *head*, the object that lists its parts. Newer points have greater
+  // names.
   [[nodiscard]] std::string name() const;
   static std::optional<PointId> parse(const std::string& name);
 };
 
-// Says which points a directory knows. Any other point comes from another copy of the store.
+// Says which points belong to the history of the store's local directory. Any other point comes
+// from another copy of the store.
 struct PointClaim {
   static constexpr std::string_view kKey = "!note:point";
   PointId last = {};  // the newest head that this directory has tried to upload

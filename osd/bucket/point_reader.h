@@ -8,7 +8,7 @@
 
 namespace cairn::osd {
 
-// Every name in the result is that of a PointId.
+// Lists the heads of the recovery points. PointId::parse() accepts every name in the result.
 Task<Result<Bucket::Sizes>> listHeads(Bucket& bucket);
 
 class PointReader {

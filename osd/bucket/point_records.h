@@ -8,8 +8,9 @@ namespace cairn::osd {
 
 class PointRecords {
  public:
-  // The snapshot `segments` gives the objects, unless `uploaded` has the segment. The snapshot
-  // `chunks` gives all other records. `partBytes` is the average size of a part.
+  // `chunks` and `segments` are LevelDB snapshots. The record of a segment's object comes from
+  // `uploaded` if the segment is listed there, and otherwise from `segments`. All other records
+  // come from `chunks`. `partBytes` is the average size of a part.
   PointRecords(std::unique_ptr<KvIterator> chunks, std::unique_ptr<KvIterator> segments,
                const std::map<SegmentId, SegmentObject>& uploaded, size_t partBytes);
 

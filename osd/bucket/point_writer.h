@@ -16,13 +16,13 @@ class PointWriter {
   PointWriter(Env& env, Bucket& bucket, Kv& kv, const std::optional<Secret>& secret)
       : env_(env), bucket_(bucket), kv_(kv), codec_(secret) {}
 
-  // Checks that this directory knows all points in the bucket.
+  // Checks that the PointClaim of the store's local directory covers all points in the bucket.
   Task<Result<void>> checkHeads();
-  // After a success, a rebuild uses this point. After a failure, it may use this or an older one.
-  // Requires: checkHeads() has succeeded since the last call.
+  // After a success, a rebuild uses this point. After a failure, a rebuild may use this point or an
+  // older one. Requires: checkHeads() has succeeded since the last save().
   Task<Result<void>> save(PointRecords& records, Superblock superblock, WallNs takenNs);
   // Removes the heads and parts that the last saved point does not need. If a removal fails, the
-  // next call goes on.
+  // call ends, and the next call tries that removal again.
   Task<void> removeLeftovers();
 
  private:
@@ -38,7 +38,7 @@ class PointWriter {
   Bucket::Sizes heads_;  // as of the last checkHeads()
   // The parts that a new point may use. No removal was ever sent for them.
   std::map<PointDigest, PointPart> parts_;
-  std::vector<std::string> leftovers_;  // removed from the back, where the heads are
+  std::vector<std::string> leftovers_;  // removed from the back, so heads go before parts
 };
 
 }  // namespace cairn::osd

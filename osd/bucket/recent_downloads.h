@@ -1,6 +1,6 @@
 // Serves reads of objects, and remembers the last downloads for a few seconds. Without this class,
-// each small file would cost a request. So would each block during a repair, which reads block by
-// block. Objects never change, so nothing needs invalidation. One reactor thread.
+// each small file would cost a request. A repair reads block by block, so it would cost a request
+// for each block. Objects never change, so nothing needs invalidation. One reactor thread.
 #pragma once
 
 #include <deque>

@@ -31,8 +31,8 @@ class Spool {
   // If the segment has no slot, waits for a free one. The data is durable after sync().
   Task<Result<void>> write(SegmentId segment, uint32_t first, std::vector<Buffer> parts);
   Task<Result<void>> read(Slot slot, uint32_t first, Buffer into);
-  // Makes all completed writes durable, and all earlier changes of the records. After one failure,
-  // every later call fails.
+  // Makes all completed writes and all earlier changes of the SegmentRecords durable. After one
+  // failure, every later call fails.
   Task<Result<void>> sync();
   // From this call on, a write fails with `why` instead of waiting for a slot.
   void endWaits(const Error& why);

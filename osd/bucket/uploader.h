@@ -45,7 +45,7 @@ class Uploader {
   Task<void> beforeWrite(SegmentId segment, BlockMask blocks);
   // Call after each write to the spool.
   void written(SegmentId segment);
-  // Call when `run` has entered the allocator.
+  // Call after `run` has been returned to the allocator.
   void freed(PhysRun run);
   // Fails if an error of the local disk has ended the work.
   [[nodiscard]] const Result<void>& alive() const { return alive_; }

@@ -55,7 +55,7 @@ struct Probe {
   OpMetrics& places;
   OpMetrics& forward;  // one mutation sent to one replica
   OpMetrics& move;     // a read, write or clone for a move between pools, or a deduplication
-  OpMetrics& refer;    // the primary's part of a near read
+  OpMetrics& refer;    // a read that asks the primary for a referral
   uint64_t &bytesReadNear, &nearFallbacks;
   uint64_t &bytesRead, &bytesWritten, &bytesCloned, &bytesReplicated;
   uint64_t &refusedBusy, &refusedStale, &refusedFenced, &unhealed, &disputed, &healed;

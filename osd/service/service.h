@@ -142,7 +142,7 @@ class Service final : public RpcHandler {
   Result<void> checkPrimary(const Placement& at, const Identity& sender) const;
 
   // ---- Reads from a member near the client (service_near.cc) ----
-  // At the primary: replies with a referral or, if it cannot give one, like read().
+  // At the primary: replies with a referral if possible, and otherwise acts like read().
   Task<Result<OutMessage>> refer(Context ctx, schema::Read::Reader what);
   // At the member. The data may be uncommitted, so the client compares it with the referral.
   Task<Result<OutMessage>> readCopy(Context ctx, schema::Read::Reader what);

@@ -253,9 +253,9 @@ class ChunkStore final : public Store {
   BadBlocks bad_;
   bool recordingBad_ = false;
   bool accepted_ = false;
-  std::optional<Lsn> inPoint_;  // the last record in the newest recovery point of this run
+  std::optional<Lsn> inPoint_;  // the last record in the newest recovery point since open()
   int failedPoints_ = 0;        // failed attempts since that point
-  std::string pointFailure_;    // the cause of the last one
+  std::string pointFailure_;    // the cause of the last failed attempt
   bool flushing_ = false;
   bool checkpointing_ = false;
   Event pointWanted_;

@@ -1,7 +1,9 @@
-// Tells the store's device about free places (README.md, "Discard"). One reactor thread.
+// Tells the store's device about free *places* (physical blocks); see "Discard" in README.md. One
+// reactor thread.
 //
-// Invariant: a place is discarded only while it is borrowed from the allocator. So the record that
-// freed it is durable, no I/O on it is in flight, and no write can get it.
+// Invariant: a place is discarded only while it is borrowed from the allocator. So the log record
+// that freed the place is durable, no I/O on the place is in flight, and no write can allocate the
+// place.
 #pragma once
 
 #include <cstdint>
@@ -41,7 +43,8 @@ class Discarder {
   Event& stop_;
   const uint64_t firstBlock_;  // the block of the device that is place 0
   // One word for each *region* of 64 MiB, with a bit for each MiB in which places were freed.
-  // Regions count from the start of the device, so that they do not split its allocation units.
+  // Regions are aligned to the start of the device, so that their boundaries do not split the
+  // device's allocation units.
   std::vector<uint64_t> marks_;
   uint64_t& discardedBytes_;
 };

@@ -1,4 +1,4 @@
-// A small cluster whose three mounts take PathSteps below one directory.
+// A small cluster whose three mounts run PathSteps below one directory.
 #pragma once
 
 #include <doctest/doctest.h>
@@ -11,7 +11,8 @@
 
 namespace cairn::sim::test {
 
-// Mounts 0 and 1 batch. Mount 2 does not, so it shows the results of the MDS's own operations.
+// Mounts 0 and 1 have the option `batch`. Mount 2 does not, so it shows the results of the MDS's
+// own operations.
 class BatchRun : public Load {
  public:
   static constexpr size_t kPlain = 2;
@@ -72,7 +73,8 @@ class BatchRun : public Load {
     }
     co_return done;
   }
-  // All agents work for a moment at the same times, with rests in which delegations resume.
+  // Runs bursts of random steps on mount `m`. All agents begin their bursts at about the same time.
+  // Delegations resume in the pauses between the bursts.
   Task<void> agent(size_t m, int bursts) {
     SimWorld& world = cluster.world;
     Env& env = cluster.clientEnv(m);

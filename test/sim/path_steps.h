@@ -28,7 +28,7 @@ struct PathStep {
   uint32_t number = 0755;  // the mode or the owner
 };
 
-// Paths have up to three of the names a to d, so that many steps meet existing files.
+// A path has up to three components, each named a, b, c or d. Thus steps often meet existing files.
 PathStep randomStep(Random& random);
 // Paths are relative to `top`.
 Task<Result<void>> takeStep(Env& env, client::Filesystem& fs, InodeId top, PathStep step);

@@ -17,9 +17,10 @@ class BackupDirectory {
 
   explicit BackupDirectory(std::string path) : path_(std::move(path)) {}
 
-  // Creates and locks the directory. Refuses one that is neither empty nor from an earlier run.
+  // Creates and locks the directory. An existing directory must be empty or from an earlier run.
   Result<void> open();
-  // Gives a new directory to `cluster`. Errors: kWrongCluster.
+  // Records that the directory belongs to `cluster`. Errors: kWrongCluster if the directory already
+  // belongs to another cluster.
   Result<void> claim(const std::string& cluster);
 
   // nullopt if the file is missing.
@@ -27,12 +28,13 @@ class BackupDirectory {
   [[nodiscard]] bool holds(const std::string& name, uint64_t offset, std::string_view bytes) const;
   // Creates the file if it is missing.
   Result<void> append(const std::string& name, std::string_view bytes);
-  // Gives the unfinished file its name. A journal of that name is set aside instead of replaced:
-  // older dumps may need entries that a restored server lacks.
+  // Renames `name` + kUnfinished to `name`. An existing journal called `name` is kept under another
+  // name, because older dumps may need entries that a restored server lacks.
   Result<void> finish(const std::string& name);
   Result<void> remove(const std::string& name);
-  // Deletes each file that is not `listed`, if three dumps have arrived since its last change. So a
-  // server that has lost its files does not empty the copy. Also deletes all unfinished files.
+  // Deletes each file that is not `listed`, if three dumps have arrived since its last change. This
+  // delay keeps the backup from being emptied when a server has lost its files. Also deletes all
+  // unfinished files.
   Result<void> prune(const std::set<std::string>& listed);
 
  private:

@@ -103,8 +103,8 @@ struct MountedPath {
   std::vector<Endpoint> servers;
 };
 Result<MountedPath> locatePath(const std::string& path);
-// Like locatePath(), but also waits until the MDS knows the inode: the mount may have the option
-// `batch`.
+// Like locatePath(), but also waits until the MDS knows the inode. A mount with the option `batch`
+// creates inodes first, and tells the MDS later.
 Result<MountedPath> mountedPath(const std::string& path);
 
 // Each of these functions adds a subcommand to `app`. When the subcommand runs, it sets `exitCode`.
@@ -139,7 +139,8 @@ void addViewCommand(CLI::App& app, int& exitCode);
 // The main function of `mount.cairn SOURCE DIR [-sfnv] [-o OPTIONS] [-t TYPE]`. This is the form
 // in which mount(8) calls a helper program.
 int mountHelperMain(int argc, char** argv);
-// If a mount has started this program for a reload, does that job and returns the exit code.
+// If a mount has started this program for a reload, takes the mount over or runs the trial
+// (successor.h), and returns the exit code. Otherwise returns nullopt.
 std::optional<int> successorMain(int argc, char** argv, const char* programName);
 // The main function of `umount.fuse.cairn DIR [OPTION...]`, which umount(8) calls.
 int unmountHelperMain(int argc, char** argv);

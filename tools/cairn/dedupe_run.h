@@ -10,7 +10,7 @@ namespace cairn::tools {
 
 struct DedupeOptions {
   std::vector<std::string> paths;
-  Target target;  // only its key: the paths decide the cluster
+  Target target;  // only the key is used; `paths` determine the cluster
   uint64_t minBytes = 16 * kKiB;
   uint32_t minAgeSec = 0;
   unsigned sharePercent = 10;

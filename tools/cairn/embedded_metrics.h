@@ -1,6 +1,6 @@
 // The metrics of an embedded cluster's daemons (`cairn up --metrics`). The file DIR/metrics.json
-// exists while they are on. It records the address, the port of each daemon, and the path of the
-// *targets*: a file that lists the daemons for Prometheus' file-based discovery.
+// exists while the metrics are on. That file records the address, the port of each daemon, and the
+// path of the *targets*: a file that lists the daemons for Prometheus' file-based discovery.
 //
 // All functions require the EmbeddedLock.
 #pragma once
@@ -11,7 +11,7 @@ namespace cairn::tools {
 
 struct MetricsOptions {
   std::string address;  // "off", or the address to listen on; empty: as before
-  std::string targets;  // empty: as before, or DIR/targets.json
+  std::string targets;  // the path of the targets; empty: as before (default: DIR/targets.json)
 };
 
 // Applies `asked`, and gives a port to each daemon of `e` that has none. Call it after each change

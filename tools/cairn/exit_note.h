@@ -4,8 +4,8 @@
 // The *exit note* is the file /run/cairn-mounts/MAJ:MIN, named after the mount's device. Only
 // root's mounts have one. The process locks byte 0 while it serves the kernel, and byte 1 until it
 // has written its outcome: an empty line for success, or a line with the error. Linux reuses a
-// device number at once, so a new mount replaces the file, and a reader opens it before it
-// unmounts.
+// device number at once, and a new mount with that number replaces the file. So `umount` must open
+// the file before unmounting.
 #pragma once
 
 #include <string>

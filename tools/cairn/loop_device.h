@@ -23,8 +23,9 @@ std::vector<LoopDevice> loopDevices();
 Result<unsigned> freeLoopNumber();
 
 // Makes a free loop device use the open file `fd` with direct I/O, and returns the device's path.
-// The device keeps the open file description, and so its locks. `prepare` gets the device's number
-// first; it is called again with another number if another process takes that device.
+// The device keeps the open file description, so the locks on `fd` stay held. `prepare` is called
+// with the device's number before the file is attached. If another process takes that device first,
+// `prepare` is called again for the next free device.
 Result<std::string> attachLoop(int fd, bool readOnly,
                                const std::function<Result<void>(unsigned)>& prepare);
 
@@ -36,7 +37,8 @@ std::optional<uint64_t> loopInode(const std::string& device);
 Result<void> resizeLoop(const std::string& device);
 
 // Flushes the device and releases its file. Returns false if a flush failed; the file is released
-// all the same. Errors: kBusy if the device or a partition is mounted or open; the device stays.
+// all the same. Errors: kBusy if the device or a partition is mounted or open; the file then stays
+// attached.
 Result<bool> detachLoop(const std::string& device);
 
 }  // namespace cairn::tools

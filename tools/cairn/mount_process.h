@@ -12,12 +12,12 @@ namespace cairn::tools {
 // How the process that serves a mount logs, and reports to the process that started it.
 struct Serving {
   LogLevel level = LogLevel::kInfo;
-  int readyFd = -1;          // -1 = no process waits for a line
+  int readyFd = -1;          // for announceReady(); -1 = no process waits for the mount
   int logFd = -1;            // -1 = stay in the foreground, and log to standard error
   std::string keyFile = {};  // "" = the one that the servers name
   Duration poll{};
   bool mounted = false;
-  int signal = 0;  // the last one that has arrived
+  int signal = 0;  // the last signal that has arrived
   MountRecipe recipe = {};
   Predecessor* predecessor = nullptr;  // set after a reload
 };

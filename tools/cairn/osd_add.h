@@ -15,7 +15,7 @@ Result<void> checkOsdSize(uint64_t bytes, const std::string& flag);
 std::string classAt(const std::vector<std::string>& classes, size_t position);
 // A port that is free, and not in the plan yet.
 Result<uint16_t> newPort(const Embedded& e);
-// Extends the plan to `wanted` OSDs. Saves and starts nothing.
+// Extends the plan to `wanted` OSDs. Does not save the plan or start any OSD.
 Result<void> addOsds(Embedded& e, unsigned wanted, const std::vector<std::string>& classes);
 // Adds `count` OSDs to a running cluster. An OSD that fails to start is dropped from the plan.
 Result<void> addRunning(Embedded& e, unsigned count, const std::vector<std::string>& classes,

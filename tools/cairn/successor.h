@@ -29,7 +29,8 @@ struct MountRecipe {
 };
 
 // Fails if `path` lies in the mount at `directory`, or would be created there. A successor cannot
-// use such a file, because it would wait for itself.
+// use such a file, because the access would wait for the mount, which the successor does not serve
+// yet.
 Result<void> checkOutsideMount(const std::string& path, const std::string& directory);
 
 // The old program's side.
@@ -62,7 +63,8 @@ class Successor {
 class Predecessor {
  public:
   // In a trial, the program's only argument is kTrial, and the state is on standard input. The
-  // trial has passed if the program prints kPassed last. It gives reasons with the exit code 1.
+  // trial has passed if the program prints kPassed last. To refuse, the program prints the reason
+  // and exits with code 1.
   static constexpr const char* kTrial = "--reload-trial";
   static constexpr const char* kPassed = "can take over\n";
   // If Successor::start() has started this program, returns the descriptor of the state.

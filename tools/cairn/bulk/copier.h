@@ -1,9 +1,9 @@
 // The visitor of `cairn cp`: makes each entry of the target equal to the one in the source.
 //
 // Invariants:
-//   - Below the target, each call names one entry of an open directory, or an open inode.
-//   - The data of an existing file is never changed. A new file replaces it when that is durable.
-//   - A new directory is private to this user until its entries are there.
+//   - Below the target, each system call names one entry of an open directory, or an open inode.
+//   - The data of an existing file is never changed. A new file is made durable, then replaces it.
+//   - A new directory is private to this user until its entries have been copied.
 #pragma once
 
 #include <mutex>
@@ -24,7 +24,8 @@ struct CopyCounts {
 
 class Copier : public TreeVisitor {
  public:
-  // In a dry run, gets "copy" or "update" and the target's path. The calls do not overlap.
+  // A dry run calls this for each change, with "copy" or "update" and the target's path. The calls
+  // do not overlap.
   using ChangeSink = std::function<void(const char* action, const std::string& path)>;
 
   Copier(const CopyOptions& options, const CopyEnds& ends, ChangeSink onChange);
@@ -47,7 +48,7 @@ class Copier : public TreeVisitor {
   struct Directory {
     explicit Directory(int opened) : source(opened) {}
     Node source;
-    std::optional<Node> copy;  // none in a dry run, if it does not exist
+    std::optional<Node> copy;  // unset in a dry run if the target lacks the directory
     Outcome outcome = Outcome::kCopied;
     std::set<std::string> names;  // for checkHasNames(); guarded by `mutex_` until leave()
   };
@@ -55,7 +56,7 @@ class Copier : public TreeVisitor {
   // The names of one inode of the source.
   struct LinkGroup {
     std::mutex mutex;  // held while one name is copied; taken before `mutex_`
-    std::string path;  // of the first copy, from `ends_.parent`; empty if there is none yet
+    std::string path;  // of the first copy, relative to `ends_.parent`; empty before that copy
     InodeKey copy;
   };
 
@@ -71,7 +72,8 @@ class Copier : public TreeVisitor {
   Result<Outcome> copyName(const TreeEntry& entry);
   Result<Outcome> linkToFirst(const LinkGroup& group, const Place& place, const Node* old);
   Result<Outcome> copyInode(const TreeEntry& entry, Node& source, const Place& place, Node* old);
-  // False if `old` is the source itself, or the copy of another inode.
+  // Reserves the existing file `old` as the copy of `source`. Returns false if `old` is the source
+  // itself, or is already reserved as the copy of another inode.
   bool claim(const Node& old, const Node& source);
   Result<bool> hasContentOf(const TreeEntry& entry, const Node& old, const Node& source);
   Result<void> copyFile(const TreeEntry& entry, const Node& found, const Place& place);
@@ -94,7 +96,7 @@ class Copier : public TreeVisitor {
   std::map<std::tuple<InodeKey, int64_t, uint32_t>, LinkGroup> links_;
   std::map<InodeKey, InodeKey> claimed_;  // the source of each old file with several names
   std::map<dev_t, std::unique_ptr<Node>> filesystems_;  // an open directory of each
-  std::set<std::string> foreignXattrs_;                 // those that a warning has named
+  std::set<std::string> foreignXattrs_;                 // names already reported in a warning
 };
 
 }  // namespace cairn::tools::bulk

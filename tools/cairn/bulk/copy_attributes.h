@@ -1,5 +1,5 @@
 // Gives a copy the owner, mode, times and extended attributes (with ACLs) of its source, as far as
-// this user may. Both nodes must have read their status and their xattrs.
+// this user may. Requires: Node::status and Node::xattrs are filled in for both nodes.
 #pragma once
 
 #include "tools/cairn/bulk/node.h"
@@ -13,8 +13,8 @@ Result<void> setAttributes(const Node& copy, const Node& source);
 
 // True if the node has set-id bits or capabilities.
 bool grantsPrivileges(const Node& node);
-// True for an attribute that only its own kind of filesystem knows, such as system.nfs4_acl. It is
-// not copied.
+// True for an attribute that is specific to one kind of filesystem, such as system.nfs4_acl. Such
+// attributes are not copied.
 bool isForeignXattr(std::string_view name);
 
 }  // namespace cairn::tools::bulk

@@ -15,7 +15,7 @@ struct CopyEnds {
 Result<CopyEnds> findEnds(std::string source, std::string target);
 
 bool isOnCairn(const Node& node);
-// False on a mount with the option noviews.
+// True if `directory` is a Cairn view. Always false on a mount with the option noviews.
 bool isView(const Node& directory);
 // Also true if two mounts of one cluster show the same inode.
 bool isSameInode(const Node& a, const Node& b);

@@ -1,5 +1,5 @@
-// Makes entries in a target directory so that a name never shows a partial file, and never lacks
-// its old file before the new one is there.
+// Makes entries in a target directory. A name never shows a partial file, and an old file keeps its
+// name until the new file replaces it.
 #pragma once
 
 #include <functional>
@@ -12,11 +12,11 @@ namespace cairn::tools::bulk {
 struct Place {
   int directory = -1;
   std::string name;
-  bool taken = false;  // by an entry that is to be replaced
+  bool taken = false;  // true if an entry has this name, and is to be replaced
 };
 
-// `make` creates an entry with the name that it is given, and returns as a system call does. If the
-// place is taken, that name is a temporary one, which is then renamed.
+// `make` creates an entry with the name that it is given, and returns -1 with errno set on failure.
+// If `place.taken` is set, `make` gets a temporary name, and makeAt() then renames the entry.
 Result<void> makeAt(const Place& place, const std::function<int(const char* name)>& make);
 // Makes a hard link.
 Result<void> linkAt(const Place& place, const Node& file);
@@ -25,8 +25,9 @@ Result<void> linkAt(const Place& place, const Node& file);
 // "a" replaces the copy of "A" without an error.
 Result<void> checkHasNames(const Node& directory, std::set<std::string> names);
 
-// A regular file that gets its name last. Until then it has no name (O_TMPFILE), so the end of the
-// process removes it. On a filesystem without that feature it has the temporary name.
+// A regular file that gets its name in publish(). Until then the file has no name (O_TMPFILE), so
+// it vanishes if the process ends. On a filesystem without O_TMPFILE, the file has a temporary name
+// instead.
 class NewFile {
  public:
   // Check `node.error` afterwards.

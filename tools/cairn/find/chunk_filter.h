@@ -1,5 +1,6 @@
-// Tests the chunks of files against the conditions on place and health. The chunks of a placement
-// group have both in common, so each group is judged once, before the walk. One reactor thread.
+// Tests the chunks of files against the conditions on location and health. All chunks of a
+// placement group have the same location and health, so each group is judged once, before the walk.
+// One reactor thread.
 #pragma once
 
 #include "tools/cairn/find/options.h"
@@ -19,7 +20,7 @@ class ChunkFilter {
   // Call it first. Errors: kNotFound for an unknown OSD, host or pool.
   Task<Result<void>> judgeGroups();
   [[nodiscard]] bool matchesNothing() const { return groups_.empty(); }
-  // True if one chunk before the end of the file meets all conditions.
+  // True if at least one chunk before the end of the file meets all conditions.
   // Errors: kStale if the file was removed.
   Task<Result<bool>> matches(InodeId file, uint64_t sizeBytes, uint32_t chunkCount);
 
@@ -31,7 +32,8 @@ class ChunkFilter {
   Task<Result<void>> judge(const Pool& pool, PgIndex index);
   Task<Result<bool>> isUnreadable(const Pool& pool, PgIndex index, PlacementGroup left);
   Task<Result<bool>> isLost(InodeId file, schema::ChunkRef::Reader chunk);
-  // Returns kOk, kUnavailable if reads wait, or kStale if no OSD has the written chunk.
+  // Asks the chunk's primary. Returns kUnavailable if a read of the chunk would have to wait,
+  // kStale if the chunk was written but no OSD has it, and otherwise kOk.
   Task<Result<Errc>> probe(PoolId pool, ChunkId chunk, bool written);
   Task<Result<InMessage>> askChunks(InodeId file, uint32_t first, uint32_t count);
 

@@ -16,7 +16,7 @@ struct Entry {
   uint64_t sizeBytes;  // 0 for a directory
   int64_t mtimeNs;
 
-  // The letter of find(1).
+  // The file's type, as a letter for `find -type`.
   [[nodiscard]] char type() const { return "?pc?d?b?f?l?s???"[IFTODT(mode)]; }
   [[nodiscard]] bool hasOtherNames() const { return type() != 'd' && nlink > 1; }
 };

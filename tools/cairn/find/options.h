@@ -28,7 +28,7 @@ struct FindOptions {
   std::vector<std::string> paths;
   ChunkConditions chunks;
   std::vector<std::string> names;  // glob patterns
-  std::string type;                // a letter of find(1)
+  std::string type;                // a letter as for `find -type`
   std::optional<uint64_t> minBytes, maxBytes;
   std::optional<uint32_t> minAgeSec, maxAgeSec, uid, gid;
   bool print0 = false, json = false, summary = false;

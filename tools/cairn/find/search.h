@@ -1,5 +1,6 @@
-// `cairn find`: walks trees in the listings of the MDS. A walk through the mount would recall the
-// lease of each file that is being written. The listings for tiering lack owners and special files.
+// `cairn find`: walks trees by asking the MDS for directory listings. A walk through the mount
+// would recall the lease of each file that is being written. The MDS's listings for tiering are not
+// used, because they lack owners and special files.
 #pragma once
 
 #include "tools/cairn/command.h"

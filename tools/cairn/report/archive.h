@@ -8,7 +8,7 @@ namespace cairn::tools::bugreport {
 struct Options {
   Target target;
   std::string file;
-  int timeoutSec = 8;  // longer than a command waits for an MDS, so that its own error is recorded
+  int timeoutSec = 8;  // above a command's MDS timeout, so the report gets the command's error
 };
 
 // Prints what the archive holds. Fails only if the archive cannot be written.

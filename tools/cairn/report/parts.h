@@ -19,7 +19,7 @@ struct Part {
 };
 
 struct Outcome {
-  std::string text;     // also of a part that failed
+  std::string text;     // the part's output, even if the part has failed
   std::string problem;  // empty on success
 };
 

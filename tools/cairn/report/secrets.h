@@ -9,7 +9,7 @@ namespace cairn::tools::bugreport {
 
 // Puts "[hidden]" in place of:
 //   - 32 or more hexadecimal digits, which is how Cairn writes every key and token;
-//   - the user and password of a URL, also if it lacks its scheme;
+//   - the user and password of a URL, even if the URL has no scheme;
 //   - the rest of a line after "_command = ", because a key command can hold credentials.
 std::string withoutSecrets(std::string_view text);
 

@@ -9,8 +9,9 @@ namespace cairn::tools::bugreport {
 // The parts that every report has: this machine, and the output of `cairn` for the cluster.
 std::vector<Part> fixedParts(const Target& target);
 
-// The other parts must be looked for on disks, which can hang. So the search, the *survey*, has a
-// part for each place. Its text lists the settings, logs, mounts and metrics found there so far.
+// The *survey* searches the disks for the other parts. A disk can hang, so the search of each
+// location runs as a separate Part. That Part prints the settings, logs, mounts and metrics as it
+// finds them. surveyedParts() turns this output into parts of the report.
 std::vector<Part> survey(const Target& target);
 std::vector<Part> surveyedParts(const std::string& surveyText);
 

@@ -15,7 +15,8 @@ struct TarFile {
 std::string fittingTar(const std::string& path);
 
 // All files get the mode 0600, and lie below the directory `top`.
-// Requires: each path is a result of fittingTar(); with `top`, its directory has at most 155 bytes.
+// Requires: each path is a result of fittingTar(). In `top`/path, the text before the last slash
+// has at most 155 bytes.
 std::string tarOf(const std::string& top, const std::vector<TarFile>& files, std::time_t modified);
 
 }  // namespace cairn::tools::bugreport

@@ -1,4 +1,4 @@
-// The files of `cairn bench`: their contents, and the system calls with errors that name the file.
+// The files of `cairn bench`: their contents and their I/O. Each error message names the file.
 // An object belongs to one thread at a time.
 #pragma once
 

@@ -18,7 +18,8 @@ struct BenchOptions {
   bool onCairn = false;  // only changes the notes
 };
 
-// Removes its files in any case. Errors: kInterrupted after a signal of stop_signals.h.
+// Removes the test files, even after a failure. Errors: kInterrupted after one of the signals
+// listed in stop_signals.h.
 Result<void> runBench(const BenchOptions& options);
 
 }  // namespace cairn::tools::speed

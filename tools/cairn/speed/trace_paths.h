@@ -19,8 +19,8 @@ class TracePaths {
 
   // Call for every record, in order, and before asking for the record's paths.
   void learn(const TraceEvent& event);
-  // The path of `ino`, or of `name` in it. `pid`: the process that uses the inode, or 0. An inode
-  // without a known name appears as "#NUMBER".
+  // The path of `ino`, or of the entry `name` in the directory `ino`. `pid`: the process that uses
+  // the inode, or 0. An inode without a known name appears as "#NUMBER".
   std::string pathOf(uint64_t ino, std::string_view name, uint32_t pid);
 
  private:

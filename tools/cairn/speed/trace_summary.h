@@ -37,7 +37,7 @@ class TraceSummary {
     Latencies latencies;
     uint64_t errors = 0, bytes = 0;
   };
-  // The one with the most time first.
+  // Sorted by total time, longest first.
   [[nodiscard]] std::vector<std::pair<std::string_view, Operation>> sortedOperations() const;
 
   uint64_t requests_ = 0;

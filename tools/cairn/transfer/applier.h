@@ -29,8 +29,10 @@ struct FlagRules {
   bool sets = true;        // if false, kProtect is ignored
   bool liftsBase = false;  // kLift may lift the flags that `before` shows
   FlagMap own = {};        // kLift may lift these flags
-  FlagMap released = {};   // these need no kLift; without one, a found inode loses them for good
-  // Called before the first flag is set, with all that will be set.
+  // These flags may be lifted without a kLift step. If kFind finds such an inode and no step
+  // declares its flags, the inode loses them permanently.
+  FlagMap released = {};
+  // Called before the first flag is set, with all the flags that will be set.
   std::function<Task<Result<void>>(FlagMap)> note = {};
 };
 

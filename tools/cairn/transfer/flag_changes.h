@@ -1,4 +1,5 @@
-// Lifts and sets the flags of chattr(1) for the applier. README.md gives the rules.
+// *Lifts* (clears) and sets the flags of chattr(1) for the applier. README.md gives the rules. A
+// *node* is the number by which the steps refer to an inode.
 #pragma once
 
 #include "tools/cairn/transfer/applier.h"
@@ -20,7 +21,8 @@ class FlagChanges {
   // the state before the first step. Changes nothing.
   // Errors: kPermission if the inode has a flag that the steps neither keep nor may lift.
   Task<Result<void>> admit(uint64_t node, client::Attr attr, InodeId original, std::string path);
-  // Call for each inode that loses a name. A sender that lacks its flags gives it no node.
+  // Call for each inode that loses a name. If the sender's copy of the inode has no flags, the
+  // removal gives the inode no node, so admit() may never see that inode.
   // Errors: kPermission if the inode has a flag that lift() will not lift.
   Result<void> admitRemoval(const client::Attr& attr);
   // Lifts the flags that were admitted since the last call.

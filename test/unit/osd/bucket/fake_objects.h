@@ -74,7 +74,7 @@ class FakeObjects final : public ObjectStore {
   uint64_t gets = 0, puts = 0;
 
  private:
-  // The way of a request or of its answer.
+  // Simulates the network delay and the failures of one request or one answer.
   Task<Result<void>> travel() {
     co_await sleepFor(node_->reactor(), Duration(random_.below(2'000'000)));
     if (canceled_ || !node_->alive()) co_return fail(Errc::kCanceled);
