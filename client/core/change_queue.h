@@ -33,7 +33,8 @@ class ChangeQueue {
   };
   ChangeQueue(Env& env, Event& stop, Session& session, Hooks hooks);
 
-  // False while the queue is too long or too old. That bounds the loss in a crash.
+  // False while the queue is full, or its first change has waited too long. These limits bound the
+  // changes that a crash can lose.
   [[nodiscard]] bool hasRoom() const;
   Task<void> room();
   // `after` has the new attributes of all inodes that the change affects.
@@ -46,8 +47,8 @@ class ChangeQueue {
   // Applies the queued changes to attributes that come from the MDS.
   void overlay(ServerAttr& attr) const;
 
-  // These two wait until the changes that are queued at the call are durable: all of them, or those
-  // up to the last one that affects `ino`. Errors: see intact(); kCanceled.
+  // flush() waits until all changes that were queued before the call are durable. flush(ino) waits
+  // only up to the last of those changes that affects `ino`. Errors: see intact(); kCanceled.
   Task<Result<void>> flush() { return flushThrough(last()); }
   Task<Result<void>> flush(InodeId ino) { return flushThrough(lastOf(ino)); }
   // Waits for the queued changes that this request must not overtake. Returns the errors of

@@ -32,7 +32,8 @@ class Delegations {
   // write lease and a delegation for the new inode.
   InodeId create(InodeId dir);
 
-  // Call when the write lease is recalled. The mount then leaves the inode to others for a while.
+  // Call when the write lease is recalled. If the inode was delegated, the mount does not ask for
+  // that delegation again for a while, so that other mounts can use the inode.
   void recalled(InodeId ino);
   void drop(InodeId ino) { held_.erase(ino); }
   void dropAll() { held_.clear(); }
@@ -60,7 +61,7 @@ class Delegations {
   size_t siblings_ = 0;  // the limit on extra files in the last call of addSiblings()
   TimePoint siblingsAskedAt_{};
   uint64_t nextNumber_ = 0, endNumber_ = 0;  // both 0 before the session's first reservation
-  uint32_t reservation_ = 64;                // the size of the next one
+  uint32_t reservation_ = 64;                // how many inode numbers to reserve next
   AsyncMutex reserving_;
 };
 

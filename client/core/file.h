@@ -140,8 +140,8 @@ class File : public std::enable_shared_from_this<File> {
   void learnCached(ServerAttr a);
   // Applies the reply to `delegate`, which grants a write lease without a chunk map.
   void learnDelegated(const ServerAttr& a);
-  // Call for a file that was created under a delegation. Its quota is then far from its limit, so a
-  // small file that is written at once needs no reservation.
+  // Call for a file that was created under a delegation. The usage of its quota is then far below
+  // the limit. So for a short time, the file may grow to a small size without reserving quota.
   void skipFirstReservation();
   // Call when the MDS has stored this atime.
   void accessed(int64_t atNs) { state_.accessed(atNs); }
@@ -328,12 +328,13 @@ class File : public std::enable_shared_from_this<File> {
   // file_pace.cc. Both require the write lease.
   // Waits until a write may add to the buffer without exceeding the allowance (flush_rate.h).
   Task<void> awaitAllowance();
-  // Call when data was stored. During a long recall, tells the MDS that this client is at work.
+  // Call when data was stored. During a long recall, tells the MDS that the flush makes progress.
   Task<void> reportProgress(SessionId session);
 
   // file_protect.cc
   [[nodiscard]] Protection protection() const { return state_.server().protection; }
-  // Fails if the protection forbids a write at `offset`, and then drops the pages that show it.
+  // Fails if the file's protection forbids a write at `offset`. If the refused data is already in
+  // the kernel's page cache, also drops the file's pages.
   Result<void> allowsWrite(uint64_t offset, const Writing& how);
 
   // file_quota.cc

@@ -194,7 +194,8 @@ struct Options {
   std::string diskCache = {};  // the directory of the disk cache; empty if there is none
   uint64_t diskCacheBytes = 0;
   bool makesSnapshots = true;  // if false, mkdir() in `.snap` fails with kPermission
-  // If this is empty, mount() refuses a user key: the program needs the rights of root.
+  // The local account that stands for the user of a user key (user_map.h). A program that needs the
+  // rights of root leaves this empty; mount() then refuses a user key.
   std::optional<LocalUser> localUser = {};
   RateLimits limits = {};  // at the start; Filesystem::throttle() changes them
   // If set, the data of reads comes from the copy that is nearest to this location.
@@ -235,8 +236,8 @@ class Filesystem {
   virtual Task<void> abandon() = 0;
 
   virtual Task<Result<Attr>> lookup(InodeId parent, std::string name) = 0;
-  // The name of the entry that `name` means if case is ignored (letter_case.h). Lists the
-  // directory, unless its names are cached. Errors: kNotFound; kNotSupported in a view.
+  // Returns the stored name of the entry that matches `name` if case is ignored (letter_case.h).
+  // Lists the directory, unless its names are cached. Errors: kNotFound; kNotSupported in a view.
   virtual Task<Result<std::string>> spelling(InodeId dir, std::string name) = 0;
   // The result includes this client's unflushed size and mtime.
   // Set `toRead` if the kernel may next serve a read from its page cache. The flag matters only if
@@ -292,7 +293,8 @@ class Filesystem {
   // has a quota.
   virtual Task<Result<void>> ownerUsage(QuotaUsage& usage) = 0;
   [[nodiscard]] virtual const DiskCacheStats& diskCacheStats() const = 0;
-  // Waits while the disk cache is behind with its writes. It skips new data if it falls far behind.
+  // Waits while the disk cache is behind with its writes. A cache that falls far behind does not
+  // store new data.
   virtual Task<void> awaitDiskCache() = 0;
   // The rate limits (throttle.h). unmount() lifts them.
   virtual Throttle& throttle() = 0;
@@ -365,8 +367,8 @@ class Filesystem {
   // Like fsync(), but the times may be committed later. This saves a round trip if the MDS already
   // has the file's size.
   virtual Task<Result<void>> fdatasync(std::shared_ptr<Handle> h) { return fsync(std::move(h)); }
-  // Makes the inode's writes durable. For a directory there is nothing to do, because its changes
-  // are durable already.
+  // Makes the inode's writes durable. Also makes all earlier changes of names durable, like
+  // syncNames(). A directory needs nothing more.
   virtual Task<Result<void>> fsyncInode(InodeId ino) = 0;
   virtual Task<void> release(std::shared_ptr<Handle> h) = 0;
   // fallocate(2): mode 0, KEEP_SIZE, PUNCH_HOLE|KEEP_SIZE, ZERO_RANGE (with or without KEEP_SIZE).

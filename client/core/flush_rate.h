@@ -2,8 +2,9 @@
 // data that it can store in about kHorizon. The allowance limits how long another client waits
 // for a file's dirty data to be stored. One reactor thread.
 //
-// Each stored byte adds one to the allowance, so on a fast link it doubles with each round trip. It
-// decays only while flushes are in flight, so an idle mount keeps it.
+// Each stored byte adds one byte to the allowance. So on a fast link, the allowance doubles with
+// each round trip. The allowance decays only while flushes are in flight, not while the mount is
+// idle.
 #pragma once
 
 #include <algorithm>
@@ -14,8 +15,8 @@ namespace cairn::client {
 
 class FlushRate {
  public:
-  // The allowance can reach twice the write buffer. An outage halves it, so the whole buffer is
-  // still usable afterwards.
+  // The allowance can reach twice the write buffer. An outage halves the allowance, so the whole
+  // buffer is still usable afterwards.
   explicit FlushRate(uint64_t bufferBytes)
       : mostBytes_(std::max(kLeastBytes, 2 * static_cast<double>(bufferBytes))) {}
 
@@ -25,7 +26,7 @@ class FlushRate {
   // `storedBytes` is 0 if the flush has failed.
   void ended(TimePoint now, uint64_t storedBytes) {
     --inFlight_;
-    // A longer gap is probably an outage. It halves the allowance, however long it was.
+    // A gap above kHorizon is probably an outage. An outage of any length halves the allowance.
     const Duration gap = std::min<Duration>(now - measuredAt_, kHorizon);
     measuredAt_ = now;
     // With b bytes after each gap, this converges to b / gap * kHorizon.

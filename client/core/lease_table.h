@@ -191,7 +191,8 @@ class LeaseTable {
   [[nodiscard]] Duration handOut(InodeId ino);
 
   [[nodiscard]] bool soft(InodeId ino) const;
-  // Returns the lease if it is soft, and has been unused for two lease periods. True if it did.
+  // Gives the lease back to the MDS if the lease is soft and has been unused for two lease periods.
+  // True if the lease was given back.
   bool returnIfIdle(InodeId ino);
 
   // Call before listing the leases for a reclaim.

@@ -12,8 +12,8 @@ namespace cairn::client {
 // be stored.
 std::u32string foldCase(std::string_view name);
 
-// Chooses the entry of a directory that a name means if case is ignored. An entry with exactly that
-// name wins. Otherwise the first match in byte order wins, so that all mounts choose the same.
+// Chooses the entry of a directory that matches a name if case is ignored. An entry with exactly
+// that name wins. Otherwise the first match in byte order wins, so that all mounts choose the same.
 class SpellingChoice {
  public:
   explicit SpellingChoice(std::string name) : name_(std::move(name)), folded_(foldCase(name_)) {}

@@ -41,7 +41,8 @@ class LocalChanges {
   // Waits for room in the queue. False if the mount is stopping, or the call was canceled.
   Task<bool> ready();
   [[nodiscard]] bool refersTo(InodeId dir, const std::string& name, InodeId ino);
-  // The attributes of `ino` after it has lost a name, or nullopt if it cannot lose one here.
+  // The attributes that `ino` will have after one of its names is removed. Nullopt if this mount
+  // cannot remove the name without asking the MDS.
   std::optional<ServerAttr> unnamed(InodeId ino, bool directory, int64_t atNs);
   void record(Stamp stamp, const std::vector<ServerAttr>& after, ChangeQueue::Change change);
 

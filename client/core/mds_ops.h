@@ -205,7 +205,8 @@ class MdsOps {
   // Applies the queued changes to the attributes of a reply, and caches them with their lease. Call
   // it right after the reply was read; see LeaseTable.
   void enter(ServerAttr& attr);
-  // Like enter(), for attributes that grant no lease. They are valid under the lease that is held.
+  // Like enter(), for a reply that grants no lease. The attributes are cached under the lease that
+  // this mount already holds.
   void enterUnderLease(ServerAttr& attr);
 
  private:

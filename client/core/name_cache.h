@@ -30,7 +30,7 @@ class NameCache {
   [[nodiscard]] const ServerAttr* attr(InodeId ino);
   // The inode that the name refers to: 0 if the name is known to be absent, nullopt if unknown.
   [[nodiscard]] std::optional<InodeId> name(InodeId dir, const std::string& name);
-  // The entry that `name` means if case is ignored: empty if there is none, nullopt if unknown. A
+  // The entry that matches `name` if case is ignored: empty if there is none, nullopt if unknown. A
   // Change of other names in the directory does not make the answer unknown.
   [[nodiscard]] std::optional<std::string> spelling(InodeId dir, const std::string& name);
   // All entries of the directory, in the order of their readdir cookies. Null if unknown. The
@@ -44,14 +44,15 @@ class NameCache {
   using Xattr = std::optional<std::string>;
   // Null if unknown. The pointer is valid until the cache is changed.
   [[nodiscard]] const Xattr* xattr(InodeId ino, const std::string& name);
-  // Counts a lookup that the cache could not answer. Returns the directory's count. It starts anew
-  // with each lease, and after doubtAttrs().
+  // Counts a lookup that the cache could not answer. Returns the number of such lookups in `dir`.
+  // That number restarts at 0 with each new lease, and after doubtAttrs().
   uint32_t countMiss(InodeId dir);
   // The next two do not count as a use of any lease.
   [[nodiscard]] bool knowsAnythingOf(InodeId ino) const;
   [[nodiscard]] std::vector<InodeId> nonDirectoriesIn(InodeId dir) const;
-  // False if a Change has outlasted the lease of its directory. Another mount may then have given
-  // its name to any inode, which the mutation would change too.
+  // False if a directory's lease has ended while a Change of a name in that directory is running.
+  // Another mount may then have made that name refer to any inode. So the cache cannot tell which
+  // inode the mutation changes.
   [[nodiscard]] bool knowsAllChanged() const { return unleasedBusy_ == 0; }
 
   // The learn functions cache a part of an MDS reply. Requires: the leases that this reply grants

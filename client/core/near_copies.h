@@ -21,11 +21,11 @@ class NearCopies {
 
   // Call with each new map. Logs whether the location has OSDs, if that has changed.
   void follow(const ClusterMap& map);
-  // The nearest usable in-sync member of the chunk's group, as an entry of `map`. Null unless it is
-  // nearer than the primary and the pool is replicated.
+  // The nearest usable in-sync member of the chunk's group, as an entry of `map`. Null unless that
+  // member is nearer than the primary and the pool is replicated.
   [[nodiscard]] const OsdEntry* choose(const ClusterMap& map, PoolId pool, ChunkId chunk) const;
-  // Call when a read from `osd` has failed. If other reads would fail too, the OSD is avoided for
-  // 30 s, or until it restarts.
+  // Call when a read from `osd` has failed. Unless the error concerns only this read, choose()
+  // avoids the OSD for 30 s, or until the OSD restarts.
   void failed(const OsdEntry& osd, const Error& why);
 
  private:

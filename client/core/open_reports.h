@@ -39,8 +39,8 @@ class OpenReports {
   // Waits until the MDS has confirmed all earlier local opens. Never waits for another client.
   Task<void> flush();
 
-  // While a release is in flight, the caller must not send an `open` request for that file. The
-  // release could arrive second.
+  // While a release is in flight, the caller must not send an `open` request for that file.
+  // Otherwise the release could reach the MDS after the open, and undo it.
   [[nodiscard]] bool releasing(InodeId ino) const { return inFlight_.released.contains(ino); }
   Task<void> awaitRelease(InodeId ino);
   // The inodes whose release the MDS has yet to confirm.

@@ -14,14 +14,14 @@ namespace cairn::client {
 
 class Passes {
  public:
-  // A pass stays at least until this many other files have got one.
+  // A file's pass is kept at least until passes for this many other files have arrived.
   static constexpr size_t kRecent = 65536;
 
-  // After that, the pass stays as long as `inUse` returns true for its file.
+  // An older pass (see kRecent) is kept as long as `inUse` returns true for its file.
   explicit Passes(std::function<bool(InodeId)> inUse) : inUse_(std::move(inUse)) {}
 
   void learn(InodeId file, uint64_t pass);
-  // If the request names a file with a pass, adds that pass.
+  // If a pass is stored for a file that the request names, adds that pass to the request.
   void addTo(schema::MdsRequest::Builder request) const;
   // For a reload; see succession.h.
   void save(schema::Handover::Session::Builder out) const;

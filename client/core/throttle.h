@@ -1,13 +1,15 @@
 // Applies a client's rate limits (cairn-limits(7)). A request waits here before its first attempt,
-// so the wait counts for no timeout and against no OSD. Retries do not wait again.
+// so the wait does not count towards any timeout, and does not make an OSD seem slow. Retries do
+// not wait again.
 //
 // The MDS expires a session that does not return a recalled lease, and its buffered data is then
 // lost. Two rules keep a limit from causing that:
 //   - Writers may buffer only what the limits let through in about a second. The write-back of
 //     mappings is an exception.
-//   - The requests of a file are *exempt* from the limits if its recall takes too long.
-// A write waits for a limit under its lease. The kernel may already show the write's data, and
-// another mount must not read the old data meanwhile.
+//   - The requests of a file are *exempt* from the limits once its recall has lasted 5 s. All
+//     requests are exempt once any recall has lasted 20 s.
+// A write keeps using its lease while it waits for a limit. The reason is that the kernel may
+// already show the write's data, so another mount must not read the old data meanwhile.
 //
 // One reactor thread. The constructor's arguments outlive this object. Call lift() when the mount
 // stops.
@@ -46,8 +48,8 @@ class Throttle {
   Task<Result<void>> pass(InodeId file, uint64_t readBytes, uint64_t writeBytes);
   // Waits until a write may add to the buffer. Requires: a Use of the file's write lease.
   Task<void> roomToBuffer(InodeId file);
-  // The number of reads of `bytes` each that could be sent without a wait. Read-ahead takes no
-  // more, so it never queues ahead of a read that a program waits for.
+  // The number of reads of `bytes` each that could be sent without a wait. Read-ahead sends at most
+  // this many reads, so it never queues ahead of a read that a program waits for.
   [[nodiscard]] uint64_t spareReads(uint64_t bytes);
 
  private:

@@ -1,9 +1,10 @@
-// Limits a rate, on the reactor's clock. Tokens accrue at that rate, and an idle bucket saves those
-// of kBurst. A request gets all its tokens before it runs, so a large one cannot exceed the rate.
+// Limits a rate, on the reactor's clock. Tokens accrue at that rate, and an idle bucket saves at
+// most the tokens that accrue in the time kBurst. A request gets all its tokens before it runs, so
+// a large one cannot exceed the rate.
 //
 // The requests of one file are served in order of arrival, and files take turns. The kernel's
-// read-ahead looks like any other read, and queues many MiB. With turns, a read of another file
-// waits for only one of those requests.
+// read-ahead looks like any other read, and queues many MiB. Because files take turns, a read of
+// another file waits for only one of the read-ahead requests.
 // One reactor thread. Before destruction, set the rate to 0 and let the waiters end.
 #pragma once
 

@@ -1,6 +1,7 @@
 // Translates the ids of users and groups between the cluster and a machine with a user key
 // (cairn-user-keys(7)). The key's user and the local user swap their ids, and so do their primary
-// groups. So each function works in both directions, and no two ids become one. A plain value.
+// groups. So each function works in both directions, and different ids stay different. A plain
+// value.
 #pragma once
 
 #include <array>
@@ -13,7 +14,7 @@ namespace cairn::client {
 
 class UserMap {
  public:
-  UserMap() = default;  // for other keys: all ids stay
+  UserMap() = default;  // without a user key: no id is translated
   UserMap(const KeyUser& user, LocalUser local);
   // The whole state: the user's id in the cluster and on this machine, then the group's ids.
   using Ids = std::array<uint32_t, 4>;
@@ -23,8 +24,8 @@ class UserMap {
   [[nodiscard]] bool hasUser() const { return uids_.cluster != 0; }
   // True if `uid` is the local id of the key's user.
   [[nodiscard]] bool isUser(uint32_t uid) const { return hasUser() && uid == uids_.local; }
-  // Fails with kAccess if the caller is another local user than that one or root. Call this where
-  // the kernel's check would let such a caller act in the name of the key's user.
+  // With a user key, fails with kAccess unless the caller is the key's user or root. Call this
+  // where the kernel's check would let another user act in the name of the key's user.
   [[nodiscard]] Result<void> checkActsAsUser(const Caller& caller) const;
 
   [[nodiscard]] uint32_t uid(uint32_t id) const { return uids_(id); }

@@ -32,8 +32,8 @@ class DiskCache {
   Task<Result<void>> open(std::string directory, uint64_t sizeBytes);
   // Waits for the disk, and closes the file. Requires: no read() is in progress.
   Task<void> close();
-  // Fails while the disk has work, for which close() would wait. The errors are those of
-  // Succession::settle().
+  // Fails while disk I/O is in progress, that is, while close() would have to wait. The errors are
+  // those of Succession::settle().
   [[nodiscard]] Result<void> idle() const;
   // False until open() has completed.
   [[nodiscard]] bool isOpen() const { return file_ != nullptr && indexed_; }
@@ -43,7 +43,7 @@ class DiskCache {
   // Starts to store the piece, unless the disk is busy.
   // Requires: `piece` consists of whole, aligned blocks, and has at most kPieceSize bytes.
   void add(Key key, Buffer piece);
-  // Waits until the disk has caught up so far that add() can take 48 MiB without skipping any.
+  // Waits until enough writes have completed for add() to accept 48 MiB without skipping a piece.
   Task<void> awaitRoom();
 
   [[nodiscard]] const DiskCacheStats& stats() const { return stats_; }

@@ -163,8 +163,8 @@ class FuseEdge {
   Processes processes;
   // To open a directory by its file handle, the kernel looks up "..", and then searches a listing
   // of that parent for the directory's name. Listings omit `.snap`, so the search for it would fail
-  // with ESTALE. This map holds each thread that has just looked up ".." in a `.snap`, with the
-  // parent. If that thread opens the parent next, its listing includes `.snap`.
+  // with ESTALE. So when a thread looks up ".." in a `.snap`, this map records the thread's id and
+  // the parent. If that thread opens the parent next, the listing includes `.snap`.
   std::unordered_map<uint32_t, InodeId> seekingSnap;
 
   // The kernel requires the node id 1 for the top of a mount. The top directory therefore swaps its
@@ -221,8 +221,8 @@ class FuseEdge {
   [[nodiscard]] const std::shared_ptr<OpenFile>& openFile(const fuse_file_info* info) const {
     return open_.at(info->fh);
   }
-  // Each listing has its own pointer. A listing continues after its process is killed, and the
-  // kernel may release the directory meanwhile.
+  // Each running listing holds its own shared_ptr to the OpenDir. The reason is that a listing
+  // continues after its process is killed, and the kernel may release the directory meanwhile.
   std::unordered_map<uint64_t, std::shared_ptr<OpenDir>> openDirs;
   // Takes time in proportion to the number of open files.
   [[nodiscard]] std::vector<OpenFile*> writersOf(InodeId ino) const {

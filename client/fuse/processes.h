@@ -17,10 +17,11 @@ class Processes {
   // `said` has the ids from the kernel's request, and `said.pid` is a thread id. In the result,
   // `pid` is the process id. If the thread is not visible in proc(5), returns `said` unchanged.
   //
-  // Clear `waits` unless the thread is sure to be waiting for the reply. Its `status` file is then
-  // not read. That read holds the thread's memory, so if the thread exits meanwhile, the reader
-  // must write back its mappings, and would wait for this mount. Without `status`, a missing uid is
-  // filled with the effective uid, not the filesystem uid.
+  // Pass `waits` = true only if the thread is sure to be waiting for the reply. If it is false, the
+  // thread's `status` file is not read, because that read could deadlock. The read holds a
+  // reference to the thread's address space. If the thread exits meanwhile, the reader must write
+  // back the thread's mapped pages. The reader is this mount, so it would wait for itself. Without
+  // `status`, a missing uid is filled with the effective uid, not the filesystem uid.
   Caller describe(Caller said, bool waits = true);
 
  private:

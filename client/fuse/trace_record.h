@@ -16,7 +16,7 @@ struct TracePipe {
   uint32_t version = 0;
   uint32_t pid = 0, fd = 0;
   uint32_t reserved = 0;
-  uint64_t ino = 0;  // of the pipe; `pid` names another process in another pid namespace
+  uint64_t ino = 0;  // identifies the pipe; `pid` can be wrong in another pid namespace
 };
 
 struct TraceRecord {
@@ -36,8 +36,9 @@ struct TraceRecord {
   // A request names either the inode `ino`, or a name in `dir`. In the second case `ino` is taken
   // from the reply, and is 0 if the reply has no inode.
   uint64_t ino = 0, dir = 0;
-  // A rename: the new directory, and the other name is the new name. A copy: the target.
-  // Otherwise 0, and the other name is that of an extended attribute, if there is one.
+  // For a rename, `other` is the new directory, and the other name is the new name. For a copy,
+  // `other` is the target file. For all remaining requests, `other` is 0, and the other name is the
+  // name of the request's extended attribute, if there is one.
   uint64_t other = 0;
   uint64_t offset = kNone, size = kNone;
   uint64_t doneBytes = kNone;    // read, written or copied

@@ -1,4 +1,4 @@
-// Takes the details that a trace shows from the bytes of a request of the kernel and of its reply.
+// Parses a kernel request and its reply, and extracts the details that a trace shows.
 #pragma once
 
 #include <sys/uio.h>

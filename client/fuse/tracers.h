@@ -2,7 +2,7 @@
 // *tracers* (trace_record.h). Each tracer reads from a pipe of its own:
 //   - The mount never waits for a pipe. If the pipe and a limited backlog are full, the mount drops
 //     records and counts them.
-//   - A pipe is no file of the mount, so a tracer does not prevent an unmount.
+//   - A pipe is not a file in the mount, so a tracer does not prevent an unmount.
 //   - When a tracer dies, the next write to its pipe fails, and the mount forgets the tracer.
 //   - The tracer opens the pipe through proc(5). The kernel allows that only to a process that may
 //     inspect the mount's process, which excludes root in a container.
@@ -63,9 +63,10 @@ class Tracers {
   TaskScope& scope_;
   Event& unmounted_;
   const InodeOfNode inodeOf_;
-  std::list<Tracer> tracers_;  // keepTicking() runs while there are any, and alone removes them
+  std::list<Tracer> tracers_;  // keepTicking() runs while any exist; nothing else removes them
   std::unordered_map<uint64_t, TracedRequest> unanswered_;  // by the kernel's request id
-  // Not that of the edge, whose cached threads would be displaced by threads that only read.
+  // Separate from FuseEdge::processes. Tracing also describes threads that only read, and those
+  // threads would push the others out of the edge's cache.
   Processes processes_;
 };
 

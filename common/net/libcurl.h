@@ -1,7 +1,8 @@
 // Loads libcurl on first use. Any thread.
 //
 // libcurl brings about 30 other libraries. Linking it would add about 10 ms to each
-// `cairn` command, and most daemons never call it. Packages must therefore declare it themselves.
+// `cairn` command, and most daemons never call it. Because libcurl is not linked, packages must
+// declare the dependency explicitly.
 #pragma once
 
 #include <curl/curl.h>

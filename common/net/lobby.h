@@ -1,6 +1,7 @@
 // The connections of a server whose peers have not proved who they are. If the server needs room,
-// the lobby chooses a connection to close. It takes the oldest of the host that has the most, so a
-// host with many silent connections pushes out its own first. One reactor thread.
+// the lobby chooses a connection to close. The lobby finds the host with the most connections, and
+// chooses that host's oldest connection. So a host that opens many silent connections loses its own
+// connections first. One reactor thread.
 #pragma once
 
 #include <functional>
@@ -38,7 +39,7 @@ class Lobby {
   };
 
   [[nodiscard]] size_t size() const { return size_; }
-  // Closes one connection that has entered by that time. Returns false if there is none.
+  // Closes one connection that entered at `enteredBy` or earlier. Returns false if there is none.
   bool evictOne(TimePoint enteredBy);
 
  private:

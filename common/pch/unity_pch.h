@@ -1,5 +1,6 @@
 // The precompiled header of unity builds: the headers that many units include.
-// Other builds use common_pch.h, so they find a source that lacks one of these includes.
+// Other builds use common_pch.h, so they fail if a source needs one of these headers but does not
+// include it.
 #pragma once
 
 #include "common/pch/common_pch.h"

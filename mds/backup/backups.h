@@ -86,8 +86,8 @@ class Backups {
   Task<std::vector<Backup>> list(size_t most);
   Task<void> prune();
   Task<Result<std::string>> readFrom(leveldb::Env& files, std::string name, uint64_t offset);
-  // Runs the blocking work of requests, one at a time and apart from the database's threads.
-  // Otherwise repeated requests to a hanging disk would stop the checkpoints.
+  // Runs the blocking work of requests, one request at a time. Does not use the database's threads:
+  // repeated requests to a hanging disk would occupy them all, and stop the checkpoints.
   Task<void> serve(std::function<void()> work);
   void note(const Result<Backup>& made);
   [[nodiscard]] std::string at(const std::string& name) const {

@@ -12,10 +12,11 @@
 
 namespace cairn::mds {
 
-// No file holds more commands. So a file's name shows whether a dump can need the file.
+// The maximum number of commands in one file. A file's name contains the index of its first
+// command. So the name alone shows whether the file may hold commands that follow a given dump.
 inline constexpr uint64_t kCommandsPerChangeFile = 1u << 16;
 
-// `first` is the index of the file's first command. Names of one cluster sort by it.
+// `first` is the index of the file's first command. The names of one cluster sort by that index.
 std::string changeFileName(Uuid cluster, LogIndex first, uint64_t random);
 // An index above all commands in the file. nullopt if `name` is not a change file of `cluster`.
 std::optional<LogIndex> endOfChangeFile(std::string_view name, Uuid cluster);
@@ -44,7 +45,8 @@ class ChangeChain {
 
   // Extends the chain by the change files in `directory`. Fails only with an error of `visit`.
   Result<void> followFiles(leveldb::Env& files, const std::string& directory);
-  // Extends the chain by `command` if it ends at `before`. Fails only with an error of `visit`.
+  // If the chain ends at the state `before`, extends the chain by `command`. Fails only with an
+  // error of `visit`.
   Result<void> offer(CommandMark before, Bytes command);
 
   [[nodiscard]] CommandMark end() const { return end_; }

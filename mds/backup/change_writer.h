@@ -1,7 +1,7 @@
 // Appends the applied commands to change files (change_file.h), once a second. No command waits for
-// this. While the files cannot be written, commands stay in memory up to a limit. Above the limit
-// the oldest are dropped, which leaves a *gap* in the files. One reactor thread; the files are
-// written on a worker thread.
+// these writes. While the files cannot be written, commands stay in memory up to a limit. Above the
+// limit the oldest are dropped, which leaves a *gap* in the files. One reactor thread; the files
+// are written on a worker thread.
 #pragma once
 
 #include <deque>
@@ -21,8 +21,9 @@ class ChangeWriter {
 
   // False if the options ask for no automatic backups. The writer then does nothing.
   [[nodiscard]] bool on() const { return options_.automatic(); }
-  // Call for each command, in order. The first command may be older than the database. It is then
-  // not written, but tells the state to which the second command applies.
+  // Call for each command, in order. The database may already contain the effects of the first
+  // command. That command is then not written; it only identifies the state to which the second
+  // command applies.
   void add(LogIndex index, Bytes command);
   // Runs until stop(), and then writes the remaining commands.
   Task<void> run();
@@ -31,8 +32,8 @@ class ChangeWriter {
   // durable. Returns false after a failed write, or after `patience`.
   Task<bool> flush(Duration patience);
 
-  // Counts a gap if a file is gone that may hold commands after `dumped`. Covers the files that
-  // this writer has made, and those that an earlier call has seen.
+  // Increments gaps() for each deleted file that may have held commands after `dumped`. Covers the
+  // files that this writer has made, and those that an earlier call has seen.
   Task<void> findDeletedFiles(LogIndex dumped);
   // Grows whenever the files may have got a gap.
   [[nodiscard]] uint64_t gaps() const { return gaps_; }

@@ -1,5 +1,5 @@
 // Builds a new database from a backup: from one dump, or from a directory with dumps and change
-// files. The calls block the reactor thread, so a server must not run on it.
+// files. The calls block the reactor thread, so no server may run on that thread.
 #pragma once
 
 #include <string>
@@ -11,8 +11,8 @@
 namespace cairn::mds {
 
 struct RebuildOptions {
-  // A dump, which is used alone. Or a directory: its newest intact dump is used, with the changes
-  // that follow it.
+  // The path of a dump or of a directory. A dump is used without change files. From a directory,
+  // the newest intact dump is used, together with the changes that follow that dump.
   std::string source;
   // The other options apply to a directory.
   std::vector<std::string> oldLogs = {};  // of a single MDS; they may hold still later changes

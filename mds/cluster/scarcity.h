@@ -18,16 +18,18 @@ struct ScarceOsd {
 };
 inline constexpr size_t kMaxScarceOsds = 64;
 
-// `freeParts` has the free part of each OSD's usable space, from 0 to 1. OSDs that it lacks are not
-// scarce. Returns the fullest kMaxScarceOsds at most. If it returns any, at least a sixteenth of
-// the groups have full redundancy and no scarce member, so writes stay spread out.
+// `freeParts` has the free part of each OSD's usable space, from 0 to 1. An OSD without an entry
+// there is not scarce. Returns at most kMaxScarceOsds OSDs, the fullest first. If the result is not
+// empty, at least a sixteenth of the groups have full redundancy and no scarce member, so writes
+// stay spread out.
 std::vector<ScarceOsd> findScarceOsds(const Pool& pool, const std::map<OsdId, double>& freeParts);
 
 // Uses kMaxScarceOsds + 1 words of the command at most.
 void writeScarceOsds(const std::vector<ScarceOsd>& osds, schema::Command::Builder command);
 
 // True if the command may allocate `chunk`, which would be in `group`. The fullest member decides.
-// The result is pseudorandom, and is part of the state machine: it must never change.
+// The result is pseudorandom, and the state machine depends on it. So the computation must never
+// change.
 bool acceptsNewChunk(schema::Command::Reader command, const PlacementGroup& group, ChunkId chunk);
 
 }  // namespace cairn::mds

@@ -1,5 +1,5 @@
-// Finds the due names in one page of a directory. The leader's passes and `cairn expire ls` share
-// this code, so a preview lists the names that a pass would try to remove.
+// Finds the names that are due to expire in one page of a directory. The leader's passes and
+// `cairn expire ls` share this code, so a preview lists the names that a pass would try to remove.
 #pragma once
 
 #include "mds/expiry/rules.h"
@@ -24,7 +24,7 @@ struct DuePage {
 // Lists the names after `cookie` that are due by `byNs`. A directory that is gone has none.
 Result<DuePage> listDue(StateMachine& state, ExpiryRules rules, InodeId dir, uint64_t cookie,
                         WallNs byNs);
-// The same as the reply to a request.
+// Like listDue() above, but takes its arguments from a request, and builds the reply.
 Result<OutMessage> listDue(StateMachine& state, schema::ExpiryList::Reader request, WallNs now);
 
 }  // namespace cairn::mds

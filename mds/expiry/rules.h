@@ -28,7 +28,7 @@ struct ExpiryRule {
   [[nodiscard]] bool countsOpens() const { return afterSec != 0 && !ignoreReads; }
   // False if `now` is so far from `tickNs` that the clock may have jumped.
   [[nodiscard]] bool trusts(WallNs now) const;
-  // The time at which a file expires whose last use was at `usedNs`.
+  // The time at which a file expires if its last use was at `usedNs`.
   [[nodiscard]] WallNs dueAfter(WallNs usedNs) const;
 };
 
@@ -69,8 +69,9 @@ class ExpiryRules {
   Result<WallNs> recordedUse(const Inode& file);
 
   void put(const ExpiryRule& rule);
-  // Stores a *mark*: the inode counts as used at `timeNs`. A directory's mark also covers those
-  // descendants whose rule is above that directory. `ignoreReads` ignores a file's own mark.
+  // Stores a *mark*: the inode counts as used at `timeNs`. A directory's mark also applies to a
+  // descendant if the descendant's rule is set above that directory. A rule with `ignoreReads`
+  // ignores a file's own mark.
   void mark(InodeId ino, WallNs timeNs);
   // Deletes the inode's rule and its mark.
   Result<void> drop(const Inode& inode);

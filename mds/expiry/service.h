@@ -50,7 +50,7 @@ class ExpiryService {
   const Remove remove_;
   std::map<InodeId, Walk> walks_;  // by the rule's directory; only run() adds and erases
   std::set<InodeId> changed_;
-  Duration rest_{};  // the pause that is owed to clients for the last steps
+  Duration rest_{};  // how long run() must pause after the last steps, to let clients work
   uint64_t& removed_;
 };
 

@@ -73,7 +73,7 @@ class Wait {
   bool posted_ = false;
 };
 
-// Requests that wait for conditions of their own. It must outlive them.
+// A set of requests, each of which waits for its own condition. The set must outlive the requests.
 class Waiters {
  public:
   explicit Waiters(Reactor& reactor) : reactor_(reactor) {}

@@ -116,8 +116,9 @@ class Leases {
     // between directories. Then waits for the links and renames in progress. Last, recalls the
     // write leases and waits for their return. Returns false if either wait exceeds `patience`.
     Task<Result<bool>> close(Duration patience);
-    // Call after close(). True if no selected file is written, or can become selected. A batch
-    // cannot be blocked, so this may turn false again; the call then starts the recalls.
+    // Call after close(). True if no session has a write lease on a selected file, and no link or
+    // rename in progress can add a file to the selection. close() cannot block a client's batch, so
+    // the result may become false again. still() then recalls the new write leases.
     [[nodiscard]] bool still() { return leases_.moving_ == 0 && recall().empty(); }
     // Waits until `done` returns true. Calls `done` whenever a lease is returned or look() is
     // called. Returns false if `patience` runs out first.
@@ -183,7 +184,8 @@ class Leases {
     return !behind({}, file) && !file.tailUnclean && sessions_.alive(file.writer);
   }
   // True if a holder of a lease on the inode has been silent for more than `silence`. Background
-  // work should then send no recall: it would cost that mount its session and its unflushed data.
+  // work should then send no recall: an unanswered recall would cost that mount its session and its
+  // unflushed data.
   [[nodiscard]] bool hasSilentHolder(InodeId ino, Duration silence) const;
   [[nodiscard]] LeaseMode held(SessionId session, InodeId ino) const {
     return table_.held(session, ino);
@@ -202,8 +204,8 @@ class Leases {
 
   // Writes the inode's attributes as `session` must see them. Grants no lease.
   void describe(SessionId session, const Inode& inode, schema::Attr::Builder attr) const;
-  // Gives the session the write lease of an inode that its batch is about to create. The client
-  // already uses that lease, so no reply announces it.
+  // Gives the session the write lease on an inode that the session's batch is about to create. The
+  // client already uses that lease, so no reply announces it.
   void grantUnborn(SessionId session, InodeId ino);
 
   // The leases that one reply grants. Create and use a Grants object while building the reply, and

@@ -12,7 +12,8 @@
 
 namespace cairn::mds {
 
-// The names that a mutation binds or unbinds, and the one whose inode may lose its last name.
+// The names that a mutation adds, removes or replaces. `victim` is the name whose inode may lose
+// its last link.
 struct Names {
   std::vector<std::string> keys;  // of NameLocks, sorted, each once
   struct Name {
@@ -26,14 +27,14 @@ struct Names {
 Names namesOf(schema::Mutation::Reader m);
 
 // The inodes whose attributes or names a mutation changes, as far as the request names them.
-// `directory` binds or unbinds names.
+// `directory` gains or loses an entry. `otherDirectory` is the target directory of a rename.
 struct Changed {
   InodeId directory, otherDirectory, inode;
 };
 Changed changedBy(schema::Mutation::Reader m);
 
 // Snapshots are read-only, and `.snap` is reserved in every directory. The state machine cannot
-// check this, because it may replay the log of a program that had neither rule.
+// check this, because it may replay the log of an older release that had neither rule.
 Result<void> checkNotInView(schema::Mutation::Reader m);
 
 }  // namespace cairn::mds

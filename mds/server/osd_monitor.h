@@ -97,8 +97,9 @@ class OsdMonitor {
   // epoch of any such OSD is unknown. An OSD's epoch is unknown if the OSD was up when this server
   // started, and has not reported an epoch since.
   [[nodiscard]] MapEpoch adopted() const;
-  // True if every OSD that is up has reported a map of at least this epoch. adopted() does not
-  // imply that: it ignores an OSD without a lease, and counts the first map as soon as it is sent.
+  // True if every OSD that is up has reported a map of at least this epoch. This is stricter than
+  // adopted() >= `epoch`. adopted() ignores an OSD without a lease, and assumes that an OSD has its
+  // first map as soon as the MDS has sent that map.
   [[nodiscard]] bool allReported(MapEpoch epoch) const;
   // The number of the OSD's heartbeats since this server started. If the number grows by two after
   // a moment T, the OSD was alive after T. The first of the two heartbeats may have been sent
@@ -121,7 +122,7 @@ class OsdMonitor {
   [[nodiscard]] size_t upCount() const;
   // The last time at which check() found a group that accepts no writes. If check() has never found
   // such a group, returns the time of start(). Groups without any in-sync member are ignored.
-  // An OSD that must keep serving while its bucket fails counts like such a group.
+  // The time also advances while a cloud OSD reports that its bucket fails, but must keep serving.
   [[nodiscard]] TimePoint writableSince() const { return writableSince_; }
   // The activity reported by the OSDs that are up.
   [[nodiscard]] std::map<OsdId, Activity> activities() const;

@@ -328,8 +328,9 @@ class Server final : public RpcHandler {
   MapEpoch pushed_;                                           // the last epoch announced to peers
   std::set<PoolId> placed_;           // pools in which every group has at least one in-sync member
   std::map<SessionId, KeyId> keyOf_;  // the live sessions that a client key has opened
-  // Changes of keys, evictions and roll calls. The end of a session, a heartbeat and a returned
-  // lease wake them. So does tick(), for their deadlines.
+  // The requests that wait for a change of keys, an eviction or OsdMonitor::rollCall(). They are
+  // woken when a session ends, a heartbeat arrives or a lease is returned. tick() wakes them too,
+  // so that they can check their deadlines.
   Waiters waiters_{env_.reactor};
   std::multiset<SessionId> drained_;  // the sessions for which drain() is running
   bool serving_ = false;

@@ -40,7 +40,7 @@ Result<DumpInfo> readDumpInfo(leveldb::Env& files, const std::string& path);
 // the dump first.
 Result<DumpInfo> readDump(leveldb::Env& files, const std::string& path, Kv& into);
 
-// Durably prepares a database for service, whose records are those of the time `then`.
+// Durably prepares a restored database for service. Its records show the state at the time `then`.
 //
 // The state of OSDs and mounts may be newer. So the call deletes the sessions and their stored
 // replies: mounts open new sessions with empty caches. Also, inode numbers may have been allocated

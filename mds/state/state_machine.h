@@ -294,8 +294,9 @@ class StateMachine {
   virtual ExpiryRules expiry() = 0;
 
   // apply() calls `observer` with each inode that a command changes or frees, unless only the atime
-  // changes. If a file loses its Inode::parent, an earlier call shows that parent. Extra calls are
-  // possible. The observer must not use this object. An empty function ends the calls.
+  // changes. Before a file's Inode::parent is cleared, the observer gets one call in which that
+  // field is still set. Extra calls are possible. The observer must not use this object. An empty
+  // function ends the calls.
   virtual void observeInodes(std::function<void(const Inode&)> observer) = 0;
 
   // Reads all records and reports each broken invariant; for tests.
