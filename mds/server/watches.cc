@@ -12,7 +12,7 @@ bool Server::isWatched(InodeId ino) {
   return inode && state_.trail().watched(*inode);
 }
 
-// Requires: the rename has succeeded. The lease of a renamed inode itself has been recalled already.
+// Requires: the rename has succeeded. The lease of a renamed inode itself is recalled already.
 bool Server::movedTreeIntoWatch(schema::Rename::Reader rename) {
   const InodeId from{rename.getParent()}, to{rename.getNewParent()};
   const bool forward = isWatched(to);
