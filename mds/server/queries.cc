@@ -5,6 +5,7 @@
 #include "mds/ops/context.h"
 #include "mds/server/admission.h"
 #include "mds/state/versions.h"
+#include "mds/tiering/listing.h"
 #include "mds/tiering/records.h"
 
 namespace cairn::mds {
@@ -16,16 +17,8 @@ kj::ArrayPtr<const kj::byte> asData(std::string_view text) {
   return {reinterpret_cast<const kj::byte*>(text.data()), text.size()};
 }
 
-void writeChunk(const Chunk& chunk, schema::ChunkRef::Builder out) {
-  out.setIndex(chunk.index);
-  out.setChunk(chunk.id.value);
-  out.setPool(chunk.pool.value);
-  out.setWritten(chunk.written);
-  out.setFrozen(chunk.frozen);
-}
-
 void writeChunks(const std::vector<Chunk>& chunks, capnp::List<schema::ChunkRef>::Builder list) {
-  for (uint32_t i = 0; i < chunks.size(); ++i) writeChunk(chunks[i], list[i]);
+  for (uint32_t i = 0; i < chunks.size(); ++i) writeChunkRef(chunks[i], list[i]);
 }
 
 // See MdsRequest.withChunk. A damaged chunk map must fail the file's reads, but not a listing.
@@ -73,7 +66,7 @@ Result<OutMessage> Queries::lookup(InodeId parent, const Result<Inode>& found, b
     reply.setNone();
   if (found && withChunk)
     if (const auto chunk = onlyChunkOf(state_, reply.getEntry().getAttr()))
-      writeChunk(*chunk, reply.getEntry().initChunks(1)[0]);
+      writeChunkRef(*chunk, reply.getEntry().initChunks(1)[0]);
   // "." names no entry of a directory, and may be asked of a file.
   if (!found || found->ino != parent) reply.setDirLease(grants.directory(parent));
   return out;
@@ -118,7 +111,7 @@ Result<OutMessage> Queries::readdir(schema::Readdir::Reader args, SessionId sess
     grants.attr(*inode, list[i].initAttr());
     if (!withChunk) continue;
     if (const auto chunk = onlyChunkOf(state_, list[i].getAttr()))
-      writeChunk(*chunk, list[i].initChunk());
+      writeChunkRef(*chunk, list[i].initChunk());
   }
   out.body<schema::MdsReply>().setDirLease(grants.directory(dir));
   return out;

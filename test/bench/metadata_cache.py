@@ -57,7 +57,7 @@ def main() -> None:
                     cluster.umount(name)
                 cluster.start(name, program, "mount", "--foreground", cluster.mds, ours[name])
             measure("new mount", ours)
-            time.sleep(20)
+            time.sleep(20)  # the rest that is measured: longer than an unused lease lasts without the cache
             measure("after a rest", ours | peers)
     sh(["rm", "-rf", *peers.values()])
     for (when, work), rounds in took.items():
