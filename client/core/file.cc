@@ -64,6 +64,8 @@ void File::foreignChange() {
 
 void File::learn(const ServerAttr& a) {
   const uint64_t since = core_.leases.since(ino_), before = size();
+  // Under a shared lease, replies have raised size() without the kernel's knowledge.
+  if (learnedShared_) kernel_.grewUnseen();
   if (since == 0 || since == learnedUnder_) {
     state_.learn(a);
   } else {
@@ -74,6 +76,9 @@ void File::learn(const ServerAttr& a) {
       foreignChange();
     else
       chunks_.forget();  // chunks may have been made without a change of data
+    learnedShared_ = shared();
+    mayExtend_ = a.mayExtend;
+    if (learnedShared_) state_.doubtData();  // the data version will count others' writes too
   }
   if (size() > before) kernel_.grewUnseen();
 }
@@ -111,7 +116,7 @@ void File::learnDelegated(const ServerAttr& a) {
 }
 
 bool File::current() const {
-  return state_.loaded() && learnedAt_ == core_.nameChanges &&
+  return state_.loaded() && !learnedShared_ && learnedAt_ == core_.nameChanges &&
          core_.leases.held(ino_) != LeaseMode::kNone && core_.leases.since(ino_) == learnedUnder_;
 }
 
@@ -121,7 +126,7 @@ bool File::currentUnder(LeaseMode mode) const {
 
 LeaseTable::Use File::tryEnter(LeaseMode mode, Urgency urgency) {
   if (core_.leases.since(ino_) != learnedUnder_) return {};
-  if (mode == LeaseMode::kWrite && !core_.mds.queue().intact()) return {};
+  if (mode != LeaseMode::kRead && !core_.mds.queue().intact()) return {};
   return core_.leases.tryUse(ino_, mode, urgency);
 }
 
@@ -129,17 +134,17 @@ Task<Result<LeaseTable::Use>> File::enter(LeaseMode mode, Urgency urgency, PageR
   if (auto use = tryEnter(mode, urgency)) co_return use;
   PageRequest::Waiting waiting(request);
   while (!core_.stop.isSet()) {
-    if (mode == LeaseMode::kWrite) CO_TRY(core_.mds.queue().intact());
+    if (mode != LeaseMode::kRead) CO_TRY(core_.mds.queue().intact());
     if (auto use = tryEnter(mode, urgency)) co_return use;
     if (core_.leases.givingUp(ino_)) {
-      co_await core_.leases.settled(ino_, urgency);
+      co_await core_.leases.settled(ino_, urgency, mode);
       continue;
     }
     auto lock = co_await acquiring_.lock();
     if (auto use = tryEnter(mode, urgency)) co_return use;
     if (core_.leases.givingUp(ino_)) continue;
     const Asked asked = asking();
-    auto entry = co_await core_.mds.lease(ino_, mode == LeaseMode::kWrite);
+    auto entry = co_await core_.mds.lease(ino_, mode);
     CO_TRY(entry);
     learn(*entry, asked);
     // Enter without yielding. A recall that follows right away then waits for this Use, so every

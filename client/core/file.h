@@ -170,6 +170,12 @@ class File : public std::enable_shared_from_this<File> {
   // the file cached.
   void prefetch();
   Task<Result<void>> write(Handle& handle, uint64_t offset, Buffer data, Writing how = {});
+  // Whether the lease is shared with other writers (file_share.cc).
+  [[nodiscard]] bool shared() const {
+    return core_.options.parallelWrites && core_.leases.shared(ino_);
+  }
+  // Call after a write of [from, to) into the kernel's pages, if shared() is true.
+  Task<void> dropWritten(uint64_t from, uint64_t to);
   // Makes all earlier writes durable. With `sizeOnly` (fdatasync), commits at the MDS only in these
   // cases:
   //   - The file has grown.
@@ -325,6 +331,12 @@ class File : public std::enable_shared_from_this<File> {
   static Task<Result<void>> storePiece(std::shared_ptr<File> self, uint64_t offset, Buffer data,
                                        SessionId session);
 
+  // file_share.cc
+  [[nodiscard]] bool mayShare(int flags, const Writing& how) const;
+  // Like enter(), for a write of [from, to). Uses a shared lease if that is enough.
+  Task<Result<LeaseTable::Use>> enterShared(uint64_t from, uint64_t to, Urgency urgency,
+                                            PageRequest* request);
+
   // file_pace.cc. Both require the write lease.
   // Waits until a write may add to the buffer without exceeding the allowance (flush_rate.h).
   Task<void> awaitAllowance();
@@ -431,6 +443,8 @@ class File : public std::enable_shared_from_this<File> {
   uint64_t datedUnder_ = 0;      // LeaseTable::since() at an mtime's commit; 0 after writeBack()
   uint64_t reservedSize_ = 0;    // the quota lets the file grow to this size under this write lease
   uint64_t grantedSize_ = 0;     // the last reservation, under any lease; 0 after returnQuota()
+  bool learnedShared_ = false;   // the lease `learnedUnder_` is or was shared
+  bool mayExtend_ = false;       // ServerAttr::mayExtend when that lease began
   bool wasPending_ = false;
   bool settling_ = false;
   bool readyToMap_ = false;

@@ -50,6 +50,7 @@ Task<Result<void>> File::sendHeld(uint64_t upTo) {
 // A larger file gains little, and would stay in memory for longer. Blocks of a file with holes are
 // counted at close.
 bool File::closesEarly() const {
+  if (shared()) return false;  // the close orders these writes before those of other mounts
   return !core_.options.closeWaits && size() <= kPieceSize && !holes_ && !state_.server().sparse &&
          !core_.io.nearlyFull(pool()) && core_.leases.standing();
 }

@@ -162,6 +162,11 @@ uint64_t FileLocks::begin(Ask& ask) {
 }
 
 Task<Result<void>> FileLocks::settle(Ask& ask) {
+  if (beforeUnlock && held_.contains(ask.key)) {
+    ask.delayed = true;
+    co_await beforeUnlock();
+    ask.delayed = false;
+  }
   while (!stop_.isSet()) {
     if (interrupted(ask)) co_return fail(Errc::kInterrupted);
     if (ask.handle) CO_TRY(ask.handle->usable());
@@ -281,7 +286,7 @@ bool FileLocks::tookThroughAnother(const Handle& h, const LockRequest& what) con
 
 std::vector<HeldLock> FileLocks::reclaim() {
   for (Ask* ask : asks_) {
-    if (ask->taken || ask->over) continue;
+    if (ask->delayed || ask->taken || ask->over) continue;
     if (ask->waiting) {
       ask->again = true;
       ask->grant.reset();

@@ -39,6 +39,9 @@ class FileLocks {
   FileLocks(const FileLocks&) = delete;
   FileLocks& operator=(const FileLocks&) = delete;
 
+  // Optional. Runs before each request that may release or weaken a lock.
+  std::function<Task<void>()> beforeUnlock;
+
   // For these two, see the functions of the same names in Filesystem.
   Task<Result<void>> lock(std::shared_ptr<Handle> h, LockRequest what,
                           std::shared_ptr<LockWait> wait);
@@ -92,6 +95,7 @@ class FileLocks {
     const std::shared_ptr<Handle> handle;  // null for the unlock that follows a close of the file
     const std::shared_ptr<LockWait> wait;
     uint64_t id = 0;                // identifies the wait at the MDS
+    bool delayed = false;           // beforeUnlock is running, so the request has not been sent
     bool waiting = false;           // the MDS has replied "waiting"
     bool again = false;             // the connection closed during the wait; repeat the request
     bool taken = false;             // the granted change was applied to held_

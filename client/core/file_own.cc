@@ -12,7 +12,7 @@ Task<Result<ChunkAddr>> File::ownChunk(uint32_t index, SessionId session) {
   while (true) {
     auto chunk = co_await chunks_.make(index, session);
     CO_TRY(chunk);
-    if (!chunk->frozen) co_return chunk;
+    if (!chunk->frozen || shared()) co_return chunk;  // see enterShared()
     auto lock = co_await owning_.lock();
     auto frozen = co_await chunks_.find(index);
     CO_TRY(frozen);

@@ -287,7 +287,7 @@ bool File::uncounted() const {
 }
 
 Task<void> File::countBlocks() {
-  if (!uncounted()) co_return;
+  if (!uncounted() || learnedShared_) co_return;  // a count would interrupt the other writers
   // Do not wait for the lease here: its holder may be unable to return it before this close
   // completes.
   if (auto use = tryEnter(LeaseMode::kWrite, Urgency::kCanWait))

@@ -376,6 +376,13 @@ void FileTable::sessionLost(const std::vector<InodeId>& written) {
     if (auto file = find(ino); file && file->mapped()) file->kernel().losePages();
 }
 
+Task<void> FileTable::flushShared() {
+  std::vector<Task<void>> flushing;
+  for (const auto& [ino, file] : pending_)
+    if (!file->flushed() && core_.leases.shared(ino)) flushing.push_back(settle(file));
+  if (!flushing.empty()) co_await whenAll(core_.env.reactor, std::move(flushing));
+}
+
 Task<Result<void>> FileTable::flushAll() {
   std::vector<Task<void>> settling;
   for (auto& [ino, file] : pending_) settling.push_back(settle(file));

@@ -76,6 +76,8 @@ class FileTable {
   // lists the files on which the session had write leases. For these files, the changes made
   // through memory mappings are dropped too.
   void sessionLost(const std::vector<InodeId>& written);
+  // Flushes the files that have a shared lease. Their handles report any errors.
+  Task<void> flushShared();
   // Flushes and commits everything. Returns the first error not yet reported to an application.
   Task<Result<void>> flushAll();
 

@@ -45,7 +45,9 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
                                          return fromMapping && !leases.standing();
                                        }));
   if (how.fromMapping) CO_TRY(checkMapping(lossesBefore));
-  auto use = co_await enter(LeaseMode::kWrite, urgency, &request);
+  const bool shares = mayShare(flags, how) && checkEnd(offset, data.size());
+  auto use = co_await (shares ? enterShared(offset, offset + data.size(), urgency, &request)
+                              : enter(LeaseMode::kWrite, urgency, &request));
   CO_TRY(use);
   const SessionId accepted = core_.io.session();
   CO_TRY(allowsWrite(append ? size() : offset, how));  // a refused write must clear no privileges
@@ -199,15 +201,19 @@ Task<Result<void>> File::uncount(SessionId session) {
 // Other mounts keep their cached data until the file's data version changes. A mount with a request
 // timeout may give up the commit that follows a change. So such a mount raises the version first,
 // once for each write lease. An empty file has no data that others could have cached.
+//
+// Under a shared lease, this commit makes the tail unclean for all sessions. That must be durable
+// before this mount stores data there.
 Task<Result<void>> File::announceChange(SessionId session) {
-  if (core_.options.requestTimeout == Duration::zero()) co_return Result<void>{};
+  const bool timed = core_.options.requestTimeout != Duration::zero();
+  if (!timed && !shared()) co_return Result<void>{};
   const uint64_t since = core_.leases.since(ino_);
   if (announcedUnder_ == since) co_return Result<void>{};
   const TimePoint deadline = core_.env.reactor.now() + core_.options.requestTimeout;
   auto lock = co_await announcing_.lock();
   CO_TRY(stillIn(session));
-  if (announcedUnder_ != since && state_.server().size != 0) {
-    if (core_.env.reactor.now() >= deadline)
+  if (announcedUnder_ != since && (state_.server().size != 0 || shared())) {
+    if (timed && core_.env.reactor.now() >= deadline)
       co_return fail(Errc::kIo, "the metadata server did not answer in time");
     CO_TRY(co_await commitOnly({.ino = ino_}, session));
   }
@@ -225,7 +231,7 @@ Task<Result<void>> File::commitOnly(CommitRequest request, SessionId session) {
 }
 
 bool File::tailInTheWay(uint64_t end) const {
-  return state_.server().tailUnclean && end > size();
+  return state_.server().tailUnclean && end > size() && !shared();
 }
 
 // Zeroes the bytes that a truncation left past the end of the file in the last chunk. Must run
@@ -276,7 +282,8 @@ Task<Result<void>> File::writeThrough(uint64_t offset, Buffer data, SessionId se
     CO_TRY(stillIn(session));
     changedThrough(outcome, end);
     // Zero any part that was stored past the end, so that it does not appear when the file grows.
-    if (!outcome && outcome.error().code == Errc::kNoSpace) {
+    // Under a shared lease, the end is not known.
+    if (!outcome && outcome.error().code == Errc::kNoSpace && !shared()) {
       for (uint64_t at = std::max(offset, size()); at < end;) {
         const uint64_t next = std::min(end, roundDown(at, kChunkSize) + kChunkSize);
         CO_TRY(co_await zeroLocked(at, next, session));

@@ -172,6 +172,9 @@ struct Options {
   // If true, changes of names may return before they are durable (common/schema/BATCHES.md).
   // Requires: requestTimeout is 0.
   bool batches = false;
+  // If true, this mount may write a file at the same time as others. If two of them buffer the same
+  // bytes, either write can win (cairn-parallel(7)).
+  bool parallelWrites = false;
   Duration connectTimeout = 10s;
   // If true, mount() succeeds even if no MDS answers within connectTimeout. Operations then wait
   // for the MDS.

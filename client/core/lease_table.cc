@@ -14,6 +14,14 @@ constexpr int kDropsWithWrites = 4;
 // The kernel may forget a hundred thousand inodes at once. In one message: 100 KiB, a millisecond
 // of the MDS's time.
 constexpr size_t kMaxReturns = 4096;
+
+bool includes(LeaseMode held, LeaseMode wanted) {
+  return held == wanted || held == LeaseMode::kWrite;
+}
+
+bool allowsWrites(LeaseMode held) {
+  return includes(held, LeaseMode::kShared);
+}
 }  // namespace
 
 LeaseTable::LeaseTable(Env& env, Event& stop, TaskScope& scope, Hooks hooks)
@@ -49,6 +57,12 @@ void LeaseTable::granted(InodeId ino, LeaseMode mode, uint64_t serial) {
   if (isNew) e.at = order_.insert(order_.end(), ino);
   e.serial = std::max(e.serial, serial);
   e.soft = false;
+  // A lease cannot begin or cease to be shared. An older MDS tries that after a reclaim.
+  if (e.mode != LeaseMode::kNone &&
+      (e.mode == LeaseMode::kShared) != (mode == LeaseMode::kShared)) {
+    touch(e);
+    return recalled(ino, serial, false);
+  }
   // A grant that arrives while the lease is being given up is returned with it.
   if (!e.givingUp) {
     if (e.mode == LeaseMode::kNone) e.since = e.stamp = ++lastSince_;
@@ -151,6 +165,11 @@ LeaseMode LeaseTable::held(InodeId ino) const {
   return it == entries_.end() || !valid() ? LeaseMode::kNone : it->second.mode;
 }
 
+bool LeaseTable::shared(InodeId ino) const {
+  auto it = entries_.find(ino);
+  return it != entries_.end() && it->second.mode == LeaseMode::kShared;
+}
+
 uint64_t LeaseTable::since(InodeId ino) const {
   auto it = entries_.find(ino);
   return it == entries_.end() || it->second.mode == LeaseMode::kNone ? 0 : it->second.since;
@@ -179,7 +198,7 @@ LeaseTable::Use LeaseTable::tryUse(InodeId ino, LeaseMode mode, Urgency urgency)
   if (e.givingUp) {
     if (!admits(e, mode, urgency)) return {};
     if (urgency == Urgency::kLocksPages) e.locked = true;
-  } else if (!(e.mode >= mode && valid()) && !admits(e, mode, urgency)) {
+  } else if (!(includes(e.mode, mode) && valid()) && !admits(e, mode, urgency)) {
     return {};
   }
   ++e.users;
@@ -191,7 +210,7 @@ LeaseTable::Use LeaseTable::tryUse(InodeId ino, LeaseMode mode, Urgency urgency)
 // not require one either. After a lapse, pages are dropped with or without a recall, and before
 // giveUp() reaches the buffered data.
 bool LeaseTable::admits(const Entry& entry, LeaseMode mode, Urgency urgency) const {
-  if (entry.mode < mode) return false;
+  if (!includes(entry.mode, mode)) return false;
   if (urgency == Urgency::kFromMapping && !valid()) return true;
   return entry.dropping && urgency >= entry.admits;
 }
@@ -227,18 +246,19 @@ bool LeaseTable::anyRecalledBy(TimePoint time) const {
   return !recalls_.empty() && *recalls_.begin() <= time;
 }
 
-Task<void> LeaseTable::settled(InodeId ino, Urgency urgency) {
+Task<void> LeaseTable::settled(InodeId ino, Urgency urgency, LeaseMode mode) {
   while (!stop_.isSet()) {
     auto it = entries_.find(ino);
     if (it == entries_.end() || !it->second.givingUp) co_return;
-    if (admits(it->second, LeaseMode::kWrite, urgency)) co_return;
+    if (admits(it->second, mode, urgency)) co_return;
     co_await changed_.wait();
   }
 }
 
 Duration LeaseTable::handOut(InodeId ino) {
   auto it = entries_.find(ino);
-  if (it == entries_.end() || it->second.givingUp || it->second.mode == LeaseMode::kNone) return {};
+  if (it == entries_.end() || it->second.givingUp || !includes(it->second.mode, LeaseMode::kRead))
+    return {};
   const TimePoint now = env_.reactor.now();
   if (now >= validUntil_) return {};
   touch(it->second);
@@ -297,9 +317,9 @@ Task<void> LeaseTable::giveUp(InodeId ino) {
   Entry& e = entries_.at(ino);
   const uint64_t session = session_;
   co_await unused(e);
-  const bool mapped = e.mode == LeaseMode::kWrite && hooks_.mapped(ino);
+  const bool mapped = allowsWrites(e.mode) && hooks_.mapped(ino);
   if (mapped) co_await dropMapped(ino, e);
-  if (e.mode == LeaseMode::kWrite && !stop_.isSet()) co_await hooks_.writeBack(ino);
+  if (allowsWrites(e.mode) && !stop_.isSet()) co_await hooks_.writeBack(ino);
   LeaseReturn back{ino, 0, e.toRead && e.mode == LeaseMode::kWrite};
   // The lease is ours until the kernel's cache is invalidated: a reclaim meanwhile lists it.
   if (!back.keepRead && !mapped) co_await forget(ino);

@@ -34,7 +34,9 @@
 
 namespace cairn::client {
 
-enum class LeaseMode : uint8_t { kNone, kRead, kWrite };  // kWrite includes kRead
+// kShared allows only the writing of data, at the same time as other mounts (file_share.cc). kWrite
+// includes both kRead and kShared.
+enum class LeaseMode : uint8_t { kNone, kRead, kShared, kWrite };
 
 // Before a recalled write lease is returned, the kernel must drop the file's mapped pages. That
 // drop cannot finish until certain operations have finished. To avoid a deadlock, those operations
@@ -168,8 +170,8 @@ class LeaseTable {
   [[nodiscard]] uint64_t lapses() const { return lapses_; }
   // Whether leases are valid: the session is alive and was renewed in time.
   [[nodiscard]] bool standing() const { return valid(); }
-  // Begins a Use, or returns an empty Use if that is not allowed. The mount must hold a lease of at
-  // least `mode`. In addition, one of these must be true:
+  // Begins a Use, or returns an empty Use if that is not allowed. The mount must hold a lease that
+  // includes `mode`. In addition, one of these must be true:
   //   - The lease is valid, and is not being given up.
   //   - `urgency` allows an exception (see Urgency).
   [[nodiscard]] Use tryUse(InodeId ino, LeaseMode mode, Urgency urgency = Urgency::kCanWait);
@@ -179,8 +181,9 @@ class LeaseTable {
   // Whether any lease that is being given up was recalled at `time` or earlier.
   [[nodiscard]] bool anyRecalledBy(TimePoint time) const;
   // Waits while the inode's lease is being given up. Returns earlier if an operation of this
-  // urgency may begin.
-  Task<void> settled(InodeId ino, Urgency urgency = Urgency::kCanWait);
+  // urgency may begin a Use of `mode`.
+  Task<void> settled(InodeId ino, Urgency urgency = Urgency::kCanWait,
+                     LeaseMode mode = LeaseMode::kWrite);
   // Call after giving the kernel a page that a process is about to touch through a mapping. The
   // write lease is then kept for a moment. Without that delay, two mounts could take the page from
   // each other forever: each mount would lose the page before its process has woken up and touched
@@ -190,6 +193,8 @@ class LeaseTable {
   // reply. Zero without a lease.
   [[nodiscard]] Duration handOut(InodeId ino);
 
+  // Whether the mode is kShared, even if the leases have lapsed.
+  [[nodiscard]] bool shared(InodeId ino) const;
   [[nodiscard]] bool soft(InodeId ino) const;
   // Gives the lease back to the MDS if the lease is soft and has been unused for two lease periods.
   // True if the lease was given back.

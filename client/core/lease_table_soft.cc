@@ -48,7 +48,7 @@ Task<void> LeaseTable::returnUnused() {
 }
 
 void LeaseTable::retire(InodeId ino, Entry& entry) {
-  if (!hooks_.worthKeeping || !hooks_.worthKeeping(ino)) {
+  if (entry.mode == LeaseMode::kShared || !hooks_.worthKeeping || !hooks_.worthKeeping(ino)) {
     give({ino, entry.serial});
     return drop(ino);
   }

@@ -67,7 +67,8 @@ ServerAttr readAttr(schema::Attr::Reader a) {
   out.chunkCount = a.getChunkCount();
   out.tailUnclean = a.getTailUnclean();
   out.changeVersion = a.getChangeVersion();
-  out.lease = static_cast<LeaseMode>(std::min<uint16_t>(static_cast<uint16_t>(a.getLease()), 2));
+  if (a.getLease() != schema::Lease::NONE)
+    out.lease = a.getLease() == schema::Lease::READ ? LeaseMode::kRead : LeaseMode::kWrite;
   out.bare = a.getBare();
   out.underQuota = a.getUnderQuota();
   out.ownerQuotas = a.getOwnerQuotas();

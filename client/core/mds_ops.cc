@@ -169,6 +169,13 @@ void writeVictim(const Attr& victim, schema::Victim::Builder out) {
 Result<InodeId> readKept(const InMessage& m) {
   return InodeId{m.body<schema::MdsReply>().getKept()};
 }
+
+Result<void> noteUnbound(const InMessage& reply, NameCache::Change& change) {
+  return decode(reply, [&change](const InMessage& m) -> Result<void> {
+    for (uint64_t ino : m.body<schema::MdsReply>().getUnbound()) change.unbound(InodeId{ino});
+    return {};
+  });
+}
 }  // namespace
 
 // The MDS does not recall this mount's own lease before a removal. `victim` is empty if unknown.
@@ -188,6 +195,7 @@ Task<Result<InodeId>> MdsOps::remove(RemoveRequest what, std::optional<SessionId
       },
       Repeat::kNever, only);
   CO_TRY(reply);
+  CO_TRY(noteUnbound(*reply, changing));
   changing.done({InodeId{}});
   CO_TRY(enterChanged(*reply));
   co_return decode(*reply, readKept);
@@ -205,6 +213,7 @@ Task<Result<InodeId>> MdsOps::rename(RenameRequest what, std::optional<SessionId
       },
       Repeat::kNever, only);
   CO_TRY(reply);
+  CO_TRY(noteUnbound(*reply, changing));
   const std::optional<InodeId> moved = changing.before(0), replaced = changing.before(1);
   // Two names of one inode both stay, and so do those of an exchange or a whiteout.
   if (moved && replaced && moved != replaced && (what.flags & ~uint32_t{RENAME_NOREPLACE}) == 0)
@@ -329,15 +338,23 @@ Task<Result<ServerEntry>> MdsOps::open(InodeId ino, bool write) {
   co_return enter(decode(*reply, readEntryReply));
 }
 
-Task<Result<ServerEntry>> MdsOps::lease(InodeId ino, bool write) {
+Task<Result<ServerEntry>> MdsOps::lease(InodeId ino, LeaseMode mode) {
   auto reply = co_await session_.query([=](Request r) {
     auto lease = r.initLease();
     lease.setIno(ino.value);
-    lease.setWrite(write);
+    lease.setWrite(mode != LeaseMode::kRead);
+    lease.setShare(mode == LeaseMode::kShared);
   });
   CO_TRY(reply);
-  auto entry = enter(decode(*reply, readEntryReply));
-  if (entry && entry->attr.lease < (write ? LeaseMode::kWrite : LeaseMode::kRead))
+  auto entry = enter(decode(*reply, [](const InMessage& m) {
+    auto read = readEntryReply(m);
+    if (const auto body = m.body<schema::MdsReply>(); read && body.getShared()) {
+      read->attr.lease = LeaseMode::kShared;
+      read->attr.mayExtend = body.getMayExtend();
+    }
+    return read;
+  }));
+  if (entry && entry->attr.lease < mode)
     co_return fail(Errc::kBadMessage, "the MDS replied without granting the lease");
   co_return entry;
 }
@@ -420,6 +437,7 @@ Task<Result<ServerAttr>> MdsOps::commitWrite(CommitRequest what, SessionId holde
         }
         c.setDropCapability(what.dropCapability);
         c.setSparse(what.sparse);
+        c.setShared(leases_.shared(what.ino));
         c.setAllocatedEnd(what.allocatedEnd);
         if (what.freedTo != 0) {
           c.initFreed().setFrom(what.freedFrom);

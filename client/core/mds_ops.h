@@ -161,8 +161,9 @@ class MdsOps {
 
   // `write`: the file will be written, so the MDS may grant a write lease.
   Task<Result<ServerEntry>> open(InodeId ino, bool write);
-  // Waits until no other session has a conflicting lease. The reply grants the lease.
-  Task<Result<ServerEntry>> lease(InodeId ino, bool write);
+  // Waits until no other session has a conflicting lease. The reply grants a lease that includes
+  // `mode`.
+  Task<Result<ServerEntry>> lease(InodeId ino, LeaseMode mode);
   Task<Result<void>> returnLeases(std::vector<LeaseReturn> leases);
   // Locks or unlocks.
   //  - `gone`: set it for an unlock if the lock's owner has exited or closed the file. The MDS then

@@ -21,6 +21,7 @@ client_sources += files(
   'file_quota.cc',
   'file_ranges.cc',
   'file_read.cc',
+  'file_share.cc',
   'file_space.cc',
   'file_table.cc',
   'file_write.cc',

@@ -29,13 +29,15 @@ Mount::Mount(Env& env, Options options, MountInfo info)
                     return Session::Holdings{.open = files_.openInodes(),
                                              .read = leases_.all(LeaseMode::kRead),
                                              .write = leases_.all(LeaseMode::kWrite),
+                                             .shared = leases_.all(LeaseMode::kShared),
                                              .locks = locks_.reclaim(),
                                              .serial = leases_.lastSerial()};
                   },
               .onReclaimed = [this](uint64_t serial) { leases_.reclaimed(serial); },
               .onExpired =
                   [this] {
-                    const std::vector<InodeId> written = leases_.all(LeaseMode::kWrite);
+                    std::vector<InodeId> written = leases_.all(LeaseMode::kWrite);
+                    for (InodeId ino : leases_.all(LeaseMode::kShared)) written.push_back(ino);
                     io_.sessionLost();
                     queue_.sessionLost();
                     delegations_.sessionLost();
@@ -213,6 +215,7 @@ Task<Result<void>> Mount::start() {
     co_await abandon();
     co_return ready;
   }
+  if (options_.parallelWrites) locks_.beforeUnlock = [this] { return files_.flushShared(); };
   maps_.unreached = [this] { return links_.unreached(); };
   maps_.activity = [this] { return activity(); };
   scope_.spawn(maps_.keepAlive());

@@ -41,7 +41,7 @@ void Mount::noteOpenToRead(const Attr& file) {
 
 // After an error, the lease stays soft.
 Task<void> Mount::harden(InodeId ino) {
-  if (const auto granted = co_await mds_.lease(ino, false)) files_.see(granted->attr);
+  if (const auto granted = co_await mds_.lease(ino, LeaseMode::kRead)) files_.see(granted->attr);
 }
 
 // If true, lookups and listings also ask for the chunk id of small files (MdsRequest.withChunk).

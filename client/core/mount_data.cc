@@ -123,6 +123,7 @@ Task<Result<void>> Mount::write(std::shared_ptr<Handle> h, uint64_t offset, Buff
   auto written = co_await h->file->write(*h, offset, std::move(data), how);
   if (written) writtenBytes_ += bytes;
   leases_.changed(h->file->ino());
+  if (how.intoPages && h->file->shared()) co_await h->file->dropWritten(offset, offset + bytes);
   co_return written;
 }
 

@@ -329,8 +329,9 @@ Task<Result<DirPage>> Mount::readdir(InodeId dir, uint64_t cookie, uint32_t limi
 // The kernel asks for xattrs (ACLs, security.capability) of nearly every inode in use, and hardly
 // any inode has one.
 bool Mount::hasNoXattrs(InodeId ino) {
-  const auto use = leases_.tryUse(ino, LeaseMode::kRead);
-  return use && leases_.bare(ino);
+  const bool leased =
+      leases_.tryUse(ino, LeaseMode::kRead) || leases_.tryUse(ino, LeaseMode::kShared);
+  return leased && leases_.bare(ino);
 }
 
 Task<Result<std::string>> Mount::getxattr(InodeId ino, std::string name) {

@@ -265,7 +265,7 @@ void NameCache::Change::end(const std::vector<std::optional<InodeId>>& after) {
   for (size_t i = 0; i < names_.size(); ++i) {
     if (Entry* dir = cache.toFill(names_[i].dir))
       cache.bind(*dir, names_[i].name, alone && i < after.size() ? after[i] : std::nullopt);
-    if (names_[i].unbinds && (blind_ || !alone)) cache.doubtAttrs();
+    if (names_[i].unbinds && !reported_ && (blind_ || !alone)) cache.doubtAttrs();
     if (names_[i].dir) std::erase(cache.busy_.at(names_[i].dir).names, &names_[i].name);
   }
   for (InodeId ino : inodes_) {

@@ -89,6 +89,12 @@ class NameCache {
 
     // The inode that `names[i]` referred to when the mutation began, if that is known.
     [[nodiscard]] std::optional<InodeId> before(size_t i) const { return before_[i].ino; }
+    // Call just before done(), for each inode in MdsReply.unbound. Without these calls, the cache may
+    // be unsure which inodes have changed. It then forgets the attributes of all.
+    void unbound(InodeId ino) {
+      cache_->doubtAttr(ino);
+      reported_ = true;
+    }
     // Call when the mutation has succeeded. Call it before passing the attributes of the reply to
     // learn(), because done() marks the cached attributes as stale. `after[i]` is the inode that
     // `names[i]` refers to after the mutation: 0 if the name is absent, nullopt if the inode is
@@ -105,7 +111,8 @@ class NameCache {
     std::vector<Name> names_;
     std::vector<Before> before_;
     std::vector<InodeId> inodes_;
-    bool blind_ = false;  // the mutation changes an inode whose number the cache does not know
+    bool reported_ = false;  // unbound() was called
+    bool blind_ = false;     // the mutation changes an inode whose number the cache does not know
   };
 
  private:

@@ -15,6 +15,7 @@ struct ServerAttr : Attr {
   bool tailUnclean = false;            // the bytes past the end of the file may hold old data
   LeaseMode lease = LeaseMode::kNone;  // the lease that the session holds from this reply on
   uint64_t leaseSerial = 0;
+  bool mayExtend = false;    // a shared lease allows writes past the end of the file
   bool bare = false;         // no extended attributes, no access control list
   bool underQuota = false;   // true if the file needs reserved quota to grow (file_quota.cc)
   bool ownerQuotas = false;  // true if a quota may refuse a new owner or group

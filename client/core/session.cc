@@ -74,7 +74,8 @@ Task<Result<void>> Session::reclaim(RpcClient& client) {
   if (client.peerIdentity().cluster) cluster_ = client.peerIdentity().cluster;
   takesOpens_ = false;
   if (!id_) co_return Result<void>{};
-  const Holdings held = hooks_.holdings();
+  Holdings held = hooks_.holdings();
+  held.write.insert(held.write.end(), held.shared.begin(), held.shared.end());
   const size_t all = held.open.size() + held.read.size() + held.write.size();
   size_t told = 0, locksTold = 0;
   uint64_t serial = 0;
@@ -96,6 +97,8 @@ Task<Result<void>> Session::reclaim(RpcClient& client) {
     part(held.open, [&](uint32_t n) { return reclaim.initOpen(n); });
     part(held.read, [&](uint32_t n) { return reclaim.initRead(n); });
     part(held.write, [&](uint32_t n) { return reclaim.initWrite(n); });
+    at -= held.shared.size();  // the end of `write` is listed a second time
+    part(held.shared, [&](uint32_t n) { return reclaim.initShared(n); });
     // Locks are larger, so they go in smaller batches, starting in the message with the last
     // inodes.
     const size_t locks = end < all ? 0 : std::min(kLockBatch, held.locks.size() - locksTold);

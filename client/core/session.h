@@ -45,6 +45,7 @@ class Session {
   using Fill = std::function<void(schema::MdsRequest::Builder)>;
   struct Holdings {
     std::vector<InodeId> open, read, write;  // inodes that are open, read-leased, write-leased
+    std::vector<InodeId> shared = {};        // inodes with a shared lease
     std::vector<HeldLock> locks;
     // The MDS gives each grant of a lease a growing number, its *serial*. This is the highest
     // serial that the mount has seen.

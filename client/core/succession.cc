@@ -41,6 +41,8 @@ Result<void> Mount::settle() {
   TRY(stored);
   if (!gate_.idle()) return fail(Errc::kBusyTryLater, "an operation is waiting for a server");
   if (queue_.size() != 0) return fail(Errc::kBusyTryLater, "batched changes are being stored");
+  // The successor may not know shared leases.
+  for (InodeId ino : leases_.all(LeaseMode::kShared)) leases_.recalled(ino, 0, false);
   if (leases_.anyRecalledBy(TimePoint::max()))
     return fail(Errc::kBusyTryLater, "another client is asking for a file");
   return files_.pagesSettled();

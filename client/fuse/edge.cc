@@ -195,6 +195,9 @@ FuseEdge::FuseEdge(Env& e, UringReactor& r, Filesystem& f, InodeId top)
     (void)forgetAttr(ino);
     scope_.spawn(drops_.drop(ino, {pages.from, pages.to}));
   };
+  files_.onSharedWrite = [this](InodeId ino, uint64_t from, uint64_t to) {
+    return drops_.drop(ino, {from, mounted_ ? to : from});
+  };
   files_.onHearCloses = [this](InodeId ino) {
     auto heard = std::make_shared<Event>(reactor);
     if (mounted_)
@@ -215,6 +218,7 @@ FuseEdge::~FuseEdge() {
   files_.onMappedFill = {};
   files_.onModeChanged = {};
   files_.onLateWrite = {};
+  files_.onSharedWrite = {};
   files_.onHearCloses = {};
   if (ready_ >= 0) ::close(ready_);
   if (quit_ >= 0) ::close(quit_);

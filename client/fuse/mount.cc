@@ -196,6 +196,7 @@ Options filesystemOptions(const MountOptions& options) {
   o.closeWaits = given.syncClose || (given.flags & MS_SYNCHRONOUS) != 0;
   o.makesSnapshots = given.makesSnapshots;
   o.batches = given.batches;
+  o.parallelWrites = given.parallelWrites;
   o.localUser = given.localUser.value_or(LocalUser{::geteuid(), ::getegid()});
   o.connectsLater = given.background;
   o.resumes = options.predecessor.has_value();

@@ -112,6 +112,9 @@ Result<void> applyOption(const MountOption& row, const std::string& word, GivenO
     case kBatch:
       given.batches = true;
       break;
+    case kParallel:
+      given.parallelWrites = true;
+      break;
     case kNoMkSnap:
       given.makesSnapshots = false;
       break;

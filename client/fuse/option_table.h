@@ -24,6 +24,7 @@ struct MountOption {
     kRetry,
     kSyncClose,
     kBatch,
+    kParallel,
     kNoViews,
     kNoMkSnap,
     kNoCase,
@@ -61,6 +62,9 @@ inline constexpr MountOption kRows[] = {
      "Create, rename and remove files without waiting for the metadata server. Other mounts still "
      "see each change at once, but a crash can undo the last ones, as on a local disk. See "
      "cairn-batch(7)."},
+    {"parallel", kParallel, 0, 0,
+     "Write a file at the same time as other mounts, instead of taking turns. For programs that "
+     "write separate parts of one file, as with MPI-IO. See cairn-parallel(7)."},
     {"noviews", kNoViews, 0, 0, "Show the data of views as it is stored, for backup and rescue."},
     {"nomksnap", kNoMkSnap, 0, 0,
      "Refuse mkdir(2) in .snap, even for root. Snapshots do not count for quotas, so use this "

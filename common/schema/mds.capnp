@@ -138,6 +138,7 @@ struct Reclaim {
   serial @6 :UInt64;        # the largest lease serial that the session has seen; the reply has a larger one
   snapshots @7 :Bool;       # as in SessionOpen, for an MDS that has restarted
   protection @8 :Bool;      # likewise
+  shared @9 :List(UInt64);  # those of `write` whose lease is shared
 }
 
 # Leases: see LEASES.md.
@@ -145,6 +146,7 @@ struct Reclaim {
 struct LeaseRequest {
   ino @0 :UInt64;
   write @1 :Bool;
+  share @2 :Bool;           # with `write`: a shared lease is enough (MdsReply.shared)
 }
 
 struct LeaseReturn {
@@ -486,6 +488,7 @@ struct CommitWrite {
   writers @11 :List(Caller);  # processes that wrote for the first time since they opened the file; at most 64
   allocatedEnd @12 :UInt64; # fallocate(2) has reserved space up to this offset, past the end of the file; for quotas
   freed @13 :SeqRange;      # a failed fallocate(2) has freed these bytes, past the end of the file
+  shared @14 :Bool;         # sent under a shared lease, so other sessions may have data past the end of the file
 }
 
 struct TailCleaned {
@@ -761,6 +764,9 @@ struct MdsReply {
     totals @46 :Totals;
   }
   takesOpens @45 :Bool;       # reclaim: on this connection, the MDS accepts MdsRequest.opened
+  shared @47 :Bool;           # lease: the reply grants a shared lease, and Attr.lease is `none`
+  mayExtend @48 :Bool;        # with `shared`: the receiver may write past the end of the file
+  unbound @49 :List(UInt64);  # remove, rename: the inodes that had these names, or 0. Absent if they are not known.
 }
 
 struct DumpReply {

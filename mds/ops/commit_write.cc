@@ -23,6 +23,7 @@ Result<void> commitWrite(OpContext& ctx, schema::CommitWrite::Reader args) {
     TRY(file.protection.allowsAdding());
   if (args.getTailCleaned()) file.tailUnclean = false;
   noteWriter(file, ctx.session(), args.getTailCleaned() || extends);
+  if (args.getShared()) file.writer = {};
   file.size = std::max(file.size, args.getSize());
   file.allocatedEnd = std::max(file.allocatedEnd, args.getAllocatedEnd());
   if (const auto freed = args.getFreed(); file.allocatedEnd <= freed.getTo())
@@ -48,7 +49,9 @@ Result<void> commitWrite(OpContext& ctx, schema::CommitWrite::Reader args) {
   // tar(1) would see a change. Still, ctime advances with every change, and the writer's time is
   // capped at our clock. A commit without a time covers writes that an earlier commit dated.
   if (args.getSetMtime()) {
-    file.mtimeNs = args.getMtimeNs();
+    // Another holder of a shared lease may have written later, and committed first.
+    const bool keepsLater = args.getShared() && file.mtimeNs <= ctx.timeNs();
+    file.mtimeNs = keepsLater ? std::max(file.mtimeNs, args.getMtimeNs()) : args.getMtimeNs();
     file.ctimeNs = std::max(file.ctimeNs + 1, std::min(file.mtimeNs, ctx.timeNs()));
   }
   ctx.replyAttr(file);

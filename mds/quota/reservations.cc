@@ -30,11 +30,13 @@ std::vector<std::pair<Reservations::QuotaId, QuotaAccount>> Reservations::quotas
 // The free bytes of the file's tightest quota, after the reservations of other files.
 uint64_t Reservations::left(const Inode& file, Outlook outlook) const {
   const bool soon = outlook == Outlook::kSoon;
+  std::map<InodeId, uint64_t> sizes;
+  for (const auto& [key, reservation] : all_)
+    sizes[key.first] = std::max(sizes[key.first], soon ? reservation.needed : reservation.granted);
   std::map<QuotaId, uint64_t> promised;
-  for (const auto& [ino, reservation] : all_) {
+  for (const auto& [ino, size] : sizes) {
     auto other = state_.inode(ino);
     if (!other || ino == file.ino || (soon && other->nlink == 0)) continue;
-    const uint64_t size = soon ? reservation.needed : reservation.granted;
     for (const auto& [id, quota] : quotasOf(*other))
       promised[id] += excess(size, Charge::of(*other).bytes);
   }
@@ -85,16 +87,16 @@ Result<uint64_t> Reservations::reserve(SessionId session, schema::QuotaReserve::
                 "the quota of the file's directory, user or group is used up; see: cairn quota ls");
   }
   slack = roundDown(std::min(slack, (free - gain) / kSlackShare), kBlockSize);
-  Reservation& reservation = all_[ino];
+  Reservation& reservation = all_[{ino, session}];
   growth_ -= reservation.growth;
-  reservation = {session, needed, needed + slack, excess(needed + slack, file->size)};
+  reservation = {needed, needed + slack, excess(needed + slack, file->size)};
   growth_ += reservation.growth;
   return reservation.granted;
 }
 
 void Reservations::lower(SessionId session, InodeId ino, uint64_t size) {
-  const auto it = all_.find(ino);
-  if (it == all_.end() || it->second.session != session) return;
+  const auto it = all_.find({ino, session});
+  if (it == all_.end()) return;
   Reservation& reservation = it->second;
   reservation.needed = reservation.granted =
       roundUp(std::min(size, reservation.granted), kBlockSize);
@@ -103,10 +105,11 @@ void Reservations::lower(SessionId session, InodeId ino, uint64_t size) {
 void Reservations::sweep() {
   std::erase_if(tight_, [&](const auto& entry) { return entry.second.until <= reactor_.now(); });
   std::erase_if(all_, [&](const auto& entry) {
-    const auto& [ino, reservation] = entry;
+    const auto [ino, session] = entry.first;
+    const Reservation& reservation = entry.second;
     auto file = state_.inode(ino);
     const bool over = !file || roundUp(file->size, kBlockSize) >= reservation.granted ||
-                      leases_.held(reservation.session, ino) != LeaseMode::kWrite;
+                      leases_.held(session, ino) != LeaseMode::kWrite;
     if (over) growth_ -= reservation.growth;
     return over;
   });

@@ -33,7 +33,6 @@ class Reservations {
 
  private:
   struct Reservation {
-    SessionId session;
     uint64_t needed = 0, granted = 0;  // sizes of the file; the difference is the *slack*
     uint64_t growth = 0;               // an upper bound on the bytes that the file may still gain
   };
@@ -55,7 +54,8 @@ class Reservations {
   Reactor& reactor_;
   StateMachine& state_;
   const Leases& leases_;
-  std::map<InodeId, Reservation> all_;
+  // Each holder of a shared lease has its own reservation for the file.
+  std::map<std::pair<InodeId, SessionId>, Reservation> all_;
   uint64_t growth_ = 0;  // the sum over all_
   std::map<QuotaId, Tight> tight_;
 };

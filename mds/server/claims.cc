@@ -95,4 +95,12 @@ bool Claims::foreign(InodeId ino, SessionId session) const {
   return false;
 }
 
+bool Claims::foreignWriter(InodeId ino, SessionId session) const {
+  auto it = queues_.find(ino);
+  if (it == queues_.end()) return false;
+  for (const Entry* e = it->second.first; e != nullptr; e = e->next)
+    if (e->session != session && e->kind == ClaimKind::kAcquireWrite) return true;
+  return false;
+}
+
 }  // namespace cairn::mds

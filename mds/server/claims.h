@@ -45,6 +45,8 @@ class Claims {
   void forEachAdmitted(InodeId ino, const std::function<void(Entry&)>& f) const;
   // True if a session other than `session` has an admitted or waiting claim on the inode.
   [[nodiscard]] bool foreign(InodeId ino, SessionId session) const;
+  // Likewise, but only claims for a write lease count.
+  [[nodiscard]] bool foreignWriter(InodeId ino, SessionId session) const;
   [[nodiscard]] size_t size() const { return size_; }
 
  private:

@@ -7,6 +7,10 @@
 
 namespace cairn::mds {
 
+SessionId LeaseTable::Lease::owner() const {
+  return sharing == Sharing::kNo ? session->id : kSharers;
+}
+
 const LeaseTable::Lease* LeaseTable::find(SessionId session, InodeId ino) const {
   auto s = sessions_.find(session);
   if (s == sessions_.end()) return nullptr;
@@ -24,8 +28,14 @@ bool LeaseTable::othersHoldMore(InodeId ino, SessionId session, LeaseMode keep) 
   if (it == byInode_.end()) return false;
   // A writer is the only holder, and readers all have the same mode, so check one other holder.
   const Lease* lease = it->second;
+  if (lease->owner() == kSharers) return session != kSharers;
   if (lease->session->id == session) lease = lease->next;
   return lease != nullptr && lease->mode > keep;
+}
+
+Sharing LeaseTable::sharing(InodeId ino) const {
+  const auto it = byInode_.find(ino);
+  return it == byInode_.end() ? Sharing::kNo : it->second->sharing;
 }
 
 std::vector<SessionId> LeaseTable::holders(InodeId ino) const {
@@ -41,10 +51,12 @@ size_t LeaseTable::heldBy(SessionId session) const {
   return it == sessions_.end() ? 0 : it->second.leases.size();
 }
 
-void LeaseTable::grant(SessionId id, InodeId ino, LeaseMode mode, uint64_t serial) {
+void LeaseTable::grant(SessionId id, InodeId ino, LeaseMode mode, uint64_t serial,
+                       Sharing sharing) {
   CAIRN_ASSERT(mode != LeaseMode::kNone, "a granted lease has a mode");
   const bool conflict =
-      othersHoldMore(ino, id, mode == LeaseMode::kWrite ? LeaseMode::kNone : LeaseMode::kRead);
+      othersHoldMore(ino, sharing == Sharing::kNo ? id : kSharers,
+                     mode == LeaseMode::kWrite ? LeaseMode::kNone : LeaseMode::kRead);
   CAIRN_ASSERT(!conflict, "one writer, or readers");
   if (mode == LeaseMode::kWrite && onWriter) onWriter(ino);
   Session& session = sessions_[id];
@@ -64,6 +76,7 @@ void LeaseTable::grant(SessionId id, InodeId ino, LeaseMode mode, uint64_t seria
   setMode(lease, ino, mode);
   lease.keep = mode;
   lease.soft = false;
+  lease.sharing = sharing;
   lease.serial = serial;
 }
 
@@ -72,8 +85,9 @@ std::vector<Recall> LeaseTable::recall(InodeId ino, SessionId except, LeaseMode 
   std::vector<Recall> out;
   auto it = byInode_.find(ino);
   if (it == byInode_.end()) return out;
+  if (it->second->owner() == kSharers) keep = LeaseMode::kNone;
   for (Lease* lease = it->second; lease != nullptr; lease = lease->next) {
-    if (lease->session->id == except || lease->keep <= keep) continue;
+    if (lease->owner() == except || lease->keep <= keep) continue;
     lease->keep = keep;
     lease->session->owed.try_emplace(ino, now);
     debtors_.insert(lease->session->id);
@@ -87,6 +101,7 @@ LeaseTable::GivenBack LeaseTable::giveBack(SessionId session, InodeId ino, uint6
   GivenBack out;
   Lease* lease = find(session, ino);
   if (lease == nullptr || serial < lease->serial) return out;
+  if (lease->owner() == kSharers) keep = LeaseMode::kNone;
   out.less = keep < lease->mode;
   if (lease->keep < lease->mode) {
     auto owed = lease->session->owed.find(ino);
@@ -113,10 +128,9 @@ bool LeaseTable::renew(SessionId session, InodeId ino, LeaseMode atMost, uint64_
   Lease* lease = find(session, ino);
   if (lease == nullptr) return false;
   CAIRN_ASSERT(atMost != LeaseMode::kNone, "a reclaimed lease has a mode");
-  const bool less = atMost < lease->mode && giveBack(session, ino, lease->serial, atMost, now).less;
   lease->serial = serial;
   lease->soft = false;  // after a reload, the client may be too old to know soft leases
-  return less;
+  return atMost < lease->mode && giveBack(session, ino, serial, atMost, now).less;
 }
 
 std::vector<InodeId> LeaseTable::dropOlder(SessionId session, uint64_t serial) {
@@ -205,7 +219,7 @@ void LeaseTable::forgive(Duration gap) {
 void LeaseTable::setMode(Lease& lease, InodeId ino, LeaseMode mode) {
   if (mode == LeaseMode::kWrite)
     written_.insert(ino);
-  else if (lease.mode == LeaseMode::kWrite)
+  else if (lease.mode == LeaseMode::kWrite && lease.previous == nullptr && lease.next == nullptr)
     written_.erase(ino);
   lease.mode = mode;
 }

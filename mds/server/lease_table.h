@@ -4,7 +4,8 @@
 // sessions *reclaim* their leases, that is, list them again. One reactor thread.
 //
 // Invariant: while a session holds a write lease, no other session holds any lease on that inode.
-// Callers of grant() must keep this invariant; the table asserts it.
+// Callers of grant() must keep this invariant; the table asserts it. *Shared* write leases are the
+// exception. In all tests for a conflict, they count as one lease of the session kSharers.
 //
 // Costs: a query for one session and inode takes constant time, however many holders there are.
 // recall(), holders(), debtors(ino) and dropInode() visit each holder. A lease takes 72 bytes of
@@ -27,6 +28,11 @@ namespace cairn::mds {
 
 enum class LeaseMode : uint8_t { kNone, kRead, kWrite };  // each mode includes the lower ones
 
+// No client has this session id. So a shared lease also conflicts with its own holder's requests.
+inline constexpr SessionId kSharers{UINT64_MAX};
+// Whether a write lease is shared, and whether its holders may then write past the end of the file.
+enum class Sharing : uint8_t { kNo, kWithinSize, kExtending };
+
 struct Recall {
   SessionId session;
   InodeId ino;
@@ -44,6 +50,8 @@ class LeaseTable {
   [[nodiscard]] LeaseMode held(SessionId session, InodeId ino) const;
   // True if a session other than `session` holds a lease stronger than `keep` on the inode.
   [[nodiscard]] bool othersHoldMore(InodeId ino, SessionId session, LeaseMode keep) const;
+  [[nodiscard]] Sharing sharing(InodeId ino) const;
+  [[nodiscard]] bool shared(InodeId ino) const { return sharing(ino) != Sharing::kNo; }
   [[nodiscard]] bool anybodyHolds(InodeId ino) const { return byInode_.contains(ino); }
   [[nodiscard]] std::vector<SessionId> holders(InodeId ino) const;
   [[nodiscard]] size_t size() const { return size_; }
@@ -54,13 +62,15 @@ class LeaseTable {
   [[nodiscard]] std::vector<InodeId> inodes(const std::function<bool(InodeId)>& wanted) const;
 
   // Sets the session's lease to exactly `mode`. Cancels an unanswered recall of the previous lease.
-  void grant(SessionId session, InodeId ino, LeaseMode mode, uint64_t serial);
+  void grant(SessionId session, InodeId ino, LeaseMode mode, uint64_t serial,
+             Sharing sharing = Sharing::kNo);
   // Optional. grant() calls this function for each write lease that it grants.
   std::function<void(InodeId)> onWriter;
 
   // Records that all sessions but `except` must downgrade to `keep`. Returns the recalls that the
   // caller must send. A session gets a recall only if its lease is stronger than `keep`. The recall
   // is left out if an earlier, unanswered recall already asks for `keep` or a weaker mode.
+  // A shared lease never becomes a read lease: it is recalled and given back as a whole.
   std::vector<Recall> recall(InodeId ino, SessionId except, LeaseMode keep, TimePoint now);
 
   struct GivenBack {
@@ -116,6 +126,8 @@ class LeaseTable {
     LeaseMode mode = LeaseMode::kNone;
     LeaseMode keep = LeaseMode::kNone;  // the mode that an unanswered recall asks for, else `mode`
     bool soft = false;
+    Sharing sharing = Sharing::kNo;
+    [[nodiscard]] SessionId owner() const;
   };
   struct Session {
     SessionId id;

@@ -1,6 +1,7 @@
 #include "mds/server/leases.h"
 
 #include <algorithm>
+#include <set>
 
 #include "mds/server/admission.h"
 #include "mds/state/versions.h"
@@ -33,7 +34,9 @@ Leases::Leases(Env& env, const Sessions& sessions, Push push)
     : reactor_(env.reactor),
       sessions_(sessions),
       push_(std::move(push)),
-      recalls_(env.metrics.counter("mds_recalls", "Leases that clients were asked to give back")) {}
+      recalls_(env.metrics.counter("mds_recalls", "Leases that clients were asked to give back")),
+      sharedGrants_(
+          env.metrics.counter("mds_shared_leases", "Leases granted for parallel writes")) {}
 
 void Leases::start(TimePoint now, uint64_t serial) {
   started_ = now;
@@ -234,6 +237,7 @@ LeaseMode Leases::Grants::grant(InodeId ino, LeaseMode wanted, const Claim* clai
   if (viewOf(ino) == kListView) return LeaseMode::kNone;
   if (wanted == LeaseMode::kWrite && l.closedFor(ino)) wanted = LeaseMode::kRead;
   const LeaseMode holds = l.table_.held(session_, ino);
+  if (holds == LeaseMode::kWrite && l.table_.shared(ino)) return LeaseMode::kNone;
   // Do not piggyback a write lease during a freeze: the new grant would cancel the recall.
   if (!l.freezes_.empty() && holds == LeaseMode::kWrite && claim == nullptr)
     return LeaseMode::kNone;
@@ -256,6 +260,20 @@ void Leases::Grants::attr(const Inode& inode, schema::Attr::Builder attr, LeaseM
   if (!inode.isRegular()) wanted = std::min(wanted, LeaseMode::kRead);
   attr.setLease(wireMode(grant(inode.ino, wanted, claim)));
   leases_.describe(session_, inode, attr);
+}
+
+// No holder can clean the tail, because the uncommitted data of the others lies there. So they may
+// extend the file only if its tail was clean when the first of them got the lease.
+Sharing Leases::Grants::share(const Inode& file) {
+  Leases& l = leases_;
+  Sharing sharing = l.table_.sharing(file.ino);
+  // The allocation of a first chunk would make one holder the file's only writer (Inode::writer).
+  if (sharing == Sharing::kNo)
+    sharing = l.sealed(file) && file.chunkCount != 0 ? Sharing::kExtending : Sharing::kWithinSize;
+  if (serial_ == 0) serial_ = l.nextSerial_++;
+  l.table_.grant(session_, file.ino, LeaseMode::kWrite, serial_, sharing);
+  ++l.sharedGrants_;
+  return sharing;
 }
 
 void Leases::describe(SessionId session, const Inode& inode, schema::Attr::Builder attr) const {
@@ -312,6 +330,8 @@ uint64_t Leases::reclaim(SessionId session, schema::Reclaim::Reader reclaim, uin
   }
   if (!sessions_.takesLeases(session)) return serial;
   const bool isNew = sessions_.isUnreclaimed(session);
+  std::set<uint64_t> shared;
+  for (uint64_t ino : reclaim.getShared()) shared.insert(ino);
   auto take = [&](uint64_t id, LeaseMode mode) {
     const InodeId ino{id};
     if (!ino) return;
@@ -322,17 +342,19 @@ uint64_t Leases::reclaim(SessionId session, schema::Reclaim::Reader reclaim, uin
       return;
     }
     const bool writes = mode == LeaseMode::kWrite;
-    const bool free =
-        !table_.othersHoldMore(ino, session, isNew ? LeaseMode::kRead : besides(mode)) &&
-        (isNew || !claims_.foreign(ino, session)) &&
-        (!writes || (!closedFor(ino) && mayWrite(ino)));
+    const bool shares = writes && shared.contains(id);
+    const bool free = !table_.othersHoldMore(ino, shares ? kSharers : session,
+                                             isNew ? LeaseMode::kRead : besides(mode)) &&
+                      (isNew || !claims_.foreign(ino, session)) &&
+                      (!writes || (!closedFor(ino) && mayWrite(ino)));
     if (!free) return push_({session, ino, serial, LeaseMode::kNone});
     // Any client can claim a read lease falsely. That must not cost the writer its buffered data.
-    for (SessionId reader : writes ? table_.holders(ino) : std::vector<SessionId>()) {
+    const bool displaces = writes && !table_.shared(ino);
+    for (SessionId reader : displaces ? table_.holders(ino) : std::vector<SessionId>()) {
       table_.giveBack(reader, ino, nextSerial_, LeaseMode::kNone, reactor_.now());
       push_({reader, ino, nextSerial_++, LeaseMode::kNone});
     }
-    table_.grant(session, ino, mode, serial);
+    table_.grant(session, ino, mode, serial, shares ? Sharing::kWithinSize : Sharing::kNo);
   };
   for (uint64_t ino : reclaim.getWrite()) take(ino, LeaseMode::kWrite);
   for (uint64_t ino : reclaim.getRead()) take(ino, LeaseMode::kRead);

@@ -172,6 +172,11 @@ class Leases {
   [[nodiscard]] bool behind(SessionId session, const Inode& inode) const;
   // Like behind(), for the entries of a directory.
   [[nodiscard]] bool namesBehind(SessionId session, InodeId dir) const;
+  // True if a session other than `session` holds the file's write lease, or waits for it.
+  [[nodiscard]] bool hasOtherWriter(SessionId session, InodeId ino) const {
+    return table_.othersHoldMore(ino, session, LeaseMode::kRead) ||
+           claims_.foreignWriter(ino, session);
+  }
   [[nodiscard]] bool freezing() const { return !freezes_.empty(); }
   // True if data on the OSDs past the end of the file would be an error. `cairn fsck` looks for
   // such data. The result is true when all of these hold:
@@ -219,7 +224,8 @@ class Leases {
     //   - If the session already holds a stronger lease, that mode is granted again.
     //   - If `wanted` conflicts with another session's lease or with a Freeze, a weaker mode is
     //     granted.
-    //   - No lease is granted on a `.snap` directory, or before all sessions have reclaimed.
+    //   - No lease is granted on a `.snap` directory, on a file with shared leases, or before all
+    //     sessions have reclaimed.
     //   - During a Freeze, a write lease is granted again only with a `claim`.
     // `claim` is this session's own claim on the inode, if it has one. If another session has a
     // claim on the inode, a lease is granted only if `claim` is ahead in the queue
@@ -228,6 +234,8 @@ class Leases {
     // or kAcquireWrite.
     void attr(const Inode& inode, schema::Attr::Builder attr, LeaseMode wanted = LeaseMode::kRead,
               const Claim* claim = nullptr);
+    // Grants a shared lease. Requires: a claim of kSharers for the file's write lease is ready().
+    Sharing share(const Inode& file);
     // Grants a read lease on the directory if possible. True if it was granted.
     bool directory(InodeId dir);
     // Grants a write lease on an inode of any type if possible. True if it was granted.
@@ -321,6 +329,7 @@ class Leases {
   TimePoint started_;
   uint64_t nextSerial_ = 1;
   uint64_t& recalls_;
+  uint64_t& sharedGrants_;
   LatencyHistogram answers_;
 };
 

@@ -38,6 +38,12 @@ bool isHolders(Mutation::Reader m) {
   }
 }
 
+// The mutations of isHolders() that a shared lease allows. None of them replaces or removes a chunk.
+bool isSharers(Mutation::Reader m) {
+  if (m.isAllocChunks()) return !m.getAllocChunks().getOwn() && !m.getAllocChunks().hasNear();
+  return m.isCommitWrite() && m.getCommitWrite().getShared() && !m.getCommitWrite().hasReplaced();
+}
+
 // Mutations that belong to no session. A session in the request is ignored.
 bool isOutsideSessions(Mutation::Which which) {
   return which == Mutation::SESSION_OPEN || which == Mutation::OSD_REGISTER ||
@@ -298,6 +304,7 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
   if (m.isKeyCreate() && !m.getKeyCreate().hasUser())
     changed.inode = InodeId{m.getKeyCreate().getRealm()};
   MaybeClaim claim;
+  std::pair<InodeId, InodeId> claimed;  // the changed inodes, apart from directories of the names
   // Sessions without leases may send a holder's mutations, which then need a claim like any other.
   if (!repeated && (changed.directory || changed.inode) && !(takesLeases && isHolders(m))) {
     // The sender's kernel does not know that a restore adds a name, so its leases are recalled too.
@@ -308,7 +315,7 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
     };
     // A batch takes no name locks. So the names can change until the directories are returned.
     while (true) {
-      const auto claimed = named();
+      claimed = named();
       claim.emplace(leases_, callerOf(peer), exempt, ClaimKind::kChange,
                     std::initializer_list<InodeId>{changed.directory, changed.otherDirectory,
                                                    claimed.first, claimed.second});
@@ -405,6 +412,9 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
   // UserGuard does not check the directories that a repeated request names.
   if (answer && changed.directory && !(repeated && peer.identity().key.isOfUser()))
     addDirectories(*answer, changed, state_, leases_);
+  if (answer && !repeated && (m.isRemove() || m.isRename()))
+    answer->header().getBody().getAs<schema::MdsReply>().setUnbound(
+        {claimed.first.value, claimed.second.value});
   co_return answer;
 }
 
@@ -422,7 +432,9 @@ Result<void> Server::checkWriteLease(schema::MdsRequest::Reader request, bool re
   auto m = request.getMutate();
   if (repeated || !isHolders(m)) return {};
   const InodeId ino = changedBy(m).inode;
-  if (leases_.held(SessionId{request.getSession()}, ino) == LeaseMode::kWrite) return {};
+  if (leases_.held(SessionId{request.getSession()}, ino) == LeaseMode::kWrite &&
+      (isSharers(m) || !leases_.table().shared(ino)))
+    return {};
   if (!state_.inode(ino)) return {};  // the state machine reports the error
   return fail(Errc::kLeaseLost,
               "inode " + std::to_string(ino.value) + " is not leased to this session for writing");

@@ -334,8 +334,10 @@ Task<Result<OutMessage>> Server::lease(MdsRequest::Reader request, RpcPeer& peer
   CO_TRY(inode);
   if (wanted == LeaseMode::kWrite && !inode->isRegular())
     co_return fail(Errc::kInvalid, "only files can be leased for writing");
+  const bool shares = wanted == LeaseMode::kWrite && request.getLease().getShare() &&
+                      leases_.hasOtherWriter(session, ino);
   Leases::Claim claim(
-      leases_, callerOf(peer), session,
+      leases_, callerOf(peer), shares ? kSharers : session,
       wanted == LeaseMode::kWrite ? ClaimKind::kAcquireWrite : ClaimKind::kAcquireRead, {ino});
   if (!claim.ready()) {
     CO_TRY(co_await claim.wait());
@@ -350,7 +352,11 @@ Task<Result<OutMessage>> Server::lease(MdsRequest::Reader request, RpcPeer& peer
     co_return fail(Errc::kInvalid,
                    "the session must reclaim its leases and locks before it requests more");
   Leases::Grants grants(leases_, session);
-  auto out = queries_.entry(*inode, grants, wanted, &claim);
+  const Sharing sharing = shares ? grants.share(*inode) : Sharing::kNo;
+  auto out = queries_.entry(*inode, grants, wanted, shares ? nullptr : &claim);
+  CO_TRY(out);
+  out->body<schema::MdsReply>().setShared(shares);
+  out->body<schema::MdsReply>().setMayExtend(sharing == Sharing::kExtending);
   co_return sealed(std::move(out), grants);
 }
 

@@ -94,6 +94,23 @@ TEST_CASE("metadata cache: an idle reader hardly slows the removal of a director
   });
 }
 
+TEST_CASE("metadata cache: the removal of an unknown name changes only that name's file") {
+  forSeeds(1, [](uint64_t seed) {
+    CacheRun run(seed);
+    run.must({{PathStep::kMkdir, "a"},
+              {PathStep::kWrite, "b"},
+              {PathStep::kWrite, "c"},
+              {PathStep::kLink, "c", "a/c"}});
+    const InodeId dir = run.inodeAt(2, "a"), other = run.inodeAt(2, "b"),
+                  linked = run.inodeAt(2, "c");
+    client::Filesystem& fs = run.cluster.fs(2);
+    REQUIRE(run.result(2, fs.unlink(dir, "c")));
+    run.withoutMds(2, [&] { run.value(2, fs.getattr(other)); });
+    CHECK(run.value(2, fs.getattr(linked)).nlink == 1);
+    run.check();
+  });
+}
+
 TEST_CASE("metadata cache: a file survives a removal right after its local open") {
   forSeeds(2, [](uint64_t seed) {
     CacheRun run(seed);

@@ -345,6 +345,7 @@ void SimCluster::mount(size_t i) {
   o.flushAge = 300ms;
   o.requestTimeout = options_.requestTimeout;
   o.batches = i < options_.batching;
+  o.parallelWrites = i < options_.parallel;
   o.closeWaits = i % 2 != 0 && !o.batches;
   o.readaheadBytes = kMiB;
   if ((world.seed() + i) % 2 != 0) o.readNear = {.host = "host" + std::to_string(i)};

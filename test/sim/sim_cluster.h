@@ -52,6 +52,7 @@ struct ClusterOptions {
   }
   bool compresses = true;  // if true, the pool has compression in half of the runs
   size_t batching = 0;     // the first `batching` mounts have Options::batches
+  size_t parallel = 0;     // likewise, for Options::parallelWrites
 };
 
 class SimCluster {
