@@ -479,6 +479,10 @@ constexpr Setting kGateway[] = {
      Unit::kPath, ""},
     {"gateway.s3_private_key", "PEM file with the private key of gateway.s3_certificate.",
      Unit::kPath, ""},
+    {"gateway.s3_storage_classes",
+     "The pools of S3's storage classes, as CLASS=POOL[,CLASS=POOL...]: see cairn-s3(7). Unset: "
+     "the only class is STANDARD.",
+     Unit::kText, ""},
     {"gateway.s3_lifecycle_interval",
      "The pause between two passes over the lifecycle rules of all buckets. 0: this gateway "
      "applies no rules.",

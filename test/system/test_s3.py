@@ -13,10 +13,11 @@ import subprocess
 import zlib
 
 from harness import CAIRN, Cluster, check, eventually, need, say, sh, write
+from s3_classes import classes_are_pools
 from s3_tools import Gateway, command, gateway, make_certificate, refused, sha256
 
 MIB = 1 << 20
-need("rclone", "openssl")
+need("curl", "rclone", "openssl")
 
 
 def bucket(name: str) -> str:
@@ -306,6 +307,8 @@ def wrong_settings() -> None:
     os.chmod(f"{c.root}/open-keys", 0o644)
     for settings, words in (({"s3_root": "/absent"}, "not a directory"), ({"s3_listen": "0.0.0.0:0"}, "s3_certificate"),
                             ({"s3_keys": f"{c.root}/open-keys"}, "chmod 600"),
+                            ({"s3_storage_classes": "A=absent"}, "no pool"), ({"s3_storage_classes": "A"}, "CLASS=POOL"),
+                            ({"s3_storage_classes": "A=p,B=p"}, "only once"), ({"s3_storage_classes": "GLACIER=p"}, "GLACIER_IR"),
                             ({"s3_certificate": certificate, "s3_private_key": certificate}, "private key")):
         result = subprocess.run(command(c, **settings), capture_output=True, text=True, timeout=60, check=False)
         check(result.returncode == 1 and words in result.stderr, f"{settings}: {result.stderr}")
@@ -327,3 +330,5 @@ with Cluster("s3", replicas=2) as c:
             for test in (changes_are_atomic, a_killed_gateway_stores_nothing):
                 say(test.__name__)
                 test(three)
+        say("classes_are_pools")
+        classes_are_pools(c, one)

@@ -107,6 +107,9 @@ Result<void> planWebsites(const Config& config, Plan& plan) {
 Result<void> planS3(Env& env, const Config& config, Plan& plan) {
   plan.s3.root = config.text("gateway.s3_root");
   TRY(planDomain(config, "gateway.s3_domain", plan.s3.domain));
+  auto classes = s3::parseStorageClasses(config.text("gateway.s3_storage_classes"));
+  TRY(classes);
+  plan.s3.storageClasses = std::move(*classes);
   plan.s3SweepPause = config.duration("gateway.s3_lifecycle_interval");
   TRY(planPort(config, "gateway.s3_listen", "gateway.s3_certificate", "gateway.s3_private_key",
                plan.s3Port));
@@ -293,7 +296,7 @@ Task<Result<int>> run(Daemon& daemon) {
   auto servers = parseEndpoints(daemon.config().text("gateway.mds"));
   CO_TRY(servers);
   client::Options options;
-  options.mds = *servers;
+  options.mds = plan->s3.mds = *servers;
   auto near = client::parseLocation(daemon.config().text("gateway.read_near"), Daemon::hostName());
   CO_TRY(near);
   options.readNear = *near;

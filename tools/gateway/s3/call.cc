@@ -133,6 +133,12 @@ Conditions Call::conditions() const {
   return {std::string(request.header("if-match")), std::string(request.header("if-none-match"))};
 }
 
+Task<Outcome<File>> Call::draftIn(std::string storageClass) {
+  auto draft = co_await bucket->draft(request.key);
+  if (draft) CO_TRY(co_await classes.assign(store, (*draft)->attr, std::move(storageClass)));
+  co_return draft;
+}
+
 bool Call::bypassesGovernance() const {
   return rights.account.bypassGovernance &&
          gateway::lowerCase(request.header("x-amz-bypass-governance-retention")) == "true";

@@ -9,6 +9,7 @@
 #include "tools/gateway/s3/listing.h"
 #include "tools/gateway/s3/objects.h"
 #include "tools/gateway/s3/payload.h"
+#include "tools/gateway/s3/storage_classes.h"
 #include "tools/gateway/s3/text.h"
 
 namespace cairn::s3 {
@@ -22,6 +23,7 @@ struct Call {
   Store& store;
   PausedListings& listings;
   RuleCache& ruleCache;
+  StorageClasses& classes;
   Attr root;                          // the directory of the buckets
   std::optional<Bucket> bucket = {};  // set unless the operation lists or creates buckets
   std::string body = {};              // the verified body, unless the operation reads `payload`
@@ -38,6 +40,9 @@ struct Call {
   [[nodiscard]] std::string versionId() const {
     return std::string(request.parameter("versionId"));
   }
+  [[nodiscard]] std::string askedClass() const { return std::string(request.header(kClassHeader)); }
+  // Calls Bucket::draft() for the request's key, and puts the draft into the class's pool.
+  Task<Outcome<File>> draftIn(std::string storageClass);
   // True if the request asks to bypass a retention in governance mode (protection.h), and the
   // request's access key has the right to bypass it.
   [[nodiscard]] bool bypassesGovernance() const;

@@ -41,6 +41,7 @@ inline constexpr Code kInvalidRange{"InvalidRange", 416};
 inline constexpr Code kInvalidRedirect{"InvalidRedirectLocation", 400};
 inline constexpr Code kInvalidRequest{"InvalidRequest", 400};
 inline constexpr Code kInvalidRetention{"InvalidRetentionPeriod", 400};
+inline constexpr Code kInvalidStorageClass{"InvalidStorageClass", 400};
 inline constexpr Code kInvalidTag{"InvalidTag", 400};
 inline constexpr Code kInvalidToken{"InvalidToken", 400};
 inline constexpr Code kInvalidUploadPolicy{"InvalidPolicyDocument", 400};

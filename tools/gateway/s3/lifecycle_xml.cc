@@ -84,10 +84,9 @@ Outcome<void> readExpiration(pugi::xml_node node, LifecycleRule& rule) {
 
 Outcome<void> readRule(pugi::xml_node node, LifecycleRule& rule) {
   if (node.child("Transition") || node.child("NoncurrentVersionTransition"))
-    return refuse(
-        kNotImplemented,
-        "transitions are not supported, because Cairn has no storage classes; `cairn tier "
-        "set` on the bucket's directory moves old files to another pool");
+    return refuse(kNotImplemented,
+                  "transitions are not supported; `cairn tier set` on the bucket's directory moves "
+                  "old objects to the pool of another storage class");
   const std::string status = textOf(node, "Status");
   if (status != "Enabled" && status != "Disabled")
     return refuse(kMalformedXml, "Status must be Enabled or Disabled");

@@ -66,7 +66,7 @@ class ListReply {
     xml.add("LastModified", xmlDate(object.attr.mtimeNs));
     xml.add("ETag", inQuotes(object.record.etag)).add("Size", object.attr.size);
     if (form_ != ListForm::kV2 || request_.parameter("fetch-owner") == "true") addOwner(xml);
-    xml.add("StorageClass", "STANDARD").close();
+    xml.add("StorageClass", object.storageClass).close();
   }
 
   void addPrefix(std::string_view key) {
@@ -78,6 +78,13 @@ class ListReply {
   const Request& request_;
   const ListForm form_;
 };
+
+std::vector<Object*> objectsIn(auto& rows) {
+  std::vector<Object*> objects;
+  for (auto& row : rows)
+    if (row.object) objects.push_back(&*row.object);
+  return objects;
+}
 
 }  // namespace
 
@@ -112,6 +119,7 @@ Task<Outcome<void>> listObjects(Call& call) {
     xml.add("VersionIdMarker", marker);
     auto page = co_await listVersions(*call.bucket, *versioning, query, marker, *most);
     CO_TRY(page);
+    CO_TRY(co_await call.classes.label(objectsIn(page->rows)));
     reply.addPage(*page);
     co_return co_await call.replyXml(xml.finish());
   }
@@ -134,6 +142,7 @@ Task<Outcome<void>> listObjects(Call& call) {
   }
   auto items = co_await listing->next(call.store, *most);
   CO_TRY(items);
+  CO_TRY(co_await call.classes.label(objectsIn(*items)));
 
   const bool truncated = listing->truncated() && !items->empty();
   xml.add("IsTruncated", truncated ? "true" : "false");

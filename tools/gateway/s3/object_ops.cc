@@ -68,7 +68,7 @@ Task<Outcome<std::string>> copyWhole(Call& call) {
     CO_TRY(co_await call.bucket->markDirectory(key, *record, call.conditions()));
   } else {
     CO_TRY(co_await call.announceVersion(*record));
-    auto draft = co_await call.bucket->draft(key);
+    auto draft = co_await call.draftIn(call.askedClass());
     CO_TRY(draft);
     CO_TRY(co_await call.copy(*source, *draft, 0));
     CO_TRY(co_await call.storeAnnounced(*draft, *record, *protection));
@@ -94,7 +94,7 @@ Task<Outcome<Record>> storePayload(Call& call) {
     CO_TRY(co_await call.bucket->markDirectory(key, *record, call.conditions()));
     co_return record;
   }
-  auto draft = co_await call.bucket->draft(key);
+  auto draft = co_await call.draftIn(call.askedClass());
   CO_TRY(draft);
   record = co_await call.receive(*draft, std::move(*record));
   CO_TRY(record);
@@ -146,6 +146,9 @@ Task<Outcome<void>> getObject(Call& call) {
   CO_TRY(part);
   auto fields = headersOf(call.request, *object, !*part || call.request.has("partNumber"));
   CO_TRY(fields);
+  auto storageClass = co_await call.classes.classOf(object->attr);
+  CO_TRY(storageClass);
+  if (*storageClass != kStandardClass) fields->push_back({kClassHeader, *storageClass});
   fields->insert(fields->end(), version.begin(), version.end());
   co_return co_await replyObject(call.store, call.http, *part ? 206 : 200, std::move(*fields),
                                  *object, *part);

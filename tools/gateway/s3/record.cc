@@ -29,6 +29,7 @@ std::string Record::encode() const {
   if (!upload.empty()) out += "upload: " + upload + "\n";
   if (!key.empty()) out += "key: " + percentEncoded(key, "/") + "\n";
   if (!version.empty()) out += "version: " + version + "\n";
+  if (!storageClass.empty()) out += "class: " + storageClass + "\n";
   if (!tags.empty()) out += "tags: " + encodeTags(tags) + "\n";
   for (const auto& [name, value] : headers) out += name + ": " + value + "\n";
   return out;
@@ -51,6 +52,8 @@ std::optional<Record> Record::decode(std::string_view text) {
       record.key = percentDecoded(field->value).value_or("");
     else if (field->name == "version")
       record.version = field->value;
+    else if (field->name == "class")
+      record.storageClass = field->value;
     else if (field->name == "tags")
       record.tags = decodeTags(field->value, kMostObjectTags).value_or(Tags{});
     else

@@ -23,6 +23,7 @@ struct Record {
   HttpFields headers = {};   // Content-Type, x-amz-meta-* and others; GET returns them
   std::string version = {};  // the version id, if the upload got one
   Tags tags = {};
+  std::string storageClass = {};  // only for an upload in progress: the class that it asked for
 
   [[nodiscard]] std::string encode() const;
   // Fails if `text` is not a record in the current format.

@@ -91,7 +91,6 @@ bool supported(const HttpField& header) {
   const auto& [name, value] = header;
   if (value.empty()) return name != "x-amz-copy-source";
   if (name == "x-amz-acl") return value == "private" || value.starts_with("bucket-owner-");
-  if (name == "x-amz-storage-class") return value == "STANDARD";
   if (name.starts_with("x-amz-object-lock-"))
     return name == kModeHeader || name == kUntilHeader || name == kHoldHeader;
   return std::ranges::none_of(kUnsupportedHeaders, [&](auto no) { return name.starts_with(no); });

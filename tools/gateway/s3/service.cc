@@ -31,6 +31,8 @@ Service::Service(Env& env, client::Filesystem& fs, Options options, Credentials 
       options_(std::move(options)),
       credentials_(std::move(credentials)),
       signIn_(env, credentials_),
+      mds_(env, options_.mds),
+      classes_(env.reactor, mds_, options_.storageClasses),
       pending_(env.reactor),
       stopped_(env.reactor),
       sweeper_(env.reactor),
@@ -46,6 +48,7 @@ void Service::stop() {
 Task<void> Service::close() {
   co_await sweeper_.join();
   co_await pending_.closes.join();
+  co_await mds_.close();
 }
 
 Task<Outcome<void>> Service::sweep(SweepProbe& probe) {
@@ -89,7 +92,7 @@ Task<Outcome<Attr>> Service::findRoot(Store& store) {
 Task<Result<void>> Service::open() {
   Store store(env_, fs_, pending_);
   auto root = co_await findRoot(store);
-  if (root) co_return Result<void>{};
+  if (root) co_return co_await classes_.open();
   co_return fail(root.error().code == kUnavailable ? Errc::kUnavailable : Errc::kInvalid,
                  root.error().message);
 }
@@ -132,7 +135,8 @@ Task<Outcome<void>> Service::perform(Exchange& exchange, const Route& route,
   CO_TRY(payload.begin(streams ? kMaxFileSize : documentBytes));
   store.caller = client::ownCaller();
   store.caller.process = sender.account.auditName();
-  Call call{http, request, rights, named, payload, store, listings_, ruleCache_, root};
+  Call call{http, request, rights, named, payload, store, listings_, ruleCache_, classes_, root};
+  CO_TRY(classes_.check(call.askedClass()));
   if (!streams) {
     http.limitBody(UINT64_MAX, 5min);  // a slow body must not keep withdrawn rights alive
     auto body = co_await wholePayload(payload);

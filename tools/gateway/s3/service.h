@@ -6,6 +6,7 @@
 
 #include "tools/gateway/form_input.h"
 #include "tools/gateway/s3/access/sign_in.h"
+#include "tools/gateway/s3/mds_link.h"
 #include "tools/gateway/s3/routes.h"
 #include "tools/gateway/s3/sweep.h"
 
@@ -19,11 +20,13 @@ class Service {
     bool tls = false;           // true if the connections are encrypted
     std::string websiteDomain;  // see parseVisit()
     bool websiteTls = false;
+    std::vector<Endpoint> mds;
+    PoolsByClass storageClasses;
   };
   // `env` and `fs` must outlive the service.
   Service(Env& env, client::Filesystem& fs, Options options, Credentials credentials);
 
-  // Looks the directory up, so that a wrong path is reported at startup.
+  // Looks the directory and the pools up, so that a wrong name is reported at startup.
   Task<Result<void>> open();
   // Applies the lifecycle rules in repeated sweeps (sweep.h), until stop() is called. The first
   // sweep starts now. `pause` is the time from the end of one sweep to the start of the next.
@@ -64,6 +67,8 @@ class Service {
   Credentials credentials_;
   SignIn signIn_;
   RuleCache ruleCache_;
+  MdsLink mds_;
+  StorageClasses classes_;
   PausedListings listings_;
   Pending pending_;
   Event stopped_;

@@ -25,9 +25,10 @@ using gateway::vanished;
 inline constexpr const char* kWorkDirectory = kBucketWorkName;
 
 struct Object {
-  Attr attr;      // the size is 0 for a directory
-  Record record;  // always has an ETag
-  File file;      // null for a directory, and if the object was not opened
+  Attr attr;                      // the size is 0 for a directory
+  Record record;                  // always has an ETag
+  File file;                      // null for a directory, and if the object was not opened
+  std::string storageClass = {};  // empty until StorageClasses::label() sets it
 };
 
 // An operation starts again if another client changes the path on which the operation works. This

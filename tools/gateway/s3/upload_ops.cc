@@ -129,7 +129,7 @@ Task<Outcome<void>> joinParts(Call& call, Upload upload, std::vector<ChosenPart>
                    Digest::ofHeader(checksum->name) == Digest::Kind::kCrc64Nvme))
     digest.emplace(*Digest::ofHeader(checksum->name));
 
-  auto draft = co_await call.bucket->draft(call.request.key);
+  auto draft = co_await call.draftIn(upload.record.storageClass);
   CO_TRY(draft);
   uint64_t offset = 0;
   for (const ChosenPart& chosen : parts) {
@@ -187,9 +187,11 @@ Task<Outcome<void>> createUpload(Call& call) {
   auto protection = co_await call.protection();
   CO_TRY(protection);
   record->key = call.request.key;
+  record->storageClass = call.askedClass();
   if (call.request.header(kChecksumType) == kFullObject)
     record->headers.push_back({kChecksumType, kFullObject});
-  CO_TRY(co_await call.bucket->draft(record->key));  // refuses a bad key before the parts are sent
+  // Refuses a bad key or a removed pool before the parts are sent.
+  CO_TRY(co_await call.draftIn(record->storageClass));
   auto work = co_await call.bucket->workDirectory();
   CO_TRY(work);
   const std::string id = newUploadId(store.fs.mdsTimeNs());
@@ -197,6 +199,7 @@ Task<Outcome<void>> createUpload(Call& call) {
   CO_TRY(co_await call.bucket->lockUpload(id));
   auto made = co_await store.fs.mkdir(work->ino, id, 0700, store.makerIn(*work));
   CO_TRY(made);
+  CO_TRY(co_await call.classes.assign(store, *made, record->storageClass));
   CO_TRY(co_await protect(store, made->ino, {}, *protection));
   CO_TRY(co_await store.fs.setxattr(made->ino, kRecordXattr, record->encode(), 0, false,
                                     store.caller));
@@ -247,10 +250,12 @@ Task<Outcome<void>> listParts(Call& call) {
     if (const auto number = gateway::wholeNumber(entry.name); number > after)
       numbers.push_back(*number);
   std::ranges::sort(numbers);
+  auto storageClass = co_await call.classes.classOf(upload->directory);
+  CO_TRY(storageClass);
 
   Xml xml("ListPartsResult");
   xml.add("Bucket", request.bucket).add("Key", request.key).add("UploadId", upload->id);
-  xml.add("PartNumberMarker", after).add("MaxParts", *most).add("StorageClass", "STANDARD");
+  xml.add("PartNumberMarker", after).add("MaxParts", *most).add("StorageClass", *storageClass);
   xml.add("IsTruncated", numbers.size() > *most && *most != 0 ? "true" : "false");
   numbers.resize(std::min(numbers.size(), *most));
   if (!numbers.empty()) xml.add("NextPartNumberMarker", numbers.back());
@@ -296,8 +301,10 @@ Task<Outcome<void>> listUploads(Call& call) {
     if (id.empty()) {
       xml.open("CommonPrefixes").add("Prefix", shown(key));
     } else {
-      xml.open("Upload").add("Key", shown(key)).add("UploadId", id).add("StorageClass", "STANDARD");
-      xml.add("Initiated", xmlDate(upload.startedNs()));
+      auto storageClass = co_await call.classes.classOf(upload.directory);
+      CO_TRY(storageClass);
+      xml.open("Upload").add("Key", shown(key)).add("UploadId", id);
+      xml.add("StorageClass", *storageClass).add("Initiated", xmlDate(upload.startedNs()));
       addOwner(xml, "Initiator");
       addOwner(xml);
     }
