@@ -25,7 +25,10 @@ def classes_are_pools(c: Cluster, without_classes: Gateway) -> None:
         refused("InvalidStorageClass", s3.put_object, **at, Key="put", StorageClass="GLACIER_IR")
         refused("InvalidStorageClass", without_classes.s3.create_multipart_upload, **at, Key="put", StorageClass=COLD)
         s3.put_object(**at, Key="empty", StorageClass=COLD)
-        s3.put_object(**at, Key="put", Body=DATA, StorageClass=COLD)
+        put = s3.put_object(**at, Key="put", Body=DATA, StorageClass=COLD, ChecksumAlgorithm="CRC32")
+        told = s3.get_object_attributes(**at, Key="put", ObjectAttributes=["ETag", "Checksum", "ObjectSize", "StorageClass"])
+        check([told["ETag"], told["Checksum"]["ChecksumCRC32"], told["ObjectSize"], told["StorageClass"]]
+              == [put["ETag"].strip('"'), put["ChecksumCRC32"], len(DATA), COLD], f"the attributes: {told}")
         expect("put", COLD)
         s3.copy_object(**at, Key="copy", CopySource="classes/put")
         expect("copy", None)

@@ -103,7 +103,7 @@ Outcome<bool> wanted(const Request& request, const std::string& prefix, const Ob
 using Operation = Task<Outcome<void>>(Call&);
 Operation listBuckets, createBucket, headBucket, deleteBucket, getSetting;  // bucket_ops.cc
 Operation listObjects;                                                      // list_ops.cc
-Operation getObject, putObject, postObject, copyObject, deleteObject,
+Operation getObject, getAttributes, putObject, postObject, copyObject, deleteObject,
     deleteObjects;  // object_ops.cc
 Operation createUpload, putPart, copyPart, completeUpload, abortUpload, listParts,
     listUploads;  // upload_ops.cc

@@ -1,5 +1,6 @@
 // The operations on whole objects.
 #include <algorithm>
+#include <set>
 
 #include "tools/gateway/s3/call.h"
 #include "tools/gateway/s3/xml_body.h"
@@ -38,6 +39,29 @@ Outcome<std::optional<ByteRange>> rangeOf(const Request& request, const Object& 
   if (!gateway::rangeApplies(request.headers, object.record.etag, object.attr.mtimeNs))
     return std::nullopt;
   return parseRange(request.header("range"), object.attr.size);
+}
+
+Outcome<std::set<std::string>> askedAttributes(const Request& request) {
+  const std::set<std::string> known{"Checksum", "ETag", "ObjectParts", "ObjectSize",
+                                    "StorageClass"};
+  std::set<std::string> asked;
+  for (const auto& [name, value] : request.headers)
+    if (name == "x-amz-object-attributes")
+      for (const std::string& one : split(value, ',')) asked.emplace(gateway::withoutBlanks(one));
+  if (asked.empty() || !std::ranges::includes(known, asked))
+    return refuse(kInvalidArgument,
+                  "x-amz-object-attributes must list some of Checksum, ETag, ObjectParts, "
+                  "ObjectSize and StorageClass");
+  return asked;
+}
+
+void addChecksum(Xml& xml, const Record& record) {
+  for (const std::string_view element :
+       {"ChecksumCRC32", "ChecksumCRC32C", "ChecksumCRC64NVME", "ChecksumSHA1", "ChecksumSHA256"}) {
+    const std::string header = gateway::lowerCase(replaced(element, "Checksum", "x-amz-checksum-"));
+    if (const auto value = gateway::valueOf(record.headers, header); !value.empty())
+      xml.open("Checksum").add(element, value).add("ChecksumType", "FULL_OBJECT").close();
+  }
 }
 
 Task<Outcome<std::string>> copyWhole(Call& call) {
@@ -152,6 +176,32 @@ Task<Outcome<void>> getObject(Call& call) {
   fields->insert(fields->end(), version.begin(), version.end());
   co_return co_await replyObject(call.store, call.http, *part ? 206 : 200, std::move(*fields),
                                  *object, *part);
+}
+
+// A completed object keeps no list of its parts, so the reply never has ObjectParts.
+Task<Outcome<void>> getAttributes(Call& call) {
+  const Request& request = call.request;
+  CO_TRY(
+      call.rights.check(call.named, "GetObjectAttributes", request.key, request.has("versionId")));
+  auto asked = askedAttributes(request);
+  CO_TRY(asked);
+  auto object = co_await call.object();
+  CO_TRY(object);
+  call.xmlFields = versionFields(object->record.version);
+  call.xmlFields.push_back({"Last-Modified", httpDate(object->attr.mtimeNs)});
+  auto modified = wanted(request, "", *object);
+  CO_TRY(modified);
+  if (!*modified) co_return co_await call.reply(304, call.xmlFields);
+  Xml xml("GetObjectAttributesResponse");
+  if (asked->contains("ETag")) xml.add("ETag", object->record.etag);
+  if (asked->contains("Checksum")) addChecksum(xml, object->record);
+  if (asked->contains("StorageClass")) {
+    auto storageClass = co_await call.classes.classOf(object->attr);
+    CO_TRY(storageClass);
+    xml.add("StorageClass", *storageClass);
+  }
+  if (asked->contains("ObjectSize")) xml.add("ObjectSize", object->attr.size);
+  co_return co_await call.replyXml(xml.finish());
 }
 
 Task<Outcome<void>> putObject(Call& call) {

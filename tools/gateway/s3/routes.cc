@@ -21,6 +21,7 @@ constexpr Route kRoutes[] = {
     {"POST", kBucket, "delete", deleteObjects, "DeleteObject", "delete_many"},
     {"GET", kObject, "", getObject, "GetObject", "get"},
     {"GET", kObject, "partNumber", getObject, "GetObject", "get"},
+    {"GET", kObject, "attributes", getAttributes, "GetObject", "head"},
     {"HEAD", kObject, "", getObject, "GetObject", "head"},
     {"HEAD", kObject, "partNumber", getObject, "GetObject", "head"},
     {"PUT", kObject, "", putObject, "PutObject", "put"},
@@ -111,9 +112,9 @@ Outcome<const Route*> routeOf(const Request& request, bool anonymous) {
   // Links to public objects often get parameters such as ?v=3, which mean nothing to the gateway.
   if (anonymous && !request.key.empty() && (request.method == "GET" || request.method == "HEAD"))
     std::erase_if(names, [](const std::string& name) {
-      return name != "attributes" && std::ranges::none_of(kRoutes, [&name](const Route& route) {
-               return route.level == kObject && route.selectors == name;
-             });
+      return std::ranges::none_of(kRoutes, [&name](const Route& route) {
+        return route.level == kObject && route.selectors == name;
+      });
     });
   std::string selectors;
   for (const std::string& name : names) selectors += (selectors.empty() ? "" : "&") + name;

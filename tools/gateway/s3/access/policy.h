@@ -19,6 +19,7 @@ inline constexpr std::string_view kActions[] = {
     "GetBucketObjectLockConfiguration", "GetBucketPolicy", "GetBucketPolicyStatus",
     "GetBucketPublicAccessBlock", "GetBucketTagging", "GetBucketVersioning", "GetBucketWebsite",
     "GetEncryptionConfiguration", "GetLifecycleConfiguration", "GetObject", "GetObjectAcl",
+    "GetObjectAttributes", "GetObjectVersionAttributes",
     "GetObjectLegalHold", "GetObjectRetention", "GetObjectTagging", "GetObjectVersion",
     "GetObjectVersionAcl", "GetObjectVersionTagging", "ListAllMyBuckets", "ListBucket",
     "ListBucketMultipartUploads", "ListBucketVersions", "ListMultipartUploadParts", "PutBucketCORS",
@@ -27,7 +28,7 @@ inline constexpr std::string_view kActions[] = {
     "PutObject", "PutObjectLegalHold", "PutObjectRetention", "PutObjectTagging",
     "PutObjectVersionTagging",
     // The gateway lacks these operations, but many existing policies name them.
-    "GetObjectAttributes", "PutBucketAcl", "PutObjectAcl", "PutObjectVersionAcl"};
+    "PutBucketAcl", "PutObjectAcl", "PutObjectVersionAcl"};
 // clang-format on
 
 // One of kActions. A misspelt name does not compile.

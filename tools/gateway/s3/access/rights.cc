@@ -9,6 +9,7 @@ namespace {
 Action variantForVersions(Action action) {
   static constexpr Action kPairs[][2] = {{"GetObject", "GetObjectVersion"},
                                          {"GetObjectAcl", "GetObjectVersionAcl"},
+                                         {"GetObjectAttributes", "GetObjectVersionAttributes"},
                                          {"GetObjectTagging", "GetObjectVersionTagging"},
                                          {"PutObjectTagging", "PutObjectVersionTagging"},
                                          {"DeleteObject", "DeleteObjectVersion"},
