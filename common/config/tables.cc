@@ -483,6 +483,10 @@ constexpr Setting kGateway[] = {
      "The pools of S3's storage classes, as CLASS=POOL[,CLASS=POOL...]: see cairn-s3(7). Unset: "
      "the only class is STANDARD.",
      Unit::kText, ""},
+    {"gateway.s3_assume_encrypted",
+     "Declares that the servers encrypt at rest, where the gateway cannot check that: see "
+     "cairn-s3(7). If this is wrong, S3 clients are told that plain data is encrypted.",
+     Unit::kBool, "false"},
     {"gateway.s3_lifecycle_interval",
      "The pause between two passes over the lifecycle rules of all buckets. 0: this gateway "
      "applies no rules.",

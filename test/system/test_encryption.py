@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Encryption at rest: no disk shows a name or a content, and no change of keys loses either."""
 import glob
 import os
@@ -7,6 +7,7 @@ import subprocess
 
 import stores
 from harness import CAIRN, CAIRN_MDS, CAIRN_OSD, Cluster, check, eventually, fingerprint, same, say, sh, write
+from s3_encryption import s3_claims_no_encryption, s3_confirms_encryption
 
 MARK = "q7Zk2xWv9JpLr4Tn"
 KEY_HEADER = b"\x89KeyI\0\1CairnCryptv1\n"
@@ -63,6 +64,7 @@ def encrypted_cluster() -> None:
     refused([*up, "--disk-key", key + ".missing"], "cairn key new --disk")
     c.options += ["--disk-key", key]
     with c:
+        s3_confirms_encryption(c, MARK.encode())
         fill(c, "first")
         before = fingerprint(c.mount)
         say("all daemons are killed, and start with a new key as a group")
@@ -112,6 +114,7 @@ def converted_cluster() -> None:
         c.kill("mds")
         c.up()
         eventually(lambda: "not encrypted: osd.1" in c.admin("status"), "the status names the plain OSD")
+        s3_claims_no_encryption(c)
         fill(c, "mixed")
         before = fingerprint(c.mount)
         c.admin("osd", "add")

@@ -112,8 +112,6 @@ Task<Outcome<void>> deleteBucket(Call& call) {
 Task<Outcome<void>> getSetting(Call& call) {
   const Request& request = call.request;
   if (!request.key.empty()) CO_TRY(co_await call.object());
-  if (request.has("encryption"))
-    co_return refuse(kNoEncryption, "Cairn's buckets do not have this setting");
   if (request.has("acl")) co_return co_await call.replyXml(ownerHasFullControl());
   co_return co_await call.replyXml(Xml("LocationConstraint").finish());
 }

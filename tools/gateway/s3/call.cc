@@ -139,6 +139,27 @@ Task<Outcome<File>> Call::draftIn(std::string storageClass) {
   co_return draft;
 }
 
+Task<Outcome<void>> Call::requireEncryption(bool askedEarlier) {
+  const bool byDefault = !named.rules->stored.encryption.empty();
+  if (!askedEarlier && !byDefault && request.header(kEncryptionHeader).empty())
+    co_return Outcome<void>{};
+  auto confirmed = co_await encryption.confirm();
+  if (!confirmed && byDefault)
+    confirmed.error().message.insert(0, "the bucket asks for encryption by default: ");
+  CO_TRY(confirmed);
+  encrypted = true;
+  xmlFields.push_back({kEncryptionHeader, kAes256});
+  co_return Outcome<void>{};
+}
+
+Task<Outcome<Record>> Call::newRecord() {
+  auto record = Record::ofRequest(request);
+  CO_TRY(record);
+  CO_TRY(co_await requireEncryption());
+  record->encrypted = encrypted;
+  co_return record;
+}
+
 bool Call::bypassesGovernance() const {
   return rights.account.bypassGovernance &&
          gateway::lowerCase(request.header("x-amz-bypass-governance-retention")) == "true";
@@ -204,6 +225,7 @@ Task<Outcome<Record>> Call::receive(File draft, Record record) {
 HttpFields Call::receipt(const Record& record) const {
   HttpFields fields = versionFields(record.version);
   fields.push_back({"ETag", inQuotes(record.etag)});
+  if (encrypted) fields.push_back({kEncryptionHeader, kAes256});
   if (payload.checksum()) fields.push_back(*payload.checksum());
   return fields;
 }

@@ -6,6 +6,7 @@
 
 #include "tools/gateway/http_connection.h"
 #include "tools/gateway/s3/access/rights.h"
+#include "tools/gateway/s3/encryption.h"
 #include "tools/gateway/s3/listing.h"
 #include "tools/gateway/s3/objects.h"
 #include "tools/gateway/s3/payload.h"
@@ -24,10 +25,12 @@ struct Call {
   PausedListings& listings;
   RuleCache& ruleCache;
   StorageClasses& classes;
+  Encryption& encryption;
   Attr root;                          // the directory of the buckets
   std::optional<Bucket> bucket = {};  // set unless the operation lists or creates buckets
   std::string body = {};              // the verified body, unless the operation reads `payload`
   HttpFields xmlFields = {};          // further headers of an XML reply
+  bool encrypted = false;             // set by requireEncryption()
 
   Task<Outcome<void>> reply(int status, HttpFields fields = {});
   Task<Outcome<void>> replyXml(std::string document, int status = 200);
@@ -43,6 +46,11 @@ struct Call {
   [[nodiscard]] std::string askedClass() const { return std::string(request.header(kClassHeader)); }
   // Calls Bucket::draft() for the request's key, and puts the draft into the class's pool.
   Task<Outcome<File>> draftIn(std::string storageClass);
+  // Confirms that the cluster encrypts, if the request, the bucket or `askedEarlier` asks for that.
+  // The reply then has kEncryptionHeader. Errors: those of Encryption::confirm().
+  Task<Outcome<void>> requireEncryption(bool askedEarlier = false);
+  // The record for the request's new object. Calls requireEncryption().
+  Task<Outcome<Record>> newRecord();
   // True if the request asks to bypass a retention in governance mode (protection.h), and the
   // request's access key has the right to bypass it.
   [[nodiscard]] bool bypassesGovernance() const;
@@ -110,7 +118,8 @@ Operation createUpload, putPart, copyPart, completeUpload, abortUpload, listPart
 Operation getVersioning, putVersioning, getLockConfiguration, putLockConfiguration, getBucketTags,
     putBucketTags, deleteBucketTags, getLifecycle, putLifecycle, deleteLifecycle, getPolicy,
     putPolicy, deletePolicy, getPolicyStatus, getPublicBlock, putPublicBlock, deletePublicBlock,
-    getCors, putCors, deleteCors, getWebsite, putWebsite, deleteWebsite;  // setting_ops.cc
+    getCors, putCors, deleteCors, getEncryption, putEncryption, deleteEncryption, getWebsite,
+    putWebsite, deleteWebsite;  // setting_ops.cc
 Operation getObjectTags, putObjectTags, deleteObjectTags, getRetention, putRetention, getLegalHold,
     putLegalHold;  // version_ops.cc
 

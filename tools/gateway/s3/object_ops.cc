@@ -78,7 +78,7 @@ Task<Outcome<std::string>> copyWhole(Call& call) {
   const bool withTags = call.request.header(kTagging) != "REPLACE";
   auto source = co_await call.copySource(withTags);
   CO_TRY(source);
-  auto record = Record::ofRequest(call.request);
+  auto record = co_await call.newRecord();
   CO_TRY(record);
   if (call.request.header(kMetadata) != "REPLACE") {
     // As at Amazon, a redirect always comes from the request.
@@ -105,7 +105,7 @@ Task<Outcome<std::string>> copyWhole(Call& call) {
 
 Task<Outcome<Record>> storePayload(Call& call) {
   const std::string& key = call.request.key;
-  auto record = Record::ofRequest(call.request);
+  auto record = co_await call.newRecord();
   CO_TRY(record);
   auto protection = co_await call.protection();
   CO_TRY(protection);
@@ -173,6 +173,9 @@ Task<Outcome<void>> getObject(Call& call) {
   auto storageClass = co_await call.classes.classOf(object->attr);
   CO_TRY(storageClass);
   if (*storageClass != kStandardClass) fields->push_back({kClassHeader, *storageClass});
+  // The record is no proof: a mirror may have copied it to a cluster that does not encrypt.
+  if (object->record.encrypted && co_await call.encryption.confirm())
+    fields->push_back({kEncryptionHeader, kAes256});
   fields->insert(fields->end(), version.begin(), version.end());
   co_return co_await replyObject(call.store, call.http, *part ? 206 : 200, std::move(*fields),
                                  *object, *part);

@@ -30,6 +30,7 @@ std::string Record::encode() const {
   if (!key.empty()) out += "key: " + percentEncoded(key, "/") + "\n";
   if (!version.empty()) out += "version: " + version + "\n";
   if (!storageClass.empty()) out += "class: " + storageClass + "\n";
+  if (encrypted) out += "encrypted: 1\n";
   if (!tags.empty()) out += "tags: " + encodeTags(tags) + "\n";
   for (const auto& [name, value] : headers) out += name + ": " + value + "\n";
   return out;
@@ -54,6 +55,8 @@ std::optional<Record> Record::decode(std::string_view text) {
       record.version = field->value;
     else if (field->name == "class")
       record.storageClass = field->value;
+    else if (field->name == "encrypted")
+      record.encrypted = true;
     else if (field->name == "tags")
       record.tags = decodeTags(field->value, kMostObjectTags).value_or(Tags{});
     else

@@ -24,6 +24,7 @@ struct Record {
   std::string version = {};  // the version id, if the upload got one
   Tags tags = {};
   std::string storageClass = {};  // only for an upload in progress: the class that it asked for
+  bool encrypted = false;  // the upload or its bucket asked for encryption, and the cluster had it
 
   [[nodiscard]] std::string encode() const;
   // Fails if `text` is not a record in the current format.

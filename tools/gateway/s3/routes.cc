@@ -70,7 +70,10 @@ constexpr Route kRoutes[] = {
     {"GET", kObject, "legal-hold", getLegalHold, "GetObjectLegalHold", "setting"},
     {"PUT", kObject, "legal-hold", putLegalHold, "PutObjectLegalHold", "change_setting"},
     {"GET", kBucket, "acl", getSetting, "GetBucketAcl", "setting"},
-    {"GET", kBucket, "encryption", getSetting, "GetEncryptionConfiguration", "setting"},
+    {"GET", kBucket, "encryption", getEncryption, "GetEncryptionConfiguration", "setting"},
+    {"PUT", kBucket, "encryption", putEncryption, "PutEncryptionConfiguration", "change_setting"},
+    {"DELETE", kBucket, "encryption", deleteEncryption, "PutEncryptionConfiguration",
+     "change_setting"},
     {"GET", kBucket, "location", getSetting, "GetBucketLocation", "setting"},
     {"GET", kObject, "acl", getSetting, "GetObjectAcl", "setting"},
 };
@@ -84,8 +87,7 @@ constexpr std::string_view kArguments[] = {
 // A header whose name has one of these prefixes is refused.
 constexpr std::string_view kUnsupportedHeaders[] = {
     "x-amz-checksum-md5", "x-amz-checksum-sha512", "x-amz-checksum-xxhash",
-    "x-amz-copy-source-server-side-encryption", "x-amz-grant-", "x-amz-if-match-",
-    "x-amz-server-side-encryption", "x-amz-write-offset-bytes"};
+    "x-amz-grant-", "x-amz-if-match-", "x-amz-write-offset-bytes"};
 // clang-format on
 
 bool supported(const HttpField& header) {
@@ -104,6 +106,7 @@ Outcome<const Route*> routeOf(const Request& request, bool anonymous) {
     if (!supported(header))
       return refuse(kNotImplemented, "the header " + header.name +
                                          " asks for a feature that Cairn lacks; see cairn-s3(7)");
+  TRY(checkEncryptionHeaders(request));
   if (request.has("versionId")) TRY(checkVersionId(request.parameter("versionId")));
   std::set<std::string> names;
   for (const auto& [name, value] : request.query)

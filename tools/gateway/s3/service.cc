@@ -33,6 +33,7 @@ Service::Service(Env& env, client::Filesystem& fs, Options options, Credentials 
       signIn_(env, credentials_),
       mds_(env, options_.mds),
       classes_(env.reactor, mds_, options_.storageClasses),
+      encryption_(env.reactor, mds_, options_.assumeEncrypted),
       pending_(env.reactor),
       stopped_(env.reactor),
       sweeper_(env.reactor),
@@ -92,9 +93,11 @@ Task<Outcome<Attr>> Service::findRoot(Store& store) {
 Task<Result<void>> Service::open() {
   Store store(env_, fs_, pending_);
   auto root = co_await findRoot(store);
-  if (root) co_return co_await classes_.open();
-  co_return fail(root.error().code == kUnavailable ? Errc::kUnavailable : Errc::kInvalid,
-                 root.error().message);
+  if (!root)
+    co_return fail(root.error().code == kUnavailable ? Errc::kUnavailable : Errc::kInvalid,
+                   root.error().message);
+  (void)co_await encryption_.confirm();  // learns about the OSDs before one of them goes down
+  co_return co_await classes_.open();
 }
 
 Task<Outcome<NamedBucket>> Service::findBucket(Exchange& exchange) {
@@ -135,7 +138,8 @@ Task<Outcome<void>> Service::perform(Exchange& exchange, const Route& route,
   CO_TRY(payload.begin(streams ? kMaxFileSize : documentBytes));
   store.caller = client::ownCaller();
   store.caller.process = sender.account.auditName();
-  Call call{http, request, rights, named, payload, store, listings_, ruleCache_, classes_, root};
+  Call call{http,      request,    rights,   named,       payload, store,
+            listings_, ruleCache_, classes_, encryption_, root};
   CO_TRY(classes_.check(call.askedClass()));
   if (!streams) {
     http.limitBody(UINT64_MAX, 5min);  // a slow body must not keep withdrawn rights alive

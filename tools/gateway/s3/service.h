@@ -22,6 +22,7 @@ class Service {
     bool websiteTls = false;
     std::vector<Endpoint> mds;
     PoolsByClass storageClasses;
+    bool assumeEncrypted = false;  // see Encryption
   };
   // `env` and `fs` must outlive the service.
   Service(Env& env, client::Filesystem& fs, Options options, Credentials credentials);
@@ -69,6 +70,7 @@ class Service {
   RuleCache ruleCache_;
   MdsLink mds_;
   StorageClasses classes_;
+  Encryption encryption_;
   PausedListings listings_;
   Pending pending_;
   Event stopped_;

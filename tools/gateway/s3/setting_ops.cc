@@ -170,6 +170,24 @@ Task<Outcome<void>> deleteCors(Call& call) {
   return storeSetting(call, kCorsXattr, "", 204);
 }
 
+Task<Outcome<void>> getEncryption(Call& call) {
+  const std::string& document = call.named.rules->stored.encryption;
+  if (document.empty()) co_return refuse(kNoEncryption, "the bucket has no default encryption");
+  CO_TRY(co_await call.encryption.confirm());
+  co_return co_await call.replyXml(document);
+}
+
+Task<Outcome<void>> putEncryption(Call& call) {
+  auto document = encryptionDocument(call.body);
+  CO_TRY(document);
+  CO_TRY(co_await call.encryption.confirm());
+  co_return co_await storeSetting(call, kEncryptionXattr, std::move(*document), 200);
+}
+
+Task<Outcome<void>> deleteEncryption(Call& call) {
+  return storeSetting(call, kEncryptionXattr, "", 204);
+}
+
 Task<Outcome<void>> getWebsite(Call& call) {
   const std::optional<Website>& website = call.named.rules->website;
   if (!website) co_return refuse(kNoWebsite, "the bucket has no website configuration");

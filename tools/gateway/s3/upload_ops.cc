@@ -52,6 +52,7 @@ Task<Outcome<PartDraft>> beginPart(Call& call) {
     co_return refuse(kInvalidArgument, "partNumber must be a number from 1 to 10000");
   auto upload = co_await uploadOf(call);
   CO_TRY(upload);
+  CO_TRY(co_await call.requireEncryption(upload->record.encrypted));
   auto file = co_await call.store.draft(upload->directory);
   CO_TRY(file);
   if (!*file) co_return noSuchUpload();
@@ -109,10 +110,12 @@ std::string etagOfParts(const std::vector<ChosenPart>& parts) {
 
 Task<Outcome<void>> joinParts(Call& call, Upload upload, std::vector<ChosenPart> parts) {
   Store& store = call.store;
+  CO_TRY(co_await call.requireEncryption(upload.record.encrypted));
   Record record{.etag = etagOfParts(parts),
                 .upload = upload.id,
                 .headers = upload.record.headers,
-                .tags = upload.record.tags};
+                .tags = upload.record.tags,
+                .encrypted = call.encrypted};
   CO_TRY(co_await call.announceVersion(record));
   auto protection = co_await protectionOf(store, upload.directory.ino);
   CO_TRY(protection);
@@ -163,6 +166,7 @@ Task<Outcome<std::string>> complete(Call& call) {
     CO_TRY(co_await joinParts(call, locked->first, std::move(*parts)));
   } else {
     call.xmlFields = versionFields(object->record.version);
+    if (object->record.encrypted) CO_TRY(co_await call.requireEncryption(true));
   }
   if (locked) {
     auto removed = co_await removeTree(call.store, locked->first.work, locked->first.id);
@@ -182,7 +186,7 @@ Task<Outcome<std::string>> complete(Call& call) {
 
 Task<Outcome<void>> createUpload(Call& call) {
   Store& store = call.store;
-  auto record = Record::ofRequest(call.request);
+  auto record = co_await call.newRecord();
   CO_TRY(record);
   auto protection = co_await call.protection();
   CO_TRY(protection);

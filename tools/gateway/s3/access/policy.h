@@ -19,14 +19,14 @@ inline constexpr std::string_view kActions[] = {
     "GetBucketObjectLockConfiguration", "GetBucketPolicy", "GetBucketPolicyStatus",
     "GetBucketPublicAccessBlock", "GetBucketTagging", "GetBucketVersioning", "GetBucketWebsite",
     "GetEncryptionConfiguration", "GetLifecycleConfiguration", "GetObject", "GetObjectAcl",
-    "GetObjectAttributes", "GetObjectVersionAttributes",
-    "GetObjectLegalHold", "GetObjectRetention", "GetObjectTagging", "GetObjectVersion",
-    "GetObjectVersionAcl", "GetObjectVersionTagging", "ListAllMyBuckets", "ListBucket",
-    "ListBucketMultipartUploads", "ListBucketVersions", "ListMultipartUploadParts", "PutBucketCORS",
+    "GetObjectAttributes", "GetObjectLegalHold", "GetObjectRetention", "GetObjectTagging",
+    "GetObjectVersion", "GetObjectVersionAcl", "GetObjectVersionAttributes",
+    "GetObjectVersionTagging", "ListAllMyBuckets", "ListBucket", "ListBucketMultipartUploads",
+    "ListBucketVersions", "ListMultipartUploadParts", "PutBucketCORS",
     "PutBucketObjectLockConfiguration", "PutBucketPolicy", "PutBucketPublicAccessBlock",
-    "PutBucketTagging", "PutBucketVersioning", "PutBucketWebsite", "PutLifecycleConfiguration",
-    "PutObject", "PutObjectLegalHold", "PutObjectRetention", "PutObjectTagging",
-    "PutObjectVersionTagging",
+    "PutBucketTagging", "PutBucketVersioning", "PutBucketWebsite", "PutEncryptionConfiguration",
+    "PutLifecycleConfiguration", "PutObject", "PutObjectLegalHold", "PutObjectRetention",
+    "PutObjectTagging", "PutObjectVersionTagging",
     // The gateway lacks these operations, but many existing policies name them.
     "PutBucketAcl", "PutObjectAcl", "PutObjectVersionAcl"};
 // clang-format on

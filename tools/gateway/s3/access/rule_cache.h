@@ -14,11 +14,12 @@ namespace cairn::s3 {
 inline constexpr const char* kPolicyXattr = "trusted.cairn.s3.policy";
 inline constexpr const char* kCorsXattr = "trusted.cairn.s3.cors";
 inline constexpr const char* kPublicBlockXattr = "trusted.cairn.s3.public-block";
+inline constexpr const char* kEncryptionXattr = "trusted.cairn.s3.encryption";
 inline constexpr const char* kWebsiteXattr = "trusted.cairn.s3.website";
 
 struct BucketRules {
   struct Texts {
-    std::string policy, cors, publicBlock, website;
+    std::string policy, cors, publicBlock, website, encryption;
     bool operator==(const Texts&) const = default;
   };
   Texts stored;                         // a text is empty if the bucket has no such setting

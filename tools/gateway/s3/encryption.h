@@ -1,0 +1,49 @@
+// S3's server-side encryption is the cluster's encryption at rest. The gateway encrypts nothing: it
+// only finds out whether the servers do. One reactor thread.
+#pragma once
+
+#include <map>
+#include <string>
+
+#include "common/reactor/sync.h"
+#include "tools/gateway/s3/fault.h"
+#include "tools/gateway/s3/request.h"
+
+namespace cairn::s3 {
+
+class MdsLink;
+
+inline constexpr const char* kEncryptionHeader = "x-amz-server-side-encryption";
+inline constexpr const char* kAes256 = "AES256";
+
+// Errors: kNotImplemented if a header asks for SSE-C or KMS; kInvalidArgument.
+Outcome<void> checkEncryptionHeaders(const Request& request);
+// Turns the body of PutBucketEncryption into that of GetBucketEncryption.
+// Errors: kMalformedXml; kNotImplemented for KMS; kInvalidArgument.
+Outcome<std::string> encryptionDocument(std::string_view body);
+
+class Encryption {
+ public:
+  // `mds` must outlive the object. If `declared` is true, a server counts as encrypted unless it
+  // reports the opposite.
+  Encryption(Reactor& reactor, MdsLink& mds, bool declared)
+      : reactor_(reactor), mds_(mds), declared_(declared), asking_(reactor) {}
+
+  // Succeeds if all servers encrypt. The answer may be a second old. Errors: kNotImplemented if a
+  // server does not encrypt, or the gateway's key may not ask; kUnavailable if a server is silent.
+  Task<Outcome<void>> confirm();
+
+ private:
+  Task<Outcome<void>> examine();
+
+  Reactor& reactor_;
+  MdsLink& mds_;
+  const bool declared_;
+  AsyncMutex asking_;
+  Outcome<void> answer_;
+  TimePoint answerEnds_ = {};
+  // Whether each OSD's store is encrypted. That never changes, so it holds while the OSD is down.
+  std::map<std::string, bool> stores_;  // by UUID
+};
+
+}  // namespace cairn::s3
