@@ -122,6 +122,7 @@ Task<Outcome<void>> putPolicy(Call& call) {
     co_return refuse(kAccessDenied,
                      "the policy is public, and the bucket has BlockPublicPolicy; name its "
                      "principals, or change that setting with PutPublicAccessBlock");
+  if (policy->tests(Fact::kEncryption)) CO_TRY(co_await call.encryption.confirm());
   co_return co_await storeSetting(call, kPolicyXattr, call.body, 204);
 }
 

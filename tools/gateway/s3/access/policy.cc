@@ -41,10 +41,14 @@ bool holds(const Policy::Condition& condition, const Question& question) {
 }
 
 bool applies(const Policy::Statement& statement, const Question& question) {
+  const auto met = [&](const Policy::Condition& one) {
+    const bool testedAtStart = one.fact == Fact::kEncryption || one.fact == Fact::kStorageClass;
+    return question.continuesUpload && testedAtStart ? statement.allows : holds(one, question);
+  };
   return passes(kLike, statement.accounts, question.account, question) &&
          passes(kLike, statement.actions, gateway::lowerCase(question.action.name), question) &&
          (question.anyPath || passes(kLike, statement.resources, question.resource, question)) &&
-         std::ranges::all_of(statement.conditions, [&](auto& one) { return holds(one, question); });
+         std::ranges::all_of(statement.conditions, met);
 }
 
 // The limits for the size of a network are those of Amazon S3.
@@ -92,6 +96,12 @@ bool Policy::allowsSomewhere(Question question) const {
   question.anyPath = true;
   return std::ranges::any_of(statements,
                              [&](auto& one) { return one.allows && applies(one, question); });
+}
+
+bool Policy::tests(Fact fact) const {
+  return std::ranges::any_of(statements, [fact](const Statement& one) {
+    return std::ranges::count(one.conditions, fact, &Condition::fact) != 0;
+  });
 }
 
 bool Policy::isPublic() const {

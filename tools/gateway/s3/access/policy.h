@@ -39,7 +39,16 @@ struct Action {
 };
 
 // A property of a request that a policy's conditions can test.
-enum class Fact : uint8_t { kUser, kSourceIp, kSecureTransport, kReferer, kPrefix, kDelimiter };
+enum class Fact : uint8_t {
+  kUser,
+  kSourceIp,
+  kSecureTransport,
+  kReferer,
+  kPrefix,
+  kDelimiter,
+  kEncryption,
+  kStorageClass
+};
 
 // Asks a policy about one action on one bucket or object.
 struct Question {
@@ -49,6 +58,9 @@ struct Question {
   std::map<Fact, std::string> facts = {};
   // If true, the request counts as matching every resource, and every test of the prefix.
   bool anyPath = false;
+  // True for the parts and the completion of a multipart upload. Only its first request names the
+  // encryption and the class, so conditions on these do not stop the later requests.
+  bool continuesUpload = false;
 };
 
 // A block of IPv4 or IPv6 addresses.
@@ -93,6 +105,7 @@ struct Policy {
   // True if an Allow statement names the principal "*", and no condition limits it to signed
   // requests or to certain networks. Denials are not considered.
   [[nodiscard]] bool isPublic() const;
+  [[nodiscard]] bool tests(Fact fact) const;
 
   std::vector<Statement> statements;
 };

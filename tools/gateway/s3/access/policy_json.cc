@@ -34,7 +34,9 @@ constexpr FactName kFactNames[] = {{"aws:username", Fact::kUser},
                                    {"aws:securetransport", Fact::kSecureTransport, "Bool"},
                                    {"aws:referer", Fact::kReferer},
                                    {"s3:prefix", Fact::kPrefix},
-                                   {"s3:delimiter", Fact::kDelimiter}};
+                                   {"s3:delimiter", Fact::kDelimiter},
+                                   {"s3:x-amz-server-side-encryption", Fact::kEncryption},
+                                   {"s3:x-amz-storage-class", Fact::kStorageClass}};
 
 std::unexpected<Fault> badPolicy(const std::string& reason) {
   return refuse(kMalformedPolicy, reason + "; see cairn-s3-access(7)");

@@ -1,6 +1,8 @@
 #include "tools/gateway/s3/access/rights.h"
 
+#include "tools/gateway/s3/encryption.h"
 #include "tools/gateway/s3/protection.h"
+#include "tools/gateway/s3/storage_classes.h"
 
 namespace cairn::s3 {
 
@@ -29,6 +31,13 @@ Question questionOf(const Rights& rights, Action action, const std::string& buck
   facts[Fact::kSecureTransport] = tls ? "true" : "false";
   if (!account.anonymous()) facts[Fact::kUser] = account.policyUser();
   if (!request.header("referer").empty()) facts[Fact::kReferer] = request.header("referer");
+  if (action.name.starts_with("PutObject")) {
+    if (const auto asked = request.header(kEncryptionHeader); !asked.empty())
+      facts[Fact::kEncryption] = asked;
+    if (const auto asked = request.header(kClassHeader); !asked.empty())
+      facts[Fact::kStorageClass] = asked;
+    question.continuesUpload = request.has("uploadId");
+  }
   std::string path = key;
   if (action == "ListBucket" || action == "ListBucketMultipartUploads") {
     path = facts[Fact::kPrefix] = request.parameter("prefix");
