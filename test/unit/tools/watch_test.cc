@@ -77,6 +77,20 @@ TEST_CASE_FIXTURE(Watched, "watch: a new link waits for the writers of the old n
   CHECK(p.pending.at("/b").sessions.contains(5));
 }
 
+TEST_CASE_FIXTURE(Watched, "watch: a file that WebDAV replaces is only written") {
+  record("link", "#7", "/top/in/.cairn-dav-7");
+  record("rename", "/top/in/.cairn-dav-7", "/top/in/f", "replaces #6");
+  closeAll();
+  CHECK(events() == "written /f;");
+}
+
+TEST_CASE_FIXTURE(Watched, "watch: a tree that WebHDFS deletes is removed under its own name") {
+  record("rename", "/top/in/d", "/top/in/.hdfs-deleting-1f-d");
+  record("unlink", "/top/in/.hdfs-deleting-1f-d/f");
+  record("rmdir", "/top/in/.hdfs-deleting-1f-d");
+  CHECK(events() == "removed /d;");
+}
+
 TEST_CASE_FIXTURE(Watched, "watch: the root hides internal names") {
   p.directory = "";
   for (const char* path : {"/.volumes/a", "/v/.cairn", "/b/.cairn-s3/c", "/#7", "#9/a", "/.cairns"})

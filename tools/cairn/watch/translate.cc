@@ -12,9 +12,15 @@ bool atOrBelow(const std::string& path, const std::string& directory) {
   return (path + "/").starts_with(directory + "/");
 }
 
-// The S3 gateway and `cairn cp` prepare files under these names, or without a name.
+// The gateway and `cairn cp` prepare files under these names, or without a name.
 bool isDraft(const std::string& path) {
-  return path.contains("/.cairn-s3/") || path.contains("/.cairn-cp.") || !path.contains('/');
+  return path.contains("/.cairn-s3/") || path.contains("/.cairn-dav-") ||
+         path.contains("/.cairn-cp.") || !path.contains('/');
+}
+
+// WebHDFS gives a tree such a name before it removes the entries.
+bool isBeingDeleted(const std::string& path) {
+  return path.contains("/.hdfs-deleting-");
 }
 
 class Translator {
@@ -129,7 +135,8 @@ class Translator {
       emit(kMoved, *to, *from);
       awaitClose(*to).published = false;
     } else if (from) {
-      emit(isDraft(r_.newPath) ? kRemoved : kMovedOut, *from);  // S3 keeps a deleted version
+      // S3 keeps a deleted version under the name of a draft.
+      emit(isDraft(r_.newPath) || isBeingDeleted(r_.newPath) ? kRemoved : kMovedOut, *from);
     } else {
       arrive(to, kMovedIn);
     }
@@ -146,7 +153,7 @@ void translate(const audit::Record& record, Position& position) {
 }
 
 bool isHidden(const std::string& path) {
-  return path.contains("/.cairn-") || (path + "/").contains("/.cairn/");
+  return path.contains("/.cairn-") || (path + "/").contains("/.cairn/") || isBeingDeleted(path);
 }
 
 bool lacksPath(const audit::Record& r) {
