@@ -539,6 +539,8 @@ constexpr Setting kGateway[] = {
      "Whether a WebHDFS client may act as any user of gateway.hdfs_users without a password. Users "
      "with the uid 0 or the group 0 always need theirs.",
      Unit::kBool, "false"},
+    {"gateway.hdfs_token_lifetime", "How long a new WebHDFS token is valid. 0: for ever.",
+     Unit::kDuration, "168h", 0, 8760 * kHour},
     {"gateway.hdfs_certificate",
      "PEM file with the gateway's TLS certificate, followed by those of its issuers. Unset: "
      "WebHDFS is served without TLS.",

@@ -9,7 +9,9 @@ import hmac
 import http.client
 import json
 import os
+import re
 import subprocess
+import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
@@ -110,8 +112,10 @@ def signing_in() -> None:
 def tokens_hide_the_password() -> None:
     token = one.ask("GETDELEGATIONTOKEN", "/", user="other")["urlString"]
     raw = base64.urlsafe_b64decode(token + "==")
+    (ending,) = re.findall(rb"\.\d{19}", raw)
+    check(abs(int(ending[1:]) / 1e9 - time.time() - 7 * 86400) < 600, f"a token lasts a week: {ending}")
     proof = bytes.fromhex(Path(c.data, "key").read_text().split("cairn1:")[1])
-    for text in ("cairn tls key", "cairn hdfs token", f"other\0{PASSWORD}"):
+    for text in ("cairn tls key", "cairn hdfs token" + ending.decode(), f"other\0{PASSWORD}"):
         proof = hmac.digest(proof, text.encode(), "sha256")
     check(PASSWORD.encode() not in raw and proof.hex().encode() in raw, "a token has a proof made with the cluster's key")
     for name in (b"owner", b"ghost"):
@@ -119,6 +123,15 @@ def tokens_hide_the_password() -> None:
     two.expect(None, "GETDELEGATIONTOKEN", "/", user="", delegation=token)
     sh(["sed", "-i", "s/^other /other new/", f"{c.root}/users2"])
     eventually(lambda: two.ask("LISTSTATUS", "/", user="", delegation=token) == DENIED, "a new password ends the token")
+
+
+def tokens_expire() -> None:
+    with gateway("users3", hdfs_token_lifetime="1ms") as brief, gateway("users4", hdfs_token_lifetime="0s") as endless:
+        short, lasting = (g.ask("GETDELEGATIONTOKEN", "/")["urlString"] for g in (brief, endless))
+    eventually(lambda: one.ask("GETHOMEDIRECTORY", "/", user="", delegation=short) == DENIED, "the token expires on each gateway")
+    extended = re.sub(rb"\.\d{19}", b"." + b"8" * 19, base64.urlsafe_b64decode(short + "=="))
+    expect(DENIED, "GETHOMEDIRECTORY", "/", user="", delegation=base64.b64encode(extended))
+    expect("/user/root", "GETHOMEDIRECTORY", "/", user="", delegation=lasting)
 
 
 def files() -> None:
@@ -236,6 +249,6 @@ with Cluster("hdfs", osds=1, replicas=1) as c:
     with gateway("users") as one, gateway("users2", hdfs_trust_names="true") as two:
         expect = one.expect
         for test in (signing_in, files, one_writer_wins, renaming_and_deleting, permissions_apply,
-                     acknowledged_data_survives_a_kill, tokens_hide_the_password):
+                     acknowledged_data_survives_a_kill, tokens_expire, tokens_hide_the_password):
             say(test.__name__)
             test()

@@ -140,6 +140,7 @@ Result<void> planHdfs(Env& env, const Config& config, Plan& plan) {
   TRY(planPort(config, "gateway.hdfs_listen", "gateway.hdfs_certificate",
                "gateway.hdfs_private_key", plan.hdfsPort));
   plan.hdfs.tls = plan.hdfsPort.tls.has_value();
+  plan.hdfs.tokenLifetime = config.duration("gateway.hdfs_token_lifetime");
   plan.hdfs.trustNames = config.boolean("gateway.hdfs_trust_names");
   TRY(config.require("gateway.hdfs_users"));
   auto users = share::Users::load(env, hdfs::kProtocol, config.text("gateway.hdfs_users"));

@@ -31,6 +31,7 @@ struct Call : share::Exchange {
   Owners& owners;
   Request request;
   bool tls;
+  Duration tokenLifetime;  // 0: tokens never expire
 
   [[nodiscard]] const client::Caller& caller() const { return tree.user.caller; }
   // These look the request's path up. Errors: kFileNotFound; those of Tree::find().

@@ -40,8 +40,14 @@ std::string_view takeField(std::string_view& in) {
   return std::exchange(in, in.substr(length)).substr(0, length);
 }
 
+// The last part of a proof: a dot and a time. Empty if the token never ends.
+std::string endingOf(const share::Login& login) {
+  return login.password.substr(std::min(login.password.find('.'), login.password.size()));
+}
+
 // Returns one proof for each key in the gateway's key file, and at least one.
-std::vector<std::string> validProofs(Env& env, const std::string& name, const std::string& stored) {
+std::vector<std::string> validProofs(Env& env, const std::string& name, const std::string& stored,
+                                     const std::string& ending) {
   std::vector<TlsSecret> secrets(1);
   if (env.keys != nullptr && env.keys->known()) {
     env.keys->refresh(env.log);
@@ -49,16 +55,22 @@ std::vector<std::string> validProofs(Env& env, const std::string& name, const st
   }
   std::vector<std::string> proofs;
   for (const TlsSecret& secret : secrets) {
-    const Secret mac = hmac(hmac(secret.key, "cairn hdfs token"), name + '\0' + stored);
-    proofs.push_back(toHex(std::string(mac.begin(), mac.end())));
+    const Secret mac = hmac(hmac(secret.key, "cairn hdfs token" + ending), name + '\0' + stored);
+    proofs.push_back(toHex(std::string(mac.begin(), mac.end())) + ending);
   }
   return proofs;
 }
 
 }  // namespace
 
-std::string makeProof(Env& env, const share::User& user) {
-  return validProofs(env, user.name, user.storedPassword).front();
+std::string makeProof(Env& env, const share::User& user, WallNs endNs) {
+  const std::string ending = endNs == 0 ? "" : '.' + std::to_string(endNs);
+  return validProofs(env, user.name, user.storedPassword, ending).front();
+}
+
+bool hasExpired(const share::Login& login, WallNs now) {
+  const std::string ending = endingOf(login);
+  return !ending.empty() && gateway::wholeNumber(ending.substr(1)) <= static_cast<uint64_t>(now);
 }
 
 // An unknown name takes as long as a wrong proof.
@@ -66,7 +78,8 @@ std::optional<share::Account> provenAccount(Env& env, const share::Accounts& acc
                                             const share::Login& login) {
   const auto found = accounts.find(login.name);
   const bool known = found != accounts.end();
-  for (const std::string& proof : validProofs(env, login.name, known ? found->second.password : ""))
+  for (const std::string& proof :
+       validProofs(env, login.name, known ? found->second.password : "", endingOf(login)))
     if (proof.size() == login.password.size() &&
         ::CRYPTO_memcmp(proof.data(), login.password.data(), proof.size()) == 0 && known)
       return found->second;

@@ -6,9 +6,10 @@
 
 namespace cairn::hdfs {
 
-// The proof for a new token of the user.
-std::string makeProof(Env& env, const share::User& user);
-// Returns the account for which the proof in `login` is valid.
+// The proof for a new token of the user. The token ends at `endNs`, or never if that is 0.
+std::string makeProof(Env& env, const share::User& user, WallNs endNs);
+bool hasExpired(const share::Login& login, WallNs now);
+// Returns the account for which the proof in `login` was made, even if it has expired.
 std::optional<share::Account> provenAccount(Env& env, const share::Accounts& accounts,
                                             const share::Login& login);
 

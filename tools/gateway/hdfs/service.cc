@@ -13,7 +13,9 @@ namespace {
 // A client without a password gets null, as from an HDFS without Kerberos.
 Answer delegationToken(Call& call) {
   if (call.http.head().field("authorization").empty()) co_return jsonReply("Token", nullptr);
-  const share::Login login{call.tree.user.name, makeProof(call.env, call.tree.user)};
+  const WallNs endNs =
+      call.tokenLifetime == 0s ? 0 : call.tree.fs.mdsTimeNs() + call.tokenLifetime / 1ns;
+  const share::Login login{call.tree.user.name, makeProof(call.env, call.tree.user, endNs)};
   std::string service = call.request.text("service");
   if (service.empty()) service = call.http.head().field("host");
   co_return jsonReply("Token", {{"urlString", makeToken(login, service, call.tls)}});
@@ -82,6 +84,7 @@ Service::Service(Env& env, client::Filesystem& fs, const Options& options, share
       root_{options.root, "gateway.hdfs_root"},
       tls_(options.tls),
       trustNames_(options.trustNames),
+      tokenLifetime_(options.tokenLifetime),
       users_(std::move(users)),
       owners_(env.reactor, users_),
       closes_(env.reactor),
@@ -102,6 +105,10 @@ Task<Outcome<share::User>> Service::signIn(const gateway::HttpHead& head, const 
   if (!token.empty()) {
     const auto login = parseToken(token);
     const auto account = login ? provenAccount(env_, users_.accounts(), *login) : std::nullopt;
+    if (account && hasExpired(*login, fs_.mdsTimeNs()))
+      co_return kAccessDenied(
+          "the token has expired; fetch a new one, or raise gateway.hdfs_token_lifetime for long "
+          "jobs");
     if (account) co_return co_await users_.userOf(login->name, *account);
     co_return kAccessDenied("the token does not fit this gateway's users and key; fetch a new one");
   }
@@ -141,7 +148,8 @@ Answer Service::answer(gateway::HttpConnection& http) {
   Call call{{env_, http, Tree(fs_, closes_, root_, std::move(*user), changes)},
             owners_,
             std::move(*request),
-            tls_};
+            tls_,
+            tokenLifetime_};
   auto reply = co_await operation->run(call);
   if (reply || reply.error().status < 500 || reply.error().code == Errc::kNoAttribute)
     timer.ok();

@@ -17,7 +17,8 @@ class Service {
   struct Options {
     std::string root;  // the directory's path in the filesystem
     bool tls = false;
-    bool trustNames = false;  // a request needs no password
+    bool trustNames = false;   // a request needs no password
+    Duration tokenLifetime{};  // 0: tokens never expire
   };
   // `env` and `fs` must outlive the service.
   Service(Env& env, client::Filesystem& fs, const Options& options, share::Users users);
@@ -37,6 +38,7 @@ class Service {
   client::Filesystem& fs_;
   const share::Root root_;
   const bool tls_, trustNames_;
+  const Duration tokenLifetime_;
   share::Users users_;
   Owners owners_;
   TaskScope closes_;   // the tasks that close files
