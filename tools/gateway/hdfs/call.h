@@ -4,6 +4,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "tools/gateway/hdfs/listing_budget.h"
 #include "tools/gateway/hdfs/owners.h"
 #include "tools/gateway/hdfs/request.h"
 #include "tools/gateway/share/exchange.h"
@@ -29,6 +30,7 @@ Reply jsonReply(const char* key, Json value);
 
 struct Call : share::Exchange {
   Owners& owners;
+  ListingBudget& listings;
   Request request;
   bool tls;
   Duration tokenLifetime;  // 0: tokens never expire

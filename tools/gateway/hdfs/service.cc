@@ -87,6 +87,7 @@ Service::Service(Env& env, client::Filesystem& fs, const Options& options, share
       tokenLifetime_(options.tokenLifetime),
       users_(std::move(users)),
       owners_(env.reactor, users_),
+      listings_(env.reactor),
       closes_(env.reactor),
       refused_(env.metrics.counter("hdfs_sign_ins_refused",
                                    "WebHDFS requests without a valid name and password")) {}
@@ -147,6 +148,7 @@ Answer Service::answer(gateway::HttpConnection& http) {
   OpTimer timer(env_.metrics.op("hdfs_" + name), env_.reactor.clock());
   Call call{{env_, http, Tree(fs_, closes_, root_, std::move(*user), changes)},
             owners_,
+            listings_,
             std::move(*request),
             tls_,
             tokenLifetime_};

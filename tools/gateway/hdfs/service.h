@@ -2,6 +2,7 @@
 // Call close() before the object is destroyed.
 #pragma once
 
+#include "tools/gateway/hdfs/listing_budget.h"
 #include "tools/gateway/hdfs/owners.h"
 #include "tools/gateway/hdfs/request.h"
 #include "tools/gateway/share/exchange.h"
@@ -41,6 +42,7 @@ class Service {
   const Duration tokenLifetime_;
   share::Users users_;
   Owners owners_;
+  ListingBudget listings_;
   TaskScope closes_;   // the tasks that close files
   uint64_t& refused_;  // a metric
 };

@@ -5,8 +5,6 @@ namespace cairn::hdfs {
 
 namespace {
 
-constexpr size_t kBatchEntries = 100'000;  // about 25 MB
-
 bool listed(const Resource& entry) {
   return entry.served() && !(entry.isDirectory() && entry.name().starts_with(kDeletingPrefix));
 }
@@ -32,21 +30,24 @@ Task<Json> statusOf(Call& call, std::string name, const Attr& attr) {
 }
 
 struct Batch {
-  std::map<std::string, Attr> entries;
+  ListingBudget::Share room;
+  std::map<std::string, Attr> entries = {};
   uint64_t remaining = 0;
 };
 
 // Returns the first names above `after`. The MDS lists in the order of hashes, so each batch reads
 // the whole directory. A file lists itself, with an empty name.
 Task<Outcome<Batch>> nextBatch(Call& call, const Resource& target, std::string after) {
-  Batch batch;
+  // The size of a directory counts its entries. If it has grown, the rest goes into another batch.
+  auto room = co_await call.listings.reserve(target.isDirectory() ? target.attr->size : 1);
+  Batch batch{std::move(room)};
   if (!target.isDirectory()) batch.entries[""] = *target.attr;
   for (Tree::Page page; target.isDirectory() && !page.last;) {
     CO_TRY(co_await call.tree.list(target, page));
     CO_TRY(call.goOn());
     for (const Resource& entry : page.entries)
       if (listed(entry) && entry.name() > after) batch.entries[entry.name()] = *entry.attr;
-    for (; batch.entries.size() > kBatchEntries; ++batch.remaining)
+    for (; batch.entries.size() > batch.room.entries; ++batch.remaining)
       batch.entries.erase(std::prev(batch.entries.end()));
   }
   co_return batch;
