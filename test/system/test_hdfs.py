@@ -10,6 +10,7 @@ import http.client
 import json
 import os
 import re
+import signal
 import subprocess
 import time
 from collections.abc import Callable, Iterator
@@ -18,7 +19,7 @@ from typing import Any
 from urllib.parse import quote, urlencode
 
 from dav_tools import PASSWORD, USERS, basic, command
-from harness import Cluster, check, eventually, say, sh
+from harness import SHORT_LEASE, Cluster, check, eventually, say, sh
 
 MIB = 1 << 20
 DATA = os.urandom(MIB + 5)
@@ -231,6 +232,22 @@ def permissions_apply() -> None:
     check((share / "../outside").exists(), "a deletion follows no link")
 
 
+def a_truncation_without_its_lock_fails() -> None:
+    expect(b"", "CREATE", "/shortened", DATA)
+    osd = c.pid("osd1")
+    os.kill(osd, signal.SIGSTOP)  # the truncation waits for it
+    try:
+        request = one.send("TRUNCATE", "/webhdfs/v1/shortened?op=TRUNCATE&newlength=1")
+        eventually(lambda: one.ask("GETFILESTATUS", "/shortened")["length"] == 1, "the truncation has begun")
+        one.process.send_signal(signal.SIGSTOP)
+        os.kill(osd, signal.SIGCONT)
+        two.expect(b"", "APPEND", "/shortened", b"more")  # waits until the stopped gateway's session expires
+    finally:
+        for pid in (osd, one.process.pid):
+            os.kill(pid, signal.SIGCONT)
+    check((got := result(request)) == "IO", f"the lost lock is reported: {got}")
+
+
 def acknowledged_data_survives_a_kill() -> None:
     with gateway("users3") as victim, contextlib.closing(victim.stalled_upload("/cut")):
         victim.expect(b"", "CREATE", "/whole", DATA)
@@ -242,13 +259,13 @@ def acknowledged_data_survives_a_kill() -> None:
         successor.expect(DATA, "OPEN", "/cut")
 
 
-with Cluster("hdfs", osds=1, replicas=1) as c:
+with Cluster("hdfs", osds=1, replicas=1, settings=SHORT_LEASE) as c:
     share = Path(c.mount, "share")
     os.umask(0o022)
     share.mkdir()
     with gateway("users") as one, gateway("users2", hdfs_trust_names="true") as two:
         expect = one.expect
         for test in (signing_in, files, one_writer_wins, renaming_and_deleting, permissions_apply,
-                     acknowledged_data_survives_a_kill, tokens_expire, tokens_hide_the_password):
+                     acknowledged_data_survives_a_kill, tokens_expire, tokens_hide_the_password, a_truncation_without_its_lock_fails):
             say(test.__name__)
             test()
