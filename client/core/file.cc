@@ -64,8 +64,7 @@ void File::foreignChange() {
 
 void File::learn(const ServerAttr& a) {
   const uint64_t since = core_.leases.since(ino_), before = size();
-  // Under a shared lease, replies have raised size() without the kernel's knowledge.
-  if (learnedShared_) kernel_.grewUnseen();
+  if (since != learnedUnder_ && std::exchange(sizeUntold_, false)) kernel_.grewUnseen();
   if (since == 0 || since == learnedUnder_) {
     state_.learn(a);
   } else {
@@ -76,7 +75,7 @@ void File::learn(const ServerAttr& a) {
       foreignChange();
     else
       chunks_.forget();  // chunks may have been made without a change of data
-    learnedShared_ = shared();
+    sizeUntold_ = learnedShared_ = shared();
     mayExtend_ = a.mayExtend;
     if (learnedShared_) state_.doubtData();  // the data version will count others' writes too
   }

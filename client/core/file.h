@@ -444,6 +444,7 @@ class File : public std::enable_shared_from_this<File> {
   uint64_t reservedSize_ = 0;    // the quota lets the file grow to this size under this write lease
   uint64_t grantedSize_ = 0;     // the last reservation, under any lease; 0 after returnQuota()
   bool learnedShared_ = false;   // the lease `learnedUnder_` is or was shared
+  bool sizeUntold_ = false;      // replies under a shared lease may have raised size()
   bool mayExtend_ = false;       // ServerAttr::mayExtend when that lease began
   bool wasPending_ = false;
   bool settling_ = false;

@@ -14,13 +14,21 @@ namespace cairn::client {
 
 namespace {
 
-Task<Result<void>> replyAttr(FuseEdge& edge, fuse_req_t request, Task<Result<Attr>> task,
-                             std::optional<uint64_t> ownSize = {}) {
+Task<Result<void>> replyAttr(FuseEdge& edge, fuse_req_t request, Task<Result<Attr>> task) {
   auto attr = co_await std::move(task);
   CO_TRY(attr);
-  if (ownSize) attr->size = *ownSize;
   struct stat st = FuseEdge::statOf(*attr);
   fuse_reply_attr(request, &st, edge.attrTimeout(attr->ino));
+  co_return Result<void>{};
+}
+
+Task<Result<void>> replySettled(fuse_req_t request, Task<Result<FuseEdge::Settled>> task,
+                                std::optional<uint64_t> ownSize) {
+  auto settled = co_await std::move(task);
+  CO_TRY(settled);
+  if (ownSize) settled->attr.size = *ownSize;
+  struct stat st = FuseEdge::statOf(settled->attr);
+  fuse_reply_attr(request, &st, settled->timeoutSec);
   co_return Result<void>{};
 }
 
@@ -85,7 +93,7 @@ void getattr(fuse_req_t r, fuse_ino_t ino, fuse_file_info* info) {
   auto& e = FuseEdge::of(r);
   const bool throughPages = info != nullptr && !openFileOf(r, info).direct;
   const auto ownSize = info != nullptr ? e.fs.ownSize(handleOf(r, info)) : std::nullopt;
-  e.run(r, "getattr", replyAttr(e, r, e.settledAttr(InodeId(ino), throughPages), ownSize));
+  e.run(r, "getattr", replySettled(r, e.settledAttr(InodeId(ino), throughPages), ownSize));
 }
 
 // The kernel sends a SETATTR without fields in two cases. Before it changes the data of a file with

@@ -287,7 +287,12 @@ class FuseEdge {
   Task<void> dropped(InodeId ino) { return drops_.ended(ino); }
   // Returns the attributes once they are safe to send to the kernel, that is, once they cannot make
   // a stale page readable (see the top of this file). For `toRead`, see Filesystem::getattr.
-  Task<Result<Attr>> settledAttr(InodeId ino, bool toRead);
+  // Reply before the next suspension.
+  struct Settled {
+    Attr attr;
+    double timeoutSec = 0;
+  };
+  Task<Result<Settled>> settledAttr(InodeId ino, bool toRead);
 
  private:
   // kAll: the kernel's queue is empty. kSome: the queue may hold more requests. kGone: the mount

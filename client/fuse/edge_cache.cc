@@ -89,19 +89,21 @@ Task<void> FuseEdge::nameMoves(InodeId from, InodeId to, std::string newName) {
     co_await names_.runOut(from);
 }
 
-Task<Result<Attr>> FuseEdge::settledAttr(InodeId ino, bool toRead) {
-  while (true) {
-    auto attr = co_await fs.getattr(ino, toRead);
-    if (!attr) co_return attr;
-    if (dropping(ino)) {
-      co_await dropped(ino);
-    } else if (files_.writeWaits(ino)) {
-      co_await files_.writesAdmitted(ino);
-    } else if (const auto doubt = files_.sizeDoubt(ino); doubt.growth != 0 && doubt.size != 0) {
-      co_await endDoubt(ino, doubt);
-    } else {
-      co_return attr;
-    }
+// If this mount and others keep writing the file, each round finds a new reason to wait. So the last
+// round replies with the attributes from before its waits. They were true during this request, but
+// the kernel must not cache them.
+Task<Result<FuseEdge::Settled>> FuseEdge::settledAttr(InodeId ino, bool toRead) {
+  for (int roundsLeft = toRead ? 4 : 2;;) {
+    const auto attr = co_await fs.getattr(ino, toRead);
+    CO_TRY(attr);
+    const auto doubt = files_.sizeDoubt(ino);
+    const bool grown = doubt.growth != 0 && doubt.size != 0;
+    if (!grown && !dropping(ino) && !files_.writeWaits(ino))
+      co_return Settled{*attr, attrTimeout(ino)};
+    if (grown) co_await endDoubt(ino, doubt);
+    co_await dropped(ino);
+    co_await files_.writesAdmitted(ino);
+    if (--roundsLeft == 0) co_return Settled{*attr};
   }
 }
 

@@ -59,11 +59,11 @@ std::string bytesOf(const T& value) {
 }
 
 Task<Result<std::string>> statx(FuseEdge& edge, InodeId ino) {
-  auto attr = co_await edge.settledAttr(ino, false);
-  CO_TRY(attr);
-  const struct stat st = FuseEdge::statOf(*attr);
+  const auto settled = co_await edge.settledAttr(ino, false);
+  CO_TRY(settled);
+  const struct stat st = FuseEdge::statOf(settled->attr);
   StatxOut out{};
-  setTimeout(edge.attrTimeout(ino), out.attrValid, out.attrValidNsec);
+  setTimeout(settled->timeoutSec, out.attrValid, out.attrValidNsec);
   Statx& x = out.stat;
   x.mask = STATX_BASIC_STATS | STATX_BTIME;
   x.blksize = static_cast<uint32_t>(st.st_blksize);
@@ -77,7 +77,7 @@ Task<Result<std::string>> statx(FuseEdge& edge, InodeId ino) {
   x.atime = timeOf(st.st_atim);
   x.mtime = timeOf(st.st_mtim);
   x.ctime = timeOf(st.st_ctim);
-  x.btime = timeOf(FuseEdge::timeOf(attr->btimeNs));
+  x.btime = timeOf(FuseEdge::timeOf(settled->attr.btimeNs));
   x.rdevMajor = major(st.st_rdev);
   x.rdevMinor = minor(st.st_rdev);
   co_return bytesOf(out);

@@ -5,6 +5,7 @@
 import mmap
 import os
 import signal
+import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -25,6 +26,13 @@ def extend(records: int) -> None:
     expected.extend(bytes(records * RECORD))
     for record in range(first, first + records):
         put(record % 2, record)
+
+
+def keep_growing(writer: int, until: threading.Event) -> int:
+    count = 0
+    while not until.is_set():
+        count += os.pwrite(descriptors[writer], b"x", len(expected) + writer * RECORD + count)
+    return count
 
 
 with Cluster("parallel", osds=1, replicas=1, osd_size="512MiB") as c:
@@ -50,6 +58,19 @@ with Cluster("parallel", osds=1, replicas=1, osd_size="512MiB") as c:
         c.cairn("reload", mount)
         extend(8)
         check(os.pread(descriptor, 2 * len(expected), 0) == expected, f"{mount} reads stale data")
+
+    say("busy writers do not starve a stat or a read")
+    with ThreadPoolExecutor() as pool:
+        finished = threading.Event()
+        writers = [pool.submit(keep_growing, writer, finished) for writer in (0, 1)]
+        try:
+            for _ in range(5):
+                pool.submit(os.fstat, descriptors[0]).result(20)
+                check(pool.submit(os.pread, descriptors[0], 9, 0).result(20) == expected[:9], "a wrong read")
+        finally:
+            finished.set()
+        check(all(writer.result() > 0 for writer in writers), "a writer was starved")
+    os.ftruncate(descriptors[1], len(expected))
 
     say("a mapping shows the other mount's overwrite")
     with mmap.mmap(descriptors[0], 0) as mapped:
