@@ -116,6 +116,7 @@ Task<Result<void>> FileLocks::run(Ask& ask) {
       return a->key == ask.key && (!a->handle || abandoned(*a));
     });
   };
+  ask.delayed = !!beforeUnlock;
   while (earlier()) co_await settled_.wait();
   auto result = co_await settle(ask);
   waits_.erase(ask.id);
@@ -162,11 +163,10 @@ uint64_t FileLocks::begin(Ask& ask) {
 }
 
 Task<Result<void>> FileLocks::settle(Ask& ask) {
-  if (beforeUnlock && held_.contains(ask.key)) {
-    ask.delayed = true;
-    co_await beforeUnlock();
-    ask.delayed = false;
-  }
+  ask.delayed = beforeUnlock && held_.contains(ask.key) &&
+                (persists(ask) || ask.key.space == LockSpace::kFlock);
+  if (ask.delayed) co_await beforeUnlock();
+  ask.delayed = false;
   while (!stop_.isSet()) {
     if (interrupted(ask)) co_return fail(Errc::kInterrupted);
     if (ask.handle) CO_TRY(ask.handle->usable());

@@ -95,7 +95,7 @@ class FileLocks {
     const std::shared_ptr<Handle> handle;  // null for the unlock that follows a close of the file
     const std::shared_ptr<LockWait> wait;
     uint64_t id = 0;                // identifies the wait at the MDS
-    bool delayed = false;           // beforeUnlock is running, so the request has not been sent
+    bool delayed = false;           // not sent yet, because beforeUnlock must run first
     bool waiting = false;           // the MDS has replied "waiting"
     bool again = false;             // the connection closed during the wait; repeat the request
     bool taken = false;             // the granted change was applied to held_

@@ -61,8 +61,12 @@ RpcClient::Options Session::connectionOptions() {
       for (uint64_t ino : push.getAccessed()) inodes.emplace_back(ino);
       hooks_.onAccessed(std::move(inodes));
     }
-    if (push.isLockGranted())
-      hooks_.onLockGranted(push.getLockGranted().getId(), push.getLockGranted().getSerial());
+    if (push.isLockGranted()) {
+      const auto grant = push.getLockGranted();
+      if (options_.parallelWrites && grant.getBarrier() != 0)
+        hooks_.onBarrier(MapEpoch{grant.getBarrier()});
+      hooks_.onLockGranted(grant.getId(), grant.getSerial());
+    }
     if (push.isLockProbe())
       hooks_.onLockProbe(InodeId{push.getLockProbe().getIno()}, push.getLockProbe().getSerial());
   };

@@ -920,6 +920,7 @@ struct MdsPush {
 struct LockGrant {
   id @0 :UInt64;              # of the wait
   serial @1 :UInt64;          # as in LockReply
+  barrier @2 :UInt64;         # as in MdsReply; with a shared lease, the receiver may write without another request
 }
 
 struct Recall {

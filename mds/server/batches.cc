@@ -125,7 +125,8 @@ Result<std::set<InodeId>> Server::checkBatch(schema::MdsRequest::Reader request)
     const InodeId made{change.getBatched().getIno()};
     if (change.getMutate().isMake() && info->reserves(made)) unborn.insert(made);
     for (InodeId ino : affectedBy(change))
-      if (ino && !unborn.contains(ino) && leases_.held(session, ino) != LeaseMode::kWrite)
+      if (ino && !unborn.contains(ino) &&
+          (leases_.held(session, ino) != LeaseMode::kWrite || leases_.table().shared(ino)))
         return fail(Errc::kLeaseLost,
                     "inode " + std::to_string(ino.value) + " is not delegated to this session");
   }

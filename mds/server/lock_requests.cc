@@ -95,6 +95,7 @@ void Server::pushGrant(const LockGrant& grant) {
   auto body = push.body<schema::MdsPush>().initLockGranted();
   body.setId(grant.wait);
   body.setSerial(grant.serial);
+  body.setBarrier(state_.fenceEpoch().value);
   to->second->push(std::move(push));
 }
 

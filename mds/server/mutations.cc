@@ -41,7 +41,10 @@ bool isHolders(Mutation::Reader m) {
 // The mutations of isHolders() that a shared lease allows. None of them replaces or removes a chunk.
 bool isSharers(Mutation::Reader m) {
   if (m.isAllocChunks()) return !m.getAllocChunks().getOwn() && !m.getAllocChunks().hasNear();
-  return m.isCommitWrite() && m.getCommitWrite().getShared() && !m.getCommitWrite().hasReplaced();
+  if (!m.isCommitWrite()) return false;
+  const auto commit = m.getCommitWrite();
+  return commit.getShared() && !commit.hasReplaced() && !commit.getTailCleaned() &&
+         commit.getBlocks() == 0;
 }
 
 // Mutations that belong to no session. A session in the request is ignored.
