@@ -27,6 +27,7 @@ Task<Result<Attr>> File::setattr(AttrChange change) {
     CO_TRY(protection().allowsChanging());
     CO_TRY(co_await sync(false));
     if (co_await unwanted()) co_return fail(Errc::kCanceled, "the calling process was killed");
+    if (change.through) CO_TRY(change.through->usable());
     auto attr = co_await resize(change, session);
     if (attr && uncounted()) {
       (void)co_await countHeld();  // on failure the file stays uncounted

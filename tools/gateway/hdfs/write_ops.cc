@@ -57,7 +57,7 @@ Answer fillNewFile(Call& call, File file) {
                                     share::urlOf(call.request.path, false)}}};
 }
 
-// Unlike write(), setattr() and fsync() go on in a new session after the writer's lock was lost.
+// setattr() and fsync() succeed if the writer's lock is lost after the size has changed.
 // Unlocking a range that is not locked sends no request, and fails only after such a loss.
 Task<Outcome<void>> checkStillOnlyWriter(Call& call, File file) {
   const client::LockRequest nothing{LockSpace::kRange, 0, {.type = LockType::kNone}};
@@ -77,7 +77,6 @@ Answer cutFile(Call& call, File file) {
   if (!change.size || change.size > file->attr.size)
     co_return kIllegalArgument("newlength must lie between 0 and the file's size, " +
                                std::to_string(file->attr.size));
-  CO_TRY(co_await checkStillOnlyWriter(call, file));
   if (change.size != file->attr.size) CO_TRY(co_await call.tree.fs.setattr(file->attr.ino, change));
   CO_TRY(co_await call.tree.fs.fsync(file->handle));
   CO_TRY(co_await checkStillOnlyWriter(call, file));
