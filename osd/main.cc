@@ -6,6 +6,7 @@
 #include "common/disk/open_direct.h"
 #include "common/logging/log.h"
 #include "common/net/own_address.h"
+#include "common/net/subnet.h"
 #include "common/reactor/uring_reactor.h"
 #include "osd/bucket/s3_store.h"
 #include "osd/device_signature.h"
@@ -60,6 +61,11 @@ Result<OsdOptions> osdOptions(const Config& config, ObjectStore* bucket) {
   auto listen = parseEndpoint(config.text("osd.listen"));
   TRY(listen);
   o.listen = *listen;
+  if (const std::string& text = config.text("osd.peer_network"); !text.empty()) {
+    const auto subnet = Subnet::parse(text);
+    if (!subnet) return fail(Errc::kInvalid, "osd.peer_network: " + subnet.error().message);
+    o.peerHost = [subnet] { return subnet->ownAddress(); };
+  }
   auto mds = parseEndpoints(config.text("osd.mds"));
   TRY(mds);
   o.link.mds = *mds;

@@ -250,6 +250,10 @@ constexpr Setting kOsd[] = {
      "Unset: osd.listen, or, when that is 0.0.0.0, the host's name or an address of the host, "
      "whichever the metadata server reaches.",
      Unit::kEndpoint, ""},
+    {"osd.peer_network",
+     "A second network for the traffic between OSDs, such as 10.1.0.0/24. While it fails, they use "
+     "their usual addresses. See cairn-osd(8).",
+     Unit::kText, ""},
     {"osd.mds", "Addresses of the metadata servers.", Unit::kEndpoints, "127.0.0.1:7700"},
     {"osd.key",
      "File with the cluster's secret key. Both ends of every connection must prove that they have "

@@ -279,6 +279,7 @@ struct Heartbeat {
   heldEpoch @14 :UInt64;    # of that map
   activity @15 :Activity;
   progress @16 :UInt64;     # as OsdRegister.progress
+  detour @17 :Text;         # why traffic to other OSDs does not use osd.peer_network; empty: it does, or none is set
 }
 
 struct Scrub {

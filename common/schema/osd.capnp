@@ -192,6 +192,7 @@ struct OsdReply {
   pgEpoch @6 :UInt64;      # ours, also with kStaleEpoch
   nearlyFull @11 :Bool;    # this store or, from a primary, a member's store is nearly full: do not buffer writes to
                            # this pool
+  peerAddr @21 :Text;      # ping: this OSD's HOST:PORT in osd.peer_network, if it has one
 }
 
 struct PointReply {

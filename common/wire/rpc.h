@@ -186,8 +186,9 @@ class RpcServer {
   ~RpcServer();
   // Starts listening and returns. The server then runs in the background until close(). Fails with
   // the error of Network::listen(), or with kInvalid if this process has a client key.
+  // Each further call adds an address.
   Result<void> start(Endpoint at);
-  [[nodiscard]] uint16_t port() const;
+  [[nodiscard]] uint16_t port() const;  // of the first address
   // Call when RpcHandler::maySend() may have become true.
   void resume();
   // Disconnects each peer for which `matches` returns true. Skips peers that are still in their
@@ -198,7 +199,7 @@ class RpcServer {
 
  private:
   struct Conn;
-  Task<void> acceptLoop();
+  Task<void> acceptLoop(Listener& listener);
   Task<void> serve(std::unique_ptr<Stream> stream);
   Task<void> writeLoop(std::shared_ptr<Conn> conn);
   Task<void> handleOne(std::shared_ptr<Conn> conn, InMessage request);
@@ -213,7 +214,7 @@ class RpcServer {
   Env& env_;
   RpcHandler& handler_;
   RpcLimits limits_;
-  std::unique_ptr<Listener> listener_;
+  std::list<std::unique_ptr<Listener>> listeners_;
   Lobby lobby_;
   std::list<std::shared_ptr<Conn>> conns_;
   bool closed_ = false;

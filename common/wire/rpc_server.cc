@@ -94,13 +94,12 @@ Result<void> RpcServer::start(Endpoint at) {
                 env_.keys->file() + ": holds a client key; a server needs the cluster's key");
   auto listener = env_.network.listen(at);
   TRY(listener);
-  listener_ = std::move(*listener);
-  scope_.spawn(acceptLoop());
+  scope_.spawn(acceptLoop(*listeners_.emplace_back(std::move(*listener))));
   return {};
 }
 
 uint16_t RpcServer::port() const {
-  return listener_ ? listener_->port() : 0;
+  return listeners_.empty() ? 0 : listeners_.front()->port();
 }
 
 void RpcServer::resume() {
@@ -116,15 +115,15 @@ void RpcServer::disconnectIf(const std::function<bool(const Identity&)>& matches
 
 Task<void> RpcServer::close() {
   closed_ = true;
-  if (listener_) listener_->close();
+  for (auto& listener : listeners_) listener->close();
   for (auto& c : conns_) c->disconnect();
   co_await scope_.join();
 }
 
-Task<void> RpcServer::acceptLoop() {
+Task<void> RpcServer::acceptLoop(Listener& listener) {
   Event pause(env_.reactor);
   while (!closed_) {
-    auto stream = co_await listener_->accept();
+    auto stream = co_await listener.accept();
     if (closed_) break;
     if (!stream) {
       if (stream.error().code == Errc::kCanceled) break;

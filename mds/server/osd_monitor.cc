@@ -104,6 +104,7 @@ void OsdMonitor::note(Heard& heard, schema::Heartbeat::Reader beat) {
   heard.scrub = {scrub.getGroupsLeft(), scrub.getErrorsFound(), scrub.getErrorsRepaired(),
                  scrub.getUnrepairable(), scrub.getOldestNs()};
   heard.disk = {beat.getBadBlocks(), beat.getLastBadNs()};
+  heard.detour = std::string_view(beat.getDetour().cStr()).substr(0, 256);
   heard.damaged.clear();
   for (auto group : scrub.getDamaged())
     heard.damaged.emplace(PoolId{group.getPool()}, PgIndex{group.getPg()});
@@ -404,6 +405,20 @@ ScrubProgress OsdMonitor::scrub() const {
       sum.oldestNs = h.scrub.oldestNs;
   }
   return sum;
+}
+
+std::string OsdMonitor::detours() const {
+  size_t count = 0;
+  std::string example;
+  for (const auto& [id, h] : heard_) {
+    const OsdEntry* osd = state_.map().osd(id);
+    if (osd != nullptr && osd->up && !h.detour.empty() && ++count == 1)
+      example = osdLabel(id) + " reports that " + h.detour;
+  }
+  if (count == 0) return {};
+  return "osd.peer_network fails for " + std::to_string(count) +
+         " of the OSDs, so copies use the main network; " + example +
+         "; check its addresses, links and MTU";
 }
 
 std::map<OsdId, DiskDamage> OsdMonitor::damagedDisks() const {

@@ -131,6 +131,8 @@ class OsdMonitor {
   [[nodiscard]] ScrubProgress scrub() const;
   // The disks for which bad blocks were reported.
   [[nodiscard]] std::map<OsdId, DiskDamage> damagedDisks() const;
+  // One sentence if OSDs cannot use their peer network; otherwise empty.
+  [[nodiscard]] std::string detours() const;
   // damaged() returns the groups that may have a block with no intact copy. Copies on the OSD that
   // is to be removed (`removal`) do not count. The result comes from the OSDs' damage reports:
   //   - The primary of an available group reports for all members.
@@ -161,6 +163,7 @@ class OsdMonitor {
     ScrubProgress scrub;
     std::set<GroupKey> damaged, kept;
     DiskDamage disk;
+    std::string detour;
     Activity activity;
   };
   Heard& heardOf(const OsdEntry& osd);

@@ -107,6 +107,7 @@ Result<OutMessage> Server::status() {
   auto told = judgeDisks(map, disks, env_.reactor.wallNow());
   for (const std::string& notice : judgeMaintenance(map, env_.reactor.wallNow()))
     told.push_back(notice);
+  if (const std::string notice = osds_.detours(); !notice.empty()) told.push_back(notice);
   for (const std::string& notice : judgeDomains(map)) told.push_back(notice);
   for (const std::string& notice : judgeGroupCounts(map)) told.push_back(notice);
   for (const std::string& notice : tiering_->notices()) told.push_back(notice);

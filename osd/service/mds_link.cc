@@ -174,6 +174,7 @@ Task<Result<void>> MdsLink::beat() {
   if (activity_) activity_().write(h.initActivity());
   const Result<void> fit = options_.fit();
   if (!fit) h.setUnfit(fit.error().message);
+  if (options_.detour) h.setDetour(options_.detour());
   h.setUnleased(!map_.leased());
   h.setHeldEpoch(held_.epoch().value);
   h.setProgress(1 + store_.logged());

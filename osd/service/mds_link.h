@@ -92,6 +92,7 @@ struct MdsLinkOptions {
   // Called before each heartbeat; returns an error if the disk is unfit. That error is reported to
   // the MDS, which may then tell this OSD to give up its lease, so that other OSDs take over.
   std::function<Result<void>()> fit = [] { return Result<void>(); };
+  std::function<std::string()> detour = {};  // optional; for Heartbeat.detour
 };
 
 class MdsLink final : public MapSource {

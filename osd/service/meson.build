@@ -28,6 +28,7 @@ osd_sources += files(
   'new_store.cc',
   'osd.cc',
   'own_blocks.cc',
+  'peer_routes.cc',
   'peering.cc',
   'peers.cc',
   'recent_changes.cc',

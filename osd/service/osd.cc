@@ -107,6 +107,7 @@ MdsLinkOptions Osd::linkOptions() {
   MdsLinkOptions link = options_.link;
   link.onJoined = [this] { settled_.set(); };
   link.fit = [this] { return fit(); };
+  if (options_.peerHost) link.detour = [this] { return service_.routes().problem(); };
   return link;
 }
 
@@ -125,8 +126,18 @@ Result<void> Osd::serve(const Addresses& addresses) {
                      [this] { return service_.activity(); });
   service_.start();
   scope_.spawn(disk_.run());
+  if (options_.peerHost) scope_.spawn(service_.routes().run([this] { return listenForPeers(); }));
   scope_.spawn(keepJoined());
   return {};
+}
+
+Result<Endpoint> Osd::listenForPeers() {
+  const Endpoint at{options_.peerHost(), server_.port()};
+  if (at.host.empty()) return fail(Errc::kNotFound, "this machine has no address in it");
+  // kBusy is normal if osd.listen covers all addresses. Peers check which daemon they reach.
+  if (auto added = server_.start(at); !added && added.error().code != Errc::kBusy)
+    return fail(added.error());
+  return at;
 }
 
 Task<void> Osd::keepJoined() {

@@ -29,6 +29,8 @@ namespace cairn::osd {
 struct OsdOptions {
   StoreOptions store;
   Endpoint listen;
+  // Optional. Returns this machine's address in osd.peer_network, or "" while it has none.
+  std::function<std::string()> peerHost;
   MdsLinkOptions link;  // if link.incarnation is 0, a random one is chosen
   ServiceOptions service;
   // Each mount stays connected, so an OSD must allow as many connections as the MDS does
@@ -94,6 +96,7 @@ class Osd {
                                           std::vector<Endpoint> addresses);
   Result<void> serve(const Addresses& addresses);
   MdsLinkOptions linkOptions();
+  Result<Endpoint> listenForPeers();
   [[nodiscard]] Result<void> fit() const;
   Task<void> keepJoined();
   Task<void> limitBucketWaits(ObjectStore& objects, Event& closed);

@@ -12,7 +12,7 @@ constexpr Duration kBelieved = 5s;  // lifetime of a peer's nearlyFull; by then 
 }  // namespace
 
 Peers::Peers(Env& env, const MapState& map, Uuid cluster)
-    : env_(env), map_(map), cluster_(cluster), scope_(env.reactor) {}
+    : env_(env), map_(map), cluster_(cluster), routes_(env, map, cluster), scope_(env.reactor) {}
 
 Task<Result<void>> Peers::verifyPeer(RpcClient& client, OsdId expected) {
   // Ports are reused: after a restart, another process may listen at the address in the map.
@@ -31,6 +31,9 @@ Result<std::shared_ptr<RpcClient>> Peers::client(OsdId to) {
   auto at = parseEndpoint(entry->addr);
   TRY(at);
   auto& slot = clients_[to];
+  // A change of the connection would fail the calls in flight, so a detour ends between two calls.
+  const bool busyDetour = slot.use_count() > 1 && slot->endpoint() == *at;
+  if (const auto direct = routes_.to(*entry); direct && !busyDetour) at = *direct;
   if (slot && slot->endpoint() == *at) return slot;
   if (slot) scope_.spawn(retire(std::move(slot)));
   RpcClient::Options options;
@@ -55,6 +58,7 @@ Task<Result<InMessage>> Peers::attempt(OsdId to, OutMessage message, Duration ti
   if (answer) co_return answer;
   const Error& error = answer.error();
   if (error.code == Errc::kTimeout) held->disconnect();
+  if (!held->isConnected()) routes_.failed(to, held->endpoint());
   if (error.code == Errc::kTimeout || error.code == Errc::kCanceled ||
       error.code == Errc::kBadMessage)
     co_return fail(Errc::kUnavailable, "osd." + std::to_string(to.value) + " at " +
@@ -103,6 +107,7 @@ Task<bool> Peers::probe(OsdId peer, Duration timeout) {
 
 Task<void> Peers::close() {
   closed_ = true;
+  routes_.stop();
   for (auto& [id, client] : clients_)
     if (client) scope_.spawn(retire(std::move(client)));
   clients_.clear();

@@ -1,4 +1,4 @@
-// The connections to the other OSDs: one for each peer, to the peer's address in the cluster map.
+// The connections to the other OSDs: one for each peer, to the address that PeerRoutes chooses.
 //
 // Replication relies on the order of requests, but a request that timed out may still run at the
 // peer. So this OSD drops the connection after a timeout. The peer finishes the requests of the
@@ -16,6 +16,7 @@
 #include "common/base/env.h"
 #include "common/wire/rpc.h"
 #include "osd/service/map_state.h"
+#include "osd/service/peer_routes.h"
 
 namespace cairn::osd {
 
@@ -32,6 +33,7 @@ class Peers {
   // Pings a suspect peer. If the ping succeeds, clears the suspicion and returns true.
   Task<bool> probe(OsdId peer, Duration timeout);
 
+  PeerRoutes& routes() { return routes_; }
   [[nodiscard]] bool isSuspect(OsdId peer) const { return suspects_.contains(peer); }
   [[nodiscard]] const std::set<OsdId>& suspects() const { return suspects_; }
   // Records the nearlyFull flag from the peer's latest reply to a mutation. A recorded flag expires
@@ -53,6 +55,7 @@ class Peers {
   Env& env_;
   const MapState& map_;
   const Uuid cluster_;
+  PeerRoutes routes_;
   std::map<OsdId, std::shared_ptr<RpcClient>> clients_;
   std::set<OsdId> suspects_;
   std::map<OsdId, TimePoint> saidNearlyFull_;

@@ -127,6 +127,8 @@ std::vector<Service::Gauge> Service::gauges() {
        [this] { return static_cast<double>(damage_.lost().size()); }},
       {"osd_peers_away", "Other OSDs that do not answer.",
        [this] { return static_cast<double>(peers_.suspects().size()); }},
+      {"osd_peer_network_down", "1 if traffic to some OSD cannot use osd.peer_network.",
+       [this] { return routes().problem().empty() ? 0.0 : 1.0; }},
   };
 }
 

@@ -90,6 +90,7 @@ class Service final : public RpcHandler {
   [[nodiscard]] const ChunkTable& chunks() const { return chunks_; }
   [[nodiscard]] const GroupTable& groups() const { return groups_; }
   [[nodiscard]] const Throttle& throttle() const { return throttle_; }
+  [[nodiscard]] PeerRoutes& routes() { return peers_.routes(); }
   [[nodiscard]] RecoveryProgress recovery() { return recovery_.progress(); }
   [[nodiscard]] ScrubProgress scrub();
   // Statistics of client requests.

@@ -143,6 +143,7 @@ Result<OutMessage> Service::ping() {
     return fail(Errc::kUnavailable, "osd." + std::to_string(map_.self().value) + ": has no lease");
   OutMessage out;
   out.body<schema::OsdReply>().setNone();
+  out.body<schema::OsdReply>().setPeerAddr(peers_.routes().ownAddress());
   return out;
 }
 

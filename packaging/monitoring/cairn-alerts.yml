@@ -166,6 +166,14 @@ groups:
           summary: "Blocks that the disk of {{ $labels.instance }} has damaged within a day: {{ $value }}."
           action: Run `cairn scrub start`. If the number grows every day, run `cairn osd out ID` and replace the disk.
 
+      - alert: CairnPeerNetworkDown
+        expr: sum by (cluster) (cairn_osd_peer_network_down) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "OSDs that send copies over the main network: {{ $value }}."
+          action: Run `cairn status` for the cause. Check the addresses, links and MTU of osd.peer_network.
+
       # Background work
 
       - alert: CairnScrubOverdue

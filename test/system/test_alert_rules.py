@@ -98,6 +98,7 @@ CASES: list[tuple[str, int, Samples, str]] = [
     ("all copies are damaged", 40,
      on("osd1", {"cairn_osd_scrub_unrepairable": 1, "cairn_osd_bad_blocks": 8}) | PROBLEM | ERRORS, "DataDamaged"),
     ("one copy is damaged", 40, on("osd1", {"cairn_osd_bad_blocks": 8}), "DiskDamagesData"),
+    ("the peer network fails", 40, on("osd1", {"cairn_osd_peer_network_down": 1}), "PeerNetworkDown"),
     ("the metadata is damaged", 80, leader({"cairn_mds_metadata_damaged": 1}) | NO_DUMP, "MetadataDamaged"),
     ("scrubs catch up after a long stop", 60, NO_SCRUB, ""),
     ("scrubs do not advance", 380, NO_SCRUB, "ScrubOverdue"),

@@ -1,0 +1,59 @@
+// Decides for each other OSD whether to reach it through osd.peer_network. One reactor thread.
+//
+// The cluster map has only an OSD's main address, which always works as a *detour*. The OSD tells its
+// second address in the reply to a ping. That address is used after it has passed a test, and until
+// a connection to it fails. So a broken peer network slows the cluster down, but does not stop it.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "common/base/env.h"
+#include "common/wire/rpc.h"
+#include "osd/service/map_state.h"
+
+namespace cairn::osd {
+
+class PeerRoutes {
+ public:
+  // `env` and `map` must outlive this object.
+  PeerRoutes(Env& env, const MapState& map, Uuid cluster)
+      : env_(env), map_(map), cluster_(cluster), stopped_(env.reactor) {}
+
+  // Tests routes until stop(). `listen` makes this OSD listen in the peer network, and returns its
+  // address there. It is called until it succeeds, because the interface may come up late.
+  Task<void> run(std::function<Result<Endpoint>()> listen);
+  void stop() { stopped_.set(); }
+
+  // This OSD's address in the peer network; empty if it has none.
+  [[nodiscard]] const std::string& ownAddress() const { return own_; }
+  // The peer's tested address, if it has one. Only peers that were passed here are tested.
+  std::optional<Endpoint> to(const OsdEntry& peer);
+  // Call when a connection to the peer at the address `at` has failed.
+  void failed(OsdId peer, const Endpoint& at);
+  // For Heartbeat.detour.
+  [[nodiscard]] std::string problem() const;
+
+ private:
+  struct Route {
+    uint64_t incarnation = 0;  // a restart of the peer resets the route
+    std::optional<Endpoint> tested = {};
+    std::string problem = {};  // why the last test failed
+    TimePoint nextTest = {};
+    Duration pause = {};  // before the next test
+  };
+  void postpone(Route& route);
+  Task<void> test(OsdEntry peer);
+  Task<Result<std::string>> ping(OsdId peer, std::string address, size_t payloadBytes);
+
+  Env& env_;
+  const MapState& map_;
+  const Uuid cluster_;
+  std::string own_, ownProblem_;
+  std::map<OsdId, Route> routes_;
+  Event stopped_;
+};
+
+}  // namespace cairn::osd
