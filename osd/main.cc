@@ -75,6 +75,9 @@ Result<OsdOptions> osdOptions(const Config& config, ObjectStore* bucket) {
   o.service.scrub = {
       config.duration("osd.scrub_interval"),
       config.duration(bucket ? "osd.bucket_scrub_interval" : "osd.deep_scrub_interval")};
+  const auto hours = DailyHours::parse(config.text("osd.scrub_hours"));
+  if (!hours) return fail(Errc::kInvalid, "osd.scrub_hours: " + hours.error().message);
+  o.service.scrub.hours = *hours;
   o.link.deviceClass =
       bucket ? schema::DeviceClass::CLOUD : classNamed(config.text("osd.class")).value();
   o.link.pid = Daemon::pid();

@@ -305,6 +305,11 @@ constexpr Setting kOsd[] = {
      "How often every block of the placement groups that this OSD leads is read, verified, "
      "compared and, if necessary, repaired.",
      Unit::kDuration, "168h", 0, 365 * 24 * kHour},
+    {"osd.scrub_hours",
+     "Hours in which the regular scrub of a placement group may begin, in local time: 22-6 means "
+     "from 22:00 until 6:00. A scrub that is late by a whole interval begins at any hour, and so "
+     "does `cairn scrub start`. Unset: all day.",
+     Unit::kText, ""},
     {"osd.reserve",
      "Free space that user data may not take, so that deletes and metadata always find room.",
      Unit::kBytes, "64MiB", 4 * kMi, 1 * kTi},

@@ -106,10 +106,11 @@ Scrubber::Times Scrubber::times(GroupId group) {
 std::optional<Scrubber::Due> Scrubber::due(GroupId group) {
   constexpr WallNs kNever = std::numeric_limits<WallNs>::max();
   const Times done = times(group);
+  const int factor = options_.hours.contains(now()) ? 1 : 2;
   auto since = [&](WallNs last, size_t members, WallNs asked, Duration interval) {
     const PlacementGroup* lists = groups_.lists(group);
     if (members != 0 && lists != nullptr && lists->inSync() > members) return last;
-    const bool over = interval != Duration::zero() && now() - last > interval.count();
+    const bool over = interval != Duration::zero() && now() - last > factor * interval.count();
     return std::min(last < asked ? asked : kNever, over ? last + interval.count() : kNever);
   };
   const WallNs deep = since(done.deep, done.deepMembers, asked_.deep, options_.deep);

@@ -28,6 +28,7 @@
 #include <optional>
 
 #include "common/base/env.h"
+#include "osd/service/daily_hours.h"
 #include "osd/service/damage_list.h"
 #include "osd/service/group_table.h"
 #include "osd/service/mds_link.h"
@@ -40,6 +41,8 @@ struct ScrubOptions {
   // How many chunks are remembered as equal despite different block counts. Each such chunk beyond
   // this limit gets a deep scrub during every light scrub.
   size_t remembered = 65536;
+  // Outside these hours, the intervals count double. So too few hours cannot prevent scrubs.
+  DailyHours hours = {};
 };
 
 class Scrubber {

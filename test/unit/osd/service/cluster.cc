@@ -22,7 +22,7 @@ MdsLinkOptions linkOptions(sim::SimNode& node) {
 }
 ServiceOptions serviceOptions() {
   ServiceOptions o;
-  o.scrub = {.light = 30min, .deep = 1h, .remembered = 8};
+  o.scrub = {.light = 30min, .deep = 1h, .remembered = 8, .hours = scrubHours};
   return o;
 }
 }  // namespace

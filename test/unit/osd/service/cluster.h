@@ -184,4 +184,7 @@ class TestCluster {
 
 std::vector<uint8_t> bytesOf(size_t count, uint32_t seed);
 
+// For the OSDs that start next. A test that sets this must reset it.
+inline DailyHours scrubHours;
+
 }  // namespace cairn::osd::test

@@ -26,6 +26,40 @@ TEST_CASE("a scrub is due after its interval, and a restart does not forget when
   CHECK(c.everywhere(42, 0, 4 * kB) == bytesOf(4 * kB, 1));
 }
 
+TEST_CASE("outside its hours, a scrub begins only on request or after two intervals") {
+  scrubHours = {.count = 0};
+  TestCluster c(1);
+  scrubHours = {};
+  startScrubs(c, false);
+  REQUIRE(scrubsEnd(c));
+  const WallNs at = c.osd(1).service.scrub().oldestNs;
+  for (const Duration later : {55min, 65min}) {
+    c.osd(1).node.reactor().simClock().setWallOffset(later);
+    REQUIRE(scrubsEnd(c));
+    CHECK((c.osd(1).service.scrub().oldestNs > at) == (later > 1h));
+  }
+}
+
+TEST_CASE("the hours of scrubs may include midnight") {
+  const auto hoursIn = [](const std::string& text) {
+    std::string hours;
+    for (int hour = 0; hour < 24; ++hour) {
+      tm local{};
+      local.tm_year = 120;
+      local.tm_hour = hour;
+      local.tm_isdst = -1;
+      if (DailyHours::parse(text).value().contains(::mktime(&local) * 1'000'000'000))
+        hours += " " + std::to_string(hour);
+    }
+    return hours;
+  };
+  CHECK(hoursIn("22-2") == " 0 1 22 23");
+  CHECK(hoursIn("03 - 05") == " 3 4");
+  CHECK(hoursIn("0-24") == hoursIn(""));
+  for (const char* wrong : {"5", "5-5", "22-25", "1-5:30", "night"})
+    CHECK(!DailyHours::parse(wrong));
+}
+
 TEST_CASE("a clock that was set back keeps no scrub from coming, asked for or at its time") {
   TestCluster c(3);
   REQUIRE(c.write(1, 42, 0, bytesOf(4 * kB, 1)));
