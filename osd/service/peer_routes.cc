@@ -99,7 +99,7 @@ Task<Result<std::string>> PeerRoutes::ping(OsdId peer, std::string address, size
   RpcClient client(env_, std::move(options));
   OutMessage request;
   request.body<schema::OsdRequest>().setPing();
-  if (payloadBytes != 0) request.attach(env_.buffers.zeroed(payloadBytes));
+  if (payloadBytes != 0) request.addPayload(env_.buffers.zeroed(payloadBytes));
   const auto reply = co_await client.call(std::move(request), kRouteTimeout);
   co_await client.close();
   CO_TRY(reply);

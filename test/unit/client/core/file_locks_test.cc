@@ -427,6 +427,10 @@ TEST_CASE("locks: those of a session that expired are lost, and the handles know
   CHECK(l.c.write(l.h, 0, "x").error().code == Errc::kIo);
   CHECK(l.c.run(l.c.fs->read(l.h, 0, 10)).error().code == Errc::kIo);
   CHECK(l.c.run(l.c.fs->fallocate(l.h, 0, 0, 10)).error().code == Errc::kIo);
+  AttrChange cut;
+  cut.size = 0;
+  cut.through = l.h;
+  CHECK(!l.c.run(l.c.fs->setattr(l.ino, std::move(cut))));
   // Handles that held no locks are unaffected.
   CHECK(l.c.write(other, 0, "x"));
   CHECK(l.lock(other, range(kWrite, 0, 9, kOther)) == Errc::kOk);
