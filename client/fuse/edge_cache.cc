@@ -89,22 +89,27 @@ Task<void> FuseEdge::nameMoves(InodeId from, InodeId to, std::string newName) {
     co_await names_.runOut(from);
 }
 
-// If this mount and others keep writing the file, each round finds a new reason to wait. So the last
-// round replies with the attributes from before its waits. They were true during this request, but
-// the kernel must not cache them.
+// Fetching the attributes recalls the file's writers. While they go on writing, each fetch causes a
+// new wait or finds a new size. So the number of fetches is limited. The last attributes were true
+// during this request, but after a wait the kernel must not cache them.
 Task<Result<FuseEdge::Settled>> FuseEdge::settledAttr(InodeId ino, bool toRead) {
-  for (int roundsLeft = toRead ? 4 : 2;;) {
-    const auto attr = co_await fs.getattr(ino, toRead);
-    CO_TRY(attr);
+  auto attr = co_await fs.getattr(ino, toRead);
+  bool raised = false;  // the kernel has been told the size in `attr`, or a later one
+  for (int fetchesLeft = toRead ? 8 : 2; attr;) {
     const auto doubt = files_.sizeDoubt(ino);
-    const bool grown = doubt.growth != 0 && doubt.size != 0;
-    if (!grown && !dropping(ino) && !files_.writeWaits(ino))
-      co_return Settled{*attr, attrTimeout(ino)};
-    if (grown) co_await endDoubt(ino, doubt);
-    co_await dropped(ino);
-    co_await files_.writesAdmitted(ino);
-    if (--roundsLeft == 0) co_return Settled{*attr};
+    if (dropping(ino)) {
+      co_await dropped(ino);
+    } else if (files_.writeWaits(ino)) {
+      co_await files_.writesAdmitted(ino);
+    } else if (!raised && doubt.growth != 0 && doubt.size != 0) {
+      co_await endDoubt(ino, doubt);
+      raised = fetchesLeft <= 0;
+    } else {
+      co_return Settled{*attr, fetchesLeft < 0 ? 0 : attrTimeout(ino)};
+    }
+    if (--fetchesLeft >= 0) attr = co_await fs.getattr(ino, toRead);
   }
+  co_return fail(attr.error());
 }
 
 Task<void> FuseEdge::writeFailed(InodeId ino, OpenFile& file, uint32_t caller, uint64_t end) {
