@@ -74,16 +74,20 @@ Task<Outcome<void>> Encryption::examine() {
   }
   CO_TRY(reply);
   const auto status = reply->body<schema::MdsReply>().getStatus();
+  Outcome<void> answer;
   for (const auto member : status.getMds()) {
-    const bool reported = member.getActivity().getVersion().size() != 0;
-    if (reported && member.getActivity().getDiskKey().size() == 0)
-      co_return plainServer("mds." + std::to_string(member.getId()));
+    const std::string name = "mds." + std::to_string(member.getId());
+    if (member.getActivity().getVersion().size() != 0)
+      stores_[name] = member.getActivity().getDiskKey().size() != 0;
+    const auto known = stores_.find(name);
+    if (known != stores_.end() && !known->second) co_return plainServer(name);
+    if (known == stores_.end() && !declared_)
+      answer = unconfirmed(kUnavailable, name + " has not reported");
   }
   const ClusterMap map = ClusterMap::read(status.getMap());
   for (const auto report : status.getOsds())
     if (const OsdEntry* osd = map.osd(OsdId(report.getOsd())))
       stores_[osd->uuid.text()] = report.getActivity().getDiskKey().size() != 0;
-  Outcome<void> answer;
   for (const auto& [id, osd] : map.osds) {
     const std::string name = "osd." + std::to_string(id.value);
     const auto known = stores_.find(osd.uuid.text());

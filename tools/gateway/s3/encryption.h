@@ -42,8 +42,8 @@ class Encryption {
   AsyncMutex asking_;
   Outcome<void> answer_;
   TimePoint answerEnds_ = {};
-  // Whether each OSD's store is encrypted. That never changes, so it holds while the OSD is down.
-  std::map<std::string, bool> stores_;  // by UUID
+  // Whether each server encrypted when it last reported. That also counts while it is down.
+  std::map<std::string, bool> stores_;  // by an OSD's UUID, or by the name of an MDS
 };
 
 }  // namespace cairn::s3

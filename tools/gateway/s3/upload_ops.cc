@@ -166,7 +166,8 @@ Task<Outcome<std::string>> complete(Call& call) {
     CO_TRY(co_await joinParts(call, locked->first, std::move(*parts)));
   } else {
     call.xmlFields = versionFields(object->record.version);
-    if (object->record.encrypted) CO_TRY(co_await call.requireEncryption(true));
+    // The object exists, so an error only omits the header.
+    if (object->record.encrypted) (void)co_await call.requireEncryption(true);
   }
   if (locked) {
     auto removed = co_await removeTree(call.store, locked->first.work, locked->first.id);
