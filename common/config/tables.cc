@@ -308,7 +308,7 @@ constexpr Setting kOsd[] = {
     {"osd.scrub_hours",
      "Hours in which the regular scrub of a placement group may begin, in local time: 22-6 means "
      "from 22:00 until 6:00. A scrub that is late by a whole interval begins at any hour, and so "
-     "does `cairn scrub start`. Unset: all day.",
+     "does `cairn scrub start`. Containers usually have UTC. Unset: all day.",
      Unit::kText, ""},
     {"osd.reserve",
      "Free space that user data may not take, so that deletes and metadata always find room.",

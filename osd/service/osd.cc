@@ -134,9 +134,10 @@ Result<void> Osd::serve(const Addresses& addresses) {
 Result<Endpoint> Osd::listenForPeers() {
   const Endpoint at{options_.peerHost(), server_.port()};
   if (at.host.empty()) return fail(Errc::kNotFound, "this machine has no address in it");
-  // kBusy is normal if osd.listen covers all addresses. Peers check which daemon they reach.
-  if (auto added = server_.start(at); !added && added.error().code != Errc::kBusy)
-    return fail(added.error());
+  const std::string& main = options_.listen.host;
+  const bool allOfIpv4 = main.empty() || main == "0.0.0.0";
+  if (main != at.host && main != "::" && (!allOfIpv4 || at.host.contains(':')))
+    TRY(server_.start(at));
   return at;
 }
 

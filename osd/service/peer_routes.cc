@@ -9,8 +9,8 @@ namespace cairn::osd {
 
 namespace {
 constexpr Duration kRouteTick = 250ms, kRouteTimeout = 1s, kLongestRoutePause = 60s;
-// After this time in use, a route's earlier failures do not lengthen the pause.
-constexpr Duration kRouteProven = 10min;
+constexpr Duration kLongestPenalty = 30min;
+constexpr Duration kRouteProven = 2h;  // failures that lie further apart do not raise the penalty
 constexpr size_t kRoutesTestedAtOnce = 32;
 // Fills several jumbo frames. With a wrong MTU, a network delivers only small packets.
 constexpr size_t kRouteTestBytes = 64 * kKiB;
@@ -20,22 +20,24 @@ std::optional<Endpoint> PeerRoutes::to(const OsdEntry& peer) {
   if (own_.empty()) return std::nullopt;
   Route& route = routes_[peer.id];
   if (route.incarnation != peer.incarnation) route = {peer.incarnation};
+  // A route in use is tested again only when it is idle. A test could time out on a busy link.
+  if (route.tested) route.nextTest = env_.reactor.now() + kLongestRoutePause;
   return route.tested;
 }
 
+// Each such failure takes members out of their groups. So a network that keeps failing between good
+// tests is avoided for longer and longer.
 void PeerRoutes::failed(OsdId peer, const Endpoint& at) {
   const auto it = routes_.find(peer);
   if (it == routes_.end() || it->second.tested != at) return;
   Route& route = it->second;
   route.tested.reset();
-  if (env_.reactor.now() - route.nextTest > kRouteProven) route.pause = {};
-  postpone(route);
-}
-
-// Each failure in use stalls writes. So the pause also grows if a network fails between good tests.
-void PeerRoutes::postpone(Route& route) {
-  route.pause = std::clamp(2 * route.pause, kRouteTick, kLongestRoutePause);
-  route.nextTest = env_.reactor.now() + route.pause;
+  route.problem = "was not reachable at " + at.text();
+  env_.log.warning("not using the peer network", {{"osd", peer.value}, {"reason", route.problem}});
+  const TimePoint now = env_.reactor.now();
+  if (now - std::exchange(route.failedAt, now) > kRouteProven) route.penalty = {};
+  route.penalty = std::clamp<Duration>(4 * route.penalty, 5s, kLongestPenalty);
+  route.nextTest = now + route.penalty;
 }
 
 std::string PeerRoutes::problem() const {
@@ -49,18 +51,18 @@ Task<void> PeerRoutes::run(std::function<Result<Endpoint>()> listen) {
     const auto at = listen();
     if (at) own_ = at->text();
     ownProblem_ = at ? "" : at.error().message;
+    if (!at && at.error().code != Errc::kNotFound) co_return;
     if (!at) co_await stopped_.waitFor(1s);
   }
   while (!co_await stopped_.waitFor(kRouteTick)) {
     std::vector<Task<void>> tests;
     for (auto it = routes_.begin(); it != routes_.end();) {
       const OsdEntry* peer = map_.map() ? map_.map()->osd(it->first) : nullptr;
-      if (peer == nullptr || !peer->up) {
+      if (peer == nullptr || !peer->up || peer->incarnation != it->second.incarnation) {
         it = routes_.erase(it);
         continue;
       }
-      if (!to(*peer) && it->second.nextTest <= env_.reactor.now() &&
-          tests.size() < kRoutesTestedAtOnce)
+      if (it->second.nextTest <= env_.reactor.now() && tests.size() < kRoutesTestedAtOnce)
         tests.push_back(test(*peer));
       ++it;
     }
@@ -76,15 +78,18 @@ Task<void> PeerRoutes::test(OsdEntry peer) {
     problem = reached ? "" : "is not reachable: " + reached.error().message;
   }
   Route& route = routes_.at(peer.id);
-  if (route.incarnation != peer.incarnation) co_return;
-  if (!problem.empty()) postpone(route);
+  // A use or a failure during the test has set a new time.
+  const TimePoint now = env_.reactor.now();
+  if (route.incarnation != peer.incarnation || route.nextTest > now) co_return;
+  route.pause = problem.empty() ? 0s : std::clamp(2 * route.pause, kRouteTick, kLongestRoutePause);
+  route.nextTest = now + (problem.empty() ? kLongestRoutePause : route.pause);
   if (!address) co_return;  // that says nothing about the peer network
-  if (problem.empty()) {
-    route.tested = parseEndpoint(*address).value();
+  if (problem.empty() && !route.tested)
     env_.log.info("using the peer network", {{"osd", peer.id.value}, {"address", *address}});
-  } else if (route.problem.empty()) {
+  if (!problem.empty() && route.problem.empty())
     env_.log.warning("not using the peer network", {{"osd", peer.id.value}, {"reason", problem}});
-  }
+  route.tested.reset();
+  if (problem.empty()) route.tested = parseEndpoint(*address).value();
   route.problem = std::move(problem);
 }
 

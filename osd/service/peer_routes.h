@@ -1,6 +1,6 @@
 // Decides for each other OSD whether to reach it through osd.peer_network. One reactor thread.
 //
-// The cluster map has only an OSD's main address, which always works as a *detour*. The OSD tells its
+// The cluster map has only an OSD's main address, which serves as a *detour*. The OSD tells its
 // second address in the reply to a ping. That address is used after it has passed a test, and until
 // a connection to it fails. So a broken peer network slows the cluster down, but does not stop it.
 #pragma once
@@ -23,7 +23,7 @@ class PeerRoutes {
       : env_(env), map_(map), cluster_(cluster), stopped_(env.reactor) {}
 
   // Tests routes until stop(). `listen` makes this OSD listen in the peer network, and returns its
-  // address there. It is called until it succeeds, because the interface may come up late.
+  // address there. It is repeated after kNotFound, because the interface may come up late.
   Task<void> run(std::function<Result<Endpoint>()> listen);
   void stop() { stopped_.set(); }
 
@@ -40,11 +40,11 @@ class PeerRoutes {
   struct Route {
     uint64_t incarnation = 0;  // a restart of the peer resets the route
     std::optional<Endpoint> tested = {};
-    std::string problem = {};  // why the last test failed
-    TimePoint nextTest = {};
-    Duration pause = {};  // before the next test
+    std::string problem = {};
+    TimePoint nextTest = {}, failedAt = {};
+    Duration pause = {};    // after a failed test
+    Duration penalty = {};  // after a failure in use
   };
-  void postpone(Route& route);
   Task<void> test(OsdEntry peer);
   Task<Result<std::string>> ping(OsdId peer, std::string address, size_t payloadBytes);
 

@@ -9,6 +9,7 @@ namespace cairn::osd {
 
 namespace {
 constexpr Duration kBelieved = 5s;  // lifetime of a peer's nearlyFull; by then the MDS knows
+constexpr Duration kLongestChangeover = 500ms, kChangeoverPause = 30s;
 }  // namespace
 
 Peers::Peers(Env& env, const MapState& map, Uuid cluster)
@@ -31,9 +32,7 @@ Result<std::shared_ptr<RpcClient>> Peers::client(OsdId to) {
   auto at = parseEndpoint(entry->addr);
   TRY(at);
   auto& slot = clients_[to];
-  // A change of the connection would fail the calls in flight, so a detour ends between two calls.
-  const bool busyDetour = slot.use_count() > 1 && slot->endpoint() == *at;
-  if (const auto direct = routes_.to(*entry); direct && !busyDetour) at = *direct;
+  if (const auto direct = routes_.to(*entry); direct && !busyOnDetour(to)) at = *direct;
   if (slot && slot->endpoint() == *at) return slot;
   if (slot) scope_.spawn(retire(std::move(slot)));
   RpcClient::Options options;
@@ -50,15 +49,37 @@ Task<void> Peers::retire(std::shared_ptr<RpcClient> client) {
   co_await client->close();
 }
 
+bool Peers::busyOnDetour(OsdId to) {
+  if (closed_ || routes_.ownAddress().empty()) return false;
+  const OsdEntry* entry = map_.map() ? map_.map()->osd(to) : nullptr;
+  const auto direct = entry != nullptr ? routes_.to(*entry) : std::nullopt;
+  const auto& slot = clients_[to];
+  return direct && slot.use_count() > 1 && slot->endpoint() != *direct;
+}
+
+Task<void> Peers::awaitChangeover(OsdId to, Changeover& change) {
+  ++change.waiting;
+  const auto turn = co_await change.queue.lock();
+  if (busyOnDetour(to) && env_.reactor.now() >= change.nextTry) {
+    change.nextTry = env_.reactor.now() + kChangeoverPause;
+    change.idle.reset();
+    co_await change.idle.waitFor(kLongestChangeover);
+  }
+  --change.waiting;
+}
+
 Task<Result<InMessage>> Peers::attempt(OsdId to, OutMessage message, Duration timeout) {
+  Changeover& change = changeovers_.try_emplace(to, env_.reactor).first->second;
+  if (change.waiting != 0 || busyOnDetour(to)) co_await awaitChangeover(to, change);
   auto peer = client(to);
   CO_TRY(peer);
-  std::shared_ptr<RpcClient> held = *peer;  // outlives the call even if it is retired meanwhile
+  std::shared_ptr<RpcClient> held = std::move(*peer);  // outlives the call even if it is retired
   auto answer = co_await held->call(std::move(message), timeout);
+  if (held.use_count() <= 2) change.idle.set();
   if (answer) co_return answer;
   const Error& error = answer.error();
+  if (!closed_ && !held->isConnected()) routes_.failed(to, held->endpoint());
   if (error.code == Errc::kTimeout) held->disconnect();
-  if (!held->isConnected()) routes_.failed(to, held->endpoint());
   if (error.code == Errc::kTimeout || error.code == Errc::kCanceled ||
       error.code == Errc::kBadMessage)
     co_return fail(Errc::kUnavailable, "osd." + std::to_string(to.value) + " at " +

@@ -47,6 +47,17 @@ class Peers {
   Task<void> close();
 
  private:
+  // A change of the connection would fail the calls in flight. So new calls wait for their end.
+  struct Changeover {
+    explicit Changeover(Reactor& reactor) : queue(reactor), idle(reactor) {}
+    AsyncMutex queue;  // keeps the order of the waiting calls
+    Event idle;
+    size_t waiting = 0;
+    TimePoint nextTry = {};
+  };
+  // True if calls are in flight on the main network, although the peer network works.
+  bool busyOnDetour(OsdId to);
+  Task<void> awaitChangeover(OsdId to, Changeover& change);
   Task<Result<InMessage>> attempt(OsdId to, OutMessage message, Duration timeout);
   Result<std::shared_ptr<RpcClient>> client(OsdId to);
   static Task<Result<void>> verifyPeer(RpcClient& client, OsdId expected);
@@ -57,6 +68,7 @@ class Peers {
   const Uuid cluster_;
   PeerRoutes routes_;
   std::map<OsdId, std::shared_ptr<RpcClient>> clients_;
+  std::map<OsdId, Changeover> changeovers_;
   std::set<OsdId> suspects_;
   std::map<OsdId, TimePoint> saidNearlyFull_;
   bool closed_ = false;

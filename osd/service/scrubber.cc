@@ -109,7 +109,7 @@ std::optional<Scrubber::Due> Scrubber::due(GroupId group) {
   const int factor = options_.hours.contains(now()) ? 1 : 2;
   auto since = [&](WallNs last, size_t members, WallNs asked, Duration interval) {
     const PlacementGroup* lists = groups_.lists(group);
-    if (members != 0 && lists != nullptr && lists->inSync() > members) return last;
+    if (factor == 1 && members != 0 && lists != nullptr && lists->inSync() > members) return last;
     const bool over = interval != Duration::zero() && now() - last > factor * interval.count();
     return std::min(last < asked ? asked : kNever, over ? last + interval.count() : kNever);
   };
