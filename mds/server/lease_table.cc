@@ -133,12 +133,12 @@ bool LeaseTable::renew(SessionId session, InodeId ino, LeaseMode atMost, uint64_
   return atMost < lease->mode && giveBack(session, ino, serial, atMost, now).less;
 }
 
-std::vector<InodeId> LeaseTable::dropOlder(SessionId session, uint64_t serial) {
+std::vector<InodeId> LeaseTable::dropOlder(SessionId session, uint64_t serial, bool alsoSoft) {
   std::vector<InodeId> out;
   auto it = sessions_.find(session);
   if (it == sessions_.end()) return out;
   for (const auto& [ino, lease] : it->second.leases)
-    if (lease.serial < serial) out.push_back(ino);
+    if (lease.serial < serial && (alsoSoft || !lease.soft)) out.push_back(ino);
   for (InodeId ino : out) remove(it->second, ino);
   return out;
 }
@@ -149,18 +149,25 @@ void LeaseTable::soften(SessionId session, InodeId ino, uint64_t serial) {
     lease->soft = lease->session->softened = true;
 }
 
-std::vector<InodeId> LeaseTable::dropSoft(SessionId session) {
+std::vector<InodeId> LeaseTable::dropSoft(SessionId id, uint64_t serial, size_t limit) {
   std::vector<InodeId> out;
-  auto it = sessions_.find(session);
-  if (it == sessions_.end() || !std::exchange(it->second.softened, false)) return out;
-  for (const auto& [ino, lease] : it->second.leases)
-    if (lease.soft) out.push_back(ino);
-  for (InodeId ino : out) remove(it->second, ino);
+  auto it = sessions_.find(id);
+  if (it == sessions_.end() || !it->second.softened) return out;
+  Session& session = it->second;
+  const auto ends = [serial](const Lease& lease) { return lease.soft && lease.serial < serial; };
+  for (const auto& [ino, lease] : session.leases) {
+    if (out.size() == limit) break;
+    if (ends(lease) && lease.keep == lease.mode) out.push_back(ino);
+  }
+  if (out.size() < limit && serial == UINT64_MAX) session.softened = false;
+  for (const auto& [ino, since] : session.owed)
+    if (ends(session.leases.at(ino))) out.push_back(ino);
+  for (InodeId ino : out) remove(session, ino);
   return out;
 }
 
 std::vector<InodeId> LeaseTable::dropSession(SessionId session) {
-  auto out = dropOlder(session, UINT64_MAX);
+  auto out = dropOlder(session, UINT64_MAX, true);
   sessions_.erase(session);
   return out;
 }

@@ -86,12 +86,14 @@ class LeaseTable {
   // `atMost`. Unlike grant(), renew() does not cancel an unanswered recall. True if the lease was
   // downgraded.
   bool renew(SessionId session, InodeId ino, LeaseMode atMost, uint64_t serial, TimePoint now);
-  // Drops the session's leases whose serial is below `serial`, and returns their inodes.
-  std::vector<InodeId> dropOlder(SessionId session, uint64_t serial);
+  // Drops the session's leases whose serial is below `serial`, and returns their inodes. Soft
+  // leases stay unless `alsoSoft` is true.
+  std::vector<InodeId> dropOlder(SessionId session, uint64_t serial, bool alsoSoft = false);
   // Makes a read lease soft, until its next grant. `serial` is checked as in giveBack().
   void soften(SessionId session, InodeId ino, uint64_t serial);
-  // Drops the session's soft leases and returns their inodes.
-  std::vector<InodeId> dropSoft(SessionId session);
+  // Drops soft leases of the session whose serial is below `serial`, and returns their inodes. Takes
+  // all that are recalled, and up to `limit` others.
+  std::vector<InodeId> dropSoft(SessionId session, uint64_t serial, size_t limit);
   // Drops all leases of an ended session and returns their inodes.
   std::vector<InodeId> dropSession(SessionId session);
   // Drops all leases on a deleted inode. True if there were any.

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "mds/server/admission.h"
+#include "mds/server/yield.h"
 #include "mds/state/versions.h"
 
 namespace cairn::mds {
@@ -312,10 +313,19 @@ void Leases::giveBack(SessionId session, schema::LeaseReturn::Reader back, TimeP
   if (given.less) wake(ino);
 }
 
-bool Leases::revokeSoft(SessionId session) {
-  const std::vector<InodeId> revoked = table_.dropSoft(session);
+bool Leases::revokeSoft(SessionId session, size_t limit, uint64_t belowSerial) {
+  const std::vector<InodeId> revoked = table_.dropSoft(session, belowSerial, limit);
   if (!revoked.empty()) wake(revoked);
   return !revoked.empty();
+}
+
+Task<void> Leases::revokeAllSoft(SessionId session, uint64_t belowSerial) {
+  // Ending a million leases at once would stall the server for a second.
+  constexpr size_t kRevokedAtOnce = 8192;
+  ++revoking_;
+  while (revokeSoft(session, 1 + kRevokedAtOnce / revoking_, belowSerial))
+    co_await yieldToNetwork(reactor_);
+  --revoking_;
 }
 
 uint64_t Leases::reclaim(SessionId session, schema::Reclaim::Reader reclaim, uint64_t serial,

@@ -253,8 +253,11 @@ class Leases {
   // ---- returns, reclaims and the end of sessions ----
 
   void giveBack(SessionId session, schema::LeaseReturn::Reader back, TimePoint now);
-  // Ends the session's soft leases. True if it had any. Requires: its client's leases have lapsed.
-  bool revokeSoft(SessionId session);
+  // Ends some soft leases, as LeaseTable::dropSoft() does. True if there were any. Requires: the
+  // client does not trust them any more.
+  bool revokeSoft(SessionId session, size_t limit, uint64_t belowSerial = UINT64_MAX);
+  // Likewise, but ends all of them, and lets other requests run in between.
+  Task<void> revokeAllSoft(SessionId session, uint64_t belowSerial = UINT64_MAX);
   // Handles one part of a reclaim; a long reclaim arrives in several parts. For the first part on a
   // connection, pass `serial` 0. Returns the serial to pass with the other parts.
   // A listed lease is recalled at once if it conflicts with a Freeze, or with another session's
@@ -264,8 +267,8 @@ class Leases {
   // read leases. A write lease is recalled too if `mayWrite` returns false.
   uint64_t reclaim(SessionId session, schema::Reclaim::Reader reclaim, uint64_t serial,
                    const std::function<bool(InodeId)>& mayWrite);
-  // Completes a reclaim and drops the leases that the session did not list. Returns the session's
-  // unanswered recalls, to be resent after the reply.
+  // Completes a reclaim and drops the leases that the session did not list, except for soft ones.
+  // Returns the session's unanswered recalls, to be resent after the reply.
   std::vector<Recall> reclaimed(SessionId session, uint64_t serial);
   // Call when the session has expired, before Sessions::remove() and drop(). `fence` is the map
   // epoch that fences the session.
@@ -294,6 +297,7 @@ class Leases {
   void forgive(Duration gap);
 
   [[nodiscard]] const LeaseTable& table() const { return table_; }
+  [[nodiscard]] uint64_t nextSerial() const { return nextSerial_; }
   [[nodiscard]] const Claims& claims() const { return claims_; }
   // The time from a recall to its answer.
   [[nodiscard]] const LatencyHistogram& answers() const { return answers_; }
@@ -326,6 +330,7 @@ class Leases {
   std::list<Freeze*> freezes_;
   std::list<Wait*> toMove_;
   size_t moving_ = 0;
+  size_t revoking_ = 0;  // running calls of revokeAllSoft()
   TimePoint started_;
   uint64_t nextSerial_ = 1;
   uint64_t& recalls_;

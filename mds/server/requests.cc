@@ -180,6 +180,7 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
     case MdsRequest::RESOLVE:
       co_return co_await resolve(request, peer);
     case MdsRequest::SESSION_CLOSE:
+      co_await leases_.revokeAllSoft(session);
       CO_TRY(co_await endSession(session, false));
       co_return none();
     case MdsRequest::RECLAIM:
@@ -417,6 +418,7 @@ Result<OutMessage> Server::reclaim(SessionId session, schema::Reclaim::Reader re
   out.body<schema::MdsReply>().setTakesOpens(!peer.identity().key.isOfUser());
   if (reclaim.getLast()) {
     sessions_.reclaim(session, {}, leases, true);
+    scope_.spawn(leases_.revokeAllSoft(session, serial));
     scope_.spawn(resend(session, leases_.reclaimed(session, std::exchange(serial, 0))));
   }
   orphans_.kick();

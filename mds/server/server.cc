@@ -425,8 +425,11 @@ std::vector<SessionId> Server::toExpire() {
   };
   // A soft lease is no reason to expire a session. A client whose clock stood still has not seen
   // the lapse, so close its connection: a reconnect ends soft leases too.
-  for (SessionId id : sessions_.silent(now, silence))
-    if (leases_.revokeSoft(id) && peerOf_.contains(id)) peerOf_.at(id)->disconnect();
+  for (SessionId id : sessions_.silent(now, silence)) {
+    if (!leases_.revokeSoft(id, 1)) continue;  // takes all recalled ones, for overdue() below
+    if (peerOf_.contains(id)) peerOf_.at(id)->disconnect();
+    scope_.spawn(leases_.revokeAllSoft(id, leases_.nextSerial()));
+  }
   refuse(sessions_.expired(now));
   refuse(leases_.overdue(now, silence, options_.recallTimeout, osds_.writableSince()));
   refuse(locks_.overdue(now, silence));

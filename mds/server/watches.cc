@@ -1,8 +1,8 @@
 // Clients cache Attr.watched under their leases, so these are recalled when files become watched.
-#include "common/reactor/pulse.h"
 #include "mds/audit/trail.h"
 #include "mds/ops/context.h"
 #include "mds/server/server.h"
+#include "mds/server/yield.h"
 
 namespace cairn::mds {
 
@@ -24,17 +24,22 @@ bool Server::movedTreeIntoWatch(schema::Rename::Reader rename) {
 }
 
 // Every open that begins after this has completed is recorded. Mounts can hold millions of leases,
-// so other requests run in between.
+// so only some thousands are recalled at a time, and other requests run in between.
 Task<Result<void>> Server::announceWatch(Caller& caller) {
-  constexpr size_t kInodesInOneTurn = 256;
-  std::vector<InodeId> recalled;
-  for (size_t seen = 0; InodeId ino : leases_.table().inodes([](InodeId) { return true; })) {
-    if (isWatched(ino)) leases_.recall(recalled.emplace_back(ino));
-    if (++seen % kInodesInOneTurn == 0) co_await yield(env_.reactor);
-  }
-  for (InodeId ino : recalled) {
-    Leases::Claim claim(leases_, caller, {}, ClaimKind::kChange, {ino});
-    if (!claim.ready()) CO_TRY(co_await claim.wait());
+  constexpr size_t kInodesInOneTurn = 1024, kRecallsAtOnce = 4096;
+  std::vector<InodeId> left = leases_.table().inodes([](InodeId) { return true; });
+  while (!left.empty()) {
+    std::vector<InodeId> recalled;
+    for (size_t recalls = 0; !left.empty() && recalls < kRecallsAtOnce; left.pop_back()) {
+      if (left.size() % kInodesInOneTurn == 0) co_await yieldToNetwork(env_.reactor);
+      if (!isWatched(left.back())) continue;
+      recalls += leases_.table().holders(left.back()).size();
+      leases_.recall(recalled.emplace_back(left.back()));
+    }
+    for (InodeId ino : recalled) {
+      Leases::Claim claim(leases_, caller, {}, ClaimKind::kChange, {ino});
+      if (!claim.ready()) CO_TRY(co_await claim.wait());
+    }
   }
   co_return Result<void>{};
 }

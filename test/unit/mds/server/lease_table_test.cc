@@ -81,6 +81,23 @@ std::vector<T> sorted(std::vector<T> v) {
   return v;
 }
 
+TEST_CASE("lease table: soft leases end in steps, but the recalled ones at once") {
+  LeaseTable table;
+  const SessionId session{1};
+  for (uint64_t n = 1; n <= 100; ++n) {
+    table.grant(session, InodeId{n}, LeaseMode::kRead, n);
+    if (n != 1) table.soften(session, InodeId{n}, n);
+    if (n % 20 == 10) table.recall(InodeId{n}, {}, LeaseMode::kNone, {});
+  }
+  CHECK(table.dropSoft(session, 91, 2).size() == 2 + 5);
+  CHECK(table.debtors().empty());
+  CHECK(table.dropSoft(session, 91, 100).size() == 82);
+  CHECK(table.dropSoft(session, UINT64_MAX, 4).size() == 4);
+  CHECK(table.dropOlder(session, UINT64_MAX) == std::vector{InodeId{1}});
+  CHECK(table.dropSoft(session, UINT64_MAX, 100).size() == 6);
+  CHECK(table.size() == 0);
+}
+
 TEST_CASE("a recall is told once for each level, and answered by giving back enough") {
   LeaseTable t;
   t.grant(kA, kFile, kWrite, 5);
