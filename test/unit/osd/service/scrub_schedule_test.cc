@@ -28,7 +28,7 @@ TEST_CASE("a scrub is due after its interval, and a restart does not forget when
 
 TEST_CASE("outside its hours, a scrub begins only on request or after two intervals") {
   scrubHours = {.count = 0};
-  TestCluster c(1);
+  TestCluster c(3);
   scrubHours = {};
   startScrubs(c, false);
   REQUIRE(scrubsEnd(c));
