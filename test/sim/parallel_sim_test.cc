@@ -193,18 +193,44 @@ TEST_CASE("parallel writes: a close and an unlock order them, and the MDS may re
   });
 }
 
-TEST_CASE("parallel writes: the data of a dead mount past the end does not appear later") {
-  forSeeds(2, [](uint64_t seed) {
+TEST_CASE("parallel writes: the close of a small file waits, and its cached data is dropped") {
+  forSeeds(1, [](uint64_t seed) {
     ParallelRun run(seed);
     SimCluster& c = run.cluster;
-    run.share();
+    const auto write = [&](size_t m, uint64_t offset, uint8_t byte) {
+      Buffer data = c.clientEnv(m).buffers.get(1);
+      data.bytes()[0] = byte;
+      REQUIRE(run.result(m, c.fs(m).write(run.handles[m], offset, std::move(data))));
+      REQUIRE(run.result(m, c.fs(m).flush(run.handles[m])));
+      CHECK((!run.handles[m]->file->shared() || run.handles[m]->file->flushed()));
+    };
+    const auto first = [&] {
+      return run.value(1, c.fs(1).read(run.handles[1], 0, kMiB)).front().bytes()[0];
+    };
+    for (size_t m : {1, 2}) write(m, 0, 'a');
+    write(1, 2 * kMiB, 'a');
+    CHECK(first() == 'a');
+    run.value(2, c.fs(2).getattr(run.file, true));  // takes the write lease, and changes nothing
+    for (size_t m : {1, 2, 1}) write(m, m == 2 ? 0 : 2 * kMiB, 'b');
+    CHECK(run.sharers() == 2);
+    CHECK(first() == 'b');
+    run.closeAndCheck();
+  });
+}
+
+TEST_CASE("parallel writes: the data of a dead mount past the end does not appear later") {
+  forSeeds(3, [](uint64_t seed) {
+    ParallelRun run(seed);
+    SimCluster& c = run.cluster;
+    const bool alone = seed % 3 == 0;  // no other mount commits under a shared lease
+    alone ? run.put(1, 12, 1) : run.share();
     c.world.run(1s);
     for (size_t record = 20; record < 500; ++record) run.put(0, record, 9);  // overflows the buffer
     run.handles[0].reset();
     c.killMount(0);
-    run.put(1, 12, 1);
+    if (!alone) run.put(1, 12, 1);
     REQUIRE(run.value(1, c.fs(1).getattr(run.file)).size == run.offsetOf(13));
-    if (seed % 2 == 0) run.put(2, 0, 1);  // mount 1 then gets a shared lease first
+    if (seed % 3 == 2) run.put(2, 0, 1);  // mount 1 then gets a shared lease first
     run.put(1, 500, 1);
     for (size_t record = 20; record < 500; record += 20) REQUIRE(run.get(record) == 0);
     c.mount(0);
