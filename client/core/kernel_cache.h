@@ -107,7 +107,7 @@ class KernelFiles {
   // (PageRequest::misplaced).
   std::function<void(InodeId, PageWait)> onLateWrite;
   // Called before the reply to a write under a shared lease. Other mounts may overwrite its bytes,
-  // so the hook must drop the pages in [from, to). The write has filled them, and has unlocked them.
+  // so the hook must drop the pages in [from, to). The write has filled and unlocked them.
   std::function<Task<void>(InodeId, uint64_t from, uint64_t to)> onSharedWrite;
 
   // Called when the file's cached pages have become stale. That happens in two cases:

@@ -89,7 +89,7 @@ class NameCache {
 
     // The inode that `names[i]` referred to when the mutation began, if that is known.
     [[nodiscard]] std::optional<InodeId> before(size_t i) const { return before_[i].ino; }
-    // Call just before done(), for each inode in MdsReply.unbound. Without these calls, the cache may
+    // Call just before done(), for each inode in MdsReply.unbound. Otherwise the cache may
     // be unsure which inodes have changed. It then forgets the attributes of all.
     void unbound(InodeId ino) {
       cache_->doubtAttr(ino);

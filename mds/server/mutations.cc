@@ -38,7 +38,7 @@ bool isHolders(Mutation::Reader m) {
   }
 }
 
-// The mutations of isHolders() that a shared lease allows. None of them replaces or removes a chunk.
+// The mutations of isHolders() that a shared lease allows. None replaces or removes a chunk.
 bool isSharers(Mutation::Reader m) {
   if (m.isAllocChunks()) return !m.getAllocChunks().getOwn() && !m.getAllocChunks().hasNear();
   if (!m.isCommitWrite()) return false;

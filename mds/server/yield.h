@@ -5,8 +5,8 @@
 
 namespace cairn::mds {
 
-// Lets the reactor read its sockets. After a plain yield(), it may resume the caller many times
-// before it does that.
+// Lets the reactor read its sockets. A loop that calls plain yield() runs many times before the
+// reactor reads one.
 inline auto yieldToNetwork(Reactor& reactor) {
   return sleepFor(reactor, 100us);
 }

@@ -1,8 +1,8 @@
 // Decides for each other OSD whether to reach it through osd.peer_network. One reactor thread.
 //
-// The cluster map has only an OSD's main address, which serves as a *detour*. The OSD tells its
-// second address in the reply to a ping. That address is used after it has passed a test, and until
-// a connection to it fails. So a broken peer network slows the cluster down, but does not stop it.
+// The cluster map lists only each OSD's main address. The OSD tells its second address in the reply
+// to a ping. That address is used once it has passed a test. After a failure, traffic takes a
+// *detour* over the main address. So a broken peer network does not stop the cluster.
 #pragma once
 
 #include <functional>
@@ -29,11 +29,11 @@ class PeerRoutes {
 
   // This OSD's address in the peer network; empty if it has none.
   [[nodiscard]] const std::string& ownAddress() const { return own_; }
-  // The peer's tested address, if it has one. Only peers that were passed here are tested.
+  // The peer's tested address, if it has one. The first call makes run() test this peer.
   std::optional<Endpoint> to(const OsdEntry& peer);
   // Call when a connection to the peer at the address `at` has failed.
   void failed(OsdId peer, const Endpoint& at);
-  // For Heartbeat.detour.
+  // One reason why traffic takes a detour; empty if none is known.
   [[nodiscard]] std::string problem() const;
 
  private:

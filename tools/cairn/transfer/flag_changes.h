@@ -1,5 +1,5 @@
 // *Lifts* (clears) and sets the flags of chattr(1) for the applier. README.md gives the rules. A
-// *node* is the number by which the steps refer to an inode.
+// transfer is a stream of *steps* (stream.h). Steps identify an inode by a number, its *node*.
 #pragma once
 
 #include "tools/cairn/transfer/applier.h"
@@ -17,12 +17,13 @@ class FlagChanges {
   // The nodes of the kProtect steps, with their flags.
   [[nodiscard]] const std::map<uint64_t, Protection>& protects() const { return protects_; }
 
-  // Call for each existing inode that gets a node. `original` is the same entry in the snapshot of
-  // the state before the first step. Changes nothing.
-  // Errors: kPermission if the inode has a flag that the steps neither keep nor may lift.
+  // Call for each existing inode that gets a node. `original` is the inode at the same path in the
+  // base snapshot, or 0 if there is no base. Changes nothing.
+  // Errors: kPermission if the inode has a flag that this transfer may not lift. A node with a
+  // kKeep step is not checked.
   Task<Result<void>> admit(uint64_t node, client::Attr attr, InodeId original, std::string path);
-  // Call for each inode that loses a name. If the sender's copy of the inode has no flags, the
-  // removal gives the inode no node, so admit() may never see that inode.
+  // Call for each inode that loses a name. admit() may miss such an inode: if it has no flags at
+  // the sender, the stream can remove it by name alone.
   // Errors: kPermission if the inode has a flag that lift() will not lift.
   Result<void> admitRemoval(const client::Attr& attr);
   // Lifts the flags that were admitted since the last call.

@@ -34,8 +34,8 @@ struct Call : share::Exchange {
   // True if the request applies only to a certain version of its target.
   [[nodiscard]] bool conditional() const;
 
-  // Looks `path` up, and tests the request's conditions. For GET and HEAD, it tests only the header
-  // If. Errors: 412; those of Tree::find().
+  // Looks `path` up, and tests the request's conditions. For GET and HEAD, it tests only WebDAV's
+  // header `If`. Errors: 412; those of Tree::find().
   Task<Outcome<Resource>> target();
   // Like the checks of Tree, but these also fail with 423 if a lock is in the way.
   Task<Outcome<void>> mayWrite(const Resource& resource);
