@@ -75,7 +75,7 @@ void LeaseTable::grant(SessionId id, InodeId ino, LeaseMode mode, uint64_t seria
   }
   setMode(lease, ino, mode);
   lease.keep = mode;
-  lease.soft = false;
+  harden(lease);
   lease.sharing = sharing;
   lease.serial = serial;
 }
@@ -129,7 +129,7 @@ bool LeaseTable::renew(SessionId session, InodeId ino, LeaseMode atMost, uint64_
   if (lease == nullptr) return false;
   CAIRN_ASSERT(atMost != LeaseMode::kNone, "a reclaimed lease has a mode");
   lease->serial = serial;
-  lease->soft = false;  // after a reload, the client may be too old to know soft leases
+  harden(*lease);  // after a reload, the client may be too old to know soft leases
   return atMost < lease->mode && giveBack(session, ino, serial, atMost, now).less;
 }
 
@@ -145,21 +145,28 @@ std::vector<InodeId> LeaseTable::dropOlder(SessionId session, uint64_t serial, b
 
 void LeaseTable::soften(SessionId session, InodeId ino, uint64_t serial) {
   Lease* lease = find(session, ino);
-  if (lease != nullptr && lease->mode == LeaseMode::kRead && serial >= lease->serial)
-    lease->soft = lease->session->softened = true;
+  if (lease == nullptr || lease->mode != LeaseMode::kRead || serial < lease->serial) return;
+  if (std::exchange(lease->soft, true)) return;
+  lease->softAt = static_cast<uint32_t>(lease->session->soft.size());
+  lease->session->soft.push_back(ino);
+}
+
+void LeaseTable::harden(Lease& lease) {
+  if (!std::exchange(lease.soft, false)) return;
+  std::vector<InodeId>& soft = lease.session->soft;
+  lease.session->leases.at(soft.back()).softAt = lease.softAt;
+  soft[lease.softAt] = soft.back();
+  soft.pop_back();
 }
 
 std::vector<InodeId> LeaseTable::dropSoft(SessionId id, uint64_t serial, size_t limit) {
   std::vector<InodeId> out;
   auto it = sessions_.find(id);
-  if (it == sessions_.end() || !it->second.softened) return out;
+  if (it == sessions_.end() || it->second.soft.empty()) return out;
   Session& session = it->second;
   const auto ends = [serial](const Lease& lease) { return lease.soft && lease.serial < serial; };
-  for (const auto& [ino, lease] : session.leases) {
-    if (out.size() == limit) break;
-    if (ends(lease) && lease.keep == lease.mode) out.push_back(ino);
-  }
-  if (out.size() < limit && serial == UINT64_MAX) session.softened = false;
+  for (auto at = session.soft.rbegin(); at != session.soft.rend() && out.size() < limit; ++at)
+    if (ends(session.leases.at(*at)) && !session.owed.contains(*at)) out.push_back(*at);
   for (const auto& [ino, since] : session.owed)
     if (ends(session.leases.at(ino))) out.push_back(ino);
   for (InodeId ino : out) remove(session, ino);
@@ -248,6 +255,7 @@ void LeaseTable::remove(Session& session, InodeId ino) {
   auto it = session.leases.find(ino);
   Lease& lease = it->second;
   if (lease.keep < lease.mode) answered(session, ino);
+  harden(lease);
   setMode(lease, ino, LeaseMode::kNone);
   if (lease.next != nullptr) lease.next->previous = lease.previous;
   if (lease.previous != nullptr) {

@@ -9,7 +9,7 @@
 //
 // Costs: a query for one session and inode takes constant time, however many holders there are.
 // recall(), holders(), debtors(ino) and dropInode() visit each holder. A lease takes 72 bytes of
-// memory. The first lease on an inode takes 40 bytes more.
+// memory. The first lease on an inode takes 40 bytes more, and a soft lease 8 more.
 #pragma once
 
 #include <cstdint>
@@ -129,6 +129,7 @@ class LeaseTable {
     LeaseMode keep = LeaseMode::kNone;  // the mode that an unanswered recall asks for, else `mode`
     bool soft = false;
     Sharing sharing = Sharing::kNo;
+    uint32_t softAt = 0;  // the position in Session::soft, if the lease is soft
     [[nodiscard]] SessionId owner() const;
   };
   struct Session {
@@ -136,7 +137,7 @@ class LeaseTable {
     std::unordered_map<InodeId, Lease> leases;
     std::map<InodeId, TimePoint> owed;  // when each unanswered recall was sent
     TimePoint progressedAt{};
-    bool softened = false;  // false if no lease is soft
+    std::vector<InodeId> soft;  // the inodes with a soft lease, in no order
   };
 
   [[nodiscard]] const Lease* find(SessionId session, InodeId ino) const;
@@ -144,6 +145,7 @@ class LeaseTable {
     return const_cast<Lease*>(std::as_const(*this).find(session, ino));
   }
   void answered(Session& session, InodeId ino);
+  static void harden(Lease& lease);
   void setMode(Lease& lease, InodeId ino, LeaseMode mode);
   void remove(Session& session, InodeId ino);
 

@@ -254,7 +254,7 @@ class Leases {
 
   void giveBack(SessionId session, schema::LeaseReturn::Reader back, TimePoint now);
   // Ends some soft leases, as LeaseTable::dropSoft() does. True if there were any. Requires: the
-  // client does not trust them any more.
+  // client does not trust them any more, or must reconnect before its next renewal.
   bool revokeSoft(SessionId session, size_t limit, uint64_t belowSerial = UINT64_MAX);
   // Likewise, but ends all of them, and lets other requests run in between.
   Task<void> revokeAllSoft(SessionId session, uint64_t belowSerial = UINT64_MAX);

@@ -173,6 +173,8 @@ class Server final : public RpcHandler {
   [[nodiscard]] bool isWatched(InodeId ino);
   bool movedTreeIntoWatch(schema::Rename::Reader rename);
   Task<Result<void>> announceWatch(Caller& caller);
+  Task<std::vector<InodeId>> recallWatched(std::vector<InodeId>& left);
+  Task<void> finishWatch(std::vector<InodeId> left);
   // access_times.cc
   Task<Answer> accessed(schema::MdsRequest::Reader request, Credential key);
   void pushAccessed(SessionId session, const std::vector<InodeId>& inodes);

@@ -23,22 +23,36 @@ bool Server::movedTreeIntoWatch(schema::Rename::Reader rename) {
   return arrived && arrived->isDirectory() && arrived->size != 0;
 }
 
-// Every open that begins after this has completed is recorded. Mounts can hold millions of leases,
-// so only some thousands are recalled at a time, and other requests run in between.
-Task<Result<void>> Server::announceWatch(Caller& caller) {
+// Takes inodes from `left`, recalls those that are watched, and returns them. Mounts can hold
+// millions of leases, so one call recalls only some thousands, and lets other requests run.
+Task<std::vector<InodeId>> Server::recallWatched(std::vector<InodeId>& left) {
   constexpr size_t kInodesInOneTurn = 1024, kRecallsAtOnce = 4096;
+  std::vector<InodeId> recalled;
+  for (size_t recalls = 0; !left.empty() && recalls < kRecallsAtOnce; left.pop_back()) {
+    if (left.size() % kInodesInOneTurn == 0) co_await yieldToNetwork(env_.reactor);
+    if (!isWatched(left.back())) continue;
+    recalls += leases_.table().holders(left.back()).size();
+    leases_.recall(recalled.emplace_back(left.back()));
+  }
+  co_return recalled;
+}
+
+// The watch is in force even if its request was interrupted.
+Task<void> Server::finishWatch(std::vector<InodeId> left) {
+  constexpr Duration kTimeToAnswer = 50ms;
+  while (!left.empty() && !co_await stopped_.waitFor(kTimeToAnswer)) co_await recallWatched(left);
+}
+
+// Every open that begins after this has completed is recorded.
+Task<Result<void>> Server::announceWatch(Caller& caller) {
   std::vector<InodeId> left = leases_.table().inodes([](InodeId) { return true; });
   while (!left.empty()) {
-    std::vector<InodeId> recalled;
-    for (size_t recalls = 0; !left.empty() && recalls < kRecallsAtOnce; left.pop_back()) {
-      if (left.size() % kInodesInOneTurn == 0) co_await yieldToNetwork(env_.reactor);
-      if (!isWatched(left.back())) continue;
-      recalls += leases_.table().holders(left.back()).size();
-      leases_.recall(recalled.emplace_back(left.back()));
-    }
-    for (InodeId ino : recalled) {
+    for (InodeId ino : co_await recallWatched(left)) {
       Leases::Claim claim(leases_, caller, {}, ClaimKind::kChange, {ino});
-      if (!claim.ready()) CO_TRY(co_await claim.wait());
+      if (claim.ready()) continue;
+      const auto returned = co_await claim.wait();
+      if (!returned && !stopped_.isSet()) scope_.spawn(finishWatch(std::exchange(left, {})));
+      CO_TRY(returned);
     }
   }
   co_return Result<void>{};
