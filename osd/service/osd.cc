@@ -136,8 +136,10 @@ Result<Endpoint> Osd::listenForPeers() {
   if (at.host.empty()) return fail(Errc::kNotFound, "this machine has no address in it");
   const std::string& main = options_.listen.host;
   const bool allOfIpv4 = main.empty() || main == "0.0.0.0";
-  if (main != at.host && main != "::" && (!allOfIpv4 || at.host.contains(':')))
-    TRY(server_.start(at));
+  if (main == at.host || main == "::" || (allOfIpv4 && !at.host.contains(':'))) return at;
+  // kBusy: osd.listen may be another name for this address. Peers check which daemon they reach.
+  if (auto added = server_.start(at); !added && added.error().code != Errc::kBusy)
+    return fail(added.error());
   return at;
 }
 

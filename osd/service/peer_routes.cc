@@ -51,7 +51,6 @@ Task<void> PeerRoutes::run(std::function<Result<Endpoint>()> listen) {
     const auto at = listen();
     if (at) own_ = at->text();
     ownProblem_ = at ? "" : at.error().message;
-    if (!at && at.error().code != Errc::kNotFound) co_return;
     if (!at) co_await stopped_.waitFor(1s);
   }
   while (!co_await stopped_.waitFor(kRouteTick)) {

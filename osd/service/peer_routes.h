@@ -23,7 +23,7 @@ class PeerRoutes {
       : env_(env), map_(map), cluster_(cluster), stopped_(env.reactor) {}
 
   // Tests routes until stop(). `listen` makes this OSD listen in the peer network, and returns its
-  // address there. It is repeated after kNotFound, because the interface may come up late.
+  // address there. It is called until it succeeds, because the interface may come up late.
   Task<void> run(std::function<Result<Endpoint>()> listen);
   void stop() { stopped_.set(); }
 

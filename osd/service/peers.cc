@@ -74,12 +74,18 @@ Task<Result<InMessage>> Peers::attempt(OsdId to, OutMessage message, Duration ti
   auto peer = client(to);
   CO_TRY(peer);
   std::shared_ptr<RpcClient> held = std::move(*peer);  // outlives the call even if it is retired
+  const uint64_t timeouts = timeouts_[to];
   auto answer = co_await held->call(std::move(message), timeout);
   if (held.use_count() <= 2) change.idle.set();
   if (answer) co_return answer;
   const Error& error = answer.error();
-  if (!closed_ && !held->isConnected()) routes_.failed(to, held->endpoint());
-  if (error.code == Errc::kTimeout) held->disconnect();
+  if (error.code == Errc::kTimeout) {
+    ++timeouts_[to];
+    held->disconnect();
+  }
+  // A timeout points to a slow peer. A broken network ends the connection sooner, by silence.
+  if (!closed_ && !held->isConnected() && timeouts == timeouts_[to])
+    routes_.failed(to, held->endpoint());
   if (error.code == Errc::kTimeout || error.code == Errc::kCanceled ||
       error.code == Errc::kBadMessage)
     co_return fail(Errc::kUnavailable, "osd." + std::to_string(to.value) + " at " +

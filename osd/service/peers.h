@@ -69,6 +69,7 @@ class Peers {
   PeerRoutes routes_;
   std::map<OsdId, std::shared_ptr<RpcClient>> clients_;
   std::map<OsdId, Changeover> changeovers_;
+  std::map<OsdId, uint64_t> timeouts_;  // how often a timeout made us drop the connection
   std::set<OsdId> suspects_;
   std::map<OsdId, TimePoint> saidNearlyFull_;
   bool closed_ = false;
