@@ -271,7 +271,7 @@ uint64_t File::pushOut() {
 
 // ---- Committing ----
 
-Task<Result<void>> File::commit(bool sizeOnly) {
+Task<Result<void>> File::commit(bool sizeOnly, uint64_t maxSize) {
   // Data is not acknowledged as durable before the audit trail has its writer.
   if (!writers_.empty()) sizeOnly = false;
   // Nor before the ctime shows that the file changed under this lease. If this client died first,
@@ -280,11 +280,11 @@ Task<Result<void>> File::commit(bool sizeOnly) {
   if (datedUnder_ != since) sizeOnly = false;
   // Later writes inside the file do not wait for a commit of its times. A replaced chunk counts as
   // growth: its data is not part of the file until the MDS knows of the replacement.
-  if (sizeOnly && !state_.grown() && !chunks_.anyReplaced()) co_return Result<void>{};
+  if (sizeOnly && !state_.grown(maxSize) && !chunks_.anyReplaced()) co_return Result<void>{};
   auto lock = co_await committing_.lock();
-  while (chunks_.anyReplaced() || (sizeOnly ? state_.grown() : state_.uncommitted())) {
+  while (chunks_.anyReplaced() || (sizeOnly ? state_.grown(maxSize) : state_.uncommitted())) {
     const SessionId session = core_.io.session();
-    InodeState::Commit what = state_.beginCommit();
+    InodeState::Commit what = state_.beginCommit(maxSize);
     const ChunkMap::Written written = chunks_.toTell();
     const ChunkMap::Replacements replaced = chunks_.replacedToTell();
     // Data comes before size, so the size waits for the last batch of replaced chunks.
@@ -334,7 +334,7 @@ Task<Result<void>> File::commit(bool sizeOnly) {
     if (chunks_.untold() || named == kMaxWritersPerCommit) state_.commitFailed();
     const bool full = std::max(replaced.size(), written.size()) == kMaxChunksPerCall ||
                       named == kMaxWritersPerCommit;
-    if (!full && !state_.grown()) break;  // data stored meanwhile is left to a later commit
+    if (!full && !state_.grown(maxSize)) break;  // data stored meanwhile is left to a later commit
   }
   wasPending_ = pending();
   co_return Result<void>{};
@@ -349,10 +349,13 @@ Task<Result<void>> File::commitIn(SessionId session, bool sizeOnly) {
 
 Task<Result<void>> File::sync(bool sizeOnly) {
   const uint64_t held = state_.held().seal();
+  // Later writes are stored in any order. If the size covered some of them, a crash of this client
+  // would leave zeros in the middle of a sequentially written file.
+  const uint64_t sizeAtStart = size();
   co_await drain(0, UINT64_MAX);
   // If the mount has ended meanwhile, flushes were canceled without recording an error.
   if (core_.stop.isSet()) co_return fail(Errc::kCanceled, "the mount has ended");
-  CO_TRY(co_await commit(sizeOnly));
+  CO_TRY(co_await commit(sizeOnly, sizeAtStart));
   if (sizeOnly || !state_.holds()) co_return Result<void>{};
   co_return co_await sendHeld(held);
 }

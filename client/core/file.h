@@ -297,7 +297,8 @@ class File : public std::enable_shared_from_this<File> {
   static Task<void> flush(std::shared_ptr<File> self, DirtyMap::Run run, SessionId session);
   Task<Result<void>> storeRun(const DirtyMap::Run& run, SessionId session);
   Task<void> drain(uint64_t from, uint64_t to);
-  Task<Result<void>> commit(bool sizeOnly);
+  // Growth past `maxSize` is left to a later commit.
+  Task<Result<void>> commit(bool sizeOnly, uint64_t maxSize = UINT64_MAX);
   // Like commit(), but fails if `session` has ended.
   Task<Result<void>> commitIn(SessionId session, bool sizeOnly);
   Task<Result<void>> sendHeld(uint64_t upTo);

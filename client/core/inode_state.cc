@@ -51,9 +51,9 @@ void InodeState::resized() {
   uncommitted_ = false;
 }
 
-InodeState::Commit InodeState::beginCommit() {
+InodeState::Commit InodeState::beginCommit(uint64_t maxSize) {
   uncommitted_ = false;
-  return {grown() ? storedEnd_ : 0, mtimeNs_, writes_};
+  return {grown(maxSize) ? std::min(storedEnd_, maxSize) : 0, mtimeNs_, writes_};
 }
 
 void InodeState::committed(const Commit& commit) {

@@ -74,9 +74,12 @@ class InodeState {
   };
   // Whether durable changes are not yet committed at the MDS.
   [[nodiscard]] bool uncommitted() const { return uncommitted_ || grown(); }
-  // Whether durable data extends past the file size that the MDS knows.
-  [[nodiscard]] bool grown() const { return storedEnd_ > server_.size; }
-  Commit beginCommit();
+  // Whether durable data extends past the file size that the MDS knows. This function and
+  // beginCommit() ignore the data past `maxSize`.
+  [[nodiscard]] bool grown(uint64_t maxSize = UINT64_MAX) const {
+    return std::min(storedEnd_, maxSize) > server_.size;
+  }
+  Commit beginCommit(uint64_t maxSize = UINT64_MAX);
   void committed(const Commit& commit);
   void commitFailed() { uncommitted_ = true; }
   // Discards the changes that could not be committed.
