@@ -30,6 +30,11 @@ std::shared_ptr<BlockCache::Fill> BlockCache::filling(InodeId ino, uint64_t inde
   return it == fills_.end() ? nullptr : it->second;
 }
 
+size_t BlockCache::fillsIn(InodeId ino, uint64_t from, uint64_t to) const {
+  return static_cast<size_t>(std::distance(fills_.lower_bound({ino, from / kPieceSize}),
+                                           fills_.lower_bound({ino, to / kPieceSize})));
+}
+
 std::shared_ptr<BlockCache::Fill> BlockCache::begin(InodeId ino, uint64_t index) {
   auto fill = std::make_shared<Fill>(reactor_);
   fill->ino = ino;

@@ -54,6 +54,8 @@ class BlockCache {
   [[nodiscard]] uint64_t usedBytes() const { return used_; }
   [[nodiscard]] uint64_t limitBytes() const { return limit_; }
   [[nodiscard]] size_t fillsInFlight() const { return fills_.size(); }
+  // The number of fills in [from, to) of the file. Both offsets are multiples of the piece size.
+  [[nodiscard]] size_t fillsIn(InodeId ino, uint64_t from, uint64_t to) const;
 
  private:
   using Key = std::pair<InodeId, uint64_t>;

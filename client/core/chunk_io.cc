@@ -291,6 +291,14 @@ bool ChunkIo::sameGroup(ChunkAddr a, ChunkAddr b) const {
   return pool != nullptr && pool->pgOf(a.chunk) == pool->pgOf(b.chunk);
 }
 
+std::optional<OsdId> ChunkIo::primaryOf(ChunkAddr at) const {
+  const Pool* pool = maps_.map()->pool(at.pool);
+  if (pool == nullptr) return std::nullopt;
+  const auto group = maps_.map()->group(at.pool, pool->pgOf(at.chunk));
+  if (!group || (*group)->osds.empty()) return std::nullopt;
+  return (*group)->osds.front();
+}
+
 bool ChunkIo::erasureCoded(PoolId id) const {
   const Pool* pool = maps_.map()->pool(id);
   return pool != nullptr && pool->erasureCoded();

@@ -116,6 +116,7 @@ class ChunkIo {
   Task<Result<void>> clone(ChunkAddr source, ChunkAddr target, uint32_t offset, uint32_t length,
                            SessionId session);
   [[nodiscard]] bool sameGroup(ChunkAddr a, ChunkAddr b) const;
+  [[nodiscard]] std::optional<OsdId> primaryOf(ChunkAddr at) const;
   [[nodiscard]] bool erasureCoded(PoolId pool) const;
   Task<Result<ChunkExtents>> extents(ChunkAddr at, uint32_t offset, SessionId session,
                                      Recalled recalled);

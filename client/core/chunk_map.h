@@ -32,10 +32,10 @@ class ChunkMap {
   void learn(const ServerEntry& entry);
   // The chunk at `index`, or none for a hole.
   Task<Result<std::optional<ChunkAddr>>> find(uint32_t index);
-  // The pool of the chunk at `index`, if that chunk is known; otherwise `usual`.
-  [[nodiscard]] PoolId poolAt(uint32_t index, PoolId usual) const {
+  // Like find(), but does not ask the MDS. Also returns none if the chunk is not cached.
+  [[nodiscard]] std::optional<ChunkAddr> cached(uint32_t index) const {
     const auto it = chunks_.find(index);
-    return it == chunks_.end() ? usual : it->second.pool;
+    return it == chunks_.end() ? std::nullopt : std::optional(it->second);
   }
   // The first index in [index, end) that has a chunk, or none.
   Task<Result<std::optional<uint32_t>>> firstFrom(uint32_t index, uint32_t end);

@@ -152,24 +152,49 @@ void DirtyMap::take(const ExtentPtr& e) {
   flushing_.emplace(e->from, e);
 }
 
+// The oldest queued extent that may be flushed, or null.
+DirtyMap::ExtentPtr DirtyMap::firstReady() {
+  for (; !queue_.empty(); queue_.pop_front()) {
+    const ExtentPtr& first = queue_.front();
+    if (first->state != DirtyExtent::State::kQueued) continue;
+    const auto ahead = flushingOver(first);
+    if (ahead == flushing_.end()) return first;
+    ahead->second->behind.push_back(first);
+  }
+  return nullptr;
+}
+
+// The extents stay in the queue, and are skipped when they reach its front.
+DirtyMap::Run DirtyMap::takeRun(const ExtentPtr& first, uint64_t most, uint64_t least) {
+  Run run = runFrom(first, most);
+  if (run.back()->to - run.front()->from < least && grows(run, most)) return {};
+  for (const auto& e : run) take(e);
+  return run;
+}
+
 DirtyMap::Run DirtyMap::next(uint64_t most, uint64_t least) {
-  while (!queue_.empty()) {
-    const ExtentPtr first = queue_.front();
-    if (first->state != DirtyExtent::State::kQueued) {
-      queue_.pop_front();
-      continue;
-    }
-    if (auto ahead = flushingOver(first); ahead != flushing_.end()) {
-      ahead->second->behind.push_back(first);
-      queue_.pop_front();
-      continue;
-    }
-    Run run = runFrom(first, most);
-    if (run.back()->to - first->from < least && grows(run, most)) return {};
-    // The other extents of the run stay in the queue and are skipped when they reach its front.
-    queue_.pop_front();
-    for (const auto& e : run) take(e);
-    return run;
+  const ExtentPtr first = firstReady();
+  return first ? takeRun(first, most, least) : Run{};
+}
+
+uint64_t DirtyMap::flushingInChunkOf(uint64_t offset) const {
+  const uint64_t start = roundDown(offset, kChunkSize);
+  uint64_t bytes = 0;
+  for (auto it = flushing_.lower_bound(start);
+       it != flushing_.end() && it->first < start + kChunkSize; ++it)
+    bytes += it->second->to - it->first;
+  return bytes;
+}
+
+DirtyMap::Run DirtyMap::nextInQuietChunk(uint64_t most, uint64_t perChunk) {
+  constexpr int kChunksSearched = 32;  // random writes can touch thousands
+  ExtentPtr e = firstReady();
+  for (int searched = 0; e && searched < kChunksSearched; ++searched) {
+    if (e->state == DirtyExtent::State::kQueued && flushingOver(e) == flushing_.end() &&
+        flushingInChunkOf(e->from) < perChunk)
+      return takeRun(e, most, most);
+    const auto later = unflushed_.lower_bound(roundDown(e->from, kChunkSize) + kChunkSize);
+    e = later == unflushed_.end() ? nullptr : later->second;
   }
   return {};
 }

@@ -77,6 +77,9 @@ class DirtyMap {
   // overlay() still returns the run's bytes until done() is called.
   using Run = std::vector<ExtentPtr>;
   Run next(uint64_t most, uint64_t least = 0);
+  // Like next(most, most), but only for a chunk that has less than `perChunk` bytes in flight. If
+  // the chunk of the next run has more, looks for a run in the chunks that follow it in the file.
+  Run nextInQuietChunk(uint64_t most, uint64_t perChunk);
   // Call when the extent is stored or its flush has failed. Does nothing if drop() has removed the
   // extent meanwhile.
   void done(const ExtentPtr& extent);
@@ -101,6 +104,9 @@ class DirtyMap {
   std::vector<ExtentPtr> takeNeighbours(uint64_t window, uint64_t from, uint64_t to);
   ExtentPtr make(uint64_t window, uint64_t from, uint64_t to);
   void queue(const ExtentPtr& extent);
+  ExtentPtr firstReady();
+  Run takeRun(const ExtentPtr& first, uint64_t most, uint64_t least);
+  [[nodiscard]] uint64_t flushingInChunkOf(uint64_t offset) const;
   [[nodiscard]] Map::const_iterator flushingOver(const ExtentPtr& extent) const;
   [[nodiscard]] Run runFrom(ExtentPtr first, uint64_t most) const;
   [[nodiscard]] bool grows(const Run& run, uint64_t most) const;
@@ -112,7 +118,7 @@ class DirtyMap {
   DirtyBudget& budget_;
   Map unflushed_;  // idle and queued
   Map flushing_;
-  std::deque<ExtentPtr> queue_;      // may still hold extents in the state kGone
+  std::deque<ExtentPtr> queue_;      // may still hold extents that have left the state kQueued
   std::map<uint64_t, size_t> cuts_;  // the number of extents with each DirtyExtent::cut
   uint64_t cut_ = 0;
   uint64_t idleBytes_ = 0;

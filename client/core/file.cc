@@ -10,6 +10,8 @@ namespace {
 // Per-file limits on flushes in flight: enough for one writer to saturate the disks.
 constexpr size_t kFlushes = 128;
 constexpr uint64_t kFlushBytes = 32 * kMiB;
+// Beyond kFlushBytes, each chunk may still have this much in flight (README.md, "Wide streams").
+constexpr uint64_t kFlushBytesPerChunk = 3 * kMaxIoBytes;
 // With this many bytes in flight, further data is sent only in large messages, which cost the OSDs
 // less.
 constexpr uint64_t kBusyBytes = 8 * kMiB;
@@ -169,8 +171,10 @@ void File::notePending() {
 // ---- Flushing ----
 
 void File::kick() {
-  while (flushesInFlight_ < kFlushes && flushBytesInFlight_ < kFlushBytes) {
-    auto run = dirty_.next(kMaxIoBytes, flushBytesInFlight_ < kBusyBytes ? 0 : kMaxIoBytes);
+  while (flushesInFlight_ < kFlushes) {
+    auto run = flushBytesInFlight_ < kFlushBytes
+                   ? dirty_.next(kMaxIoBytes, flushBytesInFlight_ < kBusyBytes ? 0 : kMaxIoBytes)
+                   : dirty_.nextInQuietChunk(kMaxIoBytes, kFlushBytesPerChunk);
     if (run.empty()) break;
     ++flushesInFlight_;
     flushBytesInFlight_ += run.back()->to - run.front()->from;

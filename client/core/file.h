@@ -51,6 +51,7 @@
 #include "client/core/kernel_state.h"
 #include "client/core/lease_table.h"
 #include "client/core/read_pattern.h"
+#include "client/core/wide_reads.h"
 #include "client/disk_cache/summary.h"
 #include "common/base/interval_set.h"
 #include "common/base/uuid.h"
@@ -89,6 +90,7 @@ struct Core {
   Uuid cluster = {};      // set when a session is opened
   uint64_t timeline = 0;  // likewise; see Filesystem::timeline()
   FlushRate flushRate{options.writeBufferBytes};
+  WideReaders wideReaders{options.cacheBytes / 8 * 7};
 };
 
 class Handle {
@@ -99,6 +101,7 @@ class Handle {
   const int flags;
   ErrorSeq::Seen seen;
   ReadPattern pattern;
+  WideWindow wide;
   Caller opener;
   bool wrote = false;        // see File::noteWriter
   bool filledPages = false;  // the kernel has read into its page cache through this handle
@@ -364,6 +367,9 @@ class File : public std::enable_shared_from_this<File> {
                                              Reading how, SessionId session);
   Task<Result<std::vector<Buffer>>> collect(std::vector<Task<Result<Buffer>>> reads);
   void readAhead(uint64_t from, uint64_t to, SessionId session);
+  // Fetches from several chunks at once, ahead of the reader's `position`.
+  void readWide(WideWindow& window, uint64_t position, SessionId session);
+  [[nodiscard]] uint64_t mostFills() const;
   std::shared_ptr<BlockCache::Fill> startFill(uint64_t index, uint64_t need, SessionId session);
   static Task<void> fillPiece(std::shared_ptr<File> self, std::shared_ptr<BlockCache::Fill> fill,
                               uint64_t length, SessionId session);

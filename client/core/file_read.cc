@@ -8,6 +8,11 @@
 
 namespace cairn::client {
 
+namespace {
+// Enough to keep a disk busy. More would only delay the disk's other clients.
+constexpr size_t kWideFillsPerChunk = 8;
+}  // namespace
+
 Task<Result<std::vector<Buffer>>> File::read(Handle& handle, uint64_t offset, uint32_t length,
                                              Reading how) {
   KernelFiles::PageWait pages;
@@ -55,6 +60,10 @@ Task<Result<std::vector<Buffer>>> File::readHeld(Handle& handle, uint64_t offset
   ReadPattern::Plan plan;
   if (!direct)
     plan = handle.pattern.next(offset, end - offset, size(), core_.options.readaheadBytes);
+  if (plan.newRun) core_.wideReaders.leave(std::exchange(handle.wide, {}).reader);
+  if (plan.aheadTo != 0)
+    handle.wide.noteRead(offset, end - offset, !core_.cache.holds(ino_, offset / kPieceSize),
+                         core_.env.reactor.now());
 
   IntervalSet covered;
   for (const auto& d : dirty) covered.add(d.offset, d.offset + d.bytes.size());
@@ -70,6 +79,7 @@ Task<Result<std::vector<Buffer>>> File::readHeld(Handle& handle, uint64_t offset
   }
   core_.cache.invalidate(ino_, plan.spentFrom, plan.spentTo);
   if (plan.aheadTo > end) readAhead(end, plan.aheadTo, session);
+  if (plan.spentTo != 0) readWide(handle.wide, end, session);
   auto parts = co_await collect(std::move(reads));
   if (!parts || dirty.empty()) co_return parts;
 
@@ -156,16 +166,47 @@ Task<void> File::fillPiece(std::shared_ptr<File> self, std::shared_ptr<BlockCach
   self->core_.cache.finish(fill, std::move(result));
 }
 
+// Pieces in flight count against the cache limit. Beyond it they would evict each other before they
+// are read.
+uint64_t File::mostFills() const {
+  return std::min(core_.cache.limitBytes() / 2 / kPieceSize, core_.throttle.spareReads(kPieceSize));
+}
+
 void File::readAhead(uint64_t from, uint64_t to, SessionId session) {
-  // Pieces in flight count against the cache limit. Beyond it they would evict each other before
-  // they are read.
-  const uint64_t room =
-      std::min(core_.cache.limitBytes() / 2 / kPieceSize, core_.throttle.spareReads(kPieceSize));
+  const uint64_t room = mostFills();
   for (uint64_t index = from / kPieceSize; index * kPieceSize < to; ++index) {
     if (core_.cache.fillsInFlight() >= room) break;
     if (core_.cache.holds(ino_, index) || core_.cache.filling(ino_, index)) continue;
     // Read-ahead also fetches pieces that are entirely dirty; only readHeld() skips dirty ranges.
     startFill(index, 1, session);
+  }
+}
+
+void File::readWide(WideWindow& window, uint64_t position, SessionId session) {
+  if (core_.options.readaheadBytes < Options::kDefaultReadahead) return;
+  if (position >= size()) return core_.wideReaders.leave(window.reader);
+  if (window.reader == 0) window.reader = core_.wideReaders.newReader();
+  const uint64_t share = core_.wideReaders.shareOf(window.reader, core_.env.reactor.now());
+  const uint64_t end = std::min(size(), position + std::min(share, window.reachBytes()));
+  const uint64_t room = mostFills();
+  // If two chunks have the same primary, the later one waits.
+  std::vector<OsdId> busy;
+  for (uint32_t index = chunkOf(position); index * kChunkSize < end; ++index) {
+    const auto chunk = chunks_.cached(index);
+    const auto primary = chunk ? core_.io.primaryOf(*chunk) : std::nullopt;
+    if (primary && std::ranges::count(busy, *primary) != 0) continue;
+    const uint64_t from = index * kChunkSize, to = std::min(end, from + kChunkSize);
+    size_t fills = core_.cache.fillsIn(ino_, from, from + kChunkSize);
+    uint64_t& next = window.requestedTo(index);
+    next = std::max({next, from, roundUp(position, kPieceSize)});
+    for (; next < to && fills < kWideFillsPerChunk; next += kPieceSize) {
+      if (core_.cache.fillsInFlight() >= room) return;
+      const uint64_t piece = next / kPieceSize;
+      if (core_.cache.holds(ino_, piece) || core_.cache.filling(ino_, piece)) continue;
+      startFill(piece, 1, session);
+      ++fills;
+    }
+    if (primary && fills >= kWideFillsPerChunk) busy.push_back(*primary);
   }
 }
 

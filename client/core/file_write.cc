@@ -110,7 +110,8 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
     kernel_.grewUnseen();
   }
   // A chunk that was moved lies in another pool than new ones.
-  const PoolId target = chunks_.poolAt(static_cast<uint32_t>(offset / kChunkSize), pool());
+  const auto chunk = chunks_.cached(chunkOf(offset));
+  const PoolId target = chunk ? chunk->pool : pool();
   const bool scarce = !through && !how.fromMapping && core_.io.nearlyFull(target);
   if (scarce) {
     // Flush data that was buffered while there was space, before newer writes use that space up.

@@ -160,7 +160,9 @@ struct Options {
   // Dirty data is flushed when it reaches this age. A file is also flushed if it has not been
   // written for a sixth of this time (0.5 s by default).
   Duration flushAge = 3s;
-  uint64_t readaheadBytes = 16 * kMiB;  // per sequential reader
+  // For each sequential reader. A value below the default also turns wide reads off (README.md).
+  static constexpr uint64_t kDefaultReadahead = 16 * kMiB;
+  uint64_t readaheadBytes = kDefaultReadahead;
   // A request to a dead daemon fails with kIo after this time; 0 = never.
   Duration requestTimeout = 0s;
   AccessPolicy access{};

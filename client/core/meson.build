@@ -59,4 +59,5 @@ client_sources += files(
   'trash.cc',
   'user_map.cc',
   'walk_pattern.cc',
+  'wide_reads.cc',
 )

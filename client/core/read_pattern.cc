@@ -25,6 +25,7 @@ ReadPattern::Plan ReadPattern::next(uint64_t offset, uint64_t length, uint64_t s
     frontier_ = offset + length;
   }
   Plan plan;
+  plan.newRun = !continues;
   if (size <= kSmallFile) {
     plan.wholePieces = true;
   } else if (continues && run_ >= kConvinced) {

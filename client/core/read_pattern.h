@@ -13,6 +13,7 @@ class ReadPattern {
   // If a file has at most this size, the first read fetches the whole file.
   static constexpr uint64_t kSmallFile = 256 * kKiB;
   struct Plan {
+    bool newRun = false;       // the read does not continue the previous ones
     bool wholePieces = false;  // fetch and cache the whole 1 MiB pieces that the read touches
     uint64_t aheadTo = 0;      // read ahead up to this file offset
     // The bytes [spentFrom, spentTo) of the file, which the reader has already passed. Set only

@@ -28,5 +28,6 @@ client_tests += files(
   'succession_test.cc',
   'throttle_test.cc',
   'walk_test.cc',
+  'wide_streams_test.cc',
   'write_test.cc',
 )

@@ -1,0 +1,79 @@
+#!/usr/bin/env python3
+"""Writes and reads one large file on 12 OSDs with 2 copies. Each OSD is limited to 40 MiB/s, as if it had its own disk.
+
+usage: test/bench/streams.py BUILD-DIR [NAME=DIRECTORY...]
+
+Each DIRECTORY is measured in turn with Cairn. It should be a mount of a filesystem whose daemons have the same limits.
+Needs root, and the blkio controller of cgroup v1.
+"""
+# The harness has no annotations.
+# mypy: allow-untyped-calls
+import os
+import statistics
+import sys
+import time
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../system"))
+from harness import Cluster, check, sh  # noqa: E402
+
+MIB, FILE_MIB, DISK_MIB_PER_S, ROUNDS = 1 << 20, 1536, 40, 3
+PIECE = os.urandom(MIB)
+MOUNTS = {"defaults": "", "512 MiB": 'cache_bytes = "512MiB"\nwrite_buffer_bytes = "512MiB"'}
+
+
+@contextmanager
+def slow_disk(pid: int, directory: str) -> Iterator[None]:
+    number = os.stat(directory).st_dev
+    device = Path(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}").resolve()
+    disk = ((device.parent if (device / "partition").exists() else device) / "dev").read_text().strip()
+    group, rate = Path(f"/sys/fs/cgroup/blkio/cairn-bench-{pid}"), DISK_MIB_PER_S * MIB
+    group.mkdir()
+    try:
+        for direction in ("read", "write"):
+            (group / f"blkio.throttle.{direction}_bps_device").write_text(f"{disk} {rate}")
+        (group / "cgroup.procs").write_text(str(pid))
+        yield
+    finally:
+        for member in (group / "cgroup.procs").read_text().split():
+            (group.parent / "cgroup.procs").write_text(member)
+        group.rmdir()
+
+
+def measure(path: str) -> tuple[float, float]:
+    """MiB/s of writing with fsync, and of reading."""
+    start = time.monotonic()
+    with open(path, "wb", buffering=0) as out:
+        for _ in range(FILE_MIB):
+            out.write(PIECE)
+        os.fsync(out.fileno())
+    written = FILE_MIB / (time.monotonic() - start)
+    sh("sync && echo 1 >/proc/sys/vm/drop_caches")
+    start = time.monotonic()
+    with open(path, "rb", buffering=0) as source:
+        for _ in range(FILE_MIB):
+            check(source.read(MIB) == PIECE, "the file has wrong bytes")
+    read = FILE_MIB / (time.monotonic() - start)
+    os.unlink(path)
+    return written, read
+
+
+with Cluster("bench_streams", osds=12, replicas=2, osd_size="1536MiB", mounted=False) as c, ExitStack() as stack:
+    for osd in c.osd_names():
+        stack.enter_context(slow_disk(c.pid(osd), c.data))
+    directories = dict(argument.split("=", 1) for argument in sys.argv[2:])
+    for n, (name, settings) in enumerate(MOUNTS.items()):
+        directories[name] = mount = f"{c.root}/mount{n}"
+        os.mkdir(mount)
+        Path(f"{mount}.conf").write_text(f"[client]\n{settings}\n")
+        c.cairn("mount", c.status()["mds"][0]["addr"], mount, "--config", f"{mount}.conf")
+        stack.callback(sh, ["umount", mount])
+    results: dict[str, list[tuple[float, float]]] = {name: [] for name in directories}
+    for _ in range(ROUNDS):
+        for name, directory in directories.items():
+            results[name].append(measure(f"{directory}/stream"))
+            check(c.whole(), "an OSD was left out, so the figures mean nothing")
+    for name, rounds in results.items():
+        print("{}: write {:.0f} MiB/s, read {:.0f} MiB/s".format(name, *map(statistics.median, zip(*rounds))))
