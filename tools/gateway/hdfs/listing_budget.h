@@ -33,12 +33,17 @@ class ListingBudget {
   Task<Share> reserve(uint64_t entries) {
     if (entries <= kUncounted) co_return Share{kUncounted, nullptr};
     entries = std::min(entries, kMostPerBatch);
+    ++waiting_;
     co_await free_.acquire(entries);
+    --waiting_;
     co_return Share{entries, {&free_, {entries}}};
   }
+  // True if a listing waits in reserve().
+  [[nodiscard]] bool wanted() const { return waiting_ != 0; }
 
  private:
   Semaphore free_;
+  uint64_t waiting_ = 0;
 };
 
 }  // namespace cairn::hdfs

@@ -1,5 +1,6 @@
 // The operations that describe files, directories and the filesystem.
 #include "tools/gateway/hdfs/call.h"
+#include "tools/gateway/hdfs/listing_batch.h"
 
 namespace cairn::hdfs {
 
@@ -29,28 +30,18 @@ Task<Json> statusOf(Call& call, std::string name, const Attr& attr) {
                  {"replication", file ? kReplication : 0}};
 }
 
-struct Batch {
-  ListingBudget::Share room;
-  std::map<std::string, Attr> entries = {};
-  uint64_t remaining = 0;
-};
-
-// Returns the first names above `after`. The MDS lists in the order of hashes, so each batch reads
+// Adds the first names above `after`. The MDS lists in the order of hashes, so each batch reads
 // the whole directory. A file lists itself, with an empty name.
-Task<Outcome<Batch>> nextBatch(Call& call, const Resource& target, std::string after) {
-  // The size of a directory counts its entries. If it has grown, the rest goes into another batch.
-  auto room = co_await call.listings.reserve(target.isDirectory() ? target.attr->size : 1);
-  Batch batch{std::move(room)};
-  if (!target.isDirectory()) batch.entries[""] = *target.attr;
+Task<Outcome<void>> fillBatch(Call& call, const Resource& target, std::string after,
+                              ListingBatch& batch) {
+  if (!target.isDirectory()) batch.add("", *target.attr);
   for (Tree::Page page; target.isDirectory() && !page.last;) {
     CO_TRY(co_await call.tree.list(target, page));
     CO_TRY(call.goOn());
     for (const Resource& entry : page.entries)
-      if (listed(entry) && entry.name() > after) batch.entries[entry.name()] = *entry.attr;
-    for (; batch.entries.size() > batch.room.entries; ++batch.remaining)
-      batch.entries.erase(std::prev(batch.entries.end()));
+      if (listed(entry) && entry.name() > after) batch.add(entry.name(), *entry.attr);
   }
-  co_return batch;
+  co_return Outcome<void>{};
 }
 
 // Adds one batch or all batches to the reply. Returns the number of entries that remain.
@@ -59,17 +50,19 @@ Task<Outcome<uint64_t>> addStatuses(Call& call, Reply& reply, std::string after,
   CO_TRY(target);
   reply.body += R"({"FileStatuses":{"FileStatus":[)";
   for (const char* separator = "";;) {
-    auto batch = co_await nextBatch(call, *target, after);
-    CO_TRY(batch);
-    for (const auto& [name, attr] : batch->entries) {
-      const Json status = co_await statusOf(call, name, attr);
+    // A directory's size counts its entries. If it has grown, the rest goes into another batch.
+    auto room = co_await call.listings.reserve(target->isDirectory() ? target->attr->size : 1);
+    ListingBatch batch(call.env.reactor, call.listings, std::move(room));
+    CO_TRY(co_await fillBatch(call, *target, after, batch));
+    while (const auto entry = batch.take()) {
+      const Json status = co_await statusOf(call, entry.key(), entry.mapped());
       reply.body += std::exchange(separator, ",") + jsonText(status);
       CO_TRY(co_await call.sendPart(reply));
-      after = name;
+      after = entry.key();
     }
-    if (all && batch->remaining != 0) continue;
+    if (all && batch.remaining() != 0) continue;
     reply.body += "]}}";
-    co_return batch->remaining;
+    co_return batch.remaining();
   }
 }
 
