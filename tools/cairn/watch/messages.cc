@@ -3,11 +3,11 @@
 #include <fnmatch.h>
 
 #include <algorithm>
-#include <cinttypes>
 
 #include "common/audit/json.h"
 #include "common/base/text.h"
 #include "tools/cairn/output.h"
+#include "tools/gateway/s3/events/message.h"
 
 namespace cairn::tools::watch {
 namespace {
@@ -50,7 +50,6 @@ std::string jsonMessage(const Change& c, const Options& o) {
   return jsonLine(j);
 }
 
-// See "Event message structure" in the Amazon S3 User Guide. MinIO adds EventName and Key.
 std::string s3Message(const Change& c, const Options& o) {
   const audit::Record& r = c.cause;
   const bool put = c.kind == kWritten;
@@ -58,25 +57,16 @@ std::string s3Message(const Change& c, const Options& o) {
       c.kind == kMoved || c.kind == kMovedOut || (c.kind == kRemoved && r.op != "rmdir");
   const std::string& path = c.kind == kMoved ? c.from : c.path;
   if (!(put || gone) || path.empty() || !nameIsWanted(path, o)) return "";
-  const std::string name = put ? "ObjectCreated:Put" : "ObjectRemoved:Delete";
-  char sequencer[17];
-  std::snprintf(sequencer, sizeof sequencer, "%016" PRIX64, r.number);
   std::string time = audit::timestamp(r.timeUs);
   time.erase(time.size() - 4, 3);  // S3 has milliseconds
-  nlohmann::json j = {{"eventVersion", "2.1"},
-                      {"eventSource", "aws:s3"},
-                      {"awsRegion", "us-east-1"},
-                      {"eventTime", time},
-                      {"eventName", name}};
-  j["userIdentity"]["principalId"] = r.uid == audit::kUnknownId ? "" : std::to_string(r.uid);
-  j["requestParameters"]["sourceIPAddress"] = r.address;
-  j["s3"] = {{"s3SchemaVersion", "1.0"}, {"configurationId", "cairn-watch"}};
-  j["s3"]["bucket"] = {{"name", o.s3Bucket}, {"arn", "arn:aws:s3:::" + o.s3Bucket}};
-  j["s3"]["object"] = {{"key", percentEncoded(path.substr(1), "/")}, {"sequencer", sequencer}};
-  if (put) j["s3"]["object"]["size"] = c.sizeBytes;
-  return jsonLine({{"EventName", "s3:" + name},
-                   {"Key", o.s3Bucket + path},
-                   {"Records", nlohmann::json::array({j})}});
+  s3::ObjectEvent event{.name = put ? "ObjectCreated:Put" : "ObjectRemoved:Delete",
+                        .rule = "cairn-watch",
+                        .principal = r.uid == audit::kUnknownId ? "" : std::to_string(r.uid),
+                        .address = r.address,
+                        .bucket = o.s3Bucket,
+                        .key = path.substr(1)};
+  if (put) event.object.sizeBytes = c.sizeBytes;
+  return s3::eventMessage(event, time, r.number);
 }
 
 }  // namespace
