@@ -14,6 +14,7 @@ import zlib
 
 from harness import CAIRN, Cluster, check, eventually, need, say, sh, write
 from s3_classes import classes_are_pools
+from s3_events import events_reach_webhooks
 from s3_tools import Gateway, command, gateway, make_certificate, refused, sha256
 
 MIB = 1 << 20
@@ -332,3 +333,4 @@ with Cluster("s3", replicas=2) as c:
                 test(three)
         say("classes_are_pools")
         classes_are_pools(c, one)
+    events_reach_webhooks(c, (certificate, private_key))

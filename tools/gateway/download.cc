@@ -33,6 +33,10 @@ Result<void> performTransfer(HttpTransfer& transfer, long highestGoodStatus) {
   return fail(Errc::kUnavailable, "the server answers with status " + std::to_string(status));
 }
 
+int abortIfCanceled(void* canceled, curl_off_t, curl_off_t, curl_off_t, curl_off_t) {
+  return *static_cast<const std::atomic<bool>*>(canceled) ? 1 : 0;
+}
+
 }  // namespace
 
 bool isHttpUrl(const std::string& url) {
@@ -61,7 +65,8 @@ Result<std::string> download(const std::string& url, const std::string& caFile) 
 
 std::function<Result<void>(const std::string&)> jsonPoster(const std::string& url,
                                                            const std::string& caFile,
-                                                           const std::string& token) {
+                                                           const std::string& token,
+                                                           const std::atomic<bool>* canceled) {
   auto transfer = std::make_shared<HttpTransfer>();
   prepareTransfer(*transfer, url, caFile);
   transfer->set(CURLOPT_USERAGENT, "cairn");
@@ -69,6 +74,11 @@ std::function<Result<void>(const std::string&)> jsonPoster(const std::string& ur
   transfer->set(CURLOPT_WRITEFUNCTION, +[](char*, size_t, size_t bytes, void*) { return bytes; });
   transfer->addHeader("Content-Type: application/json");
   if (!token.empty()) transfer->addHeader("Authorization: Bearer " + token);
+  if (canceled != nullptr) {
+    transfer->set(CURLOPT_XFERINFOFUNCTION, abortIfCanceled);
+    transfer->set(CURLOPT_XFERINFODATA, canceled);
+    transfer->set(CURLOPT_NOPROGRESS, 0L);
+  }
   return [transfer](const std::string& json) {
     transfer->set(CURLOPT_POSTFIELDS, json.c_str());
     return performTransfer(*transfer, 299);

@@ -1,6 +1,7 @@
 // An HTTP client that fetches and posts small documents. Any thread.
 #pragma once
 
+#include <atomic>
 #include <functional>
 #include <string>
 
@@ -21,8 +22,9 @@ Result<std::string> download(const std::string& url, const std::string& caFile);
 // Returns a function that posts JSON to `url`, with `token` as a bearer token unless it is empty.
 // The function keeps its connection, serves one thread at a time, and blocks for up to 30 s.
 // Its errors: kUnavailable, also for any status but 2xx.
-std::function<Result<void>(const std::string& json)> jsonPoster(const std::string& url,
-                                                                const std::string& caFile,
-                                                                const std::string& token);
+// If `canceled` is given, it must outlive the function. Setting it ends a call in about a second.
+std::function<Result<void>(const std::string& json)> jsonPoster(
+    const std::string& url, const std::string& caFile, const std::string& token,
+    const std::atomic<bool>* canceled = nullptr);
 
 }  // namespace cairn::gateway

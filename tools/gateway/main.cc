@@ -215,6 +215,7 @@ class Servers {
     if (s3_) {
       CO_TRY(co_await s3_->open());
       CO_TRY(s3Http_.start());
+      s3_->startDeliveries();
       if (plan_.s3SweepPause != 0s) s3_->startSweeps(plan_.s3SweepPause);
       addresses += " " + Endpoint{plan_.s3Port.at.host, s3Http_.port()}.text();
     }

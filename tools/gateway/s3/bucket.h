@@ -74,6 +74,8 @@ class Bucket {
   // Locks the multipart upload `id`. Waits while another request is completing or aborting the
   // upload. The returned file holds the lock.
   Task<Outcome<File>> lockUpload(std::string id);
+  // Takes the key's *event lock* (events/notifier.h). The returned file holds the lock.
+  Task<Outcome<File>> lockEvents(std::string key);
   // Takes all *name locks* of the bucket. A request needs such a lock to replace or remove a name.
   // The locks last until the returned file is closed.
   Task<Outcome<File>> lockAllNames();

@@ -12,6 +12,7 @@ constexpr const char* kLockFile = "locks";
 // All gateways of a cluster must use the same numbers (README.md).
 constexpr uint32_t kNameLocks = 4096;  // there are as many key locks
 constexpr uint64_t kFirstKeyLock = uint64_t{1} << 33;
+constexpr uint64_t kFirstEventLock = uint64_t{1} << 34;
 
 uint64_t crcOf(std::string_view text) {
   return crc32c({reinterpret_cast<const uint8_t*>(text.data()), text.size()});
@@ -69,6 +70,12 @@ Task<Outcome<Bucket::NameLock>> Bucket::lock(InodeId directory, std::string name
 
 Task<Outcome<File>> Bucket::lockUpload(std::string id) {
   auto held = co_await lockByte(kNameLocks + crcOf(id));
+  CO_TRY(held);
+  co_return held->file;
+}
+
+Task<Outcome<File>> Bucket::lockEvents(std::string key) {
+  auto held = co_await lockByte(kFirstEventLock + crcOf(key));
   CO_TRY(held);
   co_return held->file;
 }

@@ -197,9 +197,40 @@ Task<Outcome<void>> Call::announceVersion(Record& record) {
   co_return Outcome<void>{};
 }
 
-Task<Outcome<void>> Call::storeAnnounced(File draft, Record record, Protection protection) {
-  auto id = co_await storeObject(*bucket, request.key, std::move(draft), record,
-                                 std::move(protection), conditions());
+Task<Outcome<Notice>> Call::prepareEvents(EventKinds kinds, std::string key) {
+  const Outcome<EventRules>& rules = named.rules->events;
+  if (!rules) co_return fail(rules.error());
+  if (rules->list.empty()) co_return Notice{};
+  const Account& sender = rights.account;
+  ObjectEvent event{.principal = sender.name + (sender.user.empty() ? "" : '/' + sender.user),
+                    .address = rights.address,
+                    .bucket = named.name,
+                    .key = std::move(key)};
+  co_return co_await notifier.prepare(*bucket, *rules, kinds, std::move(event));
+}
+
+Task<Outcome<std::string>> Call::storeFile(EventKind kind, File draft, Record record,
+                                           Protection protection) {
+  auto notice = co_await prepareEvents(kind, request.key);
+  CO_TRY(notice);
+  auto id = co_await storeObject(*bucket, request.key, draft, record, std::move(protection),
+                                 conditions());
+  CO_TRY(id);
+  const ChangedObject stored{*id, record.etag, client::lastKnownAttr(*draft->handle).size};
+  CO_TRY(co_await notice->queue(kind, stored));
+  co_return id;
+}
+
+Task<Outcome<void>> Call::storeDirectory(EventKind kind, Record record) {
+  auto notice = co_await prepareEvents(kind, request.key);
+  CO_TRY(notice);
+  CO_TRY(co_await bucket->markDirectory(request.key, record, conditions()));
+  co_return co_await notice->queue(kind, {"", record.etag, 0});
+}
+
+Task<Outcome<void>> Call::storeAnnounced(EventKind kind, File draft, Record record,
+                                         Protection protection) {
+  auto id = co_await storeFile(kind, std::move(draft), record, std::move(protection));
   CO_TRY(id);
   if (http.replying() && id->empty() && !record.version.empty())
     co_return refuse(kUnavailable,

@@ -7,6 +7,7 @@
 #include "tools/gateway/http_connection.h"
 #include "tools/gateway/s3/access/rights.h"
 #include "tools/gateway/s3/encryption.h"
+#include "tools/gateway/s3/events/notifier.h"
 #include "tools/gateway/s3/listing.h"
 #include "tools/gateway/s3/objects.h"
 #include "tools/gateway/s3/payload.h"
@@ -26,6 +27,7 @@ struct Call {
   RuleCache& ruleCache;
   StorageClasses& classes;
   Encryption& encryption;
+  Notifier& notifier;
   Attr root;                          // the directory of the buckets
   std::optional<Bucket> bucket = {};  // set unless the operation lists or creates buckets
   std::string body = {};              // the verified body, unless the operation reads `payload`
@@ -64,9 +66,18 @@ struct Call {
   // Chooses the version id before the object is stored, so that an early reply can carry the id
   // (replyWhenDone()). Puts the id into `record` and `xmlFields`.
   Task<Outcome<void>> announceVersion(Record& record);
-  // Calls storeObject() for the request's key. Then replaces the announced version id in
-  // `xmlFields` with the id that the object really got.
-  Task<Outcome<void>> storeAnnounced(File draft, Record record, Protection protection);
+  // Calls Notifier::prepare() for a key of the request's bucket. Destroy the notice before the
+  // reply, which may wait for the client.
+  Task<Outcome<Notice>> prepareEvents(EventKinds kinds, std::string key);
+  // These two call storeObject() and Bucket::markDirectory() for the request's key, and queue the
+  // events.
+  Task<Outcome<std::string>> storeFile(EventKind kind, File draft, Record record,
+                                       Protection protection);
+  Task<Outcome<void>> storeDirectory(EventKind kind, Record record);
+  // Calls storeFile(). Then replaces the announced version id in `xmlFields` with the id that the
+  // object really got.
+  Task<Outcome<void>> storeAnnounced(EventKind kind, File draft, Record record,
+                                     Protection protection);
   // Writes the payload to `draft`. Returns `record` with the payload's MD5 and checksum.
   Task<Outcome<Record>> receive(File draft, Record record);
   // The headers that acknowledge a stored payload.
@@ -119,7 +130,7 @@ Operation getVersioning, putVersioning, getLockConfiguration, putLockConfigurati
     putBucketTags, deleteBucketTags, getLifecycle, putLifecycle, deleteLifecycle, getPolicy,
     putPolicy, deletePolicy, getPolicyStatus, getPublicBlock, putPublicBlock, deletePublicBlock,
     getCors, putCors, deleteCors, getEncryption, putEncryption, deleteEncryption, getWebsite,
-    putWebsite, deleteWebsite;  // setting_ops.cc
+    putWebsite, deleteWebsite, getNotification, putNotification;  // setting_ops.cc
 Operation getObjectTags, putObjectTags, deleteObjectTags, getRetention, putRetention, getLegalHold,
     putLegalHold;  // version_ops.cc
 

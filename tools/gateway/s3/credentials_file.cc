@@ -1,4 +1,4 @@
-// Parses the file of access keys and roles.
+// Parses the file of access keys, roles and targets of events.
 #include <algorithm>
 
 #include "common/net/libcurl.h"
@@ -20,6 +20,7 @@ struct Section {
   size_t line = 0;
   std::string id = {};
   Role role = {};  // an access key uses only `role.account`
+  std::optional<EventTarget> target = {};
   bool isKey = false, isRole = false;
   std::vector<std::string> given = {};  // the names of its settings
 };
@@ -63,7 +64,9 @@ Result<void> setRoleOption(Role& role, const std::string& name, const std::strin
     return fail(Errc::kInvalid, "session_seconds must be a number from 900 to 604800");
   }
   // Ignoring a misspelt restriction would give the key more rights.
-  return fail(Errc::kInvalid, "unknown setting; cairn-s3-access(7) lists those of keys and roles");
+  return fail(Errc::kInvalid,
+              "unknown setting; cairn-s3-access(7) lists those of keys and roles, and "
+              "cairn-s3-events(7) those of targets");
 }
 
 Result<void> setOption(Section& section, std::string_view line) {
@@ -76,6 +79,10 @@ Result<void> setOption(Section& section, std::string_view line) {
   if (std::ranges::count(section.given, name) != 0)
     return fail(Errc::kInvalid, name + " is given twice; start a new [NAME] for another key");
   section.given.push_back(name);
+  if (EventTarget::hasSetting(name)) {
+    if (!section.target) section.target.emplace();
+    return section.target->set(name, value);
+  }
   section.isKey |= name.starts_with("aws_");
   Account& account = section.role.account;
   if (name == "aws_access_key_id") return setWord(section.id, name, value);
@@ -114,10 +121,23 @@ Result<void> checkRole(const Role& role) {
   return {};
 }
 
+Result<void> addTarget(Accounts& accounts, const Section& section) {
+  for (const std::string& name : section.given)
+    if (name != "buckets" && !EventTarget::hasSetting(name))
+      return fail(Errc::kInvalid, "a target cannot have " + name + "; make two sections");
+  const Account& account = section.role.account;
+  EventTarget target = *section.target;
+  target.buckets = account.buckets;
+  TRY(target.check(account.name));
+  if (accounts.targets.emplace(account.name, std::move(target)).second) return {};
+  return fail(Errc::kInvalid, "an earlier target has the same name; rename one");
+}
+
 Result<void> addSection(Accounts& accounts, const Section& section) {
   const Account& account = section.role.account;
   if (account.name.empty() || account.name.size() > kMaxAccountNameBytes)
     return fail(Errc::kInvalid, "the name in brackets must have 1 to 60 bytes");
+  if (section.target) return addTarget(accounts, section);
   if (account.policyOnly && !account.buckets.empty())
     return fail(Errc::kInvalid, "this section has both buckets and policy_only; remove one");
   if (section.isKey && section.isRole)

@@ -67,6 +67,7 @@ inline constexpr Code kNoSuchVersion{"NoSuchVersion", 404};
 inline constexpr Code kNoWebsite{"NoSuchWebsiteConfiguration", 404};
 inline constexpr Code kNotImplemented{"NotImplemented", 501};
 inline constexpr Code kPreconditionFailed{"PreconditionFailed", 412};
+inline constexpr Code kSlowDown{"SlowDown", 503};
 inline constexpr Code kTimeSkewed{"RequestTimeTooSkewed", 403};
 inline constexpr Code kUnavailable{"ServiceUnavailable", 503};  // clients repeat the request
 // The errors of a sign-in.

@@ -89,13 +89,13 @@ Task<Outcome<std::string>> copyWhole(Call& call) {
   if (withTags) record->tags = source->record.tags;
   record->etag = source->record.etag;
   if (key.ends_with('/') && source->attr.size == 0) {
-    CO_TRY(co_await call.bucket->markDirectory(key, *record, call.conditions()));
+    CO_TRY(co_await call.storeDirectory(kObjectCopied, *record));
   } else {
     CO_TRY(co_await call.announceVersion(*record));
     auto draft = co_await call.draftIn(call.askedClass());
     CO_TRY(draft);
     CO_TRY(co_await call.copy(*source, *draft, 0));
-    CO_TRY(co_await call.storeAnnounced(*draft, *record, *protection));
+    CO_TRY(co_await call.storeAnnounced(kObjectCopied, *draft, *record, *protection));
   }
   co_return Xml("CopyObjectResult")
       .add("LastModified", xmlDate(call.store.fs.mdsTimeNs()))
@@ -103,7 +103,7 @@ Task<Outcome<std::string>> copyWhole(Call& call) {
       .finish();
 }
 
-Task<Outcome<Record>> storePayload(Call& call) {
+Task<Outcome<Record>> storePayload(Call& call, EventKind kind) {
   const std::string& key = call.request.key;
   auto record = co_await call.newRecord();
   CO_TRY(record);
@@ -115,26 +115,38 @@ Task<Outcome<Record>> storePayload(Call& call) {
     if (!piece->empty())
       co_return refuse(kInvalidArgument, "a key that ends in a slash is a directory: PUT it empty");
     record->etag = toHex(call.payload.md5());
-    CO_TRY(co_await call.bucket->markDirectory(key, *record, call.conditions()));
+    CO_TRY(co_await call.storeDirectory(kind, *record));
     co_return record;
   }
   auto draft = co_await call.draftIn(call.askedClass());
   CO_TRY(draft);
   record = co_await call.receive(*draft, std::move(*record));
   CO_TRY(record);
-  auto id =
-      co_await storeObject(*call.bucket, key, *draft, *record, *protection, call.conditions());
+  auto id = co_await call.storeFile(kind, *draft, *record, *protection);
   CO_TRY(id);
   record->version = std::move(*id);
   co_return record;
+}
+
+// An absent key has an event too: the request may repeat one that failed just before its event.
+Task<Outcome<Version>> removeAndNotify(Call& call, std::string key, std::string id,
+                                       Conditions conditions) {
+  auto notice =
+      co_await call.prepareEvents(kObjectDeleted | (id.empty() ? kDeletedByMarker : 0), key);
+  CO_TRY(notice);
+  auto version = co_await removeObject(*call.bucket, key, id, std::move(conditions),
+                                       call.bypassesGovernance());
+  CO_TRY(version);
+  const EventKind kind = id.empty() && version->marker ? kDeletedByMarker : kObjectDeleted;
+  CO_TRY(co_await notice->queue(kind, {version->id}));
+  co_return version;
 }
 
 Task<Outcome<Version>> removeListed(Call& call, const Deletions::Entry& entry) {
   CO_TRY(call.rights.check(call.named, "DeleteObject", entry.key, !entry.version.empty()));
   if (!entry.etag.empty() && entry.etag != "*")
     CO_TRY(call.rights.check(call.named, "GetObject", entry.key, !entry.version.empty()));
-  co_return co_await removeObject(*call.bucket, entry.key, entry.version, {.ifMatch = entry.etag},
-                                  call.bypassesGovernance());
+  co_return co_await removeAndNotify(call, entry.key, entry.version, {.ifMatch = entry.etag});
 }
 
 }  // namespace
@@ -208,13 +220,13 @@ Task<Outcome<void>> getAttributes(Call& call) {
 }
 
 Task<Outcome<void>> putObject(Call& call) {
-  auto record = co_await storePayload(call);
+  auto record = co_await storePayload(call, kObjectPut);
   CO_TRY(record);
   co_return co_await call.reply(200, call.receipt(*record));
 }
 
 Task<Outcome<void>> postObject(Call& call) {
-  auto record = co_await storePayload(call);
+  auto record = co_await storePayload(call, kObjectPosted);
   CO_TRY(record);
   const Request& request = call.request;
   const std::string etag = inQuotes(record->etag);
@@ -244,8 +256,8 @@ Task<Outcome<void>> copyObject(Call& call) {
 }
 
 Task<Outcome<void>> deleteObject(Call& call) {
-  auto version = co_await removeObject(*call.bucket, call.request.key, call.versionId(),
-                                       call.conditions(), call.bypassesGovernance());
+  auto version =
+      co_await removeAndNotify(call, call.request.key, call.versionId(), call.conditions());
   CO_TRY(version);
   co_return co_await call.reply(204, versionFields(version->id, version->marker));
 }

@@ -62,6 +62,8 @@ constexpr Route kRoutes[] = {
     {"GET", kBucket, "website", getWebsite, "GetBucketWebsite", "setting"},
     {"PUT", kBucket, "website", putWebsite, "PutBucketWebsite", "change_setting"},
     {"DELETE", kBucket, "website", deleteWebsite, "DeleteBucketWebsite", "change_setting"},
+    {"GET", kBucket, "notification", getNotification, "GetBucketNotification", "setting"},
+    {"PUT", kBucket, "notification", putNotification, "PutBucketNotification", "change_setting"},
     {"GET", kObject, "tagging", getObjectTags, "GetObjectTagging", "setting"},
     {"PUT", kObject, "tagging", putObjectTags, "PutObjectTagging", "change_setting"},
     {"DELETE", kObject, "tagging", deleteObjectTags, "DeleteObjectTagging", "change_setting"},

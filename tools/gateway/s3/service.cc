@@ -35,6 +35,7 @@ Service::Service(Env& env, client::Filesystem& fs, Options options, Credentials 
       classes_(env.reactor, mds_, options_.storageClasses),
       encryption_(env.reactor, mds_, options_.assumeEncrypted),
       pending_(env.reactor),
+      notifier_(Store(env, fs, pending_), credentials_, std::bind_front(&Service::findRoot, this)),
       stopped_(env.reactor),
       sweeper_(env.reactor),
       refused_(env.metrics.counter("s3_unauthenticated",
@@ -43,11 +44,13 @@ Service::Service(Env& env, client::Filesystem& fs, Options options, Credentials 
 void Service::stop() {
   pending_.stopping = true;
   stopped_.set();
+  notifier_.stop();
   for (const auto& wait : pending_.lockWaits) wait->interrupt();
 }
 
 Task<void> Service::close() {
   co_await sweeper_.join();
+  co_await notifier_.close();
   co_await pending_.closes.join();
   co_await mds_.close();
 }
@@ -58,7 +61,7 @@ Task<Outcome<void>> Service::sweep(SweepProbe& probe) {
   store.caller.process = "s3-lifecycle";
   auto root = co_await findRoot(store);
   CO_TRY(root);
-  co_return co_await sweepBuckets(store, root->ino, probe);
+  co_return co_await sweepBuckets(store, root->ino, notifier_, probe);
 }
 
 Task<void> Service::keepSweeping(Duration pause) {
@@ -138,8 +141,8 @@ Task<Outcome<void>> Service::perform(Exchange& exchange, const Route& route,
   CO_TRY(payload.begin(streams ? kMaxFileSize : documentBytes));
   store.caller = client::ownCaller();
   store.caller.process = sender.account.auditName();
-  Call call{http,      request,    rights,   named,       payload, store,
-            listings_, ruleCache_, classes_, encryption_, root};
+  Call call{http,      request,    rights,   named,       payload,   store,
+            listings_, ruleCache_, classes_, encryption_, notifier_, root};
   CO_TRY(classes_.check(call.askedClass()));
   if (!streams) {
     http.limitBody(UINT64_MAX, 5min);  // a slow body must not keep withdrawn rights alive

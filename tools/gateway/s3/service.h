@@ -32,6 +32,8 @@ class Service {
   // Applies the lifecycle rules in repeated sweeps (sweep.h), until stop() is called. The first
   // sweep starts now. `pause` is the time from the end of one sweep to the start of the next.
   void startSweeps(Duration pause) { sweeper_.spawn(keepSweeping(pause)); }
+  // Delivers the queued events (events/README.md), until stop() is called.
+  void startDeliveries() { notifier_.start(); }
   // Replies to the connection's current request.
   Task<void> serve(gateway::HttpConnection& http);
   // Like serve(), for a connection to the port of the websites.
@@ -73,6 +75,7 @@ class Service {
   Encryption encryption_;
   PausedListings listings_;
   Pending pending_;
+  Notifier notifier_;
   Event stopped_;
   TaskScope sweeper_;
   uint64_t& refused_;  // a metric

@@ -205,4 +205,23 @@ Task<Outcome<void>> deleteWebsite(Call& call) {
   return storeSetting(call, kWebsiteXattr, "", 204);
 }
 
+Task<Outcome<void>> getNotification(Call& call) {
+  const Outcome<EventRules>& rules = call.named.rules->events;
+  if (!rules) co_return fail(rules.error());
+  co_return co_await call.replyXml(rules->document());
+}
+
+Task<Outcome<void>> putNotification(Call& call) {
+  auto rules = EventRules::parse(call.body);
+  CO_TRY(rules);
+  if (rules->list.empty()) co_return co_await storeSetting(call, kNotificationXattr, "", 200);
+  // Makes the queues and the lock file while there is room: a full bucket must allow deletions.
+  for (const EventRule& rule : rules->list) {
+    CO_TRY(call.notifier.targetFor(call.request.bucket, rule.target));
+    CO_TRY(co_await EventQueue::findOrMake(call.store, call.root, rule.target));
+  }
+  CO_TRY(co_await call.bucket->openLocks());
+  co_return co_await storeSetting(call, kNotificationXattr, rules->document(), 200);
+}
+
 }  // namespace cairn::s3

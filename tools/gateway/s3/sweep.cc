@@ -4,11 +4,11 @@
 
 #include "common/logging/log.h"
 #include "common/metrics/metrics.h"
-#include "tools/cairn/mirror/records.h"
-#include "tools/cairn/transfer/ledger_names.h"
+#include "tools/gateway/s3/events/notifier.h"
 #include "tools/gateway/s3/lifecycle.h"
 #include "tools/gateway/s3/listing.h"
 #include "tools/gateway/s3/objects.h"
+#include "tools/gateway/s3/standby.h"
 #include "tools/gateway/s3/upload.h"
 
 namespace cairn::s3 {
@@ -24,44 +24,14 @@ VersionFacts factsOf(const Object& object) {
           .tags = object.record.tags};
 }
 
-Task<Outcome<bool>> isMirrorTarget(Store& store, InodeId ledgers, InodeId dir) {
-  using tools::mirror::Membership;
-  using tools::mirror::Role;
-  auto ledger = co_await store.find(ledgers, tools::transfer::ledgerName(dir));
-  CO_TRY(ledger);
-  if (!*ledger) co_return false;
-  auto note =
-      co_await store.attribute((*ledger)->ino, tools::transfer::xattrOfNote(Membership::kNote));
-  CO_TRY(note);
-  if (note->empty()) co_return false;
-  auto member = tools::mirror::decode<Membership>(*note);
-  CO_TRY(member);
-  co_return member->role == Role::kTarget || member->role == Role::kDemoted;
-}
-
-// True if `dir` or a directory above it is the target of a mirror. The mirror copies the rules to
-// its target, but any change there makes all later rounds fail.
-Task<Outcome<bool>> inMirrorTarget(Store& store, InodeId dir) {
-  auto ledgers = co_await store.findDirectory(store.fs.root(), tools::transfer::kLedgers);
-  CO_TRY(ledgers);
-  if (!*ledgers) co_return false;
-  while (dir != store.fs.root()) {
-    auto target = co_await isMirrorTarget(store, (*ledgers)->ino, dir);
-    if (!target || *target) co_return target;
-    auto attr = co_await store.fs.getattr(dir);
-    CO_TRY(attr);
-    dir = attr->parent;
-  }
-  co_return false;
-}
-
 class BucketSweep {
  public:
-  BucketSweep(Bucket& bucket, InodeId root, std::string name, SweepProbe& probe)
+  BucketSweep(Bucket& bucket, InodeId root, std::string name, Notifier& notifier, SweepProbe& probe)
       : bucket_(bucket),
         store_(bucket.store()),
         root_(root),
         name_(std::move(name)),
+        notifier_(notifier),
         probe_(probe) {}
 
   Task<void> run() {
@@ -100,6 +70,11 @@ class BucketSweep {
     auto versioning = co_await bucket_.versioning();
     CO_TRY(versioning);
     versioning_ = std::move(*versioning);
+    auto notification = co_await store_.attribute(bucket_.attr().ino, kNotificationXattr);
+    CO_TRY(notification);
+    auto events = EventRules::ofStored(*notification);
+    CO_TRY(events);
+    events_ = std::move(*events);
     co_return true;
   }
 
@@ -184,6 +159,10 @@ class BucketSweep {
     CO_TRY(expired);
     if (expired->empty()) co_return Outcome<void>{};
 
+    const ObjectEvent event{.principal = store_.caller.process, .bucket = name_, .key = key};
+    auto notice =
+        co_await notifier_.prepare(bucket_, events_, kObjectExpired | kExpiredByMarker, event);
+    CO_TRY(notice);
     auto history = co_await History::lock(bucket_, key);
     CO_TRY(history);
     expired = co_await expiredOf(key, history->versions());
@@ -195,8 +174,8 @@ class BucketSweep {
         CO_TRY(protection);
         if (!protection->allowsRemoval(store_.nowMs(), false)) continue;
       }
-      auto done = co_await (version.current() ? expireCurrent(*history, key)
-                                              : history->remove(version.id, false));
+      auto done = co_await (version.current() ? expireCurrent(*history, key, *notice)
+                                              : expireOlder(*history, version.id, *notice));
       if (!done && done.error().code == kPreconditionFailed) break;
       CO_TRY(done);
       ++probe_.expired;
@@ -205,28 +184,38 @@ class BucketSweep {
     co_return Outcome<void>{};
   }
 
+  static Task<Outcome<void>> expireOlder(History& history, std::string id, Notice& notice) {
+    CO_TRY(co_await history.remove(id, false));
+    co_return co_await notice.queue(kObjectExpired, {id});
+  }
+
   // Without versioning, uploads do not take the key's lock. So the condition tests the rules once
   // more, under the name lock.
-  Task<Outcome<void>> expireCurrent(History& history, std::string key) {
+  Task<Outcome<void>> expireCurrent(History& history, std::string key, Notice& notice) {
     Conditions conditions{.unversioned = history.versioning().off()};
     conditions.only = [this, key](const Object& object) {
       const VersionFacts facts[] = {factsOf(object)};
       return !rules_.expired(key, facts, store_.nowMs()).empty();
     };
-    if (conditions.unversioned || key.ends_with('/'))
-      co_return co_await bucket_.remove(key, std::move(conditions));
+    if (conditions.unversioned || key.ends_with('/')) {
+      CO_TRY(co_await bucket_.remove(key, std::move(conditions)));
+      co_return co_await notice.queue(kObjectExpired, {});
+    }
     CO_TRY(co_await history.load());  // removing the older versions may have taken long
-    CO_TRY(co_await history.pushMarker(std::move(conditions)));
-    co_return Outcome<void>{};
+    auto marker = co_await history.pushMarker(std::move(conditions));
+    CO_TRY(marker);
+    co_return co_await notice.queue(kExpiredByMarker, {*marker});
   }
 
   Bucket& bucket_;
   Store& store_;
   const InodeId root_;
   const std::string name_;
+  Notifier& notifier_;
   SweepProbe& probe_;
   std::string document_;  // the source of `rules_`
   Lifecycle rules_;
+  EventRules events_;
   Versioning versioning_;
   uint64_t changes_ = 0;
   bool failed_ = false;
@@ -240,7 +229,8 @@ SweepProbe::SweepProbe(Env& env)
       aborted(env.metrics.counter("s3_lifecycle_aborted", "Uploads that a rule aborted")),
       errors(env.metrics.counter("s3_lifecycle_errors", "Failures to apply a lifecycle rule")) {}
 
-Task<Outcome<void>> sweepBuckets(Store& store, InodeId root, SweepProbe& probe) {
+Task<Outcome<void>> sweepBuckets(Store& store, InodeId root, Notifier& notifier,
+                                 SweepProbe& probe) {
   auto entries = co_await store.entries(root);
   CO_TRY(entries);
   for (const Store::Entry& entry : *entries) {
@@ -248,7 +238,7 @@ Task<Outcome<void>> sweepBuckets(Store& store, InodeId root, SweepProbe& probe) 
     auto bucket = co_await Bucket::find(store, root, entry.name);
     if (!bucket && bucket.error().code == kNoSuchBucket) continue;
     CO_TRY(bucket);
-    BucketSweep one(*bucket, root, entry.name, probe);
+    BucketSweep one(*bucket, root, entry.name, notifier, probe);
     co_await one.run();
   }
   ++probe.sweeps;

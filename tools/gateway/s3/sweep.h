@@ -8,6 +8,8 @@
 
 namespace cairn::s3 {
 
+class Notifier;
+
 // The metrics of all sweeps.
 struct SweepProbe {
   explicit SweepProbe(Env& env);
@@ -16,6 +18,6 @@ struct SweepProbe {
 
 // Sweeps the buckets in the directory `root`. A failure of one key or bucket is counted and logged,
 // and the sweep goes on. Ends early if the gateway stops. The references must outlive the call.
-Task<Outcome<void>> sweepBuckets(Store& store, InodeId root, SweepProbe& probe);
+Task<Outcome<void>> sweepBuckets(Store& store, InodeId root, Notifier& notifier, SweepProbe& probe);
 
 }  // namespace cairn::s3

@@ -147,7 +147,17 @@ Task<Outcome<void>> joinParts(Call& call, Upload upload, std::vector<ChosenPart>
       co_return refuse(kBadDigest, "the object does not match " + checksum->name);
     record.headers.push_back(*checksum);
   }
-  co_return co_await call.storeAnnounced(*draft, std::move(record), *protection);
+  co_return co_await call.storeAnnounced(kUploadCompleted, *draft, std::move(record), *protection);
+}
+
+// The first attempt may have failed between storing the object and queuing its event.
+Task<Outcome<void>> repeatCompletionEvent(Call& call, Object object) {
+  auto notice = co_await call.prepareEvents(kUploadCompleted, call.request.key);
+  CO_TRY(notice);
+  auto still = co_await call.bucket->object(call.request.key, false);
+  if (!still || still->attr.ino != object.attr.ino) co_return keepsChanging();
+  co_return co_await notice->queue(kUploadCompleted,
+                                   {object.record.version, object.record.etag, object.attr.size});
 }
 
 Task<Outcome<std::string>> complete(Call& call) {
@@ -165,6 +175,7 @@ Task<Outcome<std::string>> complete(Call& call) {
     CO_TRY(locked);
     CO_TRY(co_await joinParts(call, locked->first, std::move(*parts)));
   } else {
+    CO_TRY(co_await repeatCompletionEvent(call, *object));
     call.xmlFields = versionFields(object->record.version);
     // The object exists, so an error only omits the header.
     if (object->record.encrypted) (void)co_await call.requireEncryption(true);

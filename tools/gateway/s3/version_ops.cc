@@ -20,12 +20,17 @@ Task<Outcome<LockedObject>> lockObject(Call& call) {
 }
 
 // Returns the headers of the reply. The lock ends before the reply, which may wait for the client.
-Task<Outcome<HttpFields>> retag(Call& call, Tags tags) {
+Task<Outcome<HttpFields>> retag(Call& call, EventKind kind, Tags tags) {
+  auto notice = co_await call.prepareEvents(kind, call.request.key);
+  CO_TRY(notice);
   auto locked = co_await lockObject(call);
   CO_TRY(locked);
   locked->object.record.tags = std::move(tags);
   CO_TRY(co_await call.store.rewriteRecord(locked->object));
-  co_return versionFields(locked->object.record.version);
+  const Record& record = locked->object.record;
+  const ChangedObject tagged{record.version, record.etag};
+  CO_TRY(co_await notice->queue(kind, tagged));
+  co_return versionFields(record.version);
 }
 
 Task<Outcome<Protection>> storedProtection(Call& call) {
@@ -62,13 +67,13 @@ Task<Outcome<void>> getObjectTags(Call& call) {
 Task<Outcome<void>> putObjectTags(Call& call) {
   auto tags = parseTagging(call.body, kMostObjectTags);
   CO_TRY(tags);
-  auto fields = co_await retag(call, std::move(*tags));
+  auto fields = co_await retag(call, kTagsPut, std::move(*tags));
   CO_TRY(fields);
   co_return co_await call.reply(200, std::move(*fields));
 }
 
 Task<Outcome<void>> deleteObjectTags(Call& call) {
-  auto fields = co_await retag(call, {});
+  auto fields = co_await retag(call, kTagsDeleted, {});
   CO_TRY(fields);
   co_return co_await call.reply(204, std::move(*fields));
 }

@@ -18,6 +18,7 @@ BucketRules parseBucketRules(const std::string& bucket, const BucketRules::Texts
   if (!stored.publicBlock.empty())
     rules.publicBlock = PublicBlock::parse(stored.publicBlock).value_or(PublicBlock::all());
   if (auto website = Website::parse(stored.website)) rules.website = std::move(*website);
+  rules.events = EventRules::ofStored(stored.notification);
   return rules;
 }
 
@@ -37,7 +38,7 @@ Task<Outcome<NamedBucket>> RuleCache::find(Store& store, InodeId root, std::stri
 
   std::vector<Task<Result<std::string>>> reads;
   for (const char* attribute : {kVersioningXattr, kPolicyXattr, kCorsXattr, kPublicBlockXattr,
-                                kWebsiteXattr, kEncryptionXattr})
+                                kWebsiteXattr, kEncryptionXattr, kNotificationXattr})
     reads.push_back(store.fs.getxattr(directory.ino, attribute));
   auto texts = co_await whenAll(store.env.reactor, std::move(reads));
   for (auto& text : texts) {
@@ -49,7 +50,7 @@ Task<Outcome<NamedBucket>> RuleCache::find(Store& store, InodeId root, std::stri
   Entry& entry = entries_[name];
   entry.directory = directory;
   entry.versioning = *texts[0];
-  const BucketRules::Texts stored{*texts[1], *texts[2], *texts[3], *texts[4], *texts[5]};
+  const BucketRules::Texts stored{*texts[1], *texts[2], *texts[3], *texts[4], *texts[5], *texts[6]};
   // Usually the inode has changed only because an object was added or removed.
   if (!entry.rules || entry.rules->stored != stored)
     entry.rules = std::make_shared<BucketRules>(parseBucketRules(name, stored));

@@ -7,6 +7,7 @@
 #include "tools/gateway/s3/access/policy.h"
 #include "tools/gateway/s3/access/public_block.h"
 #include "tools/gateway/s3/bucket.h"
+#include "tools/gateway/s3/events/rules.h"
 #include "tools/gateway/s3/website/website.h"
 
 namespace cairn::s3 {
@@ -19,7 +20,7 @@ inline constexpr const char* kWebsiteXattr = "trusted.cairn.s3.website";
 
 struct BucketRules {
   struct Texts {
-    std::string policy, cors, publicBlock, website, encryption;
+    std::string policy, cors, publicBlock, website, encryption, notification = {};
     bool operator==(const Texts&) const = default;
   };
   Texts stored;                         // a text is empty if the bucket has no such setting
@@ -27,6 +28,7 @@ struct BucketRules {
   Cors cors = {};                       // allows nothing if the stored rules are invalid
   PublicBlock publicBlock = {};         // blocks everything if the stored setting is invalid
   std::optional<Website> website = {};  // absent if the stored configuration is invalid
+  Outcome<EventRules> events = {};      // an error if the stored configuration is invalid
 };
 
 // The result of looking up a bucket's name.
