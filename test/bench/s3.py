@@ -4,15 +4,18 @@
 Prints the medians of 5 rounds. The other servers must accept the key in PEER_KEY and PEER_SECRET.
 
 usage: test/bench/s3.py BUILD-DIR [NAME=URL...]
+       test/bench/s3.py BUILD-DIR --events      the cost of event notifications
 """
+import fcntl
 import os
 import statistics
 import sys
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../system"))
-from harness import Cluster, check, sh, write  # noqa: E402
+from harness import Cluster, check, eventually, sh, write  # noqa: E402
 from s3_tools import connect, gateway  # noqa: E402
+from s3_webhook import Webhook, rule  # noqa: E402
 
 SMALL, LARGE = 3000, 16
 
@@ -42,6 +45,25 @@ def one_round(s3, bucket: str) -> dict[str, float]:
     return rates
 
 
+def events_round(s3, hook: Webhook, bucket: str) -> dict[str, float]:
+    def await_events() -> None:
+        eventually(lambda: len(hook.records) == SMALL, "all events arrive")
+        hook.take()
+
+    s3.create_bucket(Bucket=bucket)
+    rates = {"PUT without events, /s": transfer(s3, bucket, "plain", SMALL, 16, small)}
+    s3.put_bucket_notification_configuration(Bucket=bucket, NotificationConfiguration={"QueueConfigurations": [rule("hook")]})
+    rates["PUT, events delivered, /s"] = transfer(s3, bucket, "sent", SMALL, 16, small)
+    await_events()
+    with open(f"{c.mount}/s3/.cairn-events/.cairn-s3", "r+b") as turns:
+        fcntl.lockf(turns, fcntl.LOCK_EX)
+        rates["PUT, events only queued, /s"] = transfer(s3, bucket, "held", SMALL, 16, small)
+    before, start = eventually(lambda: len(hook.records), "the delivery begins"), time.monotonic()
+    await_events()
+    rates["delivery of a backlog, /s"] = (SMALL - before) / (time.monotonic() - start)
+    return rates
+
+
 with Cluster("s3-bench", osds=1, replicas=1, osd_size="4GiB") as c:
     os.mkdir(f"{c.mount}/s3")
     small, large = f"{c.root}/small", f"{c.root}/large"
@@ -49,9 +71,16 @@ with Cluster("s3-bench", osds=1, replicas=1, osd_size="4GiB") as c:
     write(large, os.urandom(32 << 20))
     with gateway(c) as ours:
         servers = {"Cairn": ours.s3}
-        for name, url in (peer.split("=", 1) for peer in sys.argv[2:]):
-            servers[name] = connect(url, os.environ["PEER_KEY"], os.environ["PEER_SECRET"])
-        rounds = [[one_round(s3, f"bench-{os.getpid()}-{n}") for s3 in servers.values()] for n in range(5)]
+        if sys.argv[2:] == ["--events"]:
+            webhook = Webhook()
+            with open(f"{c.root}/keys", "a", encoding="ascii") as keys:
+                keys.write(f"[hook]\nwebhook = {webhook.url}\n")
+            time.sleep(1)  # the gateway reads the file once a second
+            rounds = [[events_round(ours.s3, webhook, f"events-{n}")] for n in range(5)]
+        else:
+            for name, url in (peer.split("=", 1) for peer in sys.argv[2:]):
+                servers[name] = connect(url, os.environ["PEER_KEY"], os.environ["PEER_SECRET"])
+            rounds = [[one_round(s3, f"bench-{os.getpid()}-{n}") for s3 in servers.values()] for n in range(5)]
     print(" " * 34 + "".join(f"{name:>12}" for name in servers))
     for load in rounds[0][0]:
         print(f"{load:34}" + "".join(f"{statistics.median(r[load] for r in server):12.0f}" for server in zip(*rounds)))
