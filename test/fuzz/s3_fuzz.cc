@@ -1,5 +1,7 @@
 // Arbitrary bytes as the head of an S3 request, as an XML body, as a record and as a file of keys.
 #include "common/base/assert.h"
+#include "tools/gateway/s3/events/queue.h"
+#include "tools/gateway/s3/events/rules.h"
 #include "tools/gateway/s3/lifecycle.h"
 #include "tools/gateway/s3/routes.h"
 #include "tools/gateway/s3/xml_body.h"
@@ -19,6 +21,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   (void)s3::parseIsoDate(text);
   (void)s3::Retention::parse(text, 0);
   (void)s3::Versioning::decode(text);
+  (void)s3::EventRules::parse(text);
+  (void)s3::decodeEvent(text);
   if (const auto rules = s3::Lifecycle::parse(text)) {
     const auto again = s3::Lifecycle::parse(rules->document());
     CAIRN_ASSERT(again && again->document() == rules->document(), "rules are stored unchanged");
