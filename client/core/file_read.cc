@@ -5,12 +5,15 @@
 #include <cstring>
 
 #include "client/core/page_request.h"
+#include "client/disk_cache/disk_cache.h"
 
 namespace cairn::client {
 
 namespace {
 // Enough to keep a disk busy. More would only delay the disk's other clients.
 constexpr size_t kWideFillsPerChunk = 8;
+// The disk cache skips pieces that arrive faster than it can write them.
+constexpr uint64_t kWideFillsWithDiskCache = 32;
 }  // namespace
 
 Task<Result<std::vector<Buffer>>> File::read(Handle& handle, uint64_t offset, uint32_t length,
@@ -79,7 +82,7 @@ Task<Result<std::vector<Buffer>>> File::readHeld(Handle& handle, uint64_t offset
   }
   core_.cache.invalidate(ino_, plan.spentFrom, plan.spentTo);
   if (plan.aheadTo > end) readAhead(end, plan.aheadTo, session);
-  if (plan.spentTo != 0) readWide(handle.wide, end, session);
+  if (plan.spentTo != 0) readWide(handle.wide, offset, end, session);
   auto parts = co_await collect(std::move(reads));
   if (!parts || dirty.empty()) co_return parts;
 
@@ -182,13 +185,14 @@ void File::readAhead(uint64_t from, uint64_t to, SessionId session) {
   }
 }
 
-void File::readWide(WideWindow& window, uint64_t position, SessionId session) {
+void File::readWide(WideWindow& window, uint64_t offset, uint64_t position, SessionId session) {
   if (core_.options.readaheadBytes < Options::kDefaultReadahead) return;
   if (position >= size()) return core_.wideReaders.leave(window.reader);
   if (window.reader == 0) window.reader = core_.wideReaders.newReader();
   const uint64_t share = core_.wideReaders.shareOf(window.reader, core_.env.reactor.now());
-  const uint64_t end = std::min(size(), position + std::min(share, window.reachBytes()));
-  const uint64_t room = mostFills();
+  const uint64_t end = std::min({size(), offset + share, position + window.reachBytes()});
+  const uint64_t room =
+      std::min(mostFills(), core_.diskCache.isOpen() ? kWideFillsWithDiskCache : UINT64_MAX);
   // If two chunks have the same primary, the later one waits.
   std::vector<OsdId> busy;
   for (uint32_t index = chunkOf(position); index * kChunkSize < end; ++index) {

@@ -11,7 +11,7 @@ namespace {
 constexpr uint64_t kSlack = 2 * kMiB;
 // A reader is taken for sequential after so many bytes.
 constexpr uint64_t kConvinced = 128 * kKiB;
-constexpr uint64_t kLongStream = 16 * kMiB, kBehind = 2 * kSlack;
+constexpr uint64_t kLongStream = 16 * kMiB, kBehind = kSlack + kMiB;
 }  // namespace
 
 ReadPattern::Plan ReadPattern::next(uint64_t offset, uint64_t length, uint64_t size,
@@ -22,6 +22,7 @@ ReadPattern::Plan ReadPattern::next(uint64_t offset, uint64_t length, uint64_t s
     frontier_ = std::max(frontier_, offset + length);
   } else {
     run_ = length;
+    spentTo_ = 0;
     frontier_ = offset + length;
   }
   Plan plan;
@@ -31,9 +32,10 @@ ReadPattern::Plan ReadPattern::next(uint64_t offset, uint64_t length, uint64_t s
   } else if (continues && run_ >= kConvinced) {
     plan.wholePieces = true;
     plan.aheadTo = std::min(size, frontier_ + std::min(maxAhead, 2 * run_));
-    if (run_ > kLongStream && offset > kBehind) {
-      plan.spentFrom = offset - kBehind;
-      plan.spentTo = std::min(plan.spentFrom + length, offset - kSlack);
+    if (run_ > kLongStream && offset > kBehind + kMiB) {
+      plan.spentTo = roundDown(offset - kBehind, kMiB);
+      plan.spentFrom = spentTo_ == 0 ? plan.spentTo - kMiB : std::min(spentTo_, plan.spentTo);
+      spentTo_ = std::max(spentTo_, plan.spentTo);
     }
   }
   return plan;

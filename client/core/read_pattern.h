@@ -29,6 +29,7 @@ class ReadPattern {
  private:
   uint64_t frontier_ = 0;  // the highest end offset in the current run of sequential reads
   uint64_t run_ = 0;       // bytes read in that run
+  uint64_t spentTo_ = 0;   // the highest Plan::spentTo of that run
 };
 
 }  // namespace cairn::client
