@@ -3,7 +3,6 @@ osd_sources += files(
   'block_places.cc',
   'chunk_table.cc',
   'copy_vote.cc',
-  'daily_hours.cc',
   'damage_list.cc',
   'disk_health.cc',
   'equalizer.cc',

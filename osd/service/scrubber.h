@@ -28,7 +28,7 @@
 #include <optional>
 
 #include "common/base/env.h"
-#include "osd/service/daily_hours.h"
+#include "common/config/daily_hours.h"
 #include "osd/service/damage_list.h"
 #include "osd/service/group_table.h"
 #include "osd/service/mds_link.h"

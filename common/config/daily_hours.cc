@@ -1,9 +1,9 @@
-#include "osd/service/daily_hours.h"
+#include "common/config/daily_hours.h"
 
 #include <cstdio>
 #include <ctime>
 
-namespace cairn::osd {
+namespace cairn {
 
 Result<DailyHours> DailyHours::parse(const std::string& text) {
   if (text.empty()) return DailyHours{};
@@ -24,4 +24,4 @@ bool DailyHours::contains(WallNs time) const {
   return (local.tm_hour + 24 - first) % 24 < count;
 }
 
-}  // namespace cairn::osd
+}  // namespace cairn

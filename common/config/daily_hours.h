@@ -6,7 +6,7 @@
 #include "common/base/result.h"
 #include "common/base/units.h"
 
-namespace cairn::osd {
+namespace cairn {
 
 struct DailyHours {
   // Parses FROM-TO, such as 22-6. An empty text means the whole day.
@@ -16,4 +16,4 @@ struct DailyHours {
   int first = 0, count = 24;
 };
 
-}  // namespace cairn::osd
+}  // namespace cairn
