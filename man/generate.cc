@@ -63,7 +63,7 @@ void writeSetting(const Setting& s) {
   if (const std::string bounds = cairn::formatBounds(s); !bounds.empty() && s.unit != Unit::kBool)
     facts += (s.unit == Unit::kChoice ? " " : ", ") + bounds;
   facts += s.defaultValue.empty() ? "; no default" : "; default " + std::string(s.defaultValue);
-  if (!s.needsRestart) facts += "; takes effect at once";
+  if (!s.needsRestart) facts += "; live";
   std::printf("(%s)\n", roff(facts).c_str());
 }
 
@@ -117,7 +117,12 @@ An empty text, path or address is unset, even if it has a default.
 An unknown key, a bad unit or a value out of bounds stops the program before it touches
 anything, with one line that names the file, the line, the key, the reason and what is allowed.
 .PP
-All settings take effect when the program starts, unless noted otherwise.
+A program reads its file only when it starts.
+.B cairn config set
+changes the settings that are marked as
+.I live
+in the running cluster, and wins over files and flags; see
+.BR cairn\-config (7).
 .SH VALUES
 .TP
 .I size

@@ -57,13 +57,15 @@ Result<MdsOptions> mdsOptions(Daemon& daemon) {
   o.server.replicas = static_cast<uint16_t>(config.integer("mds.replicas"));
   o.server.osdLease = config.duration("mds.osd_lease");
   o.server.clientLease = config.duration("mds.client_lease");
-  o.server.keptLeases = config.integer("mds.kept_leases");
+  o.server.live = &daemon.live();
   o.server.keptTotals = config.integer("mds.kept_totals");
-  o.server.osdOutAfter = config.duration("mds.osd_out_after");
   o.server.sessionTimeout = config.duration("mds.session_timeout");
   o.server.reserve = config.bytes("mds.reserve");
   o.server.backup.directory = backupDirectory(config);
   o.server.backup.interval = config.duration("mds.backup_interval");
+  o.server.backup.liveInterval = [&daemon] {
+    return daemon.live().current().duration("mds.backup_interval");
+  };
   o.server.backup.bytes = config.bytes("mds.backup_bytes");
   o.server.gcInterval = config.duration("mds.gc_interval");
   o.server.audit = {.on = config.boolean("mds.audit"),

@@ -10,6 +10,7 @@ subdir('quota')
 subdir('trash')
 subdir('expiry')
 subdir('totals')
+subdir('settings')
 subdir('users')
 subdir('backup')
 mds_lib = static_library('cairn_mds', mds_sources, kwargs: core_code, include_directories: root_inc,

@@ -71,13 +71,7 @@ Result<OsdOptions> osdOptions(const Config& config, ObjectStore* bucket) {
   o.link.mds = *mds;
   o.link.host = config.isSet("osd.host") ? config.text("osd.host") : Daemon::hostName();
   o.link.rack = config.text("osd.rack");
-  o.disk.mostLost = config.duration("osd.disk_patience");
-  o.service.scrub = {
-      config.duration("osd.scrub_interval"),
-      config.duration(bucket ? "osd.bucket_scrub_interval" : "osd.deep_scrub_interval")};
-  const auto hours = DailyHours::parse(config.text("osd.scrub_hours"));
-  if (!hours) return fail(Errc::kInvalid, "osd.scrub_hours: " + hours.error().message);
-  o.service.scrub.hours = *hours;
+  TRY(o.takeLiveSettings(config));
   o.link.deviceClass =
       bucket ? schema::DeviceClass::CLOUD : classNamed(config.text("osd.class")).value();
   o.link.pid = Daemon::pid();
@@ -148,6 +142,7 @@ Task<Result<int>> serve(Daemon& daemon, ObjectStore* bucket, bool& opened) {
   BootGoesOn boot(daemon.env().reactor);
   auto options = osdOptions(daemon.config(), bucket);
   CO_TRY(options);
+  options->link.live = &daemon.live();
   auto started = co_await Osd::start(daemon.env(), std::move(*options), daemon.stopping(),
                                      [&daemon](uint16_t port) { return addresses(daemon, port); });
   if (!started && started.error().code == Errc::kCanceled) co_return 0;

@@ -25,6 +25,7 @@ struct Entry {
   std::string directory;  // the base of a relative path
   std::string problem;    // set if the value has a type that no setting accepts
   uint32_t line = 0, column = 0;
+  std::string_view source = "file";
 };
 
 // Edits that turn one name into the other; a swap of neighbours counts one (optimal string
@@ -280,6 +281,7 @@ Result<Config> Config::load(std::span<const Setting> table, std::optional<std::s
     e.name = s.name;
     e.text = s.defaultValue;
     e.where = "default";
+    e.source = "default";
     entries.push_back(std::move(e));
   }
   if (file) {
@@ -294,6 +296,7 @@ Result<Config> Config::load(std::span<const Setting> table, std::optional<std::s
     e.name = name;
     e.text = text;
     e.where = "command line";
+    e.source = "flag";
     e.directory = workingDirectory;
     entries.push_back(std::move(e));
   }
@@ -306,6 +309,7 @@ Result<Config> Config::load(std::span<const Setting> table, std::optional<std::s
     if (!e.problem.empty()) return fail(Errc::kInvalid, e.where + ": " + e.name + ": " + e.problem);
     if (e.text.empty() && !canBeUnset(setting->unit)) e.text = setting->defaultValue;
     Value value;
+    value.source = e.source;
     if (!e.text.empty()) {  // an empty text unsets
       auto converted = convert(*setting, e, value.text, value.number);
       if (!converted)
@@ -317,6 +321,20 @@ Result<Config> Config::load(std::span<const Setting> table, std::optional<std::s
       kept->second = std::move(value);
   }
   return config;
+}
+
+Result<void> Config::replace(const Setting& setting, const std::string& text) {
+  Entry entry;
+  entry.text = text;
+  Value value{.text = {}, .set = !text.empty(), .source = "cluster"};
+  TRY(convert(setting, entry, value.text, value.number));
+  values_[std::string(setting.name)] = std::move(value);
+  return {};
+}
+
+Result<const Setting*> settingNamed(std::string_view name) {
+  if (const Setting* setting = findAnywhere({}, name)) return setting;
+  return fail(Errc::kInvalid, std::string(name) + ": " + unknownKey({}, name));
 }
 
 const Config::Value& Config::value(std::string_view name) const {
@@ -339,6 +357,9 @@ bool Config::boolean(std::string_view name) const {
 }
 const std::string& Config::text(std::string_view name) const {
   return value(name).text;
+}
+std::string_view Config::source(std::string_view name) const {
+  return value(name).source;
 }
 bool Config::isSet(std::string_view name) const {
   return value(name).set;

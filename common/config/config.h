@@ -3,7 +3,7 @@
 // from a TOML file and from command-line flags.
 //
 // main() loads the Config once, before the reactor runs, because reading the file blocks. A Config
-// never changes afterwards, so any thread may read it.
+// that main() has loaded never changes, so any thread may read it. LiveConfig changes a copy.
 #pragma once
 
 #include <cstdint>
@@ -40,7 +40,7 @@ struct Setting {
   // The bounds of a kCount, kBytes (in bytes) or kDuration (in ns) value.
   int64_t min = 0, max = INT64_MAX;
   std::string_view choices = {};  // the values that a kChoice allows: "a|b|c"
-  bool needsRestart = true;
+  bool needsRestart = true;       // false: the cluster can store a value (live_config.h)
 };
 
 class Config {
@@ -65,16 +65,25 @@ class Config {
   // For settings without a default. If the setting has no value, returns kInvalid with a message
   // that explains how to set it.
   [[nodiscard]] Result<void> require(std::string_view name) const;
+  // Where the value comes from: "default", "file", "flag" or "cluster".
+  [[nodiscard]] std::string_view source(std::string_view name) const;
+
+  // Replaces a value by one that the cluster stores. Errors: kInvalid, and nothing changes.
+  Result<void> replace(const Setting& setting, const std::string& text);
 
  private:
   struct Value {
     std::string text;
     int64_t number = 0;
     bool set = false;
+    std::string_view source = "default";
   };
   [[nodiscard]] const Value& value(std::string_view name) const;
   std::map<std::string, Value, std::less<>> values_;
 };
+
+// Finds a setting of any program. Errors: kInvalid; the message suggests a similar name.
+Result<const Setting*> settingNamed(std::string_view name);
 
 // Parses a text such as "64MiB". An error lists the accepted forms.
 Result<uint64_t> parseBytes(std::string_view text);

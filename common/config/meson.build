@@ -1,1 +1,1 @@
-common_sources += files('config.cc', 'daily_hours.cc', 'osd_table.cc', 'tables.cc', 'units.cc')
+common_sources += files('config.cc', 'daily_hours.cc', 'live_config.cc', 'osd_table.cc', 'tables.cc', 'units.cc')

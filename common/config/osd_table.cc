@@ -50,10 +50,11 @@ constexpr Setting kOsd[] = {
      "from the last one. Each point reads the whole local index. An idle OSD saves none. 0: no "
      "recovery points.",
      Unit::kDuration, "5min", 0, 24 * kHour},
-    {"osd.bucket_scrub_interval",
-     "Replaces osd.deep_scrub_interval if osd.bucket is set, because a deep scrub downloads all "
-     "data. 0: only when asked.",
-     Unit::kDuration, "0s", 0, 365 * 24 * kHour},
+    liveSetting({"osd.bucket_scrub_interval",
+                 "Replaces osd.deep_scrub_interval if osd.bucket is set, because a deep scrub "
+                 "downloads all "
+                 "data. 0: only when asked.",
+                 Unit::kDuration, "0s", 0, 365 * 24 * kHour}),
     {"osd.listen",
      "Address and port where clients and other OSDs are served. Each OSD of a host needs its own "
      "port.",
@@ -90,8 +91,8 @@ constexpr Setting kOsd[] = {
      "Empty: none.",
      Unit::kEndpoint, "127.0.0.1:7900"},
     pollSetting("osd.poll"),
-    {"osd.log_level", "Lowest level of the messages that are logged.", Unit::kChoice, "info", 0, 0,
-     kLogLevels},
+    liveSetting({"osd.log_level", "Lowest level of the messages that are logged.", Unit::kChoice,
+                 "info", 0, 0, kLogLevels}),
     {"osd.class",
      "Class of the device. A pool can be restricted to one class. An OSD with osd.bucket always "
      "has the class cloud.",
@@ -105,24 +106,29 @@ constexpr Setting kOsd[] = {
      Unit::kBytes, "256MiB", 16 * kMi, 64 * kGi},
     {"osd.cache_bytes", "Memory for the blocks of the store's metadata.", Unit::kBytes, "256MiB",
      8 * kMi, 1 * kTi},
-    {"osd.disk_patience",
-     "A disk is unfit if, within the last few seconds, it has kept operations waiting for this "
-     "long and completed almost none. Other OSDs then take over, if they can, until the disk "
-     "responds normally again.",
-     Unit::kDuration, "1500ms", kSecond, kHour},
-    {"osd.scrub_interval",
-     "How often the copies of each placement group that this OSD leads are compared by chunks and "
-     "versions. 0: only when asked (cairn scrub start).",
-     Unit::kDuration, "24h", 0, 365 * 24 * kHour},
-    {"osd.deep_scrub_interval",
-     "How often every block of the placement groups that this OSD leads is read, verified, "
-     "compared and, if necessary, repaired.",
-     Unit::kDuration, "168h", 0, 365 * 24 * kHour},
-    {"osd.scrub_hours",
-     "Hours in which the regular scrub of a placement group may begin, in local time: 22-6 means "
-     "from 22:00 until 6:00. A scrub that is late by a whole interval begins at any hour, and so "
-     "does `cairn scrub start`. Containers usually have UTC. Unset: all day.",
-     Unit::kText, ""},
+    liveSetting(
+        {"osd.disk_patience",
+         "A disk is unfit if, within the last few seconds, it has kept operations waiting for this "
+         "long and completed almost none. Other OSDs then take over, if they can, until the disk "
+         "responds normally again.",
+         Unit::kDuration, "1500ms", kSecond, kHour}),
+    liveSetting({"osd.scrub_interval",
+                 "How often the copies of each placement group that this OSD leads are compared by "
+                 "chunks and "
+                 "versions. 0: only when asked (cairn scrub start).",
+                 Unit::kDuration, "24h", 0, 365 * 24 * kHour}),
+    liveSetting(
+        {"osd.deep_scrub_interval",
+         "How often every block of the placement groups that this OSD leads is read, verified, "
+         "compared and, if necessary, repaired.",
+         Unit::kDuration, "168h", 0, 365 * 24 * kHour}),
+    liveSetting({"osd.scrub_hours",
+                 "Hours in which the regular scrub of a placement group may begin, in local time: "
+                 "22-6 means "
+                 "from 22:00 until 6:00. A scrub that is late by a whole interval begins at any "
+                 "hour, and so "
+                 "does `cairn scrub start`. Containers usually have UTC. Unset: all day.",
+                 Unit::kText, ""}),
     {"osd.reserve",
      "Free space that user data may not take, so that deletes and metadata always find room.",
      Unit::kBytes, "64MiB", 4 * kMi, 1 * kTi},

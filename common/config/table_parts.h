@@ -15,6 +15,13 @@ inline constexpr int64_t kTi = 1024 * kGi;
 
 inline constexpr std::string_view kLogLevels = "debug|info|warning|error";
 
+// Lets `cairn config set` change the setting. An admin key may run that command. So never mark a
+// key, a path, a command, a lease, or a setting that protects the audit trail or old dumps.
+constexpr Setting liveSetting(Setting setting) {
+  setting.needsRestart = false;
+  return setting;
+}
+
 constexpr Setting pollSetting(std::string_view name) {
   return {name,
           "How long the process polls for the next request or reply before it sleeps. Polling "

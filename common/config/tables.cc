@@ -77,8 +77,8 @@ constexpr Setting kMds[] = {
     {"mds.metrics_listen", "Address and port of /metrics and /healthz. Empty: none.",
      Unit::kEndpoint, "127.0.0.1:7701"},
     pollSetting("mds.poll"),
-    {"mds.log_level", "Lowest level of the messages that are logged.", Unit::kChoice, "info", 0, 0,
-     kLogLevels},
+    liveSetting({"mds.log_level", "Lowest level of the messages that are logged.", Unit::kChoice,
+                 "info", 0, 0, kLogLevels}),
     {"mds.create",
      "Whether a server that finds no metadata may create a new, empty filesystem. Set it to false "
      "once the cluster exists. An empty server can still join a group.",
@@ -98,22 +98,27 @@ constexpr Setting kMds[] = {
      "that, the client waits until it reaches the server again. If a client is silent, other "
      "clients wait for it for 1.25 times this period.",
      Unit::kDuration, "5s", 500 * kMs, kMinute},
-    {"mds.kept_leases",
-     "How many files and directories all clients together may keep in their metadata caches "
-     "while they do not use them. Each client gets an equal share, of at most 375,000. Each costs "
-     "the server about 110 bytes of memory. See cairn-cache(7).",
-     Unit::kCount, "2000000", 0, 1'000'000'000},
+    liveSetting(
+        {"mds.kept_leases",
+         "How many files and directories all clients together may keep in their metadata caches "
+         "while they do not use them. Each client gets an equal share, of at most 375,000. Each "
+         "costs "
+         "the server about 110 bytes of memory. See cairn-cache(7).",
+         Unit::kCount, "2000000", 0, 1'000'000'000}),
     {"mds.kept_totals",
      "How many directories and hard links the server remembers for cairn du --fast. Each takes up "
      "to 250 bytes of memory, from its first count on. Further directories are counted anew for "
      "each request.",
      Unit::kCount, "1000000", 0, 1'000'000'000},
-    {"mds.osd_out_after",
-     "An OSD that has been down for this long is marked out, and its data is rebuilt on other OSDs "
-     "from the remaining copies. It is marked in automatically when it returns. No OSD is marked "
-     "out while more than two OSDs and more than a quarter of all OSDs are down, because they may "
-     "all return. 0: never.",
-     Unit::kDuration, "10min", 0, 30 * 24 * kHour},
+    liveSetting({"mds.osd_out_after",
+                 "An OSD that has been down for this long is marked out, and its data is rebuilt "
+                 "on other OSDs "
+                 "from the remaining copies. It is marked in automatically when it returns. No OSD "
+                 "is marked "
+                 "out while more than two OSDs and more than a quarter of all OSDs are down, "
+                 "because they may "
+                 "all return. 0: never.",
+                 Unit::kDuration, "10min", 0, 30 * 24 * kHour}),
     {"mds.session_timeout",
      "The session of a client that is silent for this long expires: its open files are released "
      "and its unflushed data is lost.",
@@ -147,10 +152,11 @@ constexpr Setting kMds[] = {
      "backup in "
      "mds.data.",
      Unit::kPath, ""},
-    {"mds.backup_interval",
-     "Time between automatic metadata dumps, counted from the newest dump. Each dump also reads "
-     "and verifies every record. 0: no automatic dumps, and no backup of changes.",
-     Unit::kDuration, "1h", 0, 30 * 24 * kHour},
+    liveSetting({"mds.backup_interval",
+                 "Time between automatic metadata dumps, counted from the newest dump. Each dump "
+                 "also reads "
+                 "and verifies every record. 0: no automatic dumps, and no backup of changes.",
+                 Unit::kDuration, "1h", 0, 30 * 24 * kHour}),
     {"mds.backup_bytes",
      "Space for all metadata dumps. The server keeps 24 dumps, and one a day for 7 days. If they "
      "need more space, the oldest are deleted first; the newest is always kept.",

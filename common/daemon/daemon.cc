@@ -161,7 +161,7 @@ Result<int> runIn(const DaemonSpec& spec, const CommandLine& line,
                                     "; copy the cluster's key there (cairn key new makes one)");
   }
   Env env{reactor, random, network, disk, *kv, buffers, log, metrics, &keys, diskKeys};
-  Daemon daemon(env, *config, spec.section, line.readyFd);
+  Daemon daemon(env, *config, spec, line.readyFd);
 
   std::unique_ptr<MetricsServer> server;
   const std::string& at = config->text(spec.section + ".metrics_listen");
@@ -182,10 +182,11 @@ bool isEveryAddress(const std::string& host) {
 
 }  // namespace
 
-Daemon::Daemon(Env& env, const Config& config, std::string section, int readyFd)
+Daemon::Daemon(Env& env, const Config& config, const DaemonSpec& spec, int readyFd)
     : env_(env),
       config_(config),
-      section_(std::move(section)),
+      live_(spec.settings, config, env.log),
+      section_(spec.section),
       stopping_(env.reactor),
       readyFd_(readyFd) {}
 

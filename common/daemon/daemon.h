@@ -30,7 +30,7 @@
 
 #include "common/base/env.h"
 #include "common/base/result.h"
-#include "common/config/config.h"
+#include "common/config/live_config.h"
 #include "common/net/network.h"
 #include "common/reactor/sync.h"
 
@@ -62,12 +62,14 @@ struct DaemonSpec {
 class Daemon {
  public:
   // The referenced objects must outlive the Daemon.
-  Daemon(Env& env, const Config& config, std::string section, int readyFd);
+  Daemon(Env& env, const Config& config, const DaemonSpec& spec, int readyFd);
   Daemon(const Daemon&) = delete;
   Daemon& operator=(const Daemon&) = delete;
 
   [[nodiscard]] Env& env() { return env_; }
   [[nodiscard]] const Config& config() const { return config_; }
+  // config(), and the values of the cluster once the daemon has adopted them.
+  [[nodiscard]] LiveConfig& live() { return live_; }
   // Set by SIGTERM or SIGINT. The main task must then close everything that it opened, and return.
   [[nodiscard]] Event& stopping() { return stopping_; }
   // Announces that the daemon serves at `endpoint` ("HOST:PORT"). Later calls do nothing.
@@ -89,6 +91,7 @@ class Daemon {
  private:
   Env& env_;
   const Config& config_;
+  LiveConfig live_;
   const std::string section_;
   Event stopping_;
   std::function<Result<void>()> health_;

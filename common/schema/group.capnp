@@ -4,6 +4,7 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("cairn::schema");
+using Types = import "types.capnp";
 
 struct GroupRequest {
   union {
@@ -66,5 +67,6 @@ struct FollowerReply {
   problem @6 :Text;           # for `cairn status`
   freeBytes @7 :UInt64;       # on the file system of its data directory
   diskKey @8 :Text;           # as in Activity
+  settings @9 :Types.UsedSettings;  # append: a few times a second
   struct File { name @0 :Text; bytes @1 :UInt64; tailBytes @2 :UInt32; tailHash @3 :UInt64; }  # XXH3
 }

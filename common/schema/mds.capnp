@@ -63,6 +63,7 @@ struct MdsRequest {
     delegate @55 :List(UInt64);     # asks for write leases on these inodes, for batches -> delegated. Never waits.
     batch @56 :List(MdsRequest);    # mutations with `batched`, numbered from `seq` upwards -> batch
     totals @60 :TotalsRequest;      # -> totals
+    config @61 :UInt32;             # from administrators: 0, or ConfigReport.next -> config
   }
   caller @39 :Caller;       # of a change, for the audit trail
   snapshotsFrom @41 :UInt64;  # snapshots: asks for one page, starting at this snapshot number; 0: all in one reply
@@ -280,6 +281,7 @@ struct Heartbeat {
   activity @15 :Activity;
   progress @16 :UInt64;     # as OsdRegister.progress
   detour @17 :Text;         # why traffic to other OSDs does not use osd.peer_network; empty: it does, or none is set
+  settings @18 :Types.UsedSettings;
 }
 
 struct Scrub {
@@ -373,6 +375,8 @@ struct Mutation {
     expiryTick @60 :ExpiryRef;      # from the leader: records the clock in the rule
     expiryUsed @61 :List(UInt64);   # from the leader: these files are open, or were a moment ago
     reserveInodes @62 :UInt32;      # this many numbers for batches; replaces the session's unused ones -> id, the first
+    configSet @63 :ConfigChange;    # from administrators
+    configUnset @64 :ConfigChange;  # from administrators, and from the leader
   }
 }
 
@@ -763,6 +767,7 @@ struct MdsReply {
     delegated @43 :List(Delegated);  # leaves out the inodes that are refused
     batch @44 :BatchReply;
     totals @46 :Totals;
+    config @50 :ConfigReport;
   }
   takesOpens @45 :Bool;       # reclaim: on this connection, the MDS accepts MdsRequest.opened
   shared @47 :Bool;           # lease: the reply grants a shared lease, and Attr.lease is `none`
@@ -904,6 +909,8 @@ struct MapReply {
   clockNs @7 :Int64;          # to clients: the time of day at the MDS. 0: this MDS does not know Setattr.heldNs
   seal @8 :Data;              # heartbeat: the newest seal of the audit trail, for the OSD to keep
   keptLeases @9 :UInt32;      # to clients: keep unused leases only up to this number of leases in all
+  settings @10 :List(Setting);  # heartbeat: all stored values that apply to this OSD. Absent: no news.
+  struct Setting { name @0 :Text; value @1 :Text; }
 }
 
 struct MdsPush {
@@ -1123,6 +1130,29 @@ struct ExpiryPage {
   subdirectories @1 :List(Subdirectory);  # those under the same rule
   next @2 :UInt64;            # 0: this page is the last
   ruled @3 :Bool;             # false: nothing expires in this directory
+}
+
+# ---- settings of the running cluster: cairn-config(7) ----
+
+struct ConfigChange {
+  name @0 :Text;
+  value @1 :Text;
+  osd @2 :UInt32;             # the scope: at most one of these three; none: all daemons
+  host @3 :Text;
+  deviceClass @4 :Text;
+  forSec @5 :UInt32;          # 0: no end
+  lapsed @6 :Bool;            # configUnset: only if the value's time has run out, or its OSD was removed
+}
+
+struct ConfigReport {
+  stored @0 :List(ConfigChange);  # on the first page; `forSec` is the time that is left
+  daemons @1 :List(Daemon);
+  next @2 :UInt32;            # 0: this page is the last
+  struct Daemon {
+    name @0 :Text;            # mds.1, osd.3
+    state @1 :Text;           # up, down, too old, or not heard
+    settings @2 :Types.UsedSettings;
+  }
 }
 
 # ---- the audit trail: mds/audit/README.md ----

@@ -173,3 +173,15 @@ struct Fence {
   below @0 :UInt64;
   alive @1 :List(UInt64);     # ascending
 }
+
+struct UsedSetting {
+  # The value that a daemon uses for a live setting (common/config/live_config.h).
+  name @0 :Text;
+  value @1 :Text;
+  source @2 :Text;          # default, file, flag or cluster; empty: the daemon has no such live setting
+  problem @3 :Text;         # why the daemon ignores the value that the cluster stores
+}
+
+struct UsedSettings {
+  all @0 :List(UsedSetting);
+}

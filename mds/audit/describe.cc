@@ -94,6 +94,7 @@ class Describer {
         return {};
       case Kind::OSDS_LOST:
       case Kind::OSD_MAINTENANCE:
+      case Kind::CONFIG_UNSET:
       case Kind::MAP_LOST:
       case Kind::CHUNKS_LEAKED:
       case Kind::SET_LAYOUT:

@@ -222,7 +222,18 @@ Task<Result<OutMessage>> Follower::obey(schema::LeaderOrder::Reader order, Buffe
   reply.setVersion(std::string(versionText()));
   reply.setFreeBytes(replica_.freeBytes());
   reply.setProblem(problem());
+  if (order.isAppend()) followSettings(reply);
   co_return out;
+}
+
+// Adopts the stored settings and reports the result, but not for each of many commands.
+void Follower::followSettings(schema::FollowerReply::Builder reply) {
+  LiveConfig* live = options_.mds.server.live;
+  if (live == nullptr || !replica_.hasData() || env_.reactor.now() < settingsDue_) return;
+  settingsDue_ = env_.reactor.now() + 250ms;
+  // The next dump reports a damaged record.
+  if (const auto stored = replica_.state().settings()) live->adopt(valuesForMds(*stored));
+  writeUsedSettings(live->used(), reply.initSettings());
 }
 
 Task<Result<bool>> Follower::append(schema::LeaderOrder::Append::Reader args, Buffer payload) {

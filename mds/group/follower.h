@@ -40,6 +40,7 @@ class Follower {
   [[nodiscard]] std::string problem() const;
 
  private:
+  void followSettings(schema::FollowerReply::Builder reply);
   [[nodiscard]] TimePoint promiseEnd() const;
   void renewPromise();
   // Reads the group's record from the arbiter, and acts on the record. Returns true after a
@@ -65,6 +66,7 @@ class Follower {
   std::array<bool, kFileAreas> filesSynced_{};
   std::string problem_;
   Event wake_;
+  TimePoint settingsDue_{};
 };
 
 // Sends one request to the member at `address`.

@@ -160,6 +160,7 @@ Task<Result<void>> FollowerLink::sendBatch() {
   reported_.diskKey = reply.getDiskKey().cStr();
   reported_.pid = reply.getPid();
   reported_.version = reply.getVersion().cStr();
+  if (reply.hasSettings()) reported_.settings = readUsedSettings(reply.getSettings());
   freeBytes_ = reply.getFreeBytes();
   problem_ = reply.getProblem().cStr();
   matched_ = reply.getMatched();

@@ -13,6 +13,7 @@
 #include "common/base/ids.h"
 #include "common/base/result.h"
 #include "common/base/uuid.h"
+#include "common/config/live_config.h"
 #include "common/reactor/task.h"
 
 namespace cairn::mds {
@@ -49,6 +50,7 @@ struct MemberStatus {
   uint32_t id = 0, pid = 0;
   std::string addr, host, version, diskKey;
   bool down = false, inSync = false;
+  UsedSettings settings = {};
 };
 struct GroupStatus {
   std::vector<MemberStatus> followers;

@@ -122,6 +122,10 @@ Result<void> dispatch(OpContext& ctx) {
     case Kind::QUOTA_RECOUNT:
       ctx.quotas().resume();
       return ctx.owners().countMore();
+    case Kind::CONFIG_SET:
+      return configSet(ctx, m.getConfigSet());
+    case Kind::CONFIG_UNSET:
+      return configUnset(ctx, m.getConfigUnset());
     case Kind::EXPIRY_SET:
       return expirySet(ctx, m.getExpirySet());
     case Kind::EXPIRY_UNSET:

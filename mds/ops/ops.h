@@ -42,6 +42,8 @@ Result<void> poolCreate(OpContext& ctx, schema::PoolCreate::Reader args);
 Result<void> poolSet(OpContext& ctx, schema::PoolSet::Reader args);
 Result<void> poolRemove(OpContext& ctx, capnp::Text::Reader name);
 Result<void> rebalancePause(OpContext& ctx, bool paused);
+Result<void> configSet(OpContext& ctx, schema::ConfigChange::Reader args);
+Result<void> configUnset(OpContext& ctx, schema::ConfigChange::Reader args);
 Result<void> osdMaintenance(OpContext& ctx, schema::OsdMaintenance::Reader args);
 Result<void> clientEvict(OpContext& ctx, SessionId session);
 Result<void> chunksLeaked(OpContext& ctx, schema::ChunksLeaked::Reader args);

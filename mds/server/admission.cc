@@ -10,6 +10,7 @@
 #include "common/net/network.h"
 #include "mds/audit/origin.h"
 #include "mds/server/retention.h"
+#include "mds/settings/service.h"
 #include "mds/trash/table.h"
 
 namespace cairn::mds {
@@ -286,6 +287,18 @@ Result<void> admitMutation(MdsRequest::Reader request, Role role) {
       (void)m.getTrashSet().getDir();
       needsSession = false;
       break;
+    case Mutation::CONFIG_SET:
+    case Mutation::CONFIG_UNSET: {
+      TRY(only(role, Role::ADMIN, "administrators"));
+      const auto change = m.isConfigSet() ? m.getConfigSet() : m.getConfigUnset();
+      TRY(checkLabel("a setting's name", change.getName(), 64));
+      TRY(checkLabel("a setting's value", change.getValue(), 64));
+      TRY(checkLabel("a host", change.getHost()));
+      TRY(checkLabel("a class", change.getDeviceClass()));
+      if (m.isConfigSet()) TRY(checkConfigSet(change));
+      needsSession = false;
+      break;
+    }
     case Mutation::EXPIRY_SET:
     case Mutation::EXPIRY_UNSET:
       TRY(only(role, Role::ADMIN, "administrators"));
@@ -433,6 +446,7 @@ Result<void> admit(MdsRequest::Reader request, Role role) {
       [[fallthrough]];
     case MdsRequest::TIER:
     case MdsRequest::QUOTAS:
+    case MdsRequest::CONFIG:
     case MdsRequest::EXPIRY_RULES:
     case MdsRequest::EXPIRY_LIST:
     case MdsRequest::TRASH_BINS:

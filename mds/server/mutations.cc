@@ -59,7 +59,8 @@ bool isOutsideSessions(Mutation::Which which) {
          which == Mutation::KEY_REVOKE || which == Mutation::OSD_MAINTENANCE ||
          which == Mutation::CLIENT_EVICT || which == Mutation::SNAPSHOT_LOCK ||
          which == Mutation::SNAPSHOT_UNLOCK || which == Mutation::EXPIRY_SET ||
-         which == Mutation::EXPIRY_UNSET;
+         which == Mutation::EXPIRY_UNSET || which == Mutation::CONFIG_SET ||
+         which == Mutation::CONFIG_UNSET;
 }
 
 // Limit on the map's estimated message size. The whole map must fit in one message.

@@ -85,6 +85,10 @@ std::string_view mutationName(Mutation::Which which) {
       return "quota_remove";
     case Mutation::TRASH_SET:
       return "trash_set";
+    case Mutation::CONFIG_SET:
+      return "config_set";
+    case Mutation::CONFIG_UNSET:
+      return "config_unset";
     case Mutation::EXPIRY_SET:
       return "expiry_set";
     case Mutation::EXPIRY_UNSET:
@@ -176,6 +180,8 @@ std::string_view operationName(MdsRequest::Reader request) {
       return "snapshots";
     case MdsRequest::SNAPSHOT_SCHEDULES:
       return "snapshot_schedules";
+    case MdsRequest::CONFIG:
+      return "config";
     case MdsRequest::EXPIRY_RULES:
       return "expiry_rules";
     case MdsRequest::EXPIRY_LIST:

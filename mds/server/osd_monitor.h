@@ -91,6 +91,7 @@ class OsdMonitor {
   void warnIfSetBack(schema::OsdRegister::Reader registration) const;
   // The server was paused for `gap`, ending at `now`. That time does not count as silence.
   void forgive(Duration gap, TimePoint now);
+  void setOutAfter(Duration time) { options_.outAfter = time; }
 
   [[nodiscard]] Duration lease() const { return options_.lease; }
   // Every OSD that may serve has a map of at least the returned epoch. The result is 0 while the
@@ -177,7 +178,7 @@ class OsdMonitor {
   Env& env_;
   StateMachine& state_;
   Proposer& proposer_;
-  const Options options_;
+  Options options_;
   std::map<OsdId, Heard> heard_;
   AsyncMutex judging_;  // held while a command that marks OSDs down is in flight
   RateMeter recovered_;

@@ -135,6 +135,8 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
                           key.isOfUser() ? userKeyOf(key)->user.uid : request.getCaller().getUid());
     case MdsRequest::TRASH_BINS:
       co_return listTrashBins(state_, InodeId{request.getTrashBins()});
+    case MdsRequest::CONFIG:
+      co_return settings_.report(OsdId(request.getConfig()), options_.id, log_->group());
     case MdsRequest::EXPIRY_RULES:
       co_return expiry_.list(InodeId{request.getExpiryRules()});
     case MdsRequest::EXPIRY_LIST:
@@ -516,6 +518,7 @@ Task<Result<OutMessage>> Server::heartbeat(schema::Heartbeat::Reader beat) {
   waiters_.wake();
   writeMap(MapEpoch{beat.getMapEpoch()}, rests ? Duration::zero() : options_.osdLease, reply, true);
   reply.setAdopted(osds_.adopted().value);
+  settings_.heartbeat(beat, reply);
   const std::string& seal = auditor_->publishedSeal();
   if (!seal.empty()) reply.setSeal(kj::arrayPtr(seal.data(), seal.size()).asBytes());
   co_return out;

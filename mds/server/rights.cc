@@ -96,6 +96,8 @@ KeyRole roleForMutation(schema::Mutation::Reader m) {
     case Kind::QUOTA_SET:
     case Kind::QUOTA_REMOVE:
     case Kind::TRASH_SET:
+    case Kind::CONFIG_SET:
+    case Kind::CONFIG_UNSET:
     case Kind::EXPIRY_SET:
     case Kind::EXPIRY_UNSET:
     case Kind::KEY_REVOKE:
@@ -177,6 +179,7 @@ KeyRole roleNeeded(schema::MdsRequest::Reader request) {
     case Kind::OWNER_QUOTAS:
     case Kind::TRASH_LIST:
     case Kind::TRASH_BINS:
+    case Kind::CONFIG:
     case Kind::EXPIRY_RULES:
     case Kind::EXPIRY_LIST:
       return KeyRole::READ_ONLY;

@@ -137,12 +137,13 @@ Task<Result<void>> Server::start(CommandLog& log) {
   leases_.fencedUnknown(dataFence());
   locks_.start(now);
   osds_.start();
+  settings_.reload();
   serving_ = true;
   afterGroup();
   orphans_.kick();
   addGauges();
   scope_.spawn(tick());
-  scope_.spawn(keepProgress());
+  scope_.spawn(eachSecond());
   if (!options_.directory.empty()) scope_.spawn(watchSpace());
   scope_.spawn(garbage_.run());
   scope_.spawn(orphans_.run());
@@ -304,6 +305,10 @@ void Server::applied(schema::Command::Reader command, const Applied& result) {
                                                      : mutation.getExpiryUnset().getDir()});
       marker_.readRules();
       break;
+    case Kind::CONFIG_SET:
+    case Kind::CONFIG_UNSET:
+      settings_.reload();
+      break;
     case Kind::SNAPSHOT_REMOVE:
       removedSnapshots_.kick();
       break;
@@ -352,6 +357,11 @@ void Server::applied(schema::Command::Reader command, const Applied& result) {
     default:
       break;
   }
+}
+
+void Server::useSettings(const Config& config) {
+  options_.keptLeases = static_cast<uint64_t>(config.integer("mds.kept_leases"));
+  osds_.setOutAfter(config.duration("mds.osd_out_after"));
 }
 
 void Server::afterGroup() {
@@ -444,9 +454,11 @@ Task<void> Server::watchSpace() {
   while (!co_await stopped_.waitFor(kInterval));
 }
 
-Task<void> Server::keepProgress() {
-  constexpr Duration kInterval = 1s;
-  while (!co_await stopped_.waitFor(kInterval)) co_await osds_.recordProgress();
+Task<void> Server::eachSecond() {
+  while (!co_await stopped_.waitFor(1s)) {
+    co_await osds_.recordProgress();
+    co_await settings_.removeLapsed();
+  }
 }
 
 Task<void> Server::checkpoints() {

@@ -43,6 +43,7 @@
 #include "mds/server/unfit_osds.h"
 #include "mds/server/unreached_osds.h"
 #include "mds/server/victims.h"
+#include "mds/settings/service.h"
 #include "mds/totals/service.h"
 #include "mds/trash/expiry.h"
 
@@ -73,6 +74,8 @@ struct ServerOptions {
   // The time of the previous leader's last command. That leader's clock may be ahead of ours.
   WallNs lastCommandNs = 0;
   AuditOptions audit;
+  // Optional; must outlive the server. Its values replace `keptLeases` and `osdOutAfter`.
+  LiveConfig* live = nullptr;
   // Called once when the log or the database has failed: the daemon must exit.
   std::function<void(const Error&)> onFatal;
 
@@ -271,12 +274,13 @@ class Server final : public RpcHandler {
   std::vector<SessionId> toExpire();
   void applied(schema::Command::Reader command, const Applied& result);
   void afterGroup();
+  void useSettings(const Config& config);
   Task<void> tick();
   // Returns a new value for Attr.dataFence (data_fences.h). This is the epoch of the newest fence,
   // or a random number while the MDS searches for the newest cluster map.
   MapEpoch dataFence();
   Task<void> watchSpace();
-  Task<void> keepProgress();
+  Task<void> eachSecond();
   Task<void> checkpoints();
   OpMetrics& metricsOf(schema::MdsRequest::Reader request);
   void setGauge(const char* name, const char* help, std::function<double()> sample,
@@ -308,6 +312,8 @@ class Server final : public RpcHandler {
   MapSearch search_;
   QuotaService quotas_{env_, state_, proposer_, leases_};
   TotalsService totals_{env_, state_, options_.keptTotals};
+  SettingsService settings_{env_, state_, proposer_, options_.live,
+                            [this](const Config& config) { useSettings(config); }};
   TrashExpiry trash_{env_, state_, proposer_, osds_};
   OpenFileMarker marker_{env_, state_, proposer_, sessions_};
   ExpiryService expiry_{env_, state_, proposer_,

@@ -117,6 +117,9 @@ std::string mapAway(PoolId pool, PgIndex pg) {
 std::string mapOsd(OsdId id) {
   return Key(kMap).sub('o').u32(id.value).take();
 }
+std::string settings() {
+  return Key(kMap).sub('s').take();
+}
 std::string mapProgress(OsdId id) {
   return Key(kMap).sub('n').u32(id.value).take();
 }

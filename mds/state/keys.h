@@ -48,6 +48,7 @@ std::string foreign(uint64_t first);
 std::string foreigners();  // prefix
 std::string mapLost();
 std::string timeline();
+std::string settings();
 std::string mapAway(PoolId pool, PgIndex pg);
 std::string mapOsd(OsdId id);
 std::string mapProgress(OsdId id);

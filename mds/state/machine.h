@@ -61,6 +61,7 @@ class Machine final : public StateMachine {
   }
   TierRecords tiering() override;
   ExpiryRules expiry() override;
+  Result<StoredSettings> settings() override { return loadSettings(state_.txn); }
   AuditTrail& trail() override { return state_.trail; }
   QuotaTable& quotas() override { return state_.quotas; }
   const OwnerTable& owners() const override { return state_.owners; }

@@ -3,6 +3,7 @@
 #include "mds/expiry/rules.h"
 #include "mds/quota/owner_table.h"
 #include "mds/quota/table.h"
+#include "mds/settings/stored.h"
 #include "mds/state/keys.h"
 #include "mds/state/records.h"
 #include "mds/tiering/records.h"
@@ -33,6 +34,8 @@ Result<void> checkMap(std::string_view key, std::string_view value) {
     case 'l':
     case 'n':
       return outcome(decodeNumber(key, value));
+    case 's':
+      return outcome(decodeSettings(key, value));
     case 'a':
       return outcome(decodeAway(key, value));
     case 't':

@@ -40,6 +40,7 @@
 #include "common/kv/kv.h"
 #include "common/schema/mds.capnp.h"
 #include "common/wire/message.h"
+#include "mds/settings/stored.h"
 #include "mds/state/changed_directories.h"
 #include "mds/state/command_mark.h"
 #include "mds/state/inode.h"
@@ -52,7 +53,7 @@ class AuditTrail;
 // of an MDS group refuse each other if their versions differ, and apply() refuses a command of a
 // higher version. A new release must not change the result of an existing command, because it
 // replays older releases' commands: after a crash, to catch up with a group, and in a restore.
-inline constexpr uint32_t kCommandRules = 17;
+inline constexpr uint32_t kCommandRules = 18;
 
 struct Dentry {
   std::string name;
@@ -292,6 +293,8 @@ class StateMachine {
   virtual TrashTable& trash() = 0;
   // For queries only (mds/expiry/rules.h).
   virtual ExpiryRules expiry() = 0;
+  // The values of `cairn config set`, sorted by name.
+  virtual Result<StoredSettings> settings() = 0;
 
   // apply() calls `observer` with each inode that a command changes or frees, unless only the atime
   // changes. Before a file's Inode::parent is cleared, the observer gets one call in which that

@@ -32,6 +32,7 @@ class DiskHealth {
   // Runs until stop(). All files of the disk must stay open until run() returns.
   Task<void> run();
   void stop() { stopped_.set(); }
+  void setOptions(DiskHealthOptions options) { options_ = options; }
 
   // kUnavailable if unfit; the message gives the problem and the remedy.
   [[nodiscard]] const Result<void>& fit() const { return fit_; }
@@ -42,7 +43,7 @@ class DiskHealth {
 
   Env& env_;
   WatchedDisk& disk_;
-  const DiskHealthOptions options_;
+  DiskHealthOptions options_;
   const std::function<void()> changed_;
   Result<void> fit_;
   Duration proof_;

@@ -175,6 +175,7 @@ Task<Result<void>> MdsLink::beat() {
   const Result<void> fit = options_.fit();
   if (!fit) h.setUnfit(fit.error().message);
   if (options_.detour) h.setDetour(options_.detour());
+  if (options_.live != nullptr) writeUsedSettings(options_.live->used(), h.initSettings());
   h.setUnleased(!map_.leased());
   h.setHeldEpoch(held_.epoch().value);
   h.setProgress(1 + store_.logged());
@@ -192,6 +193,7 @@ Task<Result<void>> MdsLink::beat() {
   auto reply = answer->body<schema::MdsReply>();
   if (!reply.isHeartbeat()) co_return fail(Errc::kBadMessage, "unexpected answer to a heartbeat");
   auto news = reply.getHeartbeat();
+  adoptSettings(news);  // before the first lease lets background work begin
   const Duration lease = std::chrono::milliseconds(news.getLeaseMs());
   if (news.getWantHeld()) {
     tellHeld_ = true;
@@ -226,6 +228,15 @@ Task<Result<void>> MdsLink::beat() {
   interval_ = std::clamp<Duration>(lease / 5, 20ms, 1s);
   if (map_.leased()) noteJoined();
   co_return Result<void>{};
+}
+
+void MdsLink::adoptSettings(schema::MapReply::Reader news) {
+  if (options_.live == nullptr || !news.hasSettings()) return;
+  SettingValues values;
+  for (auto setting : news.getSettings()) values[setting.getName()] = setting.getValue().cStr();
+  if (!options_.live->adopt(values)) return;
+  options_.onSettings();
+  poke();  // reports the new values
 }
 
 void MdsLink::noteJoined() {

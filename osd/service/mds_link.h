@@ -15,10 +15,11 @@
 #include "common/base/uuid.h"
 #include "common/cluster/activity.h"
 #include "common/cluster/mds_clients.h"
+#include "common/config/live_config.h"
 #include "common/reactor/sync.h"
 #include "common/schema/kj_fix.h"
 // clang-format off
-#include "common/schema/types.capnp.h"
+#include "common/schema/mds.capnp.h"
 // clang-format on
 #include "common/wire/rpc.h"
 #include "osd/service/held_map.h"
@@ -93,6 +94,9 @@ struct MdsLinkOptions {
   // the MDS, which may then tell this OSD to give up its lease, so that other OSDs take over.
   std::function<Result<void>()> fit = [] { return Result<void>(); };
   std::function<std::string()> detour = {};  // optional; for Heartbeat.detour
+  // Optional. Adopts the settings that the MDS sends; `onSettings` is called after each change.
+  LiveConfig* live = nullptr;
+  std::function<void()> onSettings = {};
 };
 
 class MdsLink final : public MapSource {
@@ -137,6 +141,7 @@ class MdsLink final : public MapSource {
   Task<Result<InMessage>> call(OutMessage message, Duration timeout);
   void onPush(const InMessage& push);
   void noteJoined();
+  void adoptSettings(schema::MapReply::Reader news);
   Task<Result<void>> step();
   void note(const Result<void>& outcome);
 

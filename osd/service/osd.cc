@@ -18,6 +18,17 @@ Result<std::vector<Endpoint>> addressesAt(uint16_t port, const OsdOptions& optio
 
 }  // namespace
 
+Result<void> OsdOptions::takeLiveSettings(const Config& config) {
+  const auto hours = DailyHours::parse(config.text("osd.scrub_hours"));
+  if (!hours) return fail(Errc::kInvalid, "osd.scrub_hours: " + hours.error().message);
+  service.scrub.hours = *hours;
+  service.scrub.light = config.duration("osd.scrub_interval");
+  service.scrub.deep = config.duration(store.bucket.objects != nullptr ? "osd.bucket_scrub_interval"
+                                                                       : "osd.deep_scrub_interval");
+  disk.mostLost = config.duration("osd.disk_patience");
+  return {};
+}
+
 // Retries on kBusy: an OSD that was just killed counts as up until its lease expires.
 Task<Result<Uuid>> Osd::clusterToJoin(Env& env, const OsdOptions& options, Event& stopping,
                                       std::vector<Endpoint> addresses) {
@@ -106,9 +117,19 @@ Osd::~Osd() = default;
 MdsLinkOptions Osd::linkOptions() {
   MdsLinkOptions link = options_.link;
   link.onJoined = [this] { settled_.set(); };
+  link.onSettings = [this] { useSettings(); };
   link.fit = [this] { return fit(); };
   if (options_.peerHost) link.detour = [this] { return service_.routes().problem(); };
   return link;
+}
+
+void Osd::useSettings() {
+  OsdOptions next = options_;
+  const auto taken = next.takeLiveSettings(options_.link.live->current());
+  CAIRN_ASSERT(taken.has_value(),
+               "the start has checked our own values, and LiveConfig the others");
+  disk_.setOptions(next.disk);
+  service_.setScrubOptions(next.service.scrub);
 }
 
 Result<void> Osd::fit() const {

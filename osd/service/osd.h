@@ -43,6 +43,9 @@ struct OsdOptions {
   //    marked down.
   Duration joinPatience = 15s;
   Replace replace = Replace::kNever;
+
+  // Takes the values of the live settings. Requires: `store` is set. Errors: kInvalid.
+  Result<void> takeLiveSettings(const Config& config);
 };
 
 class Osd {
@@ -96,6 +99,7 @@ class Osd {
                                           std::vector<Endpoint> addresses);
   Result<void> serve(const Addresses& addresses);
   MdsLinkOptions linkOptions();
+  void useSettings();
   Result<Endpoint> listenForPeers();
   [[nodiscard]] Result<void> fit() const;
   Task<void> keepJoined();

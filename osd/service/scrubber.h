@@ -60,6 +60,8 @@ class Scrubber {
   // Runs until stop().
   Task<void> run();
   void stop();
+  // The scrub of the current group goes on.
+  void setOptions(ScrubOptions options) { options_ = options; }
 
   [[nodiscard]] ScrubProgress progress();
   // Deep-scrubs one chunk of a group that we lead, and reports lost blocks to the damage list.
@@ -97,7 +99,7 @@ class Scrubber {
   [[nodiscard]] WallNs now() const;
 
   Env& env_;
-  const ScrubOptions options_;
+  ScrubOptions options_;
   Store& store_;
   MapState& map_;
   GroupTable& groups_;

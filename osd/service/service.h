@@ -82,6 +82,7 @@ class Service final : public RpcHandler {
   // Refuses new requests, waits briefly for running ones, then cancels their replication. Close the
   // RpcServer afterwards.
   Task<void> close();
+  void setScrubOptions(ScrubOptions options) { scrubber_.setOptions(options); }
 
   Identity identity() override;
   Task<Result<void>> onHello(const Identity& peer) override;

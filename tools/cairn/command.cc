@@ -156,6 +156,32 @@ Task<void> MdsConnection::close() {
   return clients_.close();
 }
 
+namespace {
+
+Task<Result<void>> useAndClose(Env& env, std::vector<Endpoint> servers,
+                               const std::function<Task<Result<void>>(MdsConnection&)>& body) {
+  MdsConnection mds(env, std::move(servers));
+  Result<void> done = fail(unreadableAnswer());
+  try {
+    done = co_await body(mds);
+  } catch (const kj::Exception&) {  // `done` already holds the error
+  }
+  co_await mds.close();
+  if (!done && done.error().code == Errc::kNotSupported)
+    done.error().message += ": upgrade it first";
+  co_return done;
+}
+
+}  // namespace
+
+int runWithMds(const Target& target,
+               const std::function<Task<Result<void>>(MdsConnection&)>& body) {
+  const auto servers = target.endpoints();
+  if (!servers) return exitCodeOf(fail(servers.error()));
+  return runInWorld([&](Env& env, UringReactor&) { return useAndClose(env, *servers, body); },
+                    target.keyFile());
+}
+
 std::string resolved(const std::string& path) {
   char buf[PATH_MAX];
   if (::realpath(path.c_str(), buf) != nullptr) return buf;

@@ -80,6 +80,9 @@ class MdsConnection {
   MdsClients clients_;
 };
 
+// Runs `body` with a connection to the MDS of `target`. Returns the exit code, like runInWorld().
+int runWithMds(const Target& target, const std::function<Task<Result<void>>(MdsConnection&)>& body);
+
 // The timeout of a request that recalls leases. It allows time for mounts to write back their
 // buffered data, and for a silent mount to expire.
 inline constexpr Duration kRecallPatience = 90s;
@@ -120,6 +123,7 @@ void addWebCommand(CLI::App& app, int& exitCode);
 void addDfCommand(CLI::App& app, int& exitCode);
 void addOsdCommand(CLI::App& app, int& exitCode);
 void addClientCommand(CLI::App& app, int& exitCode);
+void addConfigCommand(CLI::App& app, int& exitCode);
 void addPoolCommand(CLI::App& app, int& exitCode);
 void addLayoutCommand(CLI::App& app, int& exitCode);
 void addStatCommand(CLI::App& app, int& exitCode);

@@ -79,6 +79,7 @@ int main(int argc, char** argv) {
   addDfCommand(app, exitCode);
   addOsdCommand(app, exitCode);
   addClientCommand(app, exitCode);
+  addConfigCommand(app, exitCode);
   addPoolCommand(app, exitCode);
   addLayoutCommand(app, exitCode);
   addStatCommand(app, exitCode);

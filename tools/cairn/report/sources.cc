@@ -250,6 +250,7 @@ std::vector<Part> fixedParts(const Target& target) {
                      Words{"pool", "ls"},
                      Words{"client", "ls"},
                      Words{"mds", "ls"},
+                     Words{"config", "show"},
                      Words{"scrub", "status"}}) {
     const std::string name = "cluster/" + argv[0] + ".json";
     argv.insert(argv.begin(), "cairn");

@@ -10,7 +10,9 @@ TEST_CASE("a daemon is not healthy while it starts or stops") {
   sim::SimWorld world(1);
   Env env = world.addNode("server").env();
   const auto config = Config::load({}, std::nullopt);
-  Daemon daemon(env, *config, "test", -1);
+  DaemonSpec spec;
+  spec.section = "test";
+  Daemon daemon(env, *config, spec, -1);
   auto health = [&] { return daemon.health() ? "ok" : daemon.health().error().message; };
   const auto fine = [] { return Result<void>{}; };
   CHECK(health() == "starting");

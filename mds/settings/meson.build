@@ -1,0 +1,1 @@
+mds_sources += files('service.cc', 'stored.cc')

@@ -1,0 +1,42 @@
+// The values that `cairn config set` has stored, and their record (mds/FORMAT.md). The state
+// machine treats names and values as plain text, so that all releases apply a command alike.
+#pragma once
+
+#include "common/cluster/cluster_map.h"
+#include "common/config/live_config.h"
+#include "common/schema/mds.capnp.h"
+
+namespace cairn::mds {
+
+// At most one field is set. None: all daemons.
+struct SettingScope {
+  OsdId osd = {};
+  std::string host = {}, deviceClass = {};
+  bool operator==(const SettingScope&) const = default;
+
+  static SettingScope read(schema::ConfigChange::Reader change);
+  [[nodiscard]] bool includes(const OsdEntry& entry) const;
+  // Of two scopes that include an OSD, the one with the higher rank wins.
+  [[nodiscard]] int rank() const;
+};
+
+struct StoredSetting {
+  std::string name = {}, value = {};
+  SettingScope scope = {};
+  WallNs endsNs = 0;  // 0: never
+
+  // True if its time has run out, or its OSD was removed.
+  [[nodiscard]] bool lapsed(const ClusterMap& map, WallNs now) const;
+  void write(schema::ConfigChange::Builder out) const;  // all but the end
+};
+using StoredSettings = std::vector<StoredSetting>;
+
+SettingValues valuesForMds(const StoredSettings& all);
+SettingValues valuesForOsd(const StoredSettings& all, const OsdEntry& osd);
+
+class Txn;
+Result<StoredSettings> loadSettings(Txn& txn);
+void storeSettings(Txn& txn, const StoredSettings& all);
+Result<StoredSettings> decodeSettings(std::string_view key, std::string_view value);
+
+}  // namespace cairn::mds
