@@ -16,6 +16,8 @@ Result<void> checkLiveRules(const Setting& setting, const std::string& text) {
   TRY(parsed.replace(setting, text));
   const std::string_view name = setting.name;
   if (name == "osd.scrub_hours") TRY(DailyHours::parse(text));
+  if (name == "osd.background_limit" && parsed.bytes(name) != 0 && parsed.bytes(name) < 64 * kKiB)
+    return fail(Errc::kInvalid, "give at least 64KiB, or 0 for no limit");
   if (name == kBackupIntervalName && parsed.duration(name) < 1s)
     return fail(Errc::kInvalid,
                 "give at least 1s; only the server's own file can turn backups off");

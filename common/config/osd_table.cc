@@ -129,6 +129,16 @@ constexpr Setting kOsd[] = {
                  "hour, and so "
                  "does `cairn scrub start`. Containers usually have UTC. Unset: all day.",
                  Unit::kText, ""}),
+    liveSetting(
+        {"osd.priority",
+         "Which work goes first while data lacks redundancy. clients: the rebuild pauses for "
+         "clients. rebuild: it runs at full speed, and clients are slower. See cairn-config(7).",
+         Unit::kChoice, "clients", 0, 0, "clients|rebuild"}),
+    liveSetting(
+        {"osd.background_limit",
+         "Bytes a second that this OSD may transfer for rebuilds, moves and scrubs of the "
+         "placement groups that it leads, at least 64KiB. See cairn-config(7). 0: no limit.",
+         Unit::kBytes, "0", 0, kTi}),
     {"osd.reserve",
      "Free space that user data may not take, so that deletes and metadata always find room.",
      Unit::kBytes, "64MiB", 4 * kMi, 1 * kTi},

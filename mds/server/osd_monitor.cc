@@ -4,6 +4,7 @@
 
 #include "common/cluster/capacity.h"
 #include "common/cluster/health.h"
+#include "common/config/config.h"
 #include "common/logging/log.h"
 #include "mds/ops/osds.h"
 
@@ -94,6 +95,7 @@ void OsdMonitor::note(Heard& heard, schema::Heartbeat::Reader beat) {
   auto recovery = beat.getRecovery();
   heard.chunksLeft = recovery.getChunksLeft();
   heard.bytesLeft = recovery.getBytesLeft();
+  heard.slowedTo = recovery.getSlowedTo();
   // The first heartbeat is only a baseline for the rate.
   if (heard.told && recovery.getBytesDone() > heard.bytesDone)
     recovered_.add(heard.last, recovery.getBytesDone() - heard.bytesDone);
@@ -419,6 +421,17 @@ std::string OsdMonitor::detours() const {
   return "osd.peer_network fails for " + std::to_string(count) +
          " of the OSDs, so copies use the main network; " + example +
          "; check its addresses, links and MTU";
+}
+
+std::string OsdMonitor::slowedRecovery() const {
+  size_t count = 0;
+  std::string example;
+  for (const auto& [id, h] : heard_)
+    if (h.slowedTo != 0 && h.chunksLeft != 0 && ++count == 1)
+      example = formatBytes(h.slowedTo) + "/s on " + osdLabel(id);
+  if (count == 0) return {};
+  return "a limit slows the recovery on " + std::to_string(count) + " of the OSDs (" + example +
+         "); see: cairn config show osd.background_limit";
 }
 
 std::map<OsdId, DiskDamage> OsdMonitor::damagedDisks() const {

@@ -134,6 +134,8 @@ class OsdMonitor {
   [[nodiscard]] std::map<OsdId, DiskDamage> damagedDisks() const;
   // One sentence if OSDs cannot use their peer network; otherwise empty.
   [[nodiscard]] std::string detours() const;
+  // One sentence if osd.background_limit slows a recovery; otherwise empty.
+  [[nodiscard]] std::string slowedRecovery() const;
   // damaged() returns the groups that may have a block with no intact copy. Copies on the OSD that
   // is to be removed (`removal`) do not count. The result comes from the OSDs' damage reports:
   //   - The primary of an available group reports for all members.
@@ -160,7 +162,7 @@ class OsdMonitor {
     uint64_t bytesUsed = 0, bytesTotal = 0, bytesReserved = 0;
     bool nearlyFull = false;
     bool told = false;  // set once the OSD's current process (`incarnation`) has sent a heartbeat
-    uint64_t chunksLeft = 0, bytesLeft = 0, bytesDone = 0;
+    uint64_t chunksLeft = 0, bytesLeft = 0, bytesDone = 0, slowedTo = 0;
     ScrubProgress scrub;
     std::set<GroupKey> damaged, kept;
     DiskDamage disk;

@@ -108,6 +108,7 @@ Result<OutMessage> Server::status() {
   for (const std::string& notice : judgeMaintenance(map, env_.reactor.wallNow()))
     told.push_back(notice);
   if (const std::string notice = osds_.detours(); !notice.empty()) told.push_back(notice);
+  if (const std::string notice = osds_.slowedRecovery(); !notice.empty()) told.push_back(notice);
   for (const std::string& notice : judgeDomains(map)) told.push_back(notice);
   for (const std::string& notice : judgeGroupCounts(map)) told.push_back(notice);
   for (const std::string& notice : tiering_->notices()) told.push_back(notice);

@@ -190,8 +190,12 @@ Task<Result<uint64_t>> Equalizer::range(GroupRef group, ChunkId chunk, OsdId mem
   co_return sent;
 }
 
-Task<Throttle::Turn> Equalizer::turn(GroupRef group, Throttle& throttle) {
-  co_return co_await throttle.turn(1, map_.spare(group->id.pool, group->id.pg));
+Task<Throttle::Turn> Equalizer::turn(GroupRef group, Throttle& throttle, uint64_t blocks) {
+  auto turn = co_await throttle.limitedTurn(std::min<uint64_t>(blocks, kStretch) * kBlockSize, 1,
+                                            map_.spare(group->id.pool, group->id.pg));
+  turn.covers(blocks);
+  if (group->over) turn.transferred(0);
+  co_return turn;
 }
 
 Task<Result<std::optional<Equalizer::Compared>>> Equalizer::stretch(GroupRef group, ChunkId chunk,
@@ -224,13 +228,14 @@ Task<Result<uint64_t>> Equalizer::chunk(GroupRef group, ChunkId chunk, OsdId mem
   CO_TRY(end);
   for (uint32_t from = 0;;) {
     std::optional<Throttle::Turn> leave;
-    if (throttle != nullptr) leave.emplace(co_await turn(group, *throttle));
-    if (leave) leave->covers(blocksOf(0, *end).to - from);
+    if (throttle != nullptr)
+      leave.emplace(co_await turn(group, *throttle, blocksOf(0, *end).to - from));
     const uint32_t to = std::min<uint32_t>(from + kStretch, kBlocksPerChunk);
     auto some = co_await stretch(group, chunk, member, {from, to});
     CO_TRY(some);
     if (!*some) co_return co_await removeThere(group, entry, member);
     sent += (*some)->progress.sent;
+    if (leave) leave->transferred((*some)->progress.sent);
     told |= (*some)->told;
     end = endOf(store_, chunk);
     CO_TRY(end);
@@ -250,8 +255,8 @@ Task<Result<uint64_t>> Equalizer::blocks(GroupRef group, ChunkId chunk, OsdId me
   bool told = false;
   for (const BlockSet& part : blocks.parts(kStretch, kPiecesAtOnce)) {
     std::optional<Throttle::Turn> leave;
-    if (throttle != nullptr) leave.emplace(co_await turn(group, *throttle));
-    if (leave) leave->covers(part.count());
+    if (throttle != nullptr) leave.emplace(co_await turn(group, *throttle, part.count()));
+    const uint64_t sentBefore = sent;
     std::vector<Task<Result<std::optional<Compared>>>> some;
     for (BlockRange range : part.ranges()) some.push_back(stretch(group, chunk, member, range));
     bool gone = false;
@@ -262,6 +267,7 @@ Task<Result<uint64_t>> Equalizer::blocks(GroupRef group, ChunkId chunk, OsdId me
       sent += (*done)->progress.sent;
       told |= (*done)->told;
     }
+    if (leave) leave->transferred(sent - sentBefore);
     if (gone) co_return co_await removeThere(group, entry, member);
   }
   auto info = store_.stat(chunk);

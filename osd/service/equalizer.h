@@ -95,7 +95,7 @@ class Equalizer {
                               ChunkVersion version);
 
  private:
-  Task<Throttle::Turn> turn(GroupRef group, Throttle& throttle);
+  Task<Throttle::Turn> turn(GroupRef group, Throttle& throttle, uint64_t blocks);
   struct Compared {
     Progress progress;
     bool told = false;  // true if the member has our version of the chunk, or a later one

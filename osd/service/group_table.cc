@@ -87,6 +87,15 @@ bool GroupTable::readable(GroupId id) const {
   return now != nullptr && now->inSync() >= pool(id)->needed();
 }
 
+bool GroupTable::writesAwaitRecovery() const {
+  for (const auto& [id, group] : groups_) {
+    if (!group->active || group->joiners.empty()) continue;
+    const PlacementGroup* members = lists(id);
+    if (members != nullptr && members->inSync() < pool(id)->minSize) return true;
+  }
+  return false;
+}
+
 bool GroupTable::readableWithout(GroupId id, OsdId member) const {
   const PlacementGroup* now = lists(id);
   if (now == nullptr) return true;

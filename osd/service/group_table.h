@@ -235,6 +235,8 @@ class GroupTable {
   // checked their data, so follow() ends the primaryship and begins a new one.
   [[nodiscard]] bool readable(GroupId id) const;
   [[nodiscard]] bool readableWithout(GroupId id, OsdId member) const;
+  // True if an active group accepts no writes until one of its joiners is in sync.
+  [[nodiscard]] bool writesAwaitRecovery() const;
 
  private:
   void end(const GroupRef& group);

@@ -159,6 +159,7 @@ Task<Result<void>> MdsLink::beat() {
     r.setChunksLeft(now.chunksLeft);
     r.setBytesLeft(now.bytesLeft);
     r.setBytesDone(now.bytesDone);
+    r.setSlowedTo(now.slowedTo);
   }
   if (scrub_) {
     const ScrubProgress now = scrub_();

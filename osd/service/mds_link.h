@@ -41,6 +41,7 @@ struct GroupReport {
 // (is the primary of).
 struct RecoveryProgress {
   uint64_t chunksLeft = 0, bytesLeft = 0, bytesDone = 0;
+  uint64_t slowedTo = 0;  // see Throttle::slowedTo()
 };
 
 // The scrub status of the groups that this OSD leads.

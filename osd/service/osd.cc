@@ -25,6 +25,9 @@ Result<void> OsdOptions::takeLiveSettings(const Config& config) {
   service.scrub.light = config.duration("osd.scrub_interval");
   service.scrub.deep = config.duration(store.bucket.objects != nullptr ? "osd.bucket_scrub_interval"
                                                                        : "osd.deep_scrub_interval");
+  TRY(checkLiveValue("osd.background_limit", config.text("osd.background_limit")));
+  service.throttle = {.rebuildFirst = config.text("osd.priority") == "rebuild",
+                      .limitBytesPerSec = config.bytes("osd.background_limit")};
   disk.mostLost = config.duration("osd.disk_patience");
   return {};
 }
@@ -130,6 +133,7 @@ void Osd::useSettings() {
                "the start has checked our own values, and LiveConfig the others");
   disk_.setOptions(next.disk);
   service_.setScrubOptions(next.service.scrub);
+  service_.setThrottleOptions(next.service.throttle);
 }
 
 Result<void> Osd::fit() const {

@@ -44,7 +44,7 @@ Service::Service(Env& env, ServiceOptions options, Store& store, MapState& map, 
       peers_(env, map, store.cluster()),
       gate_(env, store, chunks_, map, source, groups_, peers_, probe_,
             [this](GroupId stored) { return recovery_.dropping(stored); }),
-      throttle_(env.reactor),
+      throttle_(env.reactor, [this] { return closed_ || groups_.writesAwaitRecovery(); }),
       members_(env, options.memberTimeout, groups_, peers_, probe_),
       membership_(env, map, groups_, source),
       damage_(env, store, chunks_, map, groups_, members_, throttle_),
@@ -69,6 +69,7 @@ Service::Service(Env& env, ServiceOptions options, Store& store, MapState& map, 
       quiet_(env.reactor),
       named_(env.reactor),
       scope_(env.reactor) {
+  throttle_.setOptions(options.throttle);
   groups_.setKinds(replicated_, erasure_);
   for (auto& [name, help, sample] : gauges()) env_.metrics.gauge(name, help, std::move(sample));
 }
@@ -148,6 +149,12 @@ Activity Service::activity() const {
   a.writtenBytes = probe_.bytesWritten;
   a.compressed = store_.compressed();
   return a;
+}
+
+RecoveryProgress Service::recovery() {
+  RecoveryProgress progress = recovery_.progress();
+  progress.slowedTo = throttle_.slowedTo();
+  return progress;
 }
 
 void Service::start() {

@@ -66,6 +66,7 @@ struct ServiceOptions {
   // requests have a separate limit for each connection.
   size_t maxOps = 4096;
   size_t maxBytes = 256 * kMiB;
+  ThrottleOptions throttle = {};
 };
 
 class Service final : public RpcHandler {
@@ -83,6 +84,7 @@ class Service final : public RpcHandler {
   // RpcServer afterwards.
   Task<void> close();
   void setScrubOptions(ScrubOptions options) { scrubber_.setOptions(options); }
+  void setThrottleOptions(ThrottleOptions options) { throttle_.setOptions(options); }
 
   Identity identity() override;
   Task<Result<void>> onHello(const Identity& peer) override;
@@ -92,7 +94,7 @@ class Service final : public RpcHandler {
   [[nodiscard]] const GroupTable& groups() const { return groups_; }
   [[nodiscard]] const Throttle& throttle() const { return throttle_; }
   [[nodiscard]] PeerRoutes& routes() { return peers_.routes(); }
-  [[nodiscard]] RecoveryProgress recovery() { return recovery_.progress(); }
+  [[nodiscard]] RecoveryProgress recovery();
   [[nodiscard]] ScrubProgress scrub();
   // Statistics of client requests.
   [[nodiscard]] Activity activity() const;

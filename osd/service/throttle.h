@@ -6,13 +6,19 @@
 // after such a turn is shorter: about as long as the turn itself.
 //
 // Work for the most endangered data goes first. To prevent starvation, one turn in eight goes to
-// the work that has waited longest. One reactor thread.
+// the work that has waited longest.
+//
+// Work that transfers data between OSDs first waits for the *limit*, in a queue of its own. It
+// holds no turn meanwhile, so a low limit never delays other turns. One reactor thread.
 #pragma once
 
 #include <algorithm>
+#include <functional>
 #include <list>
+#include <optional>
 
 #include "common/reactor/sync.h"
+#include "osd/service/byte_budget.h"
 #include "osd/service/map_state.h"
 
 namespace cairn::osd {
@@ -20,11 +26,22 @@ namespace cairn::osd {
 // A *stretch* is the part of a chunk or shard that is worked on at a time: 256 blocks (1 MiB).
 inline constexpr uint32_t kStretch = 256;
 
+struct ThrottleOptions {
+  bool rebuildFirst = false;  // ignore clients while work waits for a group that lacks redundancy
+  uint64_t limitBytesPerSec = 0;  // 0: none
+};
+
 class Throttle {
  public:
-  explicit Throttle(Reactor& reactor);
+  // The limit does not apply while `urgent`, which is optional, returns true.
+  explicit Throttle(Reactor& reactor, std::function<bool()> urgent = {});
   Throttle(const Throttle&) = delete;
   Throttle& operator=(const Throttle&) = delete;
+
+  // Also applies to the work that waits for the limit.
+  void setOptions(ThrottleOptions options);
+  // The limit, if work has waited for it within the last second; otherwise 0.
+  [[nodiscard]] uint64_t slowedTo() const;
 
   // Call when a client's request is admitted.
   void noteClient();
@@ -43,17 +60,22 @@ class Throttle {
         : throttle_(std::exchange(o.throttle_, nullptr)),
           weight_(o.weight_),
           blocks_(o.blocks_),
-          began_(o.began_) {}
+          began_(o.began_),
+          charged_(o.charged_) {}
     Turn& operator=(Turn&&) = delete;
     ~Turn();
     // Declares the size of the work, if it is less than a stretch.
     void covers(uint64_t blocks) { blocks_ = std::min<uint64_t>(blocks, kStretch); }
+    // Corrects the estimate that was given to limitedTurn().
+    void transferred(uint64_t bytes);
 
    private:
+    friend class Throttle;
     Throttle* throttle_;
     int weight_;
     uint64_t blocks_ = kStretch;
     TimePoint began_;
+    std::optional<uint64_t> charged_;  // unset if the limit does not apply
   };
   // `weight` multiplies the pause after this turn. Use a weight above 1 if the turn keeps several
   // other OSDs busy. Those OSDs do not throttle this work themselves, so only our pause protects
@@ -61,17 +83,29 @@ class Throttle {
   // `spare`: how many more members the placement group can lose without data loss
   // (MapState::spare). Work with a lower value goes first.
   Task<Turn> turn(int weight = 1, size_t spare = MapState::kWhole);
+  // Like turn(), for work that transfers about `bytes`. The wait can take minutes.
+  // Requires: the caller holds no lock of a chunk, and no request waits for the caller.
+  Task<Turn> limitedTurn(uint64_t bytes, int weight = 1, size_t spare = MapState::kWhole);
 
  private:
   struct Waiting;
-  [[nodiscard]] Waiting* next() const;
-  void wakeNext();
+  struct Queue {
+    std::list<Waiting*> waiting;  // in the order in which they came
+    uint64_t begun = 0;
+    [[nodiscard]] Waiting* next() const;
+    void wakeNext() const;
+  };
+  [[nodiscard]] bool limitApplies() const;
+  [[nodiscard]] bool yieldsToClients() const;
   // Time until the next turn may begin, unless the state changes first.
   [[nodiscard]] Duration pause() const;
 
   Reactor& reactor_;
-  std::list<Waiting*> waiting_;  // in the order in which they came
-  uint64_t begun_ = 0;
+  const std::function<bool()> urgent_;
+  ThrottleOptions options_;
+  Queue forTurn_, forLimit_;
+  ByteBudget budget_;
+  TimePoint slowedUntil_{};
   size_t running_ = 0;
   TimePoint lastClient_{}, countedSince_{}, restsUntil_{};
   // The numbers of client requests in the current tenth of a second and in the previous one.

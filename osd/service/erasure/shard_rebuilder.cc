@@ -21,6 +21,11 @@ Error ended() {
   return Error(Errc::kStaleEpoch, "not the primary any more");
 }
 
+// The rows in the stretch that begins at row `from`, in a shard of `endBytes`.
+uint64_t stretchRows(uint32_t from, uint32_t endBytes) {
+  return std::min(blocksOf(0, endBytes).to - from, kStretch);
+}
+
 }  // namespace
 
 // ---- Surveying the members ----
@@ -128,20 +133,24 @@ Task<Result<uint64_t>> ShardRebuilder::rows(GroupRef group, ChunkId chunk, Holde
   bool told = false;  // the member has our version
   bool exists = false;
   const std::vector<BlockSet> parts = rows.parts(kStretch, kRowPiecesAtOnce);
+  // A decoded row needs K-1 blocks from other OSDs, and one block goes to the member.
+  const Pool* pool = reader_.pool(group->id);
+  const uint64_t rowBytes = pool == nullptr ? 0 : pool->needed() * kBlockSize;
   uint32_t end = known->end;
   uint32_t from = 0;  // next row, if rows.isAll()
   for (size_t next = 0;
        rows.isAll() ? from == 0 || uint64_t{from} * kBlockSize < end : next < parts.size();) {
-    auto turn = co_await throttle.turn(kTurnWeight, map_.spare(group->id.pool, group->id.pg));
+    const uint64_t count = rows.isAll() ? stretchRows(from, end) : parts[next].count();
+    auto turn = co_await throttle.limitedTurn(count * rowBytes, kTurnWeight,
+                                              map_.spare(group->id.pool, group->id.pg));
+    turn.covers(count);
+    if (group->over) turn.transferred(0);
     std::vector<Task<Result<std::optional<Equalizer::Progress>>>> some;
     if (rows.isAll()) {
-      turn.covers(blocksOf(0, end).to - from);
       some.push_back(stretch(group, chunk, member, {from, from + kStretch}, known->version));
       from += kStretch;
     } else {
-      const BlockSet& part = parts[next++];
-      turn.covers(part.count());
-      for (BlockRange range : part.ranges())
+      for (BlockRange range : parts[next++].ranges())
         some.push_back(stretch(group, chunk, member, range, known->version));
     }
     bool gone = false;
@@ -354,7 +363,10 @@ Task<Result<uint64_t>> ShardRebuilder::scrub(GroupRef group, ChunkId chunk, Thro
   uint64_t written = 0;
   Result<void> outcome;
   for (uint32_t from = 0; uint64_t{from} * kBlockSize < known->end; from += kStretch) {
-    auto turn = co_await throttle.turn();
+    // The shards of the other members are read twice.
+    const auto reads =
+        static_cast<uint64_t>(2 * std::max(std::popcount(reader_.held(group)) - 1, 0));
+    auto turn = co_await throttle.limitedTurn(reads * stretchRows(from, known->end) * kBlockSize);
     const BlockRange rows{from, from + kStretch};
     auto guard = co_await entry->lock.lock(rows.from, rows.to, false);
     if (chunks_.buried(chunk)) co_return written;

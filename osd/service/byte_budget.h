@@ -1,0 +1,42 @@
+// A leaky bucket for a rate of bytes. Work may begin when all earlier work is paid for, so one
+// piece of work may be larger than a second's worth. Use it from one thread.
+#pragma once
+
+#include <algorithm>
+
+#include "common/reactor/clock.h"
+
+namespace cairn::osd {
+
+class ByteBudget {
+ public:
+  // 0: no limit. The remaining debt is paid at the new rate.
+  void setRate(uint64_t bytesPerSec, TimePoint now) {
+    charge(0, now);
+    rate_ = static_cast<double>(bytesPerSec);
+  }
+  // A negative amount takes back a part of an earlier charge.
+  void charge(int64_t bytes, TimePoint now) {
+    debt_ = debtAt(now) + static_cast<double>(bytes);
+    chargedAt_ = now;
+  }
+  // The time until the debt is paid.
+  [[nodiscard]] Duration wait(TimePoint now) const {
+    const double debt = debtAt(now);
+    return debt <= 0 ? Duration::zero() : std::chrono::ceil<Duration>(Seconds(debt / rate_));
+  }
+
+ private:
+  using Seconds = std::chrono::duration<double>;
+  static constexpr double kSavedSeconds = 0.05;  // makes up for late timers
+
+  [[nodiscard]] double debtAt(TimePoint now) const {
+    if (rate_ == 0) return 0;
+    return std::max(debt_ - rate_ * Seconds(now - chargedAt_).count(), -rate_ * kSavedSeconds);
+  }
+
+  double rate_ = 0, debt_ = 0;
+  TimePoint chargedAt_{};
+};
+
+}  // namespace cairn::osd
