@@ -11,6 +11,7 @@ subdir('trash')
 subdir('expiry')
 subdir('totals')
 subdir('settings')
+subdir('disks')
 subdir('users')
 subdir('backup')
 mds_lib = static_library('cairn_mds', mds_sources, kwargs: core_code, include_directories: root_inc,

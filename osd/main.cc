@@ -10,6 +10,7 @@
 #include "common/reactor/uring_reactor.h"
 #include "osd/bucket/s3_store.h"
 #include "osd/device_signature.h"
+#include "osd/devices/scanner.h"
 #include "osd/rebuild.h"
 #include "osd/service/osd.h"
 
@@ -74,6 +75,8 @@ Result<OsdOptions> osdOptions(const Config& config, ObjectStore* bucket) {
   TRY(o.takeLiveSettings(config));
   o.link.deviceClass =
       bucket ? schema::DeviceClass::CLOUD : classNamed(config.text("osd.class")).value();
+  DeviceScanner scanner({o.store.directory, config.text("osd.device")}, config.text("osd.smart"));
+  o.scanDevices = [scanner](WallNs now) mutable { return scanner.scan(now); };
   o.link.pid = Daemon::pid();
   o.replace = replaceOf(config.text("osd.replace"));
   return o;

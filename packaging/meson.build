@@ -1,13 +1,16 @@
 # What a machine needs beside the binaries (which their own folders install) and the man pages.
-unit_values = {'bindir': get_option('prefix') / get_option('bindir')}
+unit_values = {'bindir': get_option('prefix') / get_option('bindir'),
+  'libexecdir': get_option('prefix') / get_option('libexecdir')}
 unit_dir = get_option('prefix') / 'lib/systemd/system'
-foreach unit : ['cairn-docker.service', 'cairn-gateway.service', 'cairn-mirror@.service',
+foreach unit : ['cairn-docker.service', 'cairn-gateway.service', 'cairn-mirror@.service', 'cairn-smart.service',
   'cairn-mds.service', 'cairn-osd@.service', 'cairn-nbd@.service', 'cairn-nbd@.socket',
                 'cairn-mds-backup.service', 'cairn-tierd.service', 'cairn-watch@.service', 'cairn-web.service']
   configure_file(input: 'systemd' / unit + '.in', output: unit, configuration: unit_values,
     install: true, install_dir: unit_dir)
 endforeach
 install_data('systemd/cairn-docker.socket', 'systemd/cairn-etcd.service', 'systemd/cairn-unmount.service', install_dir: unit_dir)
+install_data('systemd/cairn-smart.timer', install_dir: unit_dir)
+install_data('cairn-smart', install_dir: get_option('libexecdir'), install_mode: 'rwxr-xr-x')
 install_symlink('cairn-unmount.service', install_dir: unit_dir / 'remote-fs.target.wants',
   pointing_to: '../cairn-unmount.service')
 # A user and directories for each daemon's package: the same lines, each package its own file.

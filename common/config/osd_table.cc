@@ -112,6 +112,14 @@ constexpr Setting kOsd[] = {
          "long and completed almost none. Other OSDs then take over, if they can, until the disk "
          "responds normally again.",
          Unit::kDuration, "1500ms", kSecond, kHour}),
+    liveSetting({"osd.disk_warnings",
+                 "Whether `cairn status` and the alerts warn if this OSD's disk is failing, worn "
+                 "or slow. See cairn-disks(7).",
+                 Unit::kBool, "true"}),
+    {"osd.smart",
+     "Directory in which cairn-smart.service leaves the SMART data of this machine's disks. Empty: "
+     "none.",
+     Unit::kPath, "/run/cairn-smart"},
     liveSetting({"osd.scrub_interval",
                  "How often the copies of each placement group that this OSD leads are compared by "
                  "chunks and "

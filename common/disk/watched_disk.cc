@@ -27,18 +27,18 @@ class WatchedDisk::Watched final : public File {
   ~Watched() override { disk_.files_.remove(this); }
 
   Task<Result<void>> read(Buffer into, uint64_t offset) override {
-    const UnderWay underWay(disk_, worth(false, into.size()));
-    co_return co_await file_->read(std::move(into), offset);
+    const UnderWay underWay(disk_, disk_.totals_.reads, false, into.size());
+    co_return counted(co_await file_->read(std::move(into), offset));
   }
   Task<Result<void>> write(std::vector<Buffer> parts, uint64_t offset, bool durable) override {
     uint64_t bytes = 0;
     for (const Buffer& part : parts) bytes += part.size();
-    const UnderWay underWay(disk_, worth(durable, bytes));
-    co_return co_await file_->write(std::move(parts), offset, durable);
+    const UnderWay underWay(disk_, disk_.totals_.writes, durable, bytes);
+    co_return counted(co_await file_->write(std::move(parts), offset, durable));
   }
   Task<Result<void>> sync() override {
-    const UnderWay underWay(disk_, worth(true, 0));
-    auto done = co_await file_->sync();
+    const UnderWay underWay(disk_, disk_.totals_.writes, true, 0);
+    auto done = counted(co_await file_->sync());
     // A sync error is sticky: any caller's earlier writes may be lost, and the next sync would not
     // report that.
     if (!done && !failed_) failed_ = done.error();
@@ -52,9 +52,15 @@ class WatchedDisk::Watched final : public File {
   [[nodiscard]] uint64_t size() const override { return file_->size(); }
 
  private:
+  Result<void> counted(Result<void> done) {
+    if (!done && done.error().code == Errc::kIo) ++disk_.totals_.ioErrors;
+    return done;
+  }
+
   class UnderWay {
    public:
-    UnderWay(WatchedDisk& disk, Duration worth) : disk_(disk), worth_(worth) {
+    UnderWay(WatchedDisk& disk, DiskTotals::Ops& ops, bool durable, uint64_t bytes)
+        : disk_(disk), ops_(ops), bytes_(bytes), worth_(worth(durable, bytes)) {
       disk_.look();
       at_ = disk_.began_.insert(disk_.began_.end(), disk_.clock_.now());
     }
@@ -63,11 +69,16 @@ class WatchedDisk::Watched final : public File {
     ~UnderWay() {
       disk_.look();
       disk_.lost_ = std::max(Duration::zero(), disk_.lost_ - worth_);
+      ++ops_.count;
+      ops_.bytes += bytes_;
+      ops_.latency += disk_.lookedAt_ - *at_;
       disk_.began_.erase(at_);
     }
 
    private:
     WatchedDisk& disk_;
+    DiskTotals::Ops& ops_;
+    const uint64_t bytes_;
     const Duration worth_;
     Began::iterator at_;
   };
@@ -80,6 +91,7 @@ class WatchedDisk::Watched final : public File {
 void WatchedDisk::look() {
   const TimePoint now = clock_.now();
   const Duration since = std::min<Duration>(now - lookedAt_, kLongestLook);
+  if (!began_.empty()) totals_.busy += since;
   if (oldest() > kSlow) {
     lost_ += since;
     slowAt_ = now;

@@ -20,6 +20,17 @@
 
 namespace cairn {
 
+// Sums over the completed operations of a WatchedDisk.
+struct DiskTotals {
+  struct Ops {
+    uint64_t count = 0, bytes = 0;
+    Duration latency{};
+  };
+  Ops reads = {}, writes = {};  // a sync counts as a write
+  Duration busy{};              // the time with an operation in flight
+  uint64_t ioErrors = 0;
+};
+
 class WatchedDisk final : public Disk {
  public:
   // An operation that takes longer than this counts as slow on any kind of disk.
@@ -54,6 +65,7 @@ class WatchedDisk final : public Disk {
   [[nodiscard]] Duration oldest() const {
     return began_.empty() ? Duration::zero() : clock_.now() - began_.front();
   }
+  [[nodiscard]] const DiskTotals& totals() const { return totals_; }
   // Tests an idle disk: reads from the largest open file into `into`, and syncs that file. `where`
   // may be any number; it selects the position of the read.
   Task<void> probe(Buffer into, uint64_t where);
@@ -68,6 +80,7 @@ class WatchedDisk final : public Disk {
   Began began_;
   std::list<Watched*> files_;
   Duration lost_{};
+  DiskTotals totals_;
   TimePoint lookedAt_{}, slowAt_{};
 };
 

@@ -64,6 +64,7 @@ struct MdsRequest {
     batch @56 :List(MdsRequest);    # mutations with `batched`, numbered from `seq` upwards -> batch
     totals @60 :TotalsRequest;      # -> totals
     config @61 :UInt32;             # from administrators: 0, or ConfigReport.next -> config
+    disks @62 :UInt32;              # from administrators: 0, or DiskPage.next -> disks
   }
   caller @39 :Caller;       # of a change, for the audit trail
   snapshotsFrom @41 :UInt64;  # snapshots: asks for one page, starting at this snapshot number; 0: all in one reply
@@ -282,6 +283,7 @@ struct Heartbeat {
   progress @16 :UInt64;     # as OsdRegister.progress
   detour @17 :Text;         # why traffic to other OSDs does not use osd.peer_network; empty: it does, or none is set
   settings @18 :Types.UsedSettings;
+  disk @19 :DiskReport;
 }
 
 struct Scrub {
@@ -378,6 +380,7 @@ struct Mutation {
     reserveInodes @62 :UInt32;      # this many numbers for batches; replaces the session's unused ones -> id, the first
     configSet @63 :ConfigChange;    # from administrators
     configUnset @64 :ConfigChange;  # from administrators, and from the leader
+    osdDevices @65 :OsdDevices;     # from the leader: what a heartbeat has reported
   }
 }
 
@@ -769,6 +772,7 @@ struct MdsReply {
     batch @44 :BatchReply;
     totals @46 :Totals;
     config @50 :ConfigReport;
+    disks @51 :DiskPage;
   }
   takesOpens @45 :Bool;       # reclaim: on this connection, the MDS accepts MdsRequest.opened
   shared @47 :Bool;           # lease: the reply grants a shared lease, and Attr.lease is `none`
@@ -1153,6 +1157,50 @@ struct ConfigReport {
     name @0 :Text;            # mds.1, osd.3
     state @1 :Text;           # up, down, too old, or not heard
     settings @2 :Types.UsedSettings;
+  }
+}
+
+# ---- the disks of OSDs: common/cluster/disk_report.h explains the fields ----
+
+struct DiskDevice {
+  name @0 :Text;
+  model @1 :Text;
+  serial @2 :Text;
+  smart @3 :Smart;
+  struct Smart {
+    failed @0 :Bool;
+    ageSec @1 :UInt32;
+    celsius @2 :Int64 = -1;   # -1: unknown, as in the following fields
+    wearPercent @3 :Int64 = -1;
+    reallocated @4 :Int64 = -1;
+    pending @5 :Int64 = -1;
+    mediaErrors @6 :Int64 = -1;
+  }
+}
+
+struct DiskReport {
+  devices @0 :List(DiskDevice);
+  readUs @1 :UInt64;
+  writeUs @2 :UInt64;
+  serviceUs @3 :UInt64;
+  ioErrors @4 :UInt64;
+  muted @5 :Bool;
+}
+
+struct OsdDevices {
+  osd @0 :UInt32;
+  devices @1 :List(DiskDevice);  # without `smart`
+}
+
+struct DiskPage {
+  osds @0 :List(Osd);
+  next @1 :UInt32;            # 0: this page is the last
+  struct Osd {
+    id @0 :UInt32;
+    report @1 :DiskReport;    # the last one
+    heard @2 :Bool;           # false: this MDS has no report, and knows only the names of the devices
+    slow @3 :Bool;
+    warning @4 :Text;
   }
 }
 

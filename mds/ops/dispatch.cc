@@ -57,6 +57,8 @@ Result<void> dispatch(OpContext& ctx) {
       return garbageDone(ctx, m.getGarbageDone());
     case Kind::OSD_REGISTER:
       return osdRegister(ctx, m.getOsdRegister());
+    case Kind::OSD_DEVICES:
+      return osdDevices(ctx, m.getOsdDevices());
     case Kind::OSD_PROGRESS:
       return osdProgress(ctx, m.getOsdProgress());
     case Kind::OSD_STATE:

@@ -33,6 +33,7 @@ Result<void> purge(OpContext& ctx, schema::Purge::Reader args);
 Result<void> garbageDone(OpContext& ctx, capnp::List<uint64_t>::Reader args);
 Result<void> osdRegister(OpContext& ctx, schema::OsdRegister::Reader args);
 Result<void> osdState(OpContext& ctx, capnp::List<schema::OsdState>::Reader args);
+Result<void> osdDevices(OpContext& ctx, schema::OsdDevices::Reader args);
 Result<void> osdProgress(OpContext& ctx, capnp::List<schema::OsdProgress>::Reader args);
 Result<void> osdsLost(OpContext& ctx, capnp::List<uint32_t>::Reader args);
 Result<void> osdSet(OpContext& ctx, schema::OsdSet::Reader args);

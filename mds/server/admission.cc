@@ -325,6 +325,7 @@ Result<void> admitMutation(MdsRequest::Reader request, Role role) {
       needsSession = false;
       break;
     case Mutation::OSD_STATE:
+    case Mutation::OSD_DEVICES:
     case Mutation::OSD_PROGRESS:
     case Mutation::OSDS_LOST:
     case Mutation::SESSION_END:
@@ -447,6 +448,7 @@ Result<void> admit(MdsRequest::Reader request, Role role) {
     case MdsRequest::TIER:
     case MdsRequest::QUOTAS:
     case MdsRequest::CONFIG:
+    case MdsRequest::DISKS:
     case MdsRequest::EXPIRY_RULES:
     case MdsRequest::EXPIRY_LIST:
     case MdsRequest::TRASH_BINS:

@@ -182,6 +182,8 @@ std::string_view operationName(MdsRequest::Reader request) {
       return "snapshot_schedules";
     case MdsRequest::CONFIG:
       return "config";
+    case MdsRequest::DISKS:
+      return "disks";
     case MdsRequest::EXPIRY_RULES:
       return "expiry_rules";
     case MdsRequest::EXPIRY_LIST:

@@ -137,6 +137,8 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
       co_return listTrashBins(state_, InodeId{request.getTrashBins()});
     case MdsRequest::CONFIG:
       co_return settings_.report(OsdId(request.getConfig()), options_.id, log_->group());
+    case MdsRequest::DISKS:
+      co_return disks_.list(OsdId(request.getDisks()));
     case MdsRequest::EXPIRY_RULES:
       co_return expiry_.list(InodeId{request.getExpiryRules()});
     case MdsRequest::EXPIRY_LIST:
@@ -519,6 +521,7 @@ Task<Result<OutMessage>> Server::heartbeat(schema::Heartbeat::Reader beat) {
   writeMap(MapEpoch{beat.getMapEpoch()}, rests ? Duration::zero() : options_.osdLease, reply, true);
   reply.setAdopted(osds_.adopted().value);
   settings_.heartbeat(beat, reply);
+  disks_.heartbeat(beat);
   const std::string& seal = auditor_->publishedSeal();
   if (!seal.empty()) reply.setSeal(kj::arrayPtr(seal.data(), seal.size()).asBytes());
   co_return out;

@@ -107,6 +107,7 @@ KeyRole roleForMutation(schema::Mutation::Reader m) {
     case Kind::OSD_REGISTER:
     case Kind::GROUP_REPORT:
     case Kind::OSD_STATE:
+    case Kind::OSD_DEVICES:
     case Kind::OSD_PROGRESS:
     case Kind::OSDS_LOST:
     case Kind::SESSION_END:
@@ -180,6 +181,7 @@ KeyRole roleNeeded(schema::MdsRequest::Reader request) {
     case Kind::TRASH_LIST:
     case Kind::TRASH_BINS:
     case Kind::CONFIG:
+    case Kind::DISKS:
     case Kind::EXPIRY_RULES:
     case Kind::EXPIRY_LIST:
       return KeyRole::READ_ONLY;

@@ -458,6 +458,7 @@ Task<void> Server::eachSecond() {
   while (!co_await stopped_.waitFor(1s)) {
     co_await osds_.recordProgress();
     co_await settings_.removeLapsed();
+    co_await disks_.check();
   }
 }
 
@@ -556,6 +557,7 @@ void Server::publishHealth() {
     set("mds_osd_up", "1 if the OSD is up in the cluster map", osd.up, labels);
     set("mds_osd_in_maintenance", "1 if the OSD is in maintenance", osd.inMaintenance(), labels);
   }
+  disks_.publishGauges();
   const auto used = poolBytes(map, state_.poolChunks());
   for (const auto& [id, pool] : map.pools) {
     const std::string label = metricLabel("pool", pool.name);

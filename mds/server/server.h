@@ -22,6 +22,7 @@
 #include "mds/audit/options.h"
 #include "mds/audit/origin.h"
 #include "mds/backup/backups.h"
+#include "mds/disks/service.h"
 #include "mds/expiry/open_files.h"
 #include "mds/expiry/service.h"
 #include "mds/log/command_log.h"
@@ -314,6 +315,7 @@ class Server final : public RpcHandler {
   TotalsService totals_{env_, state_, options_.keptTotals};
   SettingsService settings_{env_, state_, proposer_, options_.live,
                             [this](const Config& config) { useSettings(config); }};
+  DiskService disks_{env_, state_, proposer_};
   TrashExpiry trash_{env_, state_, proposer_, osds_};
   OpenFileMarker marker_{env_, state_, proposer_, sessions_};
   ExpiryService expiry_{env_, state_, proposer_,

@@ -105,6 +105,7 @@ Result<OutMessage> Server::status() {
   auto problems = reply.initProblems(static_cast<uint32_t>(health.problems.size()));
   for (uint32_t i = 0; i < problems.size(); ++i) problems.set(i, health.problems[i].c_str());
   auto told = judgeDisks(map, disks, env_.reactor.wallNow());
+  for (const std::string& notice : disks_.notices()) told.push_back(notice);
   for (const std::string& notice : judgeMaintenance(map, env_.reactor.wallNow()))
     told.push_back(notice);
   if (const std::string notice = osds_.detours(); !notice.empty()) told.push_back(notice);

@@ -184,6 +184,7 @@ void State::setCluster(ClusterState next) {
     if (after.osd(id) != nullptr) continue;
     txn.del(keys::mapOsd(id));
     txn.del(keys::mapProgress(id));
+    txn.del(keys::mapDevices(id));
   }
   for (const auto& [id, pool] : before.pools) {
     if (after.pool(id) != nullptr) continue;

@@ -120,6 +120,9 @@ std::string mapOsd(OsdId id) {
 std::string settings() {
   return Key(kMap).sub('s').take();
 }
+std::string mapDevices(OsdId id) {
+  return Key(kMap).sub('d').u32(id.value).take();
+}
 std::string mapProgress(OsdId id) {
   return Key(kMap).sub('n').u32(id.value).take();
 }

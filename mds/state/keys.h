@@ -51,6 +51,7 @@ std::string timeline();
 std::string settings();
 std::string mapAway(PoolId pool, PgIndex pg);
 std::string mapOsd(OsdId id);
+std::string mapDevices(OsdId id);
 std::string mapProgress(OsdId id);
 std::string mapTargets(PoolId pool);
 std::string mapPool(PoolId id);

@@ -75,6 +75,7 @@ class Machine final : public StateMachine {
   Result<std::unique_ptr<KvIterator>> records() override;
   Result<IntervalSet> foreignChunks() override { return state_.foreignChunks(); }
   Result<uint64_t> progressOf(OsdId id) override { return state_.progressOf(id); }
+  Result<DeviceLabels> devicesOf(OsdId id) override { return loadDeviceLabels(state_.txn, id); }
   Result<uint64_t> timeline() override { return state_.timeline(); }
   Result<std::vector<FileChunk>> keptChunks(InodeId ino, uint32_t index, size_t limit) override;
   [[nodiscard]] ChunkId nextChunk() const override { return ChunkId{state_.counters.nextChunk}; }

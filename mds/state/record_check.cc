@@ -1,5 +1,6 @@
 #include "mds/state/record_check.h"
 
+#include "mds/disks/labels.h"
 #include "mds/expiry/rules.h"
 #include "mds/quota/owner_table.h"
 #include "mds/quota/table.h"
@@ -34,6 +35,8 @@ Result<void> checkMap(std::string_view key, std::string_view value) {
     case 'l':
     case 'n':
       return outcome(decodeNumber(key, value));
+    case 'd':
+      return outcome(decodeDeviceLabels(key, value));
     case 's':
       return outcome(decodeSettings(key, value));
     case 'a':

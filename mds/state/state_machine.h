@@ -40,6 +40,7 @@
 #include "common/kv/kv.h"
 #include "common/schema/mds.capnp.h"
 #include "common/wire/message.h"
+#include "mds/disks/labels.h"
 #include "mds/settings/stored.h"
 #include "mds/state/changed_directories.h"
 #include "mds/state/command_mark.h"
@@ -53,7 +54,7 @@ class AuditTrail;
 // of an MDS group refuse each other if their versions differ, and apply() refuses a command of a
 // higher version. A new release must not change the result of an existing command, because it
 // replays older releases' commands: after a crash, to catch up with a group, and in a restore.
-inline constexpr uint32_t kCommandRules = 18;
+inline constexpr uint32_t kCommandRules = 19;
 
 struct Dentry {
   std::string name;
@@ -329,6 +330,8 @@ class StateMachine {
   // The recorded *progress* of the OSD's store: a number that grows with each durable change of the
   // store (mds/ops/osd_progress.cc). 0 if no progress is recorded.
   virtual Result<uint64_t> progressOf(OsdId id) = 0;
+  // The devices that the OSD has last reported.
+  virtual Result<DeviceLabels> devicesOf(OsdId id) = 0;
   // The time of the last restore (mds/ops/new_timeline.cc), or 0.
   virtual Result<uint64_t> timeline() = 0;
 };

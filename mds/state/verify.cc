@@ -154,6 +154,8 @@ class Verifier {
         if (key == keys::mapFence())
           with(decodeFence(key, value), [&](FenceRecord& f) { fence_ = std::move(f); });
         if (key == keys::settings()) with(decodeSettings(key, value), [](auto&) {});
+        if (key.starts_with(std::string{keys::kMap, 'd'}))
+          with(decodeDeviceLabels(key, value), [](auto&) {});
         paused_ = paused_ || key == keys::mapPause();
         if (key.starts_with(std::string{keys::kMap, 'a'}))
           with(decodeAway(key, value), [&](auto& away) {

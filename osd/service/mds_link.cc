@@ -177,6 +177,7 @@ Task<Result<void>> MdsLink::beat() {
   if (!fit) h.setUnfit(fit.error().message);
   if (options_.detour) h.setDetour(options_.detour());
   if (options_.live != nullptr) writeUsedSettings(options_.live->used(), h.initSettings());
+  if (options_.disk) options_.disk().write(h.initDisk());
   h.setUnleased(!map_.leased());
   h.setHeldEpoch(held_.epoch().value);
   h.setProgress(1 + store_.logged());

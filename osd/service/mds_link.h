@@ -14,6 +14,7 @@
 #include "common/base/env.h"
 #include "common/base/uuid.h"
 #include "common/cluster/activity.h"
+#include "common/cluster/disk_report.h"
 #include "common/cluster/mds_clients.h"
 #include "common/config/live_config.h"
 #include "common/reactor/sync.h"
@@ -95,6 +96,7 @@ struct MdsLinkOptions {
   // the MDS, which may then tell this OSD to give up its lease, so that other OSDs take over.
   std::function<Result<void>()> fit = [] { return Result<void>(); };
   std::function<std::string()> detour = {};  // optional; for Heartbeat.detour
+  std::function<DiskReport()> disk = {};     // optional; for Heartbeat.disk
   // Optional. Adopts the settings that the MDS sends; `onSettings` is called after each change.
   LiveConfig* live = nullptr;
   std::function<void()> onSettings = {};

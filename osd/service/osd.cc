@@ -28,6 +28,7 @@ Result<void> OsdOptions::takeLiveSettings(const Config& config) {
   TRY(checkLiveValue("osd.background_limit", config.text("osd.background_limit")));
   service.throttle = {.rebuildFirst = config.text("osd.priority") == "rebuild",
                       .limitBytesPerSec = config.bytes("osd.background_limit")};
+  diskWarnings = config.boolean("osd.disk_warnings");
   disk.mostLost = config.duration("osd.disk_patience");
   return {};
 }
@@ -123,6 +124,7 @@ MdsLinkOptions Osd::linkOptions() {
   link.onSettings = [this] { useSettings(); };
   link.fit = [this] { return fit(); };
   if (options_.peerHost) link.detour = [this] { return service_.routes().problem(); };
+  if (options_.scanDevices) link.disk = [this] { return devices_.report(); };
   return link;
 }
 
@@ -132,6 +134,7 @@ void Osd::useSettings() {
   CAIRN_ASSERT(taken.has_value(),
                "the start has checked our own values, and LiveConfig the others");
   disk_.setOptions(next.disk);
+  devices_.setMuted(!next.diskWarnings);
   service_.setScrubOptions(next.service.scrub);
   service_.setThrottleOptions(next.service.throttle);
 }
@@ -151,6 +154,8 @@ Result<void> Osd::serve(const Addresses& addresses) {
                      [this] { return service_.activity(); });
   service_.start();
   scope_.spawn(disk_.run());
+  devices_.setMuted(!options_.diskWarnings);
+  if (options_.scanDevices) scope_.spawn(devices_.run(options_.scanDevices));
   if (options_.peerHost) scope_.spawn(service_.routes().run([this] { return listenForPeers(); }));
   scope_.spawn(keepJoined());
   return {};
@@ -200,6 +205,7 @@ Task<void> Osd::limitBucketWaits(ObjectStore& objects, Event& closed) {
 
 Task<void> Osd::stop() {
   disk_.stop();
+  devices_.stop();
   Event closed(env_.reactor);
   TaskScope limit(env_.reactor);
   if (ObjectStore* objects = options_.store.bucket.objects)

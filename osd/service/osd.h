@@ -17,6 +17,7 @@
 #include "common/base/env.h"
 #include "common/disk/watched_disk.h"
 #include "common/wire/rpc.h"
+#include "osd/devices/monitor.h"
 #include "osd/service/disk_health.h"
 #include "osd/service/map_state.h"
 #include "osd/service/mds_link.h"
@@ -43,6 +44,8 @@ struct OsdOptions {
   //    marked down.
   Duration joinPatience = 15s;
   Replace replace = Replace::kNever;
+  ScanDevices scanDevices = {};  // optional; without it, heartbeats have no DiskReport
+  bool diskWarnings = true;
 
   // Takes the values of the live settings. Requires: `store` is set. Errors: kInvalid.
   Result<void> takeLiveSettings(const Config& config);
@@ -112,6 +115,7 @@ class Osd {
   std::unique_ptr<Store> store_;
   MapState map_;
   DiskHealth disk_;
+  DeviceMonitor devices_{env_.reactor, watched_->disk.totals()};
   MdsLink link_;
   Service service_;
   RpcServer server_;

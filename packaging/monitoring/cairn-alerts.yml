@@ -166,6 +166,30 @@ groups:
           summary: "Blocks that the disk of {{ $labels.instance }} has damaged within a day: {{ $value }}."
           action: Run `cairn scrub start`. If the number grows every day, run `cairn osd out ID` and replace the disk.
 
+      - alert: CairnDiskFailing
+        expr: max by (cluster, host, osd) (cairn_mds_disk_failing == 1)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of osd.{{ $labels.osd }} on {{ $labels.host }} is about to fail."
+          action: Run `cairn osd disks` for its serial number. Then run `cairn osd out ID` and replace the disk.
+
+      - alert: CairnDiskWorn
+        expr: max by (cluster, host, osd) (cairn_mds_disk_worn == 1 unless cairn_mds_disk_failing == 1)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of osd.{{ $labels.osd }} on {{ $labels.host }} has used 90% of its rated writes."
+          action: Run `cairn osd disks`, and plan to replace the disk.
+
+      - alert: CairnDiskSlow
+        expr: max by (cluster, host, osd) (cairn_mds_disk_slow == 1 unless cairn_mds_disk_failing == 1)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of osd.{{ $labels.osd }} on {{ $labels.host }} is far slower than the others of its class."
+          action: Run `cairn osd disks`, and check dmesg on that host. To stop using the disk, run `cairn osd out ID`.
+
       - alert: CairnPeerNetworkDown
         expr: sum by (cluster) (cairn_osd_peer_network_down) > 0
         for: 10m

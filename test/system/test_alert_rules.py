@@ -54,6 +54,10 @@ def free(value: Value) -> Samples:
     return leader(dict.fromkeys(FREE, value))
 
 
+def disk(*findings: str) -> Samples:
+    return leader({f'cairn_mds_disk_{finding}{{osd="1",host="x"}}': 1 for finding in findings})
+
+
 PROBLEM = leader({"cairn_mds_problems": 1})
 NO_DUMP = leader({"cairn_mds_dump_due": 1}) | PROBLEM
 NO_AUDIT = leader({"cairn_mds_audit_problems": 1}) | PROBLEM
@@ -98,6 +102,8 @@ CASES: list[tuple[str, int, Samples, str]] = [
     ("all copies are damaged", 40,
      on("osd1", {"cairn_osd_scrub_unrepairable": 1, "cairn_osd_bad_blocks": 8}) | PROBLEM | ERRORS, "DataDamaged"),
     ("one copy is damaged", 40, on("osd1", {"cairn_osd_bad_blocks": 8}), "DiskDamagesData"),
+    ("a disk is about to fail", 20, disk("failing", "worn", "slow"), "DiskFailing"),
+    ("a disk is worn and slow", 20, disk("worn", "slow"), "DiskWorn DiskSlow"),
     ("the peer network fails", 40, on("osd1", {"cairn_osd_peer_network_down": 1}), "PeerNetworkDown"),
     ("the metadata is damaged", 80, leader({"cairn_mds_metadata_damaged": 1}) | NO_DUMP, "MetadataDamaged"),
     ("scrubs catch up after a long stop", 60, NO_SCRUB, ""),

@@ -19,6 +19,7 @@ namespace cairn::tools {
 
 void addOsdAdminCommands(CLI::App& osd, int& exitCode);
 void addOsdAddCommand(CLI::App& osd, int& exitCode);
+void addOsdDisksCommand(CLI::App& osd, int& exitCode);
 void addOsdMaintenanceCommand(CLI::App& osd, int& exitCode);
 
 namespace {
@@ -361,6 +362,7 @@ void addOsdCommand(CLI::App& app, int& exitCode) {
   osd->require_subcommand(1);
   addOsdAdminCommands(*osd, exitCode);
   addOsdAddCommand(*osd, exitCode);
+  addOsdDisksCommand(*osd, exitCode);
   addOsdMaintenanceCommand(*osd, exitCode);
   auto* ls = osd->add_subcommand("ls", "List them");
   auto o = addShowOptions(*ls);

@@ -1,0 +1,1 @@
+mds_sources += files('labels.cc', 'service.cc', 'slow_disks.cc')

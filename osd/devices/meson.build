@@ -1,0 +1,1 @@
+osd_sources += files('monitor.cc', 'scanner.cc', 'smartctl.cc')
