@@ -13,7 +13,8 @@ using namespace cairn::osd;
 namespace {
 
 struct Work {
-  explicit Work(Reactor& reactor) : throttle(reactor), scope(reactor), reactor_(reactor) {}
+  explicit Work(Reactor& reactor)
+      : throttle(reactor, [this] { return urgent; }), scope(reactor), reactor_(reactor) {}
 
   // `count` turns that take 10 ms each.
   void start(int count, int weight = 1, size_t spare = MapState::kWhole) {
@@ -21,6 +22,8 @@ struct Work {
   }
 
   uint64_t blocks = kStretch;  // of each turn
+  bool limited = false, urgent = false;
+  uint64_t transferred = kMiB;
 
   Throttle throttle;
   int running = 0, most = 0, done = 0;
@@ -29,10 +32,12 @@ struct Work {
 
  private:
   Task<void> one(int weight, size_t spare) {
-    auto turn = co_await throttle.turn(weight, spare);
+    auto turn = co_await (limited ? throttle.limitedTurn(kMiB, weight, spare)
+                                  : throttle.turn(weight, spare));
     turn.covers(blocks);
     most = std::max(most, ++running);
     co_await sleepFor(reactor_, 10ms);
+    turn.transferred(transferred);
     --running;
     ++done;
     ++doneBySpare[spare];
@@ -108,4 +113,51 @@ TEST_CASE("throttle: what is nearest to being lost goes first, and nobody waits 
   CHECK(work.doneBySpare[1] >= 100);
   world.run(1s);
   CHECK(work.done == 1120);
+}
+
+TEST_CASE("throttle: the limit holds without clients, and counts only what was transferred") {
+  sim::SimWorld world(1);
+  Work work(world.addNode("osd").reactor());
+  work.limited = true;
+  work.throttle.setOptions({.limitBytesPerSec = 4 * kMiB});
+  world.run(1min);  // saves up nothing
+  work.start(300);
+  world.run(10s);
+  CHECK(std::abs(work.done - 40) <= 1);
+  CHECK(work.throttle.slowedTo() == 4 * kMiB);
+  work.transferred = kMiB / 4;
+  world.run(10s);
+  CHECK(std::abs(work.done - 200) <= 4);
+  work.throttle.setOptions({});
+  world.run(100ms);
+  CHECK(work.done == 300);
+}
+
+TEST_CASE("throttle: a low limit delays neither other turns nor urgent work") {
+  sim::SimWorld world(1);
+  Work work(world.addNode("osd").reactor());
+  work.limited = true;
+  work.throttle.setOptions({.limitBytesPerSec = 64 * kKiB});
+  work.start(32, 1, 0);
+  world.run(1s);
+  work.limited = false;
+  work.start(16);
+  world.run(11ms);
+  CHECK(work.done == 1 + 16);
+  work.urgent = true;
+  world.run(150ms);
+  CHECK(work.done == 32 + 16);
+}
+
+TEST_CASE("throttle: with priority a rebuild ignores clients, but a move does not") {
+  for (size_t spare : {size_t{1}, MapState::kWhole}) {
+    sim::SimWorld world(1);
+    Work work(world.addNode("osd").reactor());
+    work.throttle.setOptions({.rebuildFirst = true});
+    work.throttle.noteClient();
+    work.start(64, 1, spare);
+    world.run(50ms);
+    CHECK(work.most == (spare == 1 ? 16 : 1));
+    world.run(1min);
+  }
 }
