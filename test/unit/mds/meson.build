@@ -12,6 +12,7 @@ test('mds_state', executable('test_mds_state', link_whole: [common_lib, mds_lib,
 mds_tests = files()
 subdir('backup')
 subdir('cluster')
+subdir('disks')
 subdir('expiry')
 subdir('server')
 subdir('tiering')

@@ -101,3 +101,15 @@ TEST_CASE("a sync that failed unseen, of a probe, is seen by the next one") {
   faults.syncError = 0;
   CHECK_FALSE(rig.world.await(rig.node, rig.file->sync()).value());
 }
+
+TEST_CASE("the totals of a disk count errors, and count overlapping operations once as busy") {
+  Rig rig;
+  rig.work(8, kBlockSize, true, 10);
+  const DiskTotals& totals = rig.disk.totals();
+  CHECK(totals.writes.count == 80);
+  CHECK(totals.busy > 0s);
+  CHECK(totals.busy < totals.writes.latency / 2);
+  rig.node.machine().disk.faults.readError = 1;
+  rig.world.await(rig.node, rig.disk.probe(rig.env.buffers.get(kBlockSize), 0));
+  CHECK(totals.ioErrors == 1);
+}

@@ -1,0 +1,1 @@
+mds_tests += files('slow_disks_test.cc')
