@@ -58,6 +58,7 @@ Task<Result<uint64_t>> Equalizer::send(const GroupRef& group, Holder member, Mut
   const uint64_t bytes = mutation.data.size();
   // Send no committed number: the member is not up to date yet.
   CO_TRY(co_await members_.replicate(member, group->id, &mutation, version, {}));
+  if (group->joiners.contains(member.id)) recoveredBytes_ += bytes;
   co_return bytes;
 }
 

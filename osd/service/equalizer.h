@@ -93,6 +93,8 @@ class Equalizer {
   // bytes sent.
   Task<Result<uint64_t>> send(const GroupRef& group, Holder member, Mutation mutation,
                               ChunkVersion version);
+  // The bytes that send() has delivered to joiners.
+  [[nodiscard]] uint64_t recoveredBytes() const { return recoveredBytes_; }
 
  private:
   Task<Throttle::Turn> turn(GroupRef group, Throttle& throttle, uint64_t blocks);
@@ -125,6 +127,7 @@ class Equalizer {
   MapState& map_;
   MemberCalls& members_;
   Healer& healer_;
+  uint64_t recoveredBytes_ = 0;
 };
 
 // The byte offset at which the chunk's last stored block ends.

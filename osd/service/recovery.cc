@@ -270,12 +270,11 @@ Task<Result<void>> Recovery::bring(const GroupRef& group, const JoinerRef& joine
     joiner->behind.insert(chunk, blocks);
     co_return fail(done.error());
   }
-  bytesDone_ += *done;
   co_return Result<void>{};
 }
 
 RecoveryProgress Recovery::progress() {
-  RecoveryProgress p{0, 0, bytesDone_};
+  RecoveryProgress p;
   const Space space = store_.space();
   const uint64_t groups = std::max<size_t>(groups_.all().size(), 1);
   uint64_t whole = 0;

@@ -59,6 +59,7 @@ class Recovery {
   // Call when the map or a group has changed.
   void wake() { work_.set(); }
 
+  // Sets only the work that is left.
   [[nodiscard]] RecoveryProgress progress();
   // The groups that this OSD has left, but whose primary may still need this OSD's old data.
   [[nodiscard]] std::set<GroupId> kept() const;
@@ -128,7 +129,6 @@ class Recovery {
   // For each group with full redundancy, by store id: the group's committed number, and the time
   // when we read that number. After a delay, the removals up to that number are trimmed.
   std::map<GroupId, std::pair<ChunkVersion, TimePoint>> settled_;
-  uint64_t bytesDone_ = 0;
   bool stopped_ = false, tidying_ = false;
   TimePoint tidied_{};
   Event work_, stop_;

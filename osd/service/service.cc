@@ -153,6 +153,7 @@ Activity Service::activity() const {
 
 RecoveryProgress Service::recovery() {
   RecoveryProgress progress = recovery_.progress();
+  progress.bytesDone = equalizer_.recoveredBytes();
   progress.slowedTo = throttle_.slowedTo();
   return progress;
 }
