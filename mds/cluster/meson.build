@@ -1,1 +1,1 @@
-mds_sources += files('placement.cc', 'scarcity.cc', 'shares.cc', 'targets.cc')
+mds_sources += files('placement.cc', 'scarcity.cc', 'shares.cc', 'spread.cc', 'targets.cc')

@@ -10,6 +10,7 @@
 // Errors: kStale, kIsDirectory, kInvalid (not a file; no chunks or too many), kTooBig.
 #include <algorithm>
 
+#include "mds/cluster/spread.h"
 #include "mds/ops/attributes.h"
 #include "mds/ops/chunk_map.h"
 #include "mds/ops/ops.h"
@@ -26,15 +27,16 @@ Result<void> allocChunks(OpContext& ctx, schema::Chunks::Reader args) {
   noteWriter(file, ctx.session(), false);
   std::vector<Chunk> existing;
   if (file.chunkCount != 0) {
-    auto records = ctx.state().chunkRecords(file.ino, first, first + count, count);
+    const uint32_t back =
+        ctx.command().getRules() < kSpreadSinceRules ? 0 : std::min(first, kSpreadOver);
+    auto records = ctx.state().chunkRecords(file.ino, first - back, first + count, back + count);
     TRY(records);
     existing = std::move(*records);
   }
-  std::vector<Chunk> chunks;
-  chunks.reserve(count);
+  auto next = std::ranges::lower_bound(existing, first, {}, &Chunk::index);
+  std::vector<Chunk> chunks(existing.begin(), next);  // those before `first` only guide allocate()
   const auto near = args.getNear();
   if (near.size() > std::min(count, kMaxNear)) return fail(Errc::kInvalid);
-  auto next = existing.begin();
   for (uint32_t index = first; index < first + count; ++index) {
     const ChunkId wanted(index - first < near.size() ? near[index - first] : 0);
     if (next != existing.end() && next->index == index) {
@@ -51,9 +53,10 @@ Result<void> allocChunks(OpContext& ctx, schema::Chunks::Reader args) {
       // allocated with the file.
       discard(ctx, file, chunk);
     }
-    chunks.push_back(allocate(ctx, file, index, wanted));
+    chunks.push_back(allocate(ctx, file, index, wanted, chunks));
   }
   uncount(file);
+  chunks.erase(chunks.begin(), chunks.end() - count);
   ctx.replyChunks(chunks);
   return {};
 }

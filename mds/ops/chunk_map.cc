@@ -5,6 +5,7 @@
 
 #include "common/cluster/health.h"
 #include "mds/cluster/scarcity.h"
+#include "mds/cluster/spread.h"
 
 namespace cairn::mds::ops {
 
@@ -28,6 +29,18 @@ std::optional<ChunkId> nextNear(uint64_t next, const Pool& pool, PgIndex wanted)
 bool isWhole(const ClusterMap& map, const Pool& pool, PgIndex pg) {
   const PgState state = pgState(map, pool, pool.pgs[pg.value]);
   return state == PgState::kClean || state == PgState::kRecovering;
+}
+
+// Spreading treats large and small OSDs alike, so it pauses while some OSD is scarce.
+std::optional<ChunkId> nextSpread(OpContext& ctx, const Pool& pool, std::span<const Chunk> before) {
+  if (ctx.command().getRules() < kSpreadSinceRules || ctx.command().hasScarce())
+    return std::nullopt;
+  std::vector<ChunkId> avoided;
+  for (const Chunk& chunk : before.last(std::min<size_t>(before.size(), kSpreadOver)))
+    if (chunk.pool == pool.id) avoided.push_back(chunk.id);
+  if (avoided.empty()) return std::nullopt;
+  return spreadChunk(pool, ChunkId(ctx.counters().nextChunk), avoided,
+                     [&](PgIndex pg) { return isWhole(ctx.cluster().map, pool, pg); });
 }
 
 // Returns the first of the next `tries` ids whose group is `suitable`. If the command lists scarce
@@ -67,7 +80,7 @@ ChunkId takeChunkId(OpContext& ctx, PoolId pool, ChunkId chunk) {
 }
 
 // Prefers a group that accepts writes, so that new files do not wait for unavailable groups.
-ChunkId newChunk(OpContext& ctx, PoolId id, ChunkId near) {
+ChunkId newChunk(OpContext& ctx, PoolId id, ChunkId near, std::span<const Chunk> before = {}) {
   constexpr uint64_t kTries = 64;
   const uint64_t next = ctx.counters().nextChunk;
   std::optional<ChunkId> chunk;
@@ -75,6 +88,7 @@ ChunkId newChunk(OpContext& ctx, PoolId id, ChunkId near) {
   if (const Pool* pool = map.pool(id); pool != nullptr && !pool->pgs.empty()) {
     if (near && isServed(map, *pool, pool->pgOf(near)))
       chunk = nextNear(next, *pool, pool->pgOf(near));
+    if (!chunk) chunk = nextSpread(ctx, *pool, before);
     if (!chunk) chunk = nextSuitable(ctx, *pool, kTries, isServed);
   }
   return takeChunkId(ctx, id, chunk.value_or(ChunkId(next)));
@@ -82,21 +96,24 @@ ChunkId newChunk(OpContext& ctx, PoolId id, ChunkId near) {
 
 }  // namespace
 
-Chunk allocate(OpContext& ctx, Inode& file, uint32_t index, ChunkId near) {
+Chunk allocate(OpContext& ctx, Inode& file, uint32_t index, ChunkId near,
+               std::span<const Chunk> before) {
   PoolId pool(ctx.command().getOverflowPool());
   if (ctx.cluster().map.pool(pool) == nullptr) pool = file.pool;
-  Chunk chunk{index, newChunk(ctx, pool, near), pool};
+  Chunk chunk{index, newChunk(ctx, pool, near, before), pool};
   ctx.state().putChunk(file.ino, index, {chunk.id, chunk.pool});
   ++file.chunkCount;
   ctx.touch(file);
   return chunk;
 }
 
-ChunkId allocateInWholeGroup(OpContext& ctx, const Pool& pool, ChunkId near) {
+ChunkId allocateInWholeGroup(OpContext& ctx, const Pool& pool, ChunkId near,
+                             std::span<const Chunk> before) {
   constexpr uint64_t kTries = 256;
   if (near && !isWhole(ctx.cluster().map, pool, pool.pgOf(near))) return {};
-  const auto chunk = near ? nextNear(ctx.counters().nextChunk, pool, pool.pgOf(near))
-                          : nextSuitable(ctx, pool, kTries, isWhole);
+  auto chunk = near ? nextNear(ctx.counters().nextChunk, pool, pool.pgOf(near))
+                    : nextSpread(ctx, pool, before);
+  if (!chunk && !near) chunk = nextSuitable(ctx, pool, kTries, isWhole);
   return chunk ? takeChunkId(ctx, pool.id, *chunk) : ChunkId();
 }
 

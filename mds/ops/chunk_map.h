@@ -28,10 +28,14 @@ inline constexpr uint32_t kMaxNear = 64;
 //   - The chunk goes to the same placement group as the chunk `near`, so that the two chunks can
 //     share blocks. If `near` is unset, or if its group accepts no writes, any group is used,
 //     preferably a group that accepts writes and has room (mds/cluster/scarcity.h).
-Chunk allocate(OpContext& ctx, Inode& file, uint32_t index, ChunkId near = {});
+//   - `before` lists the preceding chunks of the file, in order. Where there is a choice, the chunk
+//     avoids their OSDs (mds/cluster/spread.h).
+Chunk allocate(OpContext& ctx, Inode& file, uint32_t index, ChunkId near = {},
+               std::span<const Chunk> before = {});
 // Allocates a chunk in a group with full redundancy, without adding it to a chunk map. Returns no
 // id if no such group is found. If `near` is set, only the group of that chunk is considered.
-ChunkId allocateInWholeGroup(OpContext& ctx, const Pool& pool, ChunkId near);
+ChunkId allocateInWholeGroup(OpContext& ctx, const Pool& pool, ChunkId near,
+                             std::span<const Chunk> before);
 // True if `chunk` is in the file's pool, and in the same placement group as `near`. If the group of
 // `near` accepts no writes, only the pool is compared. Always true if the file's pool does not
 // exist.

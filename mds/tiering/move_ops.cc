@@ -19,7 +19,8 @@ Result<void> lendChunks(OpContext& ctx, schema::TierCommand::Lend::Reader args) 
   const auto near = args.getNear();
   std::vector<Chunk> chunks;
   for (uint32_t i = 0; i < args.getCount(); ++i) {
-    const ChunkId id = allocateInWholeGroup(ctx, *pool, ChunkId(i < near.size() ? near[i] : 0));
+    const ChunkId id =
+        allocateInWholeGroup(ctx, *pool, ChunkId(i < near.size() ? near[i] : 0), chunks);
     if (!id) return fail(Errc::kBusy, "pool " + pool->name + " lacks copies; see: cairn status");
     ctx.state().txn.put(keys::lent(id), encodeChunk({id, pool->id}));
     chunks.push_back({i, id, pool->id});

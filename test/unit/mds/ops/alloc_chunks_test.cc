@@ -1,6 +1,7 @@
 #include <algorithm>
 
 #include "common/cluster/health.h"
+#include "mds/cluster/spread.h"
 #include "test/unit/mds/state/fixture.h"
 
 using namespace cairn;
@@ -24,6 +25,30 @@ TEST_CASE("allocChunks: missing chunks are made with growing ids, existing ones 
   auto some = mds->chunks(f, 1, 3);
   REQUIRE(some->size() == 3);
   CHECK(some->front().index == 1);
+}
+
+TEST_CASE("allocChunks: consecutive chunks of a file lie on different OSDs") {
+  Mds mds(12);
+  const auto f = mds.file("f");
+  for (uint32_t first = 0, count = 1; first < 200; first += count, count = count % 3 + 1) {
+    const auto made = mds.alloc(f, first, count, {.rules = kCommandRules}).chunks();
+    REQUIRE(made.size() == count);
+    CHECK(made.front().index == first);
+  }
+  const auto chunks = mds.chunks(f);
+  const Pool& pool = *mds->map().pool(chunks.front().pool);
+  for (size_t i = 0; i + 3 <= chunks.size(); ++i) {
+    std::set<OsdId> osds;
+    for (const Chunk& chunk : std::span(chunks).subspan(i, 3))
+      for (OsdId osd : pool.pgs[pool.pgOf(chunk.id).value].osds) osds.insert(osd);
+    CHECK(osds.size() == 6);
+  }
+}
+
+TEST_CASE("allocChunks: the command of an older release gets the same ids as it did there") {
+  Mds mds(12);
+  const auto chunks = mds.alloc(mds.file("f"), 0, 50, {.rules = kSpreadSinceRules - 1}).chunks();
+  CHECK(chunks.back().id.value - chunks.front().id.value == 49);
 }
 
 TEST_CASE("allocChunks: a full answer is one flat segment") {
