@@ -63,9 +63,6 @@ Result<MdsOptions> mdsOptions(Daemon& daemon) {
   o.server.reserve = config.bytes("mds.reserve");
   o.server.backup.directory = backupDirectory(config);
   o.server.backup.interval = config.duration("mds.backup_interval");
-  o.server.backup.liveInterval = [&daemon] {
-    return daemon.live().current().duration("mds.backup_interval");
-  };
   o.server.backup.bytes = config.bytes("mds.backup_bytes");
   o.server.gcInterval = config.duration("mds.gc_interval");
   o.server.audit = {.on = config.boolean("mds.audit"),

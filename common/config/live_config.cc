@@ -8,8 +8,6 @@
 namespace cairn {
 namespace {
 
-constexpr std::string_view kBackupIntervalName = "mds.backup_interval";
-
 // Adds the rules that a setting's unit and bounds cannot express.
 Result<void> checkLiveRules(const Setting& setting, const std::string& text) {
   Config parsed;
@@ -18,9 +16,6 @@ Result<void> checkLiveRules(const Setting& setting, const std::string& text) {
   if (name == "osd.scrub_hours") TRY(DailyHours::parse(text));
   if (name == "osd.background_limit" && parsed.bytes(name) != 0 && parsed.bytes(name) < 64 * kKiB)
     return fail(Errc::kInvalid, "give at least 64KiB, or 0 for no limit");
-  if (name == kBackupIntervalName && parsed.duration(name) < 1s)
-    return fail(Errc::kInvalid,
-                "give at least 1s; only the server's own file can turn backups off");
   return {};
 }
 
@@ -69,9 +64,6 @@ Result<void> LiveConfig::overlay(Config& config, const std::string& name,
   if (setting == table_.end() || setting->needsRestart)
     return fail(Errc::kNotSupported, "its release has no such live setting; upgrade it");
   TRY(checkLiveRules(*setting, text));
-  // The backup of changes can begin only at the start of a server.
-  if (name == kBackupIntervalName && own_.duration(name) == 0s)
-    return fail(Errc::kInvalid, "it was started without backups; change its file and restart it");
   return config.replace(*setting, text);
 }
 

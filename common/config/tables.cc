@@ -152,11 +152,11 @@ constexpr Setting kMds[] = {
      "backup in "
      "mds.data.",
      Unit::kPath, ""},
-    liveSetting({"mds.backup_interval",
-                 "Time between automatic metadata dumps, counted from the newest dump. Each dump "
-                 "also reads "
-                 "and verifies every record. 0: no automatic dumps, and no backup of changes.",
-                 Unit::kDuration, "1h", 0, 30 * 24 * kHour}),
+    // Not live: with a short interval, new dumps would displace all of the last day's.
+    {"mds.backup_interval",
+     "Time between automatic metadata dumps, counted from the newest dump. Each dump also reads "
+     "and verifies every record. 0: no automatic dumps, and no backup of changes.",
+     Unit::kDuration, "1h", 0, 30 * 24 * kHour},
     {"mds.backup_bytes",
      "Space for all metadata dumps. The server keeps 24 dumps, and one a day for 7 days. If they "
      "need more space, the oldest are deleted first; the newest is always kept.",

@@ -113,19 +113,7 @@ Task<void> Backups::run() {
     if (!due_) continue;
     if (options_.mayBeOld && options_.mayBeOld()) continue;
     (void)co_await make();
-  } while (co_await awaitNextLook());
-}
-
-Task<bool> Backups::awaitNextLook() {
-  const TimePoint began = env_.reactor.now();
-  const Duration step = options_.liveInterval ? 1s : kLookInterval;
-  while (!stopped_.isSet()) {
-    const Duration left =
-        began + std::min(kLookInterval, options_.currentInterval()) - env_.reactor.now();
-    if (left <= 0s) co_return true;
-    co_await stopped_.waitFor(std::min(left, step));
-  }
-  co_return false;
+  } while (!co_await stopped_.waitFor(std::min(kLookInterval, options_.interval)));
 }
 
 Task<bool> Backups::isDue() {
@@ -134,8 +122,7 @@ Task<bool> Backups::isDue() {
   if (found.empty()) co_return true;
   const Backup& dump = found.back();
   newest_ = dump.name;
-  const bool old =
-      dump.name <= backupName(env_.reactor.wallNow() - options_.currentInterval().count());
+  const bool old = dump.name <= backupName(env_.reactor.wallNow() - options_.interval.count());
   if (changes_ == nullptr) co_return old;
   co_await changes_->findDeletedFiles(dump.info.last.index);
   const CommandMark now = state_.mark();

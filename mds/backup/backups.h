@@ -78,7 +78,6 @@ class Backups {
  private:
   Task<Result<Backup>> makeAlone();
   Task<bool> isDue();
-  Task<bool> awaitNextLook();  // false after stop()
   // True if the change files lead from `dump` to the state `now`.
   Task<bool> changesLead(DumpInfo dump, CommandMark now);
   // Lists the newest `most` dumps, sorted by name. Skips a file if it was named by hand, or if the

@@ -18,12 +18,7 @@ struct BackupOptions {
   // Optional. Returns true while this server's metadata may be out of date. No periodic dump is
   // made during that time.
   std::function<bool()> mayBeOld = {};
-  // Optional. Replaces an `interval` that is not 0, and may change at any time.
-  std::function<Duration()> liveInterval = {};
 
-  [[nodiscard]] Duration currentInterval() const {
-    return liveInterval ? liveInterval() : interval;
-  }
   [[nodiscard]] bool automatic() const {
     return !directory.empty() && interval != Duration::zero();
   }

@@ -45,7 +45,7 @@ def mistakes() -> None:
     refused("like 1-5", "set", "osd.scrub_hours", "night")
     refused("allowed is 1s to 1h", "set", PATIENCE, "1ms")
     refused("at least 64KiB", "set", "osd.background_limit", "50")
-    refused("turn backups off", "set", "mds.backup_interval", "0")
+    refused("restart", "set", "mds.backup_interval", "0")
     refused("omit --osd", "set", "mds.log_level", "debug", "--osd", "1")
     for reason, *scope in (("no osd.9", "--osd", "9"), ("range", "--osd", "0"), ("cairn osd ls", "--host", "nowhere"),
                            ("is empty", "--host", ""), ("no such class", "--class", "tape")):
@@ -74,20 +74,12 @@ def scopes() -> None:
 def effects() -> None:
     say("the leader and the follower make dumps, and the OSDs scrub")
 
-    def dumps() -> set[Path]:
-        return set(Path(c.data).rglob("*.dump"))
-
     def scrubbed() -> Any:
         return json.loads(c.admin("scrub", "status", "--json"))["last_done"]
 
-    eventually(lambda: len(dumps()) >= 2, "each member has its first dump")
-    before, idle = dumps(), eventually(scrubbed, "the OSDs report their scrubs")
-    config("set", "mds.backup_interval", "1s")
+    idle = eventually(scrubbed, "the OSDs report their scrubs")
     config("set", "osd.scrub_interval", "1s")
-    comes("mds.backup_interval", "1s cluster", "1s cluster")
-    eventually(lambda: len({dump.parent for dump in dumps() - before}) == 2, "two new dumps")
     eventually(lambda: scrubbed() > idle, "a scrub")
-    config("unset", "mds.backup_interval")
     config("unset", "osd.scrub_interval")
 
 
