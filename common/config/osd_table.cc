@@ -143,8 +143,8 @@ constexpr Setting kOsd[] = {
          "clients. rebuild: it runs at full speed, and clients are slower. See cairn-config(7).",
          Unit::kChoice, "clients", 0, 0, "clients|rebuild"}),
     liveSetting(
-        {"osd.background_limit",
-         "Bytes a second that this OSD may transfer for rebuilds, moves and scrubs of the "
+        {"osd.recovery_limit",
+         "Bytes a second that this OSD may transfer for rebuilds and moves of the "
          "placement groups that it leads, at least 64KiB. See cairn-config(7). 0: no limit.",
          Unit::kBytes, "0", 0, kTi}),
     {"osd.reserve",

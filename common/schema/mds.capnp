@@ -306,7 +306,7 @@ struct Recovery {
   chunksLeft @0 :UInt64;    # chunks still to recover, summed over all joining members
   bytesLeft @1 :UInt64;     # estimated size of those chunks
   bytesDone @2 :UInt64;     # sent to members since the daemon was started
-  slowedTo @3 :UInt64;      # osd.background_limit, if work has just waited for it; otherwise 0
+  slowedTo @3 :UInt64;      # osd.recovery_limit, if work has just waited for it; otherwise 0
 }
 
 # ---- mutations: these become commands ----

@@ -431,7 +431,7 @@ std::string OsdMonitor::slowedRecovery() const {
       example = formatBytes(h.slowedTo) + "/s on " + osdLabel(id);
   if (count == 0) return {};
   return "a limit slows the recovery on " + std::to_string(count) + " of the OSDs (" + example +
-         "); see: cairn config show osd.background_limit";
+         "); see: cairn config show osd.recovery_limit";
 }
 
 std::map<OsdId, DiskDamage> OsdMonitor::damagedDisks() const {

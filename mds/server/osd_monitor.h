@@ -134,7 +134,7 @@ class OsdMonitor {
   [[nodiscard]] std::map<OsdId, DiskDamage> damagedDisks() const;
   // One sentence if OSDs cannot use their peer network; otherwise empty.
   [[nodiscard]] std::string detours() const;
-  // One sentence if osd.background_limit slows a recovery; otherwise empty.
+  // One sentence if osd.recovery_limit slows a recovery; otherwise empty.
   [[nodiscard]] std::string slowedRecovery() const;
   // damaged() returns the groups that may have a block with no intact copy. Copies on the OSD that
   // is to be removed (`removal`) do not count. The result comes from the OSDs' damage reports:

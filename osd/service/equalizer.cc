@@ -191,9 +191,14 @@ Task<Result<uint64_t>> Equalizer::range(GroupRef group, ChunkId chunk, OsdId mem
   co_return sent;
 }
 
-Task<Throttle::Turn> Equalizer::turn(GroupRef group, Throttle& throttle, uint64_t blocks) {
-  auto turn = co_await throttle.limitedTurn(std::min<uint64_t>(blocks, kStretch) * kBlockSize, 1,
-                                            map_.spare(group->id.pool, group->id.pg));
+// The repair of a member that is in sync does not wait for the limit.
+Task<Throttle::Turn> Equalizer::turn(GroupRef group, OsdId member, Throttle& throttle,
+                                     uint64_t blocks) {
+  const size_t spare = map_.spare(group->id.pool, group->id.pg);
+  const uint64_t bytes = std::min<uint64_t>(blocks, kStretch) * kBlockSize;
+  auto wait = group->joiners.contains(member) ? throttle.limitedTurn(bytes, 1, spare)
+                                              : throttle.turn(1, spare);
+  auto turn = co_await std::move(wait);
   turn.covers(blocks);
   if (group->over) turn.transferred(0);
   co_return turn;
@@ -230,7 +235,7 @@ Task<Result<uint64_t>> Equalizer::chunk(GroupRef group, ChunkId chunk, OsdId mem
   for (uint32_t from = 0;;) {
     std::optional<Throttle::Turn> leave;
     if (throttle != nullptr)
-      leave.emplace(co_await turn(group, *throttle, blocksOf(0, *end).to - from));
+      leave.emplace(co_await turn(group, member, *throttle, blocksOf(0, *end).to - from));
     const uint32_t to = std::min<uint32_t>(from + kStretch, kBlocksPerChunk);
     auto some = co_await stretch(group, chunk, member, {from, to});
     CO_TRY(some);
@@ -256,7 +261,7 @@ Task<Result<uint64_t>> Equalizer::blocks(GroupRef group, ChunkId chunk, OsdId me
   bool told = false;
   for (const BlockSet& part : blocks.parts(kStretch, kPiecesAtOnce)) {
     std::optional<Throttle::Turn> leave;
-    if (throttle != nullptr) leave.emplace(co_await turn(group, *throttle, part.count()));
+    if (throttle != nullptr) leave.emplace(co_await turn(group, member, *throttle, part.count()));
     const uint64_t sentBefore = sent;
     std::vector<Task<Result<std::optional<Compared>>>> some;
     for (BlockRange range : part.ranges()) some.push_back(stretch(group, chunk, member, range));

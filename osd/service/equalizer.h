@@ -97,7 +97,7 @@ class Equalizer {
   [[nodiscard]] uint64_t recoveredBytes() const { return recoveredBytes_; }
 
  private:
-  Task<Throttle::Turn> turn(GroupRef group, Throttle& throttle, uint64_t blocks);
+  Task<Throttle::Turn> turn(GroupRef group, OsdId member, Throttle& throttle, uint64_t blocks);
   struct Compared {
     Progress progress;
     bool told = false;  // true if the member has our version of the chunk, or a later one

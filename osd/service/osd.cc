@@ -25,9 +25,9 @@ Result<void> OsdOptions::takeLiveSettings(const Config& config) {
   service.scrub.light = config.duration("osd.scrub_interval");
   service.scrub.deep = config.duration(store.bucket.objects != nullptr ? "osd.bucket_scrub_interval"
                                                                        : "osd.deep_scrub_interval");
-  TRY(checkLiveValue("osd.background_limit", config.text("osd.background_limit")));
+  TRY(checkLiveValue("osd.recovery_limit", config.text("osd.recovery_limit")));
   service.throttle = {.rebuildFirst = config.text("osd.priority") == "rebuild",
-                      .limitBytesPerSec = config.bytes("osd.background_limit")};
+                      .limitBytesPerSec = config.bytes("osd.recovery_limit")};
   diskWarnings = config.boolean("osd.disk_warnings");
   disk.mostLost = config.duration("osd.disk_patience");
   return {};

@@ -73,8 +73,10 @@ void Throttle::Queue::wakeNext() const {
 
 bool Throttle::yieldsToClients() const {
   const auto rebuilds = [](const Waiting* w) { return w->spare != MapState::kWhole; };
-  return clientsServed() &&
-         !(options_.rebuildFirst && std::ranges::any_of(forTurn_.waiting, rebuilds));
+  if (options_.rebuildFirst && (std::ranges::any_of(forTurn_.waiting, rebuilds) ||
+                                std::ranges::any_of(forLimit_.waiting, rebuilds)))
+    return false;
+  return clientsServed();
 }
 
 Duration Throttle::pause() const {

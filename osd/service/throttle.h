@@ -8,7 +8,7 @@
 // Work for the most endangered data goes first. To prevent starvation, one turn in eight goes to
 // the work that has waited longest.
 //
-// Work that transfers data between OSDs first waits for the *limit*, in a queue of its own. It
+// Work that sends data to a joining OSD first waits for the *limit*, in a queue of its own. It
 // holds no turn meanwhile, so a low limit never delays other turns. One reactor thread.
 #pragma once
 

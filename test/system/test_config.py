@@ -44,7 +44,7 @@ def mistakes() -> None:
     refused("did you mean osd.scrub_hours", "show", "scrub_hours")
     refused("like 1-5", "set", "osd.scrub_hours", "night")
     refused("allowed is 1s to 1h", "set", PATIENCE, "1ms")
-    refused("at least 64KiB", "set", "osd.background_limit", "50")
+    refused("at least 64KiB", "set", "osd.recovery_limit", "50")
     refused("restart", "set", "mds.backup_interval", "0")
     refused("omit --osd", "set", "mds.log_level", "debug", "--osd", "1")
     for reason, *scope in (("no osd.9", "--osd", "9"), ("range", "--osd", "0"), ("cairn osd ls", "--host", "nowhere"),
@@ -104,7 +104,7 @@ def rebuild() -> None:
     say("a new leader uses the stored values, and the limit spares a rebuild that clients wait for")
     c.admin("pool", "set", "default", "min-size=2")
     write_files()
-    config("set", "osd.background_limit", "64KiB")
+    config("set", "osd.recovery_limit", "64KiB")
     config("set", "mds.osd_out_after", "1s")
     config("set", "osd.log_level", "debug", "--osd", "1")
     c.kill("osd3")
@@ -112,7 +112,7 @@ def rebuild() -> None:
     os.mkdir(f"{c.mount}/taken-over")
     eventually(lambda: not c.status()["osds"][2]["in"], "osd.3 is put out")
     promptly(lambda: eventually(c.whole, "all copies exist"), "the rebuild ends")
-    check(used("osd.background_limit") == ["64KiB cluster", "64KiB cluster", "down"], "osd.3 is shown as down")
+    check(used("osd.recovery_limit") == ["64KiB cluster", "64KiB cluster", "down"], "osd.3 is shown as down")
     check([b"level=debug" in Path(c.data, f"log/osd{n}.log").read_bytes() for n in (1, 2)] == [True, False], "only osd.1 logs more")
 
 
@@ -120,7 +120,7 @@ def restarts() -> None:
     say("restarted daemons take the stored values, and the limit delays neither clients nor a stop")
     write_files()
     c.up()
-    comes("osd.background_limit", *["64KiB cluster"] * 3)
+    comes("osd.recovery_limit", *["64KiB cluster"] * 3)
     comes("mds.osd_out_after", "1s cluster", "1s cluster")
     comes(PATIENCE, "11s cluster", "9s file", "9s file")
     trail = c.admin("audit", "search", "--op", "config-set,config-unset")

@@ -160,6 +160,9 @@ Task<Result<uint64_t>> ShardRebuilder::rows(GroupRef group, ChunkId chunk, Holde
       if (!*done) continue;
       const Equalizer::Progress& p = **done;
       sent += p.sent;
+      // The member has nothing here, and needs nothing: the stretch is a hole.
+      if (rows.isAll() && p.sent == 0 && p.theirEnd <= uint64_t{from - kStretch} * kBlockSize)
+        turn.transferred(0);
       end = std::max(end, p.theirEnd);
       exists |= p.changed || p.theirVersion != ChunkVersion{};
       told |= p.changed || p.theirVersion >= known->version;
@@ -363,10 +366,7 @@ Task<Result<uint64_t>> ShardRebuilder::scrub(GroupRef group, ChunkId chunk, Thro
   uint64_t written = 0;
   Result<void> outcome;
   for (uint32_t from = 0; uint64_t{from} * kBlockSize < known->end; from += kStretch) {
-    // The shards of the other members are read twice.
-    const auto reads =
-        static_cast<uint64_t>(2 * std::max(std::popcount(reader_.held(group)) - 1, 0));
-    auto turn = co_await throttle.limitedTurn(reads * stretchRows(from, known->end) * kBlockSize);
+    auto turn = co_await throttle.turn();
     const BlockRange rows{from, from + kStretch};
     auto guard = co_await entry->lock.lock(rows.from, rows.to, false);
     if (chunks_.buried(chunk)) co_return written;
