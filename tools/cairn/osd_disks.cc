@@ -134,6 +134,11 @@ void printDisks(const std::vector<OsdDisks>& all) {
     for (const DiskDevice& device : d.report.devices) rows.push_back(deviceRow(d, device));
   }
   printTable(rows);
+  const auto hasSmart = [](const OsdDisks& d) {
+    return std::ranges::any_of(d.report.devices, [](auto& one) { return one.smart.has_value(); });
+  };
+  if (!all.empty() && std::ranges::none_of(all, hasSmart))
+    std::cout << "no SMART data: it needs physical disks and smartmontools; see cairn-disks(7)\n";
   for (const OsdDisks& d : all) {
     if (!d.warning.empty()) std::cout << printable(d.warning) << "\n";
     if (d.osd.up && !d.heard)

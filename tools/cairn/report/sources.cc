@@ -247,12 +247,14 @@ std::vector<Part> fixedParts(const Target& target) {
   for (Words argv : {Words{"status"},
                      {"df"},
                      Words{"osd", "ls"},
+                     Words{"osd", "disks"},
                      Words{"pool", "ls"},
                      Words{"client", "ls"},
                      Words{"mds", "ls"},
                      Words{"config", "show"},
                      Words{"scrub", "status"}}) {
-    const std::string name = "cluster/" + argv[0] + ".json";
+    const std::string name =
+        "cluster/" + (argv.back() == "disks" ? argv.back() : argv[0]) + ".json";
     argv.insert(argv.begin(), "cairn");
     argv.emplace_back("--json");
     for (const auto& [option, value] :
