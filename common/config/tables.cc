@@ -187,8 +187,10 @@ constexpr Setting kClient[] = {
      "for each file. The cache is never stale. With 0, it holds only the last few seconds, and "
      "reads no directory ahead. See cairn-cache(7).",
      Unit::kBytes, "128MiB", 0, 64 * kGiB},
-    {"client.cache_bytes", "Memory for file data that was read or written.", Unit::kBytes, "256MiB",
-     16 * kMi, 1 * kTi},
+    {"client.cache_bytes",
+     "Memory for file data that was read or is read ahead. With more, one reader uses more disks "
+     "at once; see cairn-speed(7).",
+     Unit::kBytes, "256MiB", 16 * kMi, 1 * kTi},
     {"client.disk_cache",
      "Directory on a local disk in which a mount keeps file data that it has read; see "
      "cairn-cache(7). Each mount needs its own. Unset: no disk cache.",
@@ -205,7 +207,8 @@ constexpr Setting kClient[] = {
      Unit::kDuration, "3s", 10 * kMs, 10 * kMinute},
     {"client.readahead_bytes",
      "How far ahead of a sequential reader data is fetched. 0: not at all; a program that reads "
-     "the files of a directory in turn then gets no files fetched ahead either.",
+     "the files of a directory in turn then gets no files fetched ahead either. With at least "
+     "16MiB, a fast reader also fetches from later chunks; see cairn-speed(7).",
      Unit::kBytes, "16MiB", 0, 1 * kGi},
     readNearSetting("client.read_near"),
     readLimitSetting("client.read_limit"),
