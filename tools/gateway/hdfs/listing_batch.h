@@ -33,6 +33,9 @@ class ListingBatch final : Timer {
   }
   // The number of entries that are left for later batches.
   [[nodiscard]] uint64_t remaining() const { return remaining_; }
+  // The size of the listing's next batch. It halves when the share is given back, so that slow
+  // readers soon fit into the budget together, and stop taking it from each other.
+  [[nodiscard]] uint64_t nextEntries() const { return nextEntries_; }
 
  private:
   using Entries = std::map<std::string, client::Attr>;
@@ -43,6 +46,7 @@ class ListingBatch final : Timer {
   void fire() override {
     if (std::exchange(taken_, 0) >= kLeastPerPeriod || !budget_.wanted())
       return arm(reactor_.now() + kPeriod);
+    if (nextEntries_ >= 2 * kLeastPerPeriod) nextEntries_ /= 2;
     room_ = {ListingBudget::kUncounted, nullptr};
     trim();
   }
@@ -50,6 +54,7 @@ class ListingBatch final : Timer {
   Reactor& reactor_;
   const ListingBudget& budget_;
   ListingBudget::Share room_;
+  uint64_t nextEntries_ = room_.entries;
   Entries entries_;
   uint64_t remaining_ = 0;
   uint64_t taken_ = 0;  // in this period

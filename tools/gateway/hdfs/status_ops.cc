@@ -49,9 +49,10 @@ Task<Outcome<uint64_t>> addStatuses(Call& call, Reply& reply, std::string after,
   auto target = co_await call.existing();
   CO_TRY(target);
   reply.body += R"({"FileStatuses":{"FileStatus":[)";
+  // A directory's size counts its entries. If it has grown, the rest goes into another batch.
+  uint64_t entries = target->isDirectory() ? target->attr->size : 1;
   for (const char* separator = "";;) {
-    // A directory's size counts its entries. If it has grown, the rest goes into another batch.
-    auto room = co_await call.listings.reserve(target->isDirectory() ? target->attr->size : 1);
+    auto room = co_await call.listings.reserve(entries);
     ListingBatch batch(call.env.reactor, call.listings, std::move(room));
     CO_TRY(co_await fillBatch(call, *target, after, batch));
     while (const auto entry = batch.take()) {
@@ -60,6 +61,7 @@ Task<Outcome<uint64_t>> addStatuses(Call& call, Reply& reply, std::string after,
       CO_TRY(co_await call.sendPart(reply));
       after = entry.key();
     }
+    entries = batch.nextEntries();
     if (all && batch.remaining() != 0) continue;
     reply.body += "]}}";
     co_return batch.remaining();

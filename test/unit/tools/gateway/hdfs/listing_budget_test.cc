@@ -53,8 +53,10 @@ TEST_CASE("hdfs: a slow reader gives its memory to a waiting listing, and loses 
   for (uint64_t i = 0; i < Batch::kLeastPerPeriod; ++i, ++next) batch.take();
   reactor.pass(Batch::kPeriod);
   CHECK_MESSAGE(running.size() == 10, "a fast reader keeps its share");
+  CHECK(batch.nextEntries() == Budget::kMostPerBatch);
   reactor.pass(Batch::kPeriod);
   CHECK(running.size() == 11);
   while (const auto entry = batch.take()) CHECK(entry.key() == std::to_string(next++));
   CHECK(next + batch.remaining() == 16'000);
+  CHECK(batch.nextEntries() == Budget::kMostPerBatch / 2);
 }
