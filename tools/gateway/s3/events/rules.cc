@@ -104,11 +104,12 @@ std::string_view eventName(EventKind kind) {
 
 // MinIO compares a filter with the key itself, and Amazon with the URL-encoded key.
 bool EventRule::matches(EventKinds some, std::string_view key) const {
-  const auto passes = [this](std::string_view text) {
-    return text.starts_with(prefix) && text.ends_with(suffix);
-  };
-  return (kinds & some) != 0 &&
-         (passes(key) || passes(replaced(percentEncoded(key, "/"), "%20", "+")));
+  if ((kinds & some) == 0) return false;
+  if (key.starts_with(prefix) && key.ends_with(suffix)) return true;
+  // Decodes the filter, because the suffix "9" would match the encoded key "caf%C3%A9".
+  const auto start = percentDecoded(replaced(prefix, "+", " "));
+  const auto end = percentDecoded(replaced(suffix, "+", " "));
+  return start && end && key.starts_with(*start) && key.ends_with(*end);
 }
 
 Outcome<EventRules> EventRules::parse(std::string_view body) {

@@ -44,3 +44,14 @@ TEST_CASE("s3: a filter of events may be plain or URL-encoded") {
     CHECK(!rule.matches(s3::kObjectPut, "day=2 a/k"));
   }
 }
+
+TEST_CASE("s3: a filter of events does not match a part of a percent escape") {
+  const auto matches = [](const char* prefix, const char* suffix) {
+    const s3::EventRule rule{.prefix = prefix, .suffix = suffix, .kinds = s3::kObjectPut};
+    return rule.matches(s3::kObjectPut, "café");
+  };
+  CHECK(matches("caf", "é"));
+  CHECK(matches("caf", "%C3%A9"));
+  CHECK(!matches("", "9"));
+  CHECK(!matches("caf%", ""));
+}
