@@ -3,6 +3,7 @@
 import concurrent.futures
 import contextlib
 import fcntl
+import itertools
 import json
 import os
 import socket
@@ -30,7 +31,8 @@ class Site:
         hung = f"http://127.0.0.1:{self.silent.getsockname()[1]}"
         targets = {"good": self.good.url, "flaky": self.flaky.url, "untrusted": self.secure.url,
                    "secure": f"{self.secure.url}\nwebhook_token = sesame\nwebhook_ca = {certificate[0]}\nbuckets = private",
-                   "hung": f"{hung}\nqueue_limit = 8", "lossy": f"{hung}\nqueue_limit = 1\nwhen_full = drop"}
+                   "hung": f"{hung}\nqueue_limit = 8", "lossy": f"{hung}\nqueue_limit = 1\nwhen_full = drop",
+                   "optional": f"{self.good.url}\nwhen_full = drop"}
         text = "\n".join(Path(c.root, "keys").read_text("ascii").splitlines()[:3]) + "\nmanage_policies = true\n"
         text += f"[reader]\naws_access_key_id = reader\naws_secret_access_key = {'reader' * 3}\nread_only = true\n"
         text += "".join(f"[{name}]\nwebhook = {rest}\n" for name, rest in targets.items())
@@ -49,9 +51,15 @@ class Site:
         hook: Webhook = getattr(self, target)
         return hook.take()
 
-    def metric(self, name: str, target: str) -> float:
+    def sample(self, series: str) -> float:
         text = sh(["curl", "-fsS", "--noproxy", "*", f"http://{self.metrics}/metrics"])
-        return float(text.split(f'cairn_s3_events_{name}{{target="{target}"}} ')[1].split()[0])
+        return float(text.split(f"\n{series} ")[1].split()[0])
+
+    def metric(self, name: str, target: str) -> float:
+        return self.sample(f'cairn_s3_events_{name}{{target="{target}"}}')
+
+    def has_swept(self) -> bool:
+        return self.sample("cairn_s3_lifecycle_sweeps_total") != 0
 
 
 def bucket(g: Gateway, name: str, *rules: dict[str, Any]) -> dict[str, str]:
@@ -189,6 +197,39 @@ def bad_events_block_no_others(site: Site, g: Gateway) -> None:
     check(len(site.drain("flaky")) == 17, "the refused events were kept")
 
 
+def rejected_events_delay_only_themselves(site: Site, g: Gateway) -> None:
+    attempts: dict[str, list[float]] = {}
+
+    def status(key: str) -> int:
+        attempts.setdefault(key, []).append(time.monotonic())
+        return 200 if key.startswith("fine") else 400
+
+    site.flaky.status = status
+    at, links = bucket(g, "rejected", rule("flaky")), [site.top / f".cairn-events/flaky/{i}" for i in range(120)]
+    for link in links:
+        link.symlink_to(f"1,ObjectRemoved:Delete,,,,,,,rejected,{link.name}")
+    for i in range(3):  # each starts a turn
+        g.s3.put_object(**at, Key=f"fine{i}")
+        eventually(site.flaky.take, "a new event passes the rejected ones", 10)
+    gaps = [later - earlier for earlier, later in itertools.pairwise(attempts["0"])]
+    check(all(gap > 0.2 * 2**i for i, gap in enumerate(gaps)), f"the delay of a failed event doubles: {gaps}")
+    links[0].parent.rename(site.top / ".rejected")  # faster than removing each event
+
+
+def queues_of_other_users_are_refused(site: Site, g: Gateway) -> None:
+    at = bucket(g, "owner", rule("good"))
+    for directory in (site.top / ".cairn-events", site.top / ".cairn-events/good"):
+        for uid, mode in ((4242, 0o700), (os.getuid(), 0o720), (os.getuid(), 0o702)):
+            if os.getuid() in (0, uid):
+                os.chown(directory, uid, -1)
+                directory.chmod(mode)
+                status, body = g.signed("PUT", "/owner/k")[:2]
+                check(status == 500 and b"other users can change" in body, f"{directory}, {uid}, {mode:o}: {status}")
+        directory.chmod(0o700)
+    g.s3.put_object(**at, Key="k", Body=b"x")
+    check(len(site.drain()) == 1, "the repaired queue works")
+
+
 def a_kill_loses_nothing(site: Site, g: Gateway) -> None:
     at, keys = bucket(g, "kill", rule("flaky")), {str(i) for i in range(20)}
     site.flaky.status = lambda key: 503
@@ -206,7 +247,8 @@ def a_kill_loses_nothing(site: Site, g: Gateway) -> None:
 
 def a_mirror_delivers_after_its_promotion(site: Site) -> None:
     source, target = Path(site.c.mount, "events-source"), Path(site.c.mount, "events-copy")
-    (source / ".cairn-events/good").mkdir(parents=True)
+    for name in (".cairn-events", ".cairn-events/good"):
+        (source / name).mkdir(0o700, parents=True)
     (source / ".cairn-events/good/entry").symlink_to("1,ObjectRemoved:Delete,,,,,,,bucket,key")
     site.c.cairn("mirror", "set", str(source), str(target))
     site.c.cairn("mirror", "run", "--once", str(source), str(target))
@@ -217,11 +259,42 @@ def a_mirror_delivers_after_its_promotion(site: Site) -> None:
         eventually(site.good.take, "the event arrives")
 
 
+def a_quota_keeps_events_out(site: Site) -> None:
+    top = Path(site.c.mount, "events-quota")
+    queues = top / ".cairn-events"
+    queues.mkdir(0o700, parents=True)
+    site.c.cairn("quota", "set", str(queues), "--inodes", "2")
+    (queues / ".cairn-s3").touch()
+    (queues / "optional").mkdir(0o700)
+    with site.gateway(s3_root="/events-quota", metrics_listen=site.metrics) as g:
+        at = bucket(g, "drops", rule("optional"))
+        full = bucket(g, "full", rule("optional", *ALL))
+        g.s3.put_object(**at, Key="no room for the event")
+        (queues / "optional").rename(queues / "good")
+        g.s3.put_object(**at, Key="no room for the queue")
+        (top / "full/no room for the lock").touch()
+        sh(["rm", "-rf", str(top / "full/.cairn-s3")])
+        site.c.cairn("quota", "set", str(top / "full"), "--inodes", "1")
+        g.s3.delete_object(**full, Key="no room for the lock")
+        check(site.metric("dropped_total", "optional") == 3, "the events are counted")
+        eventually(site.has_swept, "the first sweep ends")
+        g.s3.put_bucket_lifecycle_configuration(**bucket(g, "expires", rule("good", *ALL)), LifecycleConfiguration={"Rules": [
+            {"Status": "Enabled", "Filter": {"Prefix": prefix}, "Expiration": {"Date": "2020-01-01"}} for prefix in "ab"]})
+    for name in (*(f"a{i}" for i in range(20)), "b"):
+        (top / "expires" / name).touch()
+    with site.gateway(s3_root="/events-quota", metrics_listen=site.metrics):
+        eventually(site.has_swept, "the sweep ends")
+    left = len(list(top.glob("expires/[ab]*")))
+    check(5 <= left < 21, f"a lost event ends the sweep: {left} objects are left")
+
+
 def events_reach_webhooks(c: Cluster, certificate: tuple[str, str]) -> None:
     site = Site(c, certificate)
     with site.silent, site.gateway(metrics_listen=site.metrics) as g:
         for test in (configurations, a_hung_target_delays_nothing, each_change_has_its_event, versions_and_expiry,
-                     sequencers_follow_the_changes, only_the_named_webhook_is_called, bad_events_block_no_others, a_kill_loses_nothing):
+                     sequencers_follow_the_changes, only_the_named_webhook_is_called, bad_events_block_no_others,
+                     rejected_events_delay_only_themselves, queues_of_other_users_are_refused, a_kill_loses_nothing):
             say(test.__name__)
             test(site, g)
     a_mirror_delivers_after_its_promotion(site)
+    a_quota_keeps_events_out(site)

@@ -63,10 +63,16 @@ Result<std::string> download(const std::string& url, const std::string& caFile) 
   return document;
 }
 
+bool rejectsDocument(long status) {
+  return status / 100 == 4 && status != 401 && status != 403 && status != 404 && status != 408 &&
+         status != 429;
+}
+
 std::function<Result<void>(const std::string&)> jsonPoster(const std::string& url,
                                                            const std::string& caFile,
                                                            const std::string& token,
-                                                           const std::atomic<bool>* canceled) {
+                                                           const std::atomic<bool>* canceled,
+                                                           Errc rejection) {
   auto transfer = std::make_shared<HttpTransfer>();
   prepareTransfer(*transfer, url, caFile);
   transfer->set(CURLOPT_USERAGENT, "cairn");
@@ -79,9 +85,11 @@ std::function<Result<void>(const std::string&)> jsonPoster(const std::string& ur
     transfer->set(CURLOPT_XFERINFODATA, canceled);
     transfer->set(CURLOPT_NOPROGRESS, 0L);
   }
-  return [transfer](const std::string& json) {
+  return [transfer, rejection](const std::string& json) {
     transfer->set(CURLOPT_POSTFIELDS, json.c_str());
-    return performTransfer(*transfer, 299);
+    auto done = performTransfer(*transfer, 299);
+    if (!done && rejectsDocument(transfer->status())) done.error().code = rejection;
+    return done;
   };
 }
 

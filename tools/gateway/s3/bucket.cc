@@ -333,7 +333,8 @@ Task<Outcome<void>> Bucket::remove(std::string key, Conditions conditions) {
   CO_TRY(trail);
   if (trail->complete())
     CO_TRY(co_await removeName(trail->found.back().ino, lastName(key), std::move(conditions)));
-  co_return co_await prune(std::move(*trail));
+  (void)co_await prune(std::move(*trail));  // the object is gone, even if its directory stays
+  co_return Outcome<void>{};
 }
 
 Task<Outcome<void>> Bucket::clear() {

@@ -52,6 +52,7 @@ class BucketSweep {
 
   // Reads the settings again, so that a long sweep follows a change. Returns false if it must end.
   Task<Outcome<bool>> refresh() {
+    if (eventLost_) co_return false;
     auto still = co_await store_.findDirectory(root_, name_);
     CO_TRY(still);
     if (store_.stopping() || !*still || (*still)->ino != bucket_.attr().ino) co_return false;
@@ -168,7 +169,7 @@ class BucketSweep {
     expired = co_await expiredOf(key, history->versions());
     CO_TRY(expired);
     for (const Version& version : *expired) {
-      if (store_.stopping()) break;
+      if (store_.stopping() || eventLost_) break;
       if (!version.current() && !version.marker && history->versioning().locked()) {
         auto protection = co_await protectionOf(store_, version.ino);
         CO_TRY(protection);
@@ -184,9 +185,16 @@ class BucketSweep {
     co_return Outcome<void>{};
   }
 
-  static Task<Outcome<void>> expireOlder(History& history, std::string id, Notice& notice) {
+  // An expiration is never repeated. So a failure ends the sweep, which would lose more events.
+  Task<Outcome<void>> announce(Notice& notice, EventKind kind, ChangedObject object) {
+    auto queued = co_await notice.queue(kind, std::move(object));
+    if (!queued) eventLost_ = true;
+    co_return queued;
+  }
+
+  Task<Outcome<void>> expireOlder(History& history, std::string id, Notice& notice) {
     CO_TRY(co_await history.remove(id, false));
-    co_return co_await notice.queue(kObjectExpired, {id});
+    co_return co_await announce(notice, kObjectExpired, {id});
   }
 
   // Without versioning, uploads do not take the key's lock. So the condition tests the rules once
@@ -199,12 +207,12 @@ class BucketSweep {
     };
     if (conditions.unversioned || key.ends_with('/')) {
       CO_TRY(co_await bucket_.remove(key, std::move(conditions)));
-      co_return co_await notice.queue(kObjectExpired, {});
+      co_return co_await announce(notice, kObjectExpired, {});
     }
     CO_TRY(co_await history.load());  // removing the older versions may have taken long
     auto marker = co_await history.pushMarker(std::move(conditions));
     CO_TRY(marker);
-    co_return co_await notice.queue(kExpiredByMarker, {*marker});
+    co_return co_await announce(notice, kExpiredByMarker, {*marker});
   }
 
   Bucket& bucket_;
@@ -219,6 +227,7 @@ class BucketSweep {
   Versioning versioning_;
   uint64_t changes_ = 0;
   bool failed_ = false;
+  bool eventLost_ = false;
 };
 
 }  // namespace

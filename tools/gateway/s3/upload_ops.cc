@@ -154,7 +154,9 @@ Task<Outcome<void>> joinParts(Call& call, Upload upload, std::vector<ChosenPart>
 Task<Outcome<void>> repeatCompletionEvent(Call& call, Object object) {
   auto notice = co_await call.prepareEvents(kUploadCompleted, call.request.key);
   CO_TRY(notice);
+  if (notice->empty()) co_return Outcome<void>{};
   auto still = co_await call.bucket->object(call.request.key, false);
+  if (!still && still.error().code != kNoSuchKey) co_return fail(still.error());
   if (!still || still->attr.ino != object.attr.ino) co_return keepsChanging();
   co_return co_await notice->queue(kUploadCompleted,
                                    {object.record.version, object.record.etag, object.attr.size});

@@ -12,6 +12,10 @@ namespace {
 
 // Even a healthy target has a pause, so that many events share the lock and the listing of a turn.
 constexpr Duration kShortestTurnPause = 50ms, kLongestTurnPause = 4s;
+constexpr Duration kSlowestRejection = 1s;  // a slower one counts as a failure of the webhook
+constexpr Duration kRetryTimePerTurn = 2s;
+// The webhook works, but does not accept this event. Never sent to a client.
+constexpr Code kEventRejected{"EventRejected", 400};
 
 uint64_t& targetCounter(Env& env, const std::string& target, const char* name, const char* help) {
   return env.metrics.counter(name, help, metricLabel("target", target));
@@ -66,7 +70,7 @@ void Courier::complain(const std::string& event, const Fault& fault) {
 Task<Outcome<std::optional<EventQueue>>> Courier::findQueue() {
   auto root = co_await findRoot_(store_);
   CO_TRY(root);
-  auto queue = co_await EventQueue::find(store_, root->ino, name_);
+  auto queue = co_await EventQueue::find(store_, *root, name_);
   if (!queue || !*queue || (*queue)->size() == 0) co_return queue;
   auto standby = co_await inMirrorTarget(store_, root->ino);
   CO_TRY(standby);
@@ -123,14 +127,18 @@ Task<Outcome<void>> Courier::takeTurn() {
 }
 
 Task<void> Courier::runLane(Turn& turn, std::unique_ptr<Webhook>& webhook) {
+  const TimePoint retriesEnd = reactor_.now() + kRetryTimePerTurn;
   while (!canceled_ && turn.failuresInARow < kLanes && configured() == target_) {
     const auto name = schedule_.next();
     if (!name) break;
     auto done = co_await deliver(turn, webhook, *name);
     if (done) continue;
-    ++turn.failuresInARow;
+    const bool rejected = done.error().code == kEventRejected;
+    if (!rejected) ++turn.failuresInARow;
     schedule_.failed(*name, reactor_.now());
     complain(*name, done.error());
+    // Only the next turn finds new events, so it must not wait for thousands of retries.
+    if (rejected && schedule_.needsPlan() && reactor_.now() >= retriesEnd) break;
   }
 }
 
@@ -144,8 +152,12 @@ Task<Outcome<void>> Courier::deliver(Turn& turn, std::unique_ptr<Webhook>& webho
     CO_TRY(opened);
     webhook = std::move(*opened);
   }
+  const TimePoint promptUntil = reactor_.now() + kSlowestRejection;
   auto posted = co_await webhook->post(std::move(*message));
-  if (!posted) co_return refuse(kUnavailable, posted.error().message);
+  if (!posted) {
+    const bool rejected = posted.error().code == Errc::kInvalid && reactor_.now() <= promptUntil;
+    co_return refuse(rejected ? kEventRejected : kUnavailable, posted.error().message);
+  }
   ++probe.delivered;
   CO_TRY(co_await turn.queue.remove(std::move(name), turn.lock));
   ++turn.delivered;

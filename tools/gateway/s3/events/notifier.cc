@@ -10,18 +10,19 @@ Task<Outcome<void>> Notice::queue(EventKind kind, ChangedObject object) {
   Outcome<void> result;
   for (Recipient& to : recipients_) {
     if ((to.kinds & kind) == 0) continue;
-    if (to.full) {
+    if (!to.queue) {
       ++to.courier->probe.dropped;
       continue;
     }
     event_.name = eventName(kind);
     event_.rule = to.rule;
     event_.object = object;
-    if (auto added = co_await to.queue.add(event_)) {
+    if (auto added = co_await to.queue->add(event_)) {
       ++to.courier->probe.queued;
       to.courier->wake();
     } else {
       ++to.courier->probe.dropped;
+      if (to.dropsWhenFull && noRoom(added.error())) continue;
       result = refuse(kUnavailable, "the change was made, but its event cannot be queued (" +
                                         added.error().message + "); repeat the request");
     }
@@ -80,8 +81,10 @@ Task<Outcome<Notice::Recipient>> Notifier::admit(Store& store, const EventRule& 
   auto root = co_await findRoot_(store);
   CO_TRY(root);
   auto queue = co_await EventQueue::findOrMake(store, *root, rule.target);
-  CO_TRY(queue);
   Courier& courier = courierOf(rule.target);
+  Notice::Recipient recipient{rule.id, rule.kinds, &courier, target->dropsWhenFull};
+  if (!queue && target->dropsWhenFull && noRoom(queue.error())) co_return recipient;
+  CO_TRY(queue);
   const bool full = queue->size() >= target->queueLimit;
   if (full && !target->dropsWhenFull) {
     ++courier.probe.refused;
@@ -89,7 +92,8 @@ Task<Outcome<Notice::Recipient>> Notifier::admit(Store& store, const EventRule& 
                                     " is full, so nothing was changed; ask the administrator to "
                                     "repair its webhook or raise its queue_limit");
   }
-  co_return Notice::Recipient{rule.id, rule.kinds, &courier, *queue, full};
+  if (!full) recipient.queue = *queue;
+  co_return recipient;
 }
 
 Task<Outcome<Notice>> Notifier::prepare(Bucket& bucket, const EventRules& rules, EventKinds kinds,
@@ -102,8 +106,13 @@ Task<Outcome<Notice>> Notifier::prepare(Bucket& bucket, const EventRules& rules,
     CO_TRY(recipient);
     notice.recipients_.push_back(std::move(*recipient));
   }
-  if (notice.recipients_.empty()) co_return notice;
+  if (notice.empty()) co_return notice;
   auto lock = co_await bucket.lockEvents(event.key);
+  if (!lock && noRoom(lock.error()) &&
+      std::ranges::all_of(notice.recipients_, &Notice::Recipient::dropsWhenFull)) {
+    for (Notice::Recipient& to : notice.recipients_) to.queue.reset();
+    co_return notice;
+  }
   CO_TRY(lock);
   notice.lock_ = std::move(*lock);
   notice.event_ = std::move(event);

@@ -17,6 +17,8 @@ class Notice {
   // Adds an event for each rule that asks for `kind`. Durable when it completes.
   // Errors: kUnavailable.
   Task<Outcome<void>> queue(EventKind kind, ChangedObject object);
+  // True if no rule matches the change.
+  [[nodiscard]] bool empty() const { return recipients_.empty(); }
 
  private:
   friend class Notifier;
@@ -24,8 +26,8 @@ class Notice {
     std::string rule;
     EventKinds kinds;
     Courier* courier;
-    EventQueue queue;
-    bool full;
+    bool dropsWhenFull;
+    std::optional<EventQueue> queue = {};  // absent if the events are dropped
   };
   ObjectEvent event_;
   std::vector<Recipient> recipients_;

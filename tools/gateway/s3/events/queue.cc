@@ -34,6 +34,17 @@ Task<Outcome<Attr>> ensureQueueEntry(Store& store, Attr parent, std::string name
   co_return *found;
 }
 
+// If all users may write to the root, any of them can make these directories before the gateway.
+Outcome<void> checkQueueOwner(const Attr& root, const Attr& directory, const std::string& target) {
+  if ((directory.uid == root.uid || directory.uid == 0) &&
+      (directory.mode & (S_IWGRP | S_IWOTH)) == 0)
+    return {};
+  return refuse(kInternalError, std::string("other users can change the events in ") +
+                                    kEventQueues + "/" + target +
+                                    "; ask the administrator to remove that directory, or to give "
+                                    "it mode 700 and the owner of gateway.s3_root");
+}
+
 }  // namespace
 
 std::string encodeEvent(const ObjectEvent& event) {
@@ -64,22 +75,28 @@ std::optional<ObjectEvent> decodeEvent(std::string_view text) {
   return event;
 }
 
-Task<Outcome<std::optional<EventQueue>>> EventQueue::find(Store& store, InodeId root,
+Task<Outcome<std::optional<EventQueue>>> EventQueue::find(Store& store, Attr root,
                                                           std::string target) {
-  auto found = co_await store.findDirectory(root, kEventQueues);
-  if (found && *found) found = co_await store.findDirectory((*found)->ino, std::move(target));
+  auto found = co_await store.findDirectory(root.ino, kEventQueues);
+  if (found && *found) {
+    CO_TRY(checkQueueOwner(root, **found, ""));
+    found = co_await store.findDirectory((*found)->ino, target);
+  }
   CO_TRY(found);
   if (!*found) co_return std::nullopt;
+  CO_TRY(checkQueueOwner(root, **found, target));
   co_return EventQueue(store, **found);
 }
 
 Task<Outcome<EventQueue>> EventQueue::findOrMake(Store& store, Attr root, std::string target) {
   auto all = co_await ensureQueueEntry(store, root, kEventQueues, S_IFDIR);
   CO_TRY(all);
+  CO_TRY(checkQueueOwner(root, *all, ""));
   // Makes the lock file while there is room: a queue must drain when a quota is full.
   CO_TRY(co_await ensureQueueEntry(store, *all, kEventLockFile, S_IFREG));
-  auto own = co_await ensureQueueEntry(store, *all, std::move(target), S_IFDIR);
+  auto own = co_await ensureQueueEntry(store, *all, target, S_IFDIR);
   CO_TRY(own);
+  CO_TRY(checkQueueOwner(root, *own, target));
   co_return EventQueue(store, *own);
 }
 

@@ -13,8 +13,8 @@ std::optional<ObjectEvent> decodeEvent(std::string_view text);
 class EventQueue {
  public:
   // `root` is the directory of the buckets. find() returns nothing if the queue was never made.
-  static Task<Outcome<std::optional<EventQueue>>> find(Store& store, InodeId root,
-                                                       std::string target);
+  // Errors: kInternalError if a user other than uid 0 and the owner of `root` can change the queue.
+  static Task<Outcome<std::optional<EventQueue>>> find(Store& store, Attr root, std::string target);
   static Task<Outcome<EventQueue>> findOrMake(Store& store, Attr root, std::string target);
 
   // The number of events at the time when the queue was found.

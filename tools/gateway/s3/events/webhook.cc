@@ -13,7 +13,8 @@ Result<std::unique_ptr<Webhook>> Webhook::open(Reactor& reactor, const EventTarg
   const int wakeFd = ::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
   if (wakeFd < 0) return fail(errnoError(errno, "eventfd"));
   std::unique_ptr<Webhook> webhook(new Webhook(reactor, wakeFd));
-  webhook->post_ = gateway::jsonPoster(target.url, target.caFile, target.token, &canceled);
+  webhook->post_ =
+      gateway::jsonPoster(target.url, target.caFile, target.token, &canceled, Errc::kInvalid);
   return webhook;
 }
 

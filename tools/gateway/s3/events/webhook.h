@@ -17,7 +17,7 @@ class Webhook final : Completion {
   static Result<std::unique_ptr<Webhook>> open(Reactor& reactor, const EventTarget& target,
                                                const std::atomic<bool>& canceled);
   // One call at a time. Takes up to 30 s, or about a second once `canceled` is true.
-  // Errors: kUnavailable.
+  // Errors: kInvalid if the webhook rejects this event; otherwise kUnavailable.
   Task<Result<void>> post(std::string json);
 
  private:

@@ -2,6 +2,8 @@
 
 #include <doctest/doctest.h>
 
+#include "tools/gateway/download.h"
+
 using namespace cairn;
 
 TEST_CASE("s3: an event that fails for a day is still repeated, after the new events") {
@@ -14,4 +16,10 @@ TEST_CASE("s3: an event that fails for a day is still repeated, after the new ev
     REQUIRE(schedule.next() == "new");
     REQUIRE(schedule.next() == "old");
   }
+}
+
+TEST_CASE("s3: only some statuses blame the event") {
+  for (const long status : {400, 413, 422}) CHECK(gateway::rejectsDocument(status));
+  for (const long status : {0, 307, 401, 403, 404, 408, 429, 500})
+    CHECK(!gateway::rejectsDocument(status));
 }
