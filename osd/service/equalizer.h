@@ -61,9 +61,11 @@ class Equalizer {
     bool changed = false;       // true if we sent a mutation; each one carries our chunk version
     uint32_t theirEnd = 0;      // end of the member's last stored block, in bytes
     ChunkVersion theirVersion;  // the member's version before the call; 0 if it lacked the chunk
+    uint64_t fetched = 0;       // bytes that were read from other OSDs to decode the data
 
     Progress& operator+=(const Progress& more) {
       sent += more.sent;
+      fetched += more.fetched;
       changed |= more.changed;
       theirEnd = std::max(theirEnd, more.theirEnd);
       theirVersion = std::max(theirVersion, more.theirVersion);

@@ -72,7 +72,7 @@ def scopes() -> None:
 
 
 def effects() -> None:
-    say("the leader and the follower make dumps, and the OSDs scrub")
+    say("the OSDs scrub at the new interval")
 
     def scrubbed() -> Any:
         return json.loads(c.admin("scrub", "status", "--json"))["last_done"]

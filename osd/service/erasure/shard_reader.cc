@@ -62,6 +62,8 @@ Task<Result<ShardReader::Decoded>> ShardReader::rows(GroupRef group, ChunkId chu
   if (of == nullptr) co_return fail(Errc::kStaleEpoch, "the pool is not in the map");
   const ShardLayout layout = ShardLayout::of(*of);
   Decoded out;
+  const PlacementGroup* lists = groups_.lists(group->id);
+  const ShardSet own = group->over || lists == nullptr ? 0 : bit(lists->shardOf(map_.self()));
   ShardSet asked = avoid, ask = wanted & ~avoid;
   bool unreachable = false;  // the holder of some shard did not reply
   while (true) {
@@ -72,6 +74,7 @@ Task<Result<ShardReader::Decoded>> ShardReader::rows(GroupRef group, ChunkId chu
     auto answers = co_await whenAll(env_.reactor, std::move(reads));
     for (size_t i = 0; i < numbers.size(); ++i) {
       if (answers[i]) {
+        if (bit(numbers[i]) != own) out.fetchedBytes += answers[i]->data.size();
         out.rows.emplace(numbers[i], std::move(*answers[i]));
         out.read |= bit(numbers[i]);
         continue;

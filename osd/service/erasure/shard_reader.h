@@ -31,9 +31,10 @@ class ShardReader {
   Task<Result<ReadData>> direct(GroupRef group, ChunkId chunk, uint8_t shard, BlockRange rows);
 
   struct Decoded {
-    ShardRows rows;        // includes all wanted shards
-    ShardSet read = 0;     // shards that were read, not decoded
-    ShardSet damaged = 0;  // shards that their holder could not read
+    ShardRows rows;             // includes all wanted shards
+    ShardSet read = 0;          // shards that were read, not decoded
+    ShardSet damaged = 0;       // shards that their holder could not read
+    uint64_t fetchedBytes = 0;  // from other OSDs
   };
   // Returns `rows` of the shards in `wanted`, read or decoded. Does not read the shards in `avoid`.
   // Errors: kCorrupt if too few shards are intact; kUnavailable if too few shards are reachable.

@@ -21,11 +21,6 @@ Error ended() {
   return Error(Errc::kStaleEpoch, "not the primary any more");
 }
 
-// The rows in the stretch that begins at row `from`, in a shard of `endBytes`.
-uint64_t stretchRows(uint32_t from, uint32_t endBytes) {
-  return std::min(blocksOf(0, endBytes).to - from, kStretch);
-}
-
 }  // namespace
 
 // ---- Surveying the members ----
@@ -72,13 +67,14 @@ Task<Result<bool>> ShardRebuilder::exists(GroupRef group, ChunkId chunk) {
 // ---- A member that joins ----
 
 // The correct contents of the member's shard: read from an in-sync holder, or decoded.
-Task<Result<ReadData>> ShardRebuilder::expected(const GroupRef& group, ChunkId chunk, Holder member,
-                                                BlockRange rows) {
+Task<Result<ShardRebuilder::Expected>> ShardRebuilder::expected(const GroupRef& group,
+                                                                ChunkId chunk, Holder member,
+                                                                BlockRange rows) {
   const PlacementGroup* lists = groups_.lists(group->id);
   if (group->over || lists == nullptr) co_return fail(ended());
   auto decoded = co_await reader_.rows(group, chunk, ShardSet{1} << member.shard, rows);
   CO_TRY(decoded);
-  co_return std::move(decoded->rows.at(member.shard));
+  co_return Expected{std::move(decoded->rows.at(member.shard)), decoded->fetchedBytes};
 }
 
 // Works row by row. Rows that cannot be decoded are marked as lost on the member too.
@@ -120,6 +116,7 @@ Task<Result<std::optional<Equalizer::Progress>>> ShardRebuilder::stretch(
   auto some = good ? co_await equalizer_.level(group, chunk, member, rows, *good, version)
                    : co_await levelDamaged(group, chunk, member, rows, version);
   CO_TRY(some);
+  if (good) some->fetched = good->fetchedBytes;
   co_return *some;
 }
 
@@ -140,10 +137,10 @@ Task<Result<uint64_t>> ShardRebuilder::rows(GroupRef group, ChunkId chunk, Holde
   uint32_t from = 0;  // next row, if rows.isAll()
   for (size_t next = 0;
        rows.isAll() ? from == 0 || uint64_t{from} * kBlockSize < end : next < parts.size();) {
-    const uint64_t count = rows.isAll() ? stretchRows(from, end) : parts[next].count();
+    const uint64_t count = rows.isAll() ? kStretch : parts[next].count();
     auto turn = co_await throttle.limitedTurn(count * rowBytes, kTurnWeight,
                                               map_.spare(group->id.pool, group->id.pg));
-    turn.covers(count);
+    turn.covers(rows.isAll() ? blocksOf(0, end).to - from : count);
     if (group->over) turn.transferred(0);
     std::vector<Task<Result<std::optional<Equalizer::Progress>>>> some;
     if (rows.isAll()) {
@@ -154,19 +151,19 @@ Task<Result<uint64_t>> ShardRebuilder::rows(GroupRef group, ChunkId chunk, Holde
         some.push_back(stretch(group, chunk, member, range, known->version));
     }
     bool gone = false;
+    uint64_t transferred = 0;
     for (auto& done : co_await whenAll(env_.reactor, std::move(some))) {
       CO_TRY(done);
       gone |= !*done;
       if (!*done) continue;
       const Equalizer::Progress& p = **done;
       sent += p.sent;
-      // The member has nothing here, and needs nothing: the stretch is a hole.
-      if (rows.isAll() && p.sent == 0 && p.theirEnd <= uint64_t{from - kStretch} * kBlockSize)
-        turn.transferred(0);
+      transferred += p.fetched + p.sent;
       end = std::max(end, p.theirEnd);
       exists |= p.changed || p.theirVersion != ChunkVersion{};
       told |= p.changed || p.theirVersion >= known->version;
     }
+    turn.transferred(transferred);
     if (gone) co_return co_await removeThere(group, chunk, member);
   }
   if (told) co_return sent;

@@ -72,7 +72,10 @@ class ShardRebuilder {
                                                            Holder member, BlockRange rows,
                                                            ChunkVersion version);
   Task<Result<uint64_t>> removeThere(GroupRef group, ChunkId chunk, Holder member);
-  Task<Result<ReadData>> expected(const GroupRef& group, ChunkId chunk, Holder member,
+  struct Expected : ReadData {
+    uint64_t fetchedBytes = 0;  // see ShardReader::Decoded
+  };
+  Task<Result<Expected>> expected(const GroupRef& group, ChunkId chunk, Holder member,
                                   BlockRange rows);
   Task<Result<Equalizer::Progress>> levelDamaged(GroupRef group, ChunkId chunk, Holder member,
                                                  BlockRange rows, ChunkVersion version);
