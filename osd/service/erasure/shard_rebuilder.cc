@@ -144,8 +144,12 @@ Task<Result<uint64_t>> ShardRebuilder::rows(GroupRef group, ChunkId chunk, Holde
     if (group->over) turn.transferred(0);
     std::vector<Task<Result<std::optional<Equalizer::Progress>>>> some;
     if (rows.isAll()) {
-      some.push_back(stretch(group, chunk, member, {from, from + kStretch}, known->version));
-      from += kStretch;
+      // The rows past the end travel as a hole only if they are fetched separately.
+      const uint32_t to = from + kStretch, split = std::clamp(blocksOf(0, end).to, from, to);
+      for (BlockRange range : {BlockRange{from, split}, BlockRange{split, to}})
+        if (range.from != range.to)
+          some.push_back(stretch(group, chunk, member, range, known->version));
+      from = to;
     } else {
       for (BlockRange range : parts[next++].ranges())
         some.push_back(stretch(group, chunk, member, range, known->version));
@@ -364,7 +368,7 @@ Task<Result<uint64_t>> ShardRebuilder::scrub(GroupRef group, ChunkId chunk, Thro
   Result<void> outcome;
   for (uint32_t from = 0; uint64_t{from} * kBlockSize < known->end; from += kStretch) {
     auto turn = co_await throttle.turn();
-    const BlockRange rows{from, from + kStretch};
+    const BlockRange rows{from, std::min(from + kStretch, blocksOf(0, known->end).to)};
     auto guard = co_await entry->lock.lock(rows.from, rows.to, false);
     if (chunks_.buried(chunk)) co_return written;
     auto read = co_await reader_.rows(group, chunk, reader_.held(group), rows);
