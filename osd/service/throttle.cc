@@ -73,10 +73,8 @@ void Throttle::Queue::wakeNext() const {
 
 bool Throttle::yieldsToClients() const {
   const auto rebuilds = [](const Waiting* w) { return w->spare != MapState::kWhole; };
-  if (options_.rebuildFirst && (std::ranges::any_of(forTurn_.waiting, rebuilds) ||
-                                std::ranges::any_of(forLimit_.waiting, rebuilds)))
-    return false;
-  return clientsServed();
+  return clientsServed() &&
+         !(options_.rebuildFirst && std::ranges::any_of(forTurn_.waiting, rebuilds));
 }
 
 Duration Throttle::pause() const {
