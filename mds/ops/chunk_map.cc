@@ -39,8 +39,11 @@ std::optional<ChunkId> nextSpread(OpContext& ctx, const Pool& pool, std::span<co
   for (const Chunk& chunk : before.last(std::min<size_t>(before.size(), kSpreadOver)))
     if (chunk.pool == pool.id) avoided.push_back(chunk.id);
   if (avoided.empty()) return std::nullopt;
-  return spreadChunk(pool, ChunkId(ctx.counters().nextChunk), avoided,
-                     [&](PgIndex pg) { return isWhole(ctx.cluster().map, pool, pg); });
+  const ChunkId first(ctx.counters().nextChunk);
+  const auto whole = [&](PgIndex pg) { return isWhole(ctx.cluster().map, pool, pg); };
+  // Degraded groups keep their share. Otherwise a few whole groups could get all new chunks.
+  if (!whole(pool.pgOf(first))) return std::nullopt;
+  return spreadChunk(pool, first, avoided, whole);
 }
 
 // Returns the first of the next `tries` ids whose group is `suitable`. If the command lists scarce
