@@ -190,7 +190,8 @@ void File::readWide(WideWindow& window, uint64_t offset, uint64_t position, Sess
   if (position >= size()) return core_.wideReaders.leave(window.reader);
   if (window.reader == 0) window.reader = core_.wideReaders.newReader();
   const uint64_t share = core_.wideReaders.shareOf(window.reader, core_.env.reactor.now());
-  const uint64_t end = std::min({size(), offset + share, position + window.reachBytes()});
+  const uint64_t end = std::min(
+      {size(), offset + share, position + window.reachBytes(core_.options.readaheadBytes)});
   const uint64_t room =
       std::min(mostFills(), core_.diskCache.isOpen() ? kWideFillsWithDiskCache : UINT64_MAX);
   // If two chunks have the same primary, the later one waits.

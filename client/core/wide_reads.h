@@ -14,8 +14,9 @@ class WideWindow {
  public:
   // `missed`: the data was not in the cache yet, so the reader waits for it.
   void noteRead(uint64_t offset, uint64_t length, bool missed, TimePoint now);
-  // The distance from the reader up to which data is worth fetching.
-  [[nodiscard]] uint64_t reachBytes() const;
+  // The distance from the reader up to which data is worth fetching. It is 0 until the usual
+  // read-ahead of `readaheadBytes` has proved slow.
+  uint64_t reachBytes(uint64_t readaheadBytes);
   // The file offset up to which the chunk has been requested; 0 at first. The caller advances it.
   // So data that is evicted or unreadable is not requested again and again.
   uint64_t& requestedTo(uint32_t chunk) { return requestedTo_[chunk]; }
@@ -25,6 +26,7 @@ class WideWindow {
  private:
   bool begun_ = false;
   bool fromStart_ = false;  // the run began at the start of the file
+  bool slow_ = false;       // stays set, although the reader then gets faster
   uint64_t missedBytes_ = 0;
   // The reader has recently read `recentBytes_` within `recentTime_`.
   uint64_t recentBytes_ = 0;

@@ -208,7 +208,7 @@ constexpr Setting kClient[] = {
     {"client.readahead_bytes",
      "How far ahead of a sequential reader data is fetched. 0: not at all; a program that reads "
      "the files of a directory in turn then gets no files fetched ahead either. With at least "
-     "16MiB, a fast reader also fetches from later chunks; see cairn-speed(7).",
+     "16MiB, a waiting reader also fetches from later chunks; see cairn-speed(7).",
      Unit::kBytes, "16MiB", 0, 1 * kGi},
     readNearSetting("client.read_near"),
     readLimitSetting("client.read_limit"),

@@ -60,7 +60,7 @@ def measure(path: str) -> tuple[float, float]:
     return written, read
 
 
-with Cluster("bench_streams", osds=12, replicas=2, osd_size="1536MiB", mounted=False) as c, ExitStack() as stack:
+with Cluster("bench_streams", osds=12, replicas=2, osd_size="4GiB", mounted=False) as c, ExitStack() as stack:
     for osd in c.osd_names():
         stack.enter_context(slow_disk(c.pid(osd), c.data))
     directories = dict(argument.split("=", 1) for argument in sys.argv[2:])

@@ -80,9 +80,13 @@ TEST_CASE_FIXTURE(SlowDisks, "wide streams: readers do not evict each other's da
 }
 
 TEST_CASE_FIXTURE(SlowDisks, "wide streams: some readers get only the usual read-ahead") {
-  uint64_t from = 0;
+  uint64_t from = 0, length = 60 * kMiB;
   SUBCASE("the reader is slower than the disks") {
     pause = 15ms;
+  }
+  SUBCASE("the disks are fast") {
+    perPiece = 2ms;
+    length = 252 * kMiB;
   }
   SUBCASE("the link is slow") {
     perPiece = 250ms;
@@ -93,7 +97,7 @@ TEST_CASE_FIXTURE(SlowDisks, "wide streams: some readers get only the usual read
   SUBCASE("the read-ahead was reduced") {
     c.options.readaheadBytes = 8 * kMiB;
   }
-  read(from, from + 60 * kMiB);
+  read(from, from + length);
   CHECK(wasted == c.options.readaheadBytes / kMiB);
 }
 
