@@ -38,8 +38,9 @@ class FileTable {
   Task<Result<std::shared_ptr<File>>> fetch(InodeId ino);
 
   Task<Result<Filesystem::Opened>> open(InodeId ino, int flags, bool clearSuid, Caller caller);
-  // Prepares an open() for reading in the background, and fetches the data of a small file. If that
-  // open() follows within a second, it needs no request to the MDS (file_ahead.cc).
+  // Call when an open() for reading is expected. In the background, opens the file at the MDS, and
+  // fetches its data if it is small. If the open() follows within a second, it needs no request to
+  // the MDS (file_ahead.cc).
   void openAhead(InodeId ino);
   // Returns a handle for a file that the MDS has created and opened.
   Filesystem::Opened adopt(const ServerEntry& entry, int flags);
@@ -81,8 +82,8 @@ class FileTable {
   // Flushes and commits everything. Returns the first error not yet reported to an application.
   Task<Result<void>> flushAll();
 
-  // For a reload; see succession.h. settleAll() checks the buffered changes, and pagesSettled() the
-  // kernel's pages.
+  // For a reload; see succession.h. settleAll() starts storing the buffered changes, and fails
+  // until all are stored. pagesSettled() fails if the kernel may have stale pages of an open file.
   Result<void> settleAll();
   [[nodiscard]] Result<void> pagesSettled() const;
   void save(schema::Handover::Core::Builder out, const Handles& handles) const;

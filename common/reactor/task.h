@@ -8,8 +8,8 @@
 //     wait with Stream::shutdown(), Event::set() or Queue::close(). The task then runs to its end.
 //   - A caller may attach a cancellation flag (Task::unless). Each coroutine passes the flag on to
 //     the tasks that it awaits, but not to the tasks that it spawns. Setting the flag interrupts
-//     nothing. Instead, a coroutine must check the flag with `co_await unwanted()` at two points:
-//     before a retry, and between a wait and a change of data. (Compare
+//     nothing. Instead, a coroutine must check the flag itself, with `co_await unwanted()`.
+//     Check before each retry. After a wait, check again before changing data. (Compare
 //     folly::coro::co_withCancellation.)
 //   - A coroutine takes its arguments by value, or by reference to an object that outlives the
 //     coroutine. A capturing lambda must not be a coroutine: the captures live in the lambda

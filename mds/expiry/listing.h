@@ -1,5 +1,6 @@
-// Finds the names that are due to expire in one page of a directory. The leader's passes and
-// `cairn expire ls` share this code, so a preview lists the names that a pass would try to remove.
+// Reads one page of a directory listing, and finds the names that are due to expire. The leader's
+// scan and `cairn expire ls` both use this code. So the command lists the names that the scan would
+// try to remove.
 #pragma once
 
 #include "mds/expiry/rules.h"

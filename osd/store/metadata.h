@@ -22,7 +22,8 @@
 
 namespace cairn::osd {
 
-// Appends a CRC of the key and `body` to `body`. LevelDB's own checksums cover only its blocks.
+// Computes one CRC over `key` and `body`, and appends it to `body`. LevelDB's own checksums
+// cover only its blocks.
 void sealValue(std::string_view key, std::string& body);
 // Returns the body of a sealed value; nullopt if the CRC does not match.
 std::optional<std::string_view> unsealValue(std::string_view key, std::string_view value);

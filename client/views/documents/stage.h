@@ -71,7 +71,7 @@ class Stage final : public kv::SideEffects {
   Task<Result<void>> prepare(kv::Transaction& turn, std::shared_ptr<Handle> lock) override;
   Task<Result<void>> apply(std::shared_ptr<Handle> lock) override;
   Task<Result<void>> recover(kv::Transaction& stored, std::shared_ptr<Handle> lock) override;
-  // Returns the renames and unlinks of the last stored turn that are not carried out yet. Pass the
+  // Returns the unfinished renames and unlinks of the last committed turn. Pass the
   // names in `.cairn/staged` as `staged`. The function erases the source of each returned rename
   // from that set.
   Task<Result<std::vector<Move>>> unfinished(kv::Transaction& stored,
