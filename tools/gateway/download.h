@@ -24,7 +24,7 @@ bool rejectsDocument(long status);
 
 // Returns a function that posts JSON to `url`, with `token` as a bearer token unless it is empty.
 // The function keeps its connection, serves one thread at a time, and blocks for up to 30 s.
-// Its errors: `rejection` if rejectsDocument(); otherwise kUnavailable, also for any status but 2xx.
+// Errors: `rejection` if rejectsDocument(); otherwise kUnavailable, also for any status but 2xx.
 // If `canceled` is given, it must outlive the function. Setting it ends a call in about a second.
 std::function<Result<void>(const std::string& json)> jsonPoster(
     const std::string& url, const std::string& caFile, const std::string& token,
