@@ -45,6 +45,16 @@ def one_round(s3, bucket: str) -> dict[str, float]:
     return rates
 
 
+def subscribe(s3, bucket):
+    """False if the gateway does not know the target yet."""
+    try:
+        s3.put_bucket_notification_configuration(Bucket=bucket, NotificationConfiguration={"QueueConfigurations": [rule("hook")]})
+    except s3.exceptions.ClientError as error:
+        check("has no target" in str(error), str(error))
+        return False
+    return True
+
+
 def events_round(s3, hook: Webhook, bucket: str) -> dict[str, float]:
     def await_events() -> None:
         eventually(lambda: len(hook.records) == SMALL, "all events arrive")
@@ -52,7 +62,7 @@ def events_round(s3, hook: Webhook, bucket: str) -> dict[str, float]:
 
     s3.create_bucket(Bucket=bucket)
     rates = {"PUT without events, /s": transfer(s3, bucket, "plain", SMALL, 16, small)}
-    s3.put_bucket_notification_configuration(Bucket=bucket, NotificationConfiguration={"QueueConfigurations": [rule("hook")]})
+    eventually(lambda: subscribe(s3, bucket), "the gateway has read the new target")
     rates["PUT, events delivered, /s"] = transfer(s3, bucket, "sent", SMALL, 16, small)
     await_events()
     with open(f"{c.mount}/s3/.cairn-events/.cairn-s3", "r+b") as turns:
@@ -75,7 +85,6 @@ with Cluster("s3-bench", osds=1, replicas=1, osd_size="4GiB") as c:
             webhook = Webhook()
             with open(f"{c.root}/keys", "a", encoding="ascii") as keys:
                 keys.write(f"[hook]\nwebhook = {webhook.url}\n")
-            time.sleep(1)  # the gateway reads the file once a second
             rounds = [[events_round(ours.s3, webhook, f"events-{n}")] for n in range(5)]
         else:
             for name, url in (peer.split("=", 1) for peer in sys.argv[2:]):
