@@ -10,6 +10,9 @@
 // lost time remains. But if a disk takes a second per operation, much of the elapsed time counts as
 // lost.
 //
+// Files in different directories count as different devices, for example a hard disk in /dev and a
+// cache on an SSD. Only the device that has caused lost time can reduce it by its operations.
+//
 // Opening and removing are not watched. One reactor thread.
 #pragma once
 
@@ -20,7 +23,8 @@
 
 namespace cairn {
 
-// Sums over the completed operations of a WatchedDisk.
+// Sums over the completed operations of a WatchedDisk. `ioErrors` covers all devices, and the other
+// fields cover the device with the largest file.
 struct DiskTotals {
   struct Ops {
     uint64_t count = 0, bytes = 0;
@@ -63,16 +67,21 @@ class WatchedDisk final : public Disk {
   void forgive() { lost_ = {}; }
   // The age of the oldest operation in flight; zero if there is none.
   [[nodiscard]] Duration oldest() const {
-    return began_.empty() ? Duration::zero() : clock_.now() - began_.front();
+    return began_.empty() ? Duration::zero() : clock_.now() - began_.front().at;
   }
   [[nodiscard]] const DiskTotals& totals() const { return totals_; }
-  // Tests an idle disk: reads from the largest open file into `into`, and syncs that file. `where`
-  // may be any number; it selects the position of the read.
+  // Tests an idle disk: reads from each device's largest open file into `into`, and syncs that file.
+  // `where` may be any number; it selects the position of the read.
   Task<void> probe(Buffer into, uint64_t where);
 
  private:
   class Watched;
-  using Began = std::list<TimePoint>;  // start times of operations in flight, oldest first
+  using Device = size_t;  // the hash of a directory's path
+  struct Start {
+    TimePoint at;
+    Device device;
+  };
+  using Began = std::list<Start>;  // the operations in flight, oldest first
   void look();
 
   Disk& disk_;
@@ -80,6 +89,9 @@ class WatchedDisk final : public Disk {
   Began began_;
   std::list<Watched*> files_;
   Duration lost_{};
+  Device blamed_ = 0;  // for the last growth of `lost_`
+  Device main_ = 0;    // has the largest file
+  uint64_t largestBytes_ = 0, mainInFlight_ = 0;
   DiskTotals totals_;
   TimePoint lookedAt_{}, slowAt_{};
 };

@@ -113,3 +113,17 @@ TEST_CASE("the totals of a disk count errors, and count overlapping operations o
   rig.world.await(rig.node, rig.disk.probe(rig.env.buffers.get(kBlockSize), 0));
   CHECK(totals.ioErrors == 1);
 }
+
+TEST_CASE("the work of a fast device does not hide that another device hangs") {
+  Rig rig;
+  const auto cache = rig.world.await(rig.node, rig.disk.open("/ssd/cache", {.createBytes = kMiB}));
+  auto& options = rig.node.machine().disk.options;
+  options.writeLatency = 10s;
+  options.readLatency = 1ms;
+  rig.work(1, kBlockSize, false, 1, 100ms);
+  for (int i = 0; i < 3000; ++i)
+    REQUIRE(rig.world.await(rig.node, cache->value()->read(rig.env.buffers.get(kBlockSize), 0)));
+  CHECK(rig.disk.lost() > 2s);
+  CHECK(rig.disk.totals().reads.count == 0);
+  CHECK(rig.world.drain(rig.node));
+}
