@@ -33,6 +33,10 @@ StoreOptions storeOptions(const Config& config, ObjectStore* bucket) {
   store.cacheBytes = config.bytes("osd.cache_bytes");
   store.reserveBytes = config.bytes("osd.reserve");
   if (config.boolean("osd.discard")) store.discardPause = 1s;
+  store.logInDirectory = config.text("osd.wal_location") == "data";
+  if (config.isSet("osd.memory_cache") || config.text("osd.class") == "hdd")
+    store.memoryCacheBytes = config.bytes("osd.memory_cache");
+  store.ssdCacheBytes = config.bytes("osd.ssd_cache");
   store.bucket = {bucket, config.bytes("osd.bucket_spool"), config.duration("osd.bucket_delay")};
   if (const Duration interval = config.duration("osd.bucket_point_interval"); interval != 0s)
     store.bucket.pointInterval = interval;

@@ -83,7 +83,15 @@ struct StoreOptions {
   // If set, the store discards its free space (the setting osd.discard). The value is the pause
   // between two sweeps over the device, during which freed blocks accumulate.
   std::optional<Duration> discardPause = {};
+  // If true, open() moves the log from `device` to the file `log`. If false, it moves the log back.
+  bool logInDirectory = false;
+  // The sizes of the read cache (osd/cache/README.md). A store in a bucket has no such cache.
+  uint64_t memoryCacheBytes = 0;
+  uint64_t ssdCacheBytes = 0;  // of the file `cache`; only for a store on a device
 };
+
+// Reads for clients may use the cache. Scrubs and repairs must see the disk's own contents.
+enum class Via : uint8_t { kDisk, kCache };
 
 struct Space {
   uint64_t totalBytes = 0;     // capacity for chunk data
@@ -278,7 +286,8 @@ class Store {
                                    uint32_t targetOffset, uint32_t length, Stamp stamp) = 0;
 
   // Whole blocks. A chunk that does not exist reads as a hole.
-  virtual Task<Result<ReadData>> read(ChunkId chunk, uint32_t offset, uint32_t length) = 0;
+  virtual Task<Result<ReadData>> read(ChunkId chunk, uint32_t offset, uint32_t length,
+                                      Via via = Via::kDisk) = 0;
   // The CRC32C that the block was written with, even if the block is damaged. nullopt for a hole.
   virtual Result<std::optional<uint32_t>> checksum(ChunkId chunk, uint32_t block) = 0;
   // The written ranges from `offset` on: merged (offset, length) pairs, at most `limit`. Reserved
@@ -323,6 +332,8 @@ class Store {
   virtual Task<Result<void>> dropGroup(GroupId group) = 0;
 
   [[nodiscard]] virtual Space space() const = 0;
+  // True if a write of this size is delayed at present, because the disk lags behind the log.
+  [[nodiscard]] virtual bool paces(uint64_t /*bytes*/) const { return false; }
   // Lists the pools that have compressed data here.
   [[nodiscard]] virtual CompressedSizes compressed() const = 0;
   [[nodiscard]] virtual DiskDamage damage() const = 0;

@@ -104,6 +104,19 @@ constexpr Setting kOsd[] = {
      "Size of the write-ahead log for small writes, preallocated and recycled. Set when the store "
      "is created.",
      Unit::kBytes, "256MiB", 16 * kMi, 64 * kGi},
+    {"osd.wal_location",
+     "Where an OSD with osd.device keeps its write-ahead log. device: on osd.device. data: in "
+     "osd.data, which is faster if that is on an SSD. The log moves at the next start. See "
+     "cairn-hdd(7).",
+     Unit::kChoice, "device", 0, 0, "device|data"},
+    {"osd.memory_cache",
+     "Memory for data that clients have read. The default applies only to the class hdd; other "
+     "OSDs have no such cache unless this is set. See cairn-hdd(7). 0: none.",
+     Unit::kBytes, "256MiB", 0, 256 * kGi},
+    {"osd.ssd_cache",
+     "Size of a file in osd.data for data that clients have read from osd.device. See "
+     "cairn-hdd(7). 0: none.",
+     Unit::kBytes, "0", 0, 4 * kTi},
     {"osd.cache_bytes", "Memory for the blocks of the store's metadata.", Unit::kBytes, "256MiB",
      8 * kMi, 1 * kTi},
     liveSetting(

@@ -62,6 +62,7 @@ struct Read {
   near @4 :UInt32;         # an in-sync member that the client prefers; the primary may answer with a referral. 0: none
   nearFailed @5 :Bool;     # the read is repeated because that member gave no valid data
   nearDamaged @6 :Bool;    # that member answered kCorrupt
+  cached @7 :Bool;         # fetch only: the data is for a client, so the member may use its read cache
 }
 
 struct Write {

@@ -35,6 +35,9 @@ struct DiskOptions {
   Duration syncLatency = 100us;
   Duration jitter = 40us;  // uniform random extra latency, so operations complete in any order
   uint64_t bytesPerSec = 1'500'000'000;
+  // Each write to the file with this path takes `slowWrite` longer.
+  std::string slowFile = {};
+  Duration slowWrite{};
 };
 
 // Probabilities are per operation, 0..1.

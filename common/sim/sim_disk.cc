@@ -101,7 +101,8 @@ Task<Result<void>> SimFile::write(std::vector<Buffer> parts, uint64_t offset, bo
   CO_TRY(check("write", offset, bytes));
   const DiskOptions& options = store_.options;
   const Duration latency =
-      options.writeLatency + (durable ? options.syncLatency : Duration::zero());
+      options.writeLatency + (durable ? options.syncLatency : Duration::zero()) +
+      (stored_->path() == options.slowFile ? options.slowWrite : Duration::zero());
   if (node_.alive()) store_.inFlight.push_back({&node_, stored_, offset, &parts});
   const auto* mine = &parts;
   Result<void> done = co_await node_.delay(store_.transit(latency, bytes));

@@ -162,9 +162,11 @@ Task<Result<MemberDigest>> MemberCalls::digest(OsdId to, GroupId group, ChunkId 
 }
 
 Task<Result<ReadData>> MemberCalls::fetch(OsdId to, GroupId group, ChunkId chunk, uint32_t offset,
-                                          uint32_t length) {
+                                          uint32_t length, Via via) {
   OutMessage m;
-  setRange(m.body<schema::OsdRequest>().initFetch(), chunk, offset, length);
+  auto request = m.body<schema::OsdRequest>().initFetch();
+  setRange(request, chunk, offset, length);
+  request.setCached(via == Via::kCache);
   auto answer = co_await call(to, group, std::move(m));
   CO_TRY(answer);
   co_return verifiedRead(*answer, offset, length);

@@ -85,7 +85,7 @@ class MemberCalls {
   // Reads at most 4 MiB from the member and verifies the data. kCorrupt, kIo: the member cannot
   // read the blocks.
   Task<Result<ReadData>> fetch(OsdId to, GroupId group, ChunkId chunk, uint32_t offset,
-                               uint32_t length);
+                               uint32_t length, Via via = Via::kDisk);
   // For erasure-coded pools: the written ranges of the member's shard from `offset` on, as pairs of
   // offset and length. Adjacent ranges are merged.
   Task<Result<std::vector<std::pair<uint32_t, uint32_t>>>> extents(OsdId to, GroupId group,

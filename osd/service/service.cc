@@ -359,12 +359,9 @@ Task<Result<OutMessage>> Service::dispatch(const InMessage& request, RpcPeer& pe
                                fromStore(digest(ctx, ChunkId{d.getChunk()}, d.getOffset(),
                                                 d.getLength(), peer.identity())));
     }
-    case schema::OsdRequest::FETCH: {
-      auto f = body.getFetch();
+    case schema::OsdRequest::FETCH:
       co_return co_await timed(probe_.fetch, clock,
-                               fromStore(fetch(ctx, ChunkId{f.getChunk()}, f.getOffset(),
-                                               f.getLength(), peer.identity())));
-    }
+                               fromStore(fetch(ctx, body.getFetch(), peer.identity())));
     case schema::OsdRequest::STAGED:
       co_return co_await timed(
           probe_.staged, clock,

@@ -127,8 +127,7 @@ class Service final : public RpcHandler {
   Task<Result<OutMessage>> changes(Context ctx, schema::Changes::Reader request, Identity sender);
   Task<Result<OutMessage>> digest(Context ctx, ChunkId chunk, uint32_t offset, uint32_t length,
                                   Identity sender);
-  Task<Result<OutMessage>> fetch(Context ctx, ChunkId chunk, uint32_t offset, uint32_t length,
-                                 Identity sender);
+  Task<Result<OutMessage>> fetch(Context ctx, schema::Read::Reader request, Identity sender);
   Task<Result<OutMessage>> places(Context ctx, schema::Places::Reader request, Identity sender);
   Task<Result<OutMessage>> stagedOps(Context ctx, ChunkId chunk, Identity sender);
   Task<Result<OutMessage>> shardExtents(Context ctx, ChunkId chunk, uint32_t offset,
@@ -180,6 +179,10 @@ class Service final : public RpcHandler {
   MapState& map_;
   const std::function<void(const Error&)> onStoreError_;
   Probe probe_;
+  // Client writes that wait or run while the store paces them (Store::paces).
+  static constexpr uint64_t kPacedAtOnce = 32, kMostPaced = 256;
+  uint64_t pacedWrites_ = 0;
+  Semaphore pacedTurns_{env_.reactor, kPacedAtOnce};
   ChunkTable chunks_;
   GroupTable groups_;
   Peers peers_;

@@ -25,7 +25,17 @@ Task<Result<OutMessage>> Service::write(Context ctx, ChunkId chunk, uint32_t off
                                         uint32_t length, Buffer payload, Bytes crcs) {
   CO_TRY(checkRange(offset, length, false));
   CO_TRY(checkPayload(offset, length, payload, crcs));
-  co_return co_await kindOf(ctx).write(ctx, chunk, offset, length, std::move(payload), crcs);
+  if (pacedWrites_ < kPacedAtOnce && !store_.paces(length))
+    co_return co_await kindOf(ctx).write(ctx, chunk, offset, length, std::move(payload), crcs);
+  // The queue forms here. In the store of a member, a long wait would get that member excluded.
+  if (pacedWrites_ == kMostPaced)
+    co_return fail(Errc::kBusyTryLater, "the disk has a backlog of small writes");
+  ++pacedWrites_;
+  co_await pacedTurns_.acquire();
+  auto reply = co_await kindOf(ctx).write(ctx, chunk, offset, length, std::move(payload), crcs);
+  pacedTurns_.release();
+  --pacedWrites_;
+  co_return reply;
 }
 
 Task<Result<OutMessage>> Service::zero(Context ctx, ChunkId chunk, uint32_t offset,

@@ -148,11 +148,14 @@ Task<Result<OutMessage>> Service::digest(Context ctx, ChunkId chunk, uint32_t of
   co_return out;
 }
 
-Task<Result<OutMessage>> Service::fetch(Context ctx, ChunkId chunk, uint32_t offset,
-                                        uint32_t length, Identity sender) {
+Task<Result<OutMessage>> Service::fetch(Context ctx, schema::Read::Reader request,
+                                        Identity sender) {
+  const ChunkId chunk{request.getChunk()};
+  const uint32_t offset = request.getOffset(), length = request.getLength();
   auto held = co_await lockForRead(ctx, chunk, offset, length, sender, false);
   CO_TRY(held);
-  auto data = co_await store_.read(held->stored, offset, length);
+  auto data = co_await store_.read(held->stored, offset, length,
+                                   request.getCached() ? Via::kCache : Via::kDisk);
   if (!data && data.error().code == Errc::kCorrupt)
     damage_.suspect({ctx.target.pool, ctx.target.pg}, chunk, blocksOf(offset, length));
   CO_TRY(data);

@@ -70,7 +70,7 @@ Task<Result<OutMessage>> Service::refer(Context ctx, schema::Read::Reader what) 
 Task<Result<OutMessage>> Service::readCopy(Context ctx, schema::Read::Reader what) {
   auto held = co_await lockCopy(ctx, what, Need::kMember, map_.self());
   CO_TRY(held);
-  auto data = co_await store_.read(held->stored, what.getOffset(), what.getLength());
+  auto data = co_await store_.read(held->stored, what.getOffset(), what.getLength(), Via::kCache);
   if (!data && data.error().code == Errc::kCorrupt)
     damage_.suspect({ctx.target.pool, ctx.target.pg}, held->stored,
                     blocksOf(what.getOffset(), what.getLength()));

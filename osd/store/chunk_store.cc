@@ -2,12 +2,17 @@
 
 #include <algorithm>
 
+#include "osd/store/log_move.h"
+
 namespace cairn::osd {
 
 namespace {
 // Deferred data is flushed at this size. A larger value merges more writes, but costs memory and
 // recovery time.
 constexpr uint64_t kDeferredBytes = 8 * kMiB;
+// A start after a crash repeats the deferred writes of the whole log. So a flush that has taken this
+// long trims the log.
+constexpr Duration kSlowFlush = 2s;
 // Limit on concurrent data writes that bypass the log.
 constexpr uint64_t kDataWrites = 64;
 // Pool threads that compress at once. One of the four stays free for reads and for LevelDB.
@@ -60,6 +65,7 @@ Task<void> ChunkStore::close() {
 
 Task<void> ChunkStore::closeFiles() {
   if (files_.inBucket) co_await files_.inBucket->uploader().close();
+  if (files_.cache) co_await files_.cache->close();
   co_await log_->close();
 }
 
@@ -274,6 +280,12 @@ Space ChunkStore::space() const {
 
 // ---- Background ----
 
+bool ChunkStore::flushLags() const {
+  if (files_.inBucket) return false;  // there, the log bridges short failures of the bucket
+  return deferred_.bytes() > 2 * kDeferredBytes ||
+         log_->usedBytes() > log_->capacityBytes() / 4 * 3;
+}
+
 void ChunkStore::startFlush() {
   if (flushing_ || deferred_.bytes() < kDeferredBytes) return;
   flushing_ = true;
@@ -281,8 +293,14 @@ void ChunkStore::startFlush() {
 }
 
 Task<void> ChunkStore::flush() {
-  while (!stopped_ && deferred_.bytes() >= kDeferredBytes)
+  while (!stopped_ && deferred_.bytes() >= kDeferredBytes) {
+    const Lsn upTo = applied_;
+    const TimePoint start = env_.reactor.now();
     if (auto done = co_await deferred_.flush(); !done) (void)stop(done.error(), "data");
+    if (!flushLags()) deferred_.endPace();
+    if (stopped_ || env_.reactor.now() - start < kSlowFlush) continue;
+    if (auto done = co_await trimLog(upTo); !done) (void)stop(done.error(), "checkpoint");
+  }
   flushing_ = false;
 }
 
@@ -308,10 +326,16 @@ Task<void> ChunkStore::runCheckpoints() {
 Task<Result<void>> ChunkStore::checkpoint() {
   Lsn upTo = applied_;
   CO_TRY(co_await deferred_.flush());
+  co_return co_await trimLog(upTo);
+}
+
+Task<Result<void>> ChunkStore::trimLog(Lsn upTo) {
   CO_TRY(co_await dataSync_.sync());
   CO_TRY(maps_.flush(applied_));
   CO_TRY(co_await metadata_.sync());
   log_->trim(upTo);
+  if (!flushLags()) deferred_.endPace();
+  if (files_.superblock.logMoved) co_await markProgress(env_, files_, upTo);
   co_return {};
 }
 

@@ -26,6 +26,7 @@
 
 #include "common/wal/ring_log.h"
 #include "osd/bucket/bucket_file.h"
+#include "osd/cache/read_cache.h"
 #include "osd/store.h"
 #include "osd/store/allocator.h"
 #include "osd/store/bad_blocks.h"
@@ -53,6 +54,8 @@ struct StoreFiles {
   std::unique_ptr<File> log;       // the log, when it is a file of its own
   std::string path;                // the path of `file`
   BucketFile* inBucket = nullptr;  // set if the data is in a bucket; `file` owns it
+  ReadCache* cache = nullptr;      // set if the store has a read cache; `file` owns it
+  std::unique_ptr<File> cached;    // reads the contents of `file` through `cache`
   Superblock superblock;
   std::unique_ptr<Kv> kv;
   OsdId osdId;
@@ -62,11 +65,19 @@ struct StoreFiles {
   [[nodiscard]] File& logFile() const { return log ? *log : *file; }
 };
 Task<Result<StoreFiles>> openStoreFiles(Env& env, StoreOptions options, bool writable);
+// Creates a file that the store can do without. kNoSpace if the metadata would have too little room.
+Task<Result<std::unique_ptr<File>>> createOptionalFile(Env& env, const StoreOptions& options,
+                                                       const Superblock& layout, std::string path,
+                                                       uint64_t bytes);
+std::unique_ptr<File> encryptedLog(Env& env, std::unique_ptr<File> log, const Secret& secret);
 inline std::string blockPath(const StoreOptions& o) {
   return o.directory + "/block";
 }
 inline std::string logPath(const StoreOptions& o) {
   return o.directory + "/log";
+}
+inline std::string cachePath(const StoreOptions& o) {
+  return o.directory + "/cache";
 }
 inline std::string metaPath(const StoreOptions& o) {
   return o.directory + "/meta";
@@ -106,7 +117,7 @@ class ChunkStore final : public Store {
   Task<Result<void>> clone(ChunkId source, uint32_t sourceOffset, ChunkId target,
                            uint32_t targetOffset, uint32_t length, Stamp stamp) override;
 
-  Task<Result<ReadData>> read(ChunkId chunk, uint32_t offset, uint32_t length) override;
+  Task<Result<ReadData>> read(ChunkId chunk, uint32_t offset, uint32_t length, Via via) override;
   Result<std::optional<uint32_t>> checksum(ChunkId chunk, uint32_t block) override;
   Result<std::vector<std::pair<uint32_t, uint32_t>>> extents(ChunkId chunk, uint32_t offset,
                                                              size_t limit) override;
@@ -124,6 +135,7 @@ class ChunkStore final : public Store {
   Result<void> trimRemovals(GroupId group, ChunkVersion upTo) override;
   Task<Result<void>> dropGroup(GroupId group) override;
   Space space() const override;
+  bool paces(uint64_t bytes) const override;
   CompressedSizes compressed() const override { return blobs_.sizes(); }
   DiskDamage damage() const override { return {bad_.count(), bad_.lastNs()}; }
   uint64_t logged() const override { return applied_; }
@@ -201,11 +213,12 @@ class ChunkStore final : public Store {
     uint32_t count;
     PhysBlock phys;
   };
-  Task<Result<void>> readRun(const ReadData& out, DiskRun run, ChunkId chunk, uint32_t first);
+  Task<Result<void>> readRun(const ReadData& out, DiskRun run, ChunkId chunk, uint32_t first,
+                             Via via);
   // Reads the compressed blocks of `runs` with one disk operation. Requires: the runs consist of
   // blob addresses (blob.h), and their blobs are adjacent on disk.
   Task<Result<void>> readBlobs(const ReadData& out, std::vector<DiskRun> runs, ChunkId chunk,
-                               uint32_t first);
+                               uint32_t first, Via via);
   [[nodiscard]] std::unexpected<Error> mismatch(ChunkId chunk, uint32_t block, PhysBlock at) const;
   void foundBad(ChunkId chunk, uint32_t block, PhysBlock at);
   Task<void> recordBad();
@@ -223,12 +236,17 @@ class ChunkStore final : public Store {
 
   // ---- Background ----
   Task<void> closeFiles();
+  // True if small writes must slow down. Otherwise they would fill the log, and then all mutations
+  // would wait for one long checkpoint.
+  [[nodiscard]] bool flushLags() const;
   void startFlush();
   Task<void> flush();
   Task<void> flushRegularly();
   void startCheckpoint();
   Task<void> runCheckpoints();
   Task<Result<void>> checkpoint();
+  // Requires: the deferred data of the records up to `upTo` has been flushed.
+  Task<Result<void>> trimLog(Lsn upTo);
 
   Env& env_;
   const StoreOptions options_;

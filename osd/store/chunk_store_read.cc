@@ -38,9 +38,16 @@ std::unexpected<Error> ChunkStore::mismatch(ChunkId chunk, uint32_t block, PhysB
 }
 
 Task<Result<void>> ChunkStore::readRun(const ReadData& out, DiskRun run, ChunkId chunk,
-                                       uint32_t first) {
+                                       uint32_t first, Via via) {
   Buffer into = out.data.slice(run.at * kBlockSize, run.count * kBlockSize);
   const uint64_t offset = files_.superblock.offsetOf(run.phys);
+  if (via == Via::kCache) {
+    if (co_await files_.cached->read(into, offset) &&
+        std::ranges::equal(blockCrcs(0, into.bytes()),
+                           std::span(out.crcs).subspan(run.at, run.count)))
+      co_return {};
+    files_.cache->invalidate(offset, into.size());
+  }
   if (auto done = co_await files_.file->read(into, offset); !done) {
     if (done.error().code != Errc::kIo) co_return fail(done.error());
     // After a longer run fails, the caller reads each block to find the bad ones.
@@ -63,12 +70,18 @@ Task<Result<void>> ChunkStore::readRun(const ReadData& out, DiskRun run, ChunkId
 }
 
 Task<Result<void>> ChunkStore::readBlobs(const ReadData& out, std::vector<DiskRun> runs,
-                                         ChunkId chunk, uint32_t first) {
+                                         ChunkId chunk, uint32_t first, Via via) {
   const Blob front = Blob::of(runs.front().phys), back = Blob::of(runs.back().phys);
   const uint32_t blocks = runs.back().at + runs.back().count - runs.front().at;
   Buffer stored = env_.buffers.get((back.end() - front.start) * kBlockSize);
-  if (auto done = co_await files_.file->read(stored, files_.superblock.offsetOf(front.start));
-      !done) {
+  const uint64_t offset = files_.superblock.offsetOf(front.start);
+  const auto fromDiskInstead = [&] {
+    files_.cache->invalidate(offset, stored.size());
+    return readBlobs(out, runs, chunk, first, Via::kDisk);
+  };
+  if (via == Via::kCache) {
+    if (!co_await files_.cached->read(stored, offset)) co_return co_await fromDiskInstead();
+  } else if (auto done = co_await files_.file->read(stored, offset); !done) {
     if (done.error().code != Errc::kIo) co_return fail(done.error());
     if (front == back) foundBad(chunk, first + runs.front().at, front.start);
     co_return cannotRead(chunk, first + runs.front().at, blocks, done.error());
@@ -101,6 +114,10 @@ Task<Result<void>> ChunkStore::readBlobs(const ReadData& out, std::vector<DiskRu
   else
     co_await offloaded(env_.reactor, decodeAll);
 
+  if (via == Via::kCache) {
+    if (bad != runs.end()) co_return co_await fromDiskInstead();
+    co_return {};
+  }
   for (auto run = runs.begin(); run != bad; ++run) bad_.good(Blob::of(run->phys).start);
   if (bad == runs.end()) co_return {};
   foundBad(chunk, first + bad->at, Blob::of(bad->phys).start);
@@ -130,7 +147,7 @@ Task<void> ChunkStore::recordBad() {
   recordingBad_ = false;
 }
 
-Task<Result<ReadData>> ChunkStore::read(ChunkId chunk, uint32_t offset, uint32_t length) {
+Task<Result<ReadData>> ChunkStore::read(ChunkId chunk, uint32_t offset, uint32_t length, Via via) {
   if (offset % kBlockSize != 0 || length % kBlockSize != 0 || offset > kChunkSize ||
       length > kChunkSize - offset)
     co_return fail(Errc::kInvalid, "a range of " + std::to_string(length) + " bytes at " +
@@ -189,14 +206,15 @@ Task<Result<ReadData>> ChunkStore::read(ChunkId chunk, uint32_t offset, uint32_t
   }
   if (bad) co_return mismatch(chunk, bad->first, bad->second);
   if (runs.empty() && blobReads.empty()) co_return out;
+  if (!files_.cached) via = Via::kDisk;
   auto ticket = guard_.enter();
   if (runs.size() == 1 && blobReads.empty()) {
-    CO_TRY(co_await readRun(out, runs[0], chunk, first));
+    CO_TRY(co_await readRun(out, runs[0], chunk, first, via));
     co_return out;
   }
   std::vector<Task<Result<void>>> reads;
-  for (const DiskRun& run : runs) reads.push_back(readRun(out, run, chunk, first));
-  for (auto& some : blobReads) reads.push_back(readBlobs(out, std::move(some), chunk, first));
+  for (const DiskRun& run : runs) reads.push_back(readRun(out, run, chunk, first, via));
+  for (auto& some : blobReads) reads.push_back(readBlobs(out, std::move(some), chunk, first, via));
   for (auto& r : co_await whenAll(env_.reactor, std::move(reads))) CO_TRY(r);
   co_return out;
 }

@@ -1,10 +1,15 @@
 #include "osd/store/deferred.h"
 
+#include <algorithm>
+
 namespace cairn::osd {
 
 namespace {
 constexpr uint64_t kConcurrentWrites = 16;
 constexpr size_t kMaxRunBlocks = kMiB / kBlockSize;
+constexpr size_t kStoredPerNewWrite = 2;
+// Well below the time after which a primary excludes a member.
+constexpr Duration kLongestPace = 2s;
 }  // namespace
 
 struct DeferredWrites::Run {
@@ -63,8 +68,25 @@ Task<void> DeferredWrites::writeRun(Run run, Semaphore& slots, std::optional<Err
       auto it = entries_.find(run.start + i);
       if (it != entries_.end() && it->second.lsn == run.lsns[i]) entries_.erase(it);
     }
+    stored_ += run.lsns.size() - std::ranges::unique(run.lsns).size();
+    releaseWriters(stored_ / kStoredPerNewWrite);
+    stored_ %= kStoredPerNewWrite;
   }
   slots.release();
+}
+
+Task<void> DeferredWrites::keepPace() {
+  Event turn(env_.reactor);
+  const auto place = writers_.insert(writers_.end(), &turn);
+  (void)co_await turn.waitFor(kLongestPace);
+  if (!turn.isSet()) writers_.erase(place);
+}
+
+void DeferredWrites::releaseWriters(size_t count) {
+  for (; count > 0 && !writers_.empty(); --count) {
+    writers_.front()->set();
+    writers_.pop_front();
+  }
 }
 
 }  // namespace cairn::osd

@@ -11,6 +11,7 @@
 //    replaces an entry while flush() is writing it, the new entry stays after that write has ended.
 #pragma once
 
+#include <list>
 #include <map>
 #include <optional>
 
@@ -50,11 +51,16 @@ class DeferredWrites {
   // Like flush(), but writes the entries as they are now, even if they are replaced or dropped
   // meanwhile. Requires: the caller holds the guard of pause(), and a ticket of the BlockGuard.
   Task<Result<void>> flushPresent();
+  // Delays a new write until a flush has stored two older writes, so that the backlog shrinks.
+  // Writers take turns. The wait also ends with endPace(), or after two seconds.
+  Task<void> keepPace();
+  void endPace() { releaseWriters(writers_.size()); }
 
  private:
   struct Run;
   Task<Result<void>> writeAll(const Map& entries);
   Task<void> writeRun(Run run, Semaphore& slots, std::optional<Error>& error);
+  void releaseWriters(size_t count);
 
   Env& env_;
   File& file_;
@@ -62,6 +68,8 @@ class DeferredWrites {
   BlockGuard& guard_;
   AsyncMutex lock_;
   Map entries_;
+  size_t stored_ = 0;          // stored writes that have not released a writer yet
+  std::list<Event*> writers_;  // waiting in keepPace(), oldest first
 };
 
 }  // namespace cairn::osd

@@ -15,6 +15,7 @@ osd_sources += files(
   'extent_group.cc',
   'history.cc',
   'history_check.cc',
+  'log_move.cc',
   'metadata.cc',
   'record.cc',
   'recovery.cc',

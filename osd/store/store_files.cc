@@ -3,6 +3,7 @@
 #include "common/logging/log.h"
 #include "osd/bucket/point_reader.h"
 #include "osd/store/chunk_store.h"
+#include "osd/store/log_move.h"
 
 namespace cairn::osd {
 
@@ -150,12 +151,12 @@ Task<Result<void>> prepareDevice(Env& env, const StoreOptions& options, StoreFil
 
 // From here on, only the superblocks are read and written without encryption.
 void encryptFiles(Env& env, StoreFiles& files, const Secret& secret) {
-  files.file = std::make_unique<EncryptedFile>(
-      std::move(files.file), env.buffers, BlockCipher(secret, "block"),
-      EncryptedFile::Margins{.plainHeadBytes = kSuperblockCopies * kBlockSize});
-  if (files.log)
-    files.log = std::make_unique<EncryptedFile>(
-        std::move(files.log), env.buffers, BlockCipher(secret, "log"), EncryptedFile::Margins{});
+  for (std::unique_ptr<File>* file : {&files.file, &files.cached})
+    if (*file)
+      *file = std::make_unique<EncryptedFile>(
+          std::move(*file), env.buffers, BlockCipher(secret, "block"),
+          EncryptedFile::Margins{.plainHeadBytes = kSuperblockCopies * kBlockSize});
+  if (files.log) files.log = encryptedLog(env, std::move(files.log), secret);
 }
 
 // Returns the secret of an existing store; nullopt if it is not encrypted. If the current disk key
@@ -197,6 +198,28 @@ Task<Result<void>> attachBucket(Env& env, const StoreOptions& options, StoreFile
   files.path = file->bucket().url();
   files.inBucket = file.get();
   files.file = std::move(file);
+  co_return {};
+}
+
+void attachCache(Env& env, const StoreOptions& options, StoreFiles& files) {
+  if (files.inBucket ||
+      (options.memoryCacheBytes == 0 && !(files.record && options.ssdCacheBytes != 0)))
+    return;
+  auto cache = std::make_unique<ReadCache>(env, std::move(files.file), options.memoryCacheBytes);
+  files.cache = cache.get();
+  files.cached = cache->reader();
+  files.file = std::move(cache);
+}
+
+Task<Result<void>> addSsdCache(Env& env, const StoreOptions& options, StoreFiles& files) {
+  if (!files.record)
+    co_return fail(Errc::kInvalid, "the data of this store is not on a device (osd.device)");
+  const uint64_t bytes = roundUp(
+      std::min(options.ssdCacheBytes, files.superblock.dataBlocks * kBlockSize), kLineBytes);
+  auto file =
+      co_await createOptionalFile(env, options, files.superblock, cachePath(options), bytes);
+  CO_TRY(file);
+  files.cache->addSsd(std::move(*file));
   co_return {};
 }
 
@@ -274,14 +297,62 @@ Task<Result<void>> makeStore(Env& env, const StoreOptions& options, Uuid cluster
 Result<void> reserveFiles(const StoreOptions& options, const Superblock& layout,
                           uint64_t blockFileBytes) {
   const uint64_t spareBytes = ballastBytes(layout) + kMetadataRoom;
-  if (layout.ownLogFile()) {
-    TRY(options.reserveAgain(logPath(options), layout.walBytes, spareBytes));
+  if (layout.ownLogFile()) TRY(options.reserveAgain(logPath(options), layout.walBytes, spareBytes));
+  if (layout.walOffset == 0)
     TRY(options.reserveAgain(blockPath(options), blockFileBytes, spareBytes));
-  }
   return options.reserveAgain(ballastPath(options), ballastBytes(layout), spareBytes);
 }
 
+// The steps of opening a store that change its files.
+Task<Result<void>> updateFiles(Env& env, const StoreOptions& options, StoreFiles& files,
+                               const std::optional<Secret>& secret, uint64_t blockFileBytes) {
+  const Superblock& layout = files.superblock;
+  const bool movesLog = layout.walOffset != 0 && layout.logMoved != options.logInDirectory;
+  // Rewrite the damaged copy. If that fails, the good copy is still enough.
+  if (files.damagedSuperblock) {
+    auto mended = co_await writeSuperblock(env, *files.file, layout, files.damagedSuperblock->copy);
+    if (layout.old || movesLog) CO_TRY(mended);  // never overwrite the only good copy
+  }
+  // Upgrade the version before writing anything that an older program would not understand.
+  if (layout.old) CO_TRY(co_await writeSuperblocks(env, *files.file, layout));
+  if (movesLog) CO_TRY(co_await moveLog(env, options, files, secret));
+  if (!layout.ownLogFile()) (void)co_await env.disk.remove(logPath(options));
+  if (options.reserveAgain) {
+    Result<void> reserved;
+    co_await offloaded(env.reactor,
+                       [&] { reserved = reserveFiles(options, layout, blockFileBytes); });
+    if (!reserved)
+      env.log.warning("the store's space is not fully reserved: free some space, then restart",
+                      {{"reason", reserved.error().message}});
+  }
+  if (options.ssdCacheBytes != 0)
+    if (auto added = co_await addSsdCache(env, options, files); !added)
+      env.log.warning("the OSD starts without its SSD cache: check osd.ssd_cache",
+                      {{"reason", added.error().message}});
+  co_return {};
+}
+
 }  // namespace
+
+std::unique_ptr<File> encryptedLog(Env& env, std::unique_ptr<File> log, const Secret& secret) {
+  return std::make_unique<EncryptedFile>(std::move(log), env.buffers, BlockCipher(secret, "log"),
+                                         EncryptedFile::Margins{});
+}
+
+Task<Result<std::unique_ptr<File>>> createOptionalFile(Env& env, const StoreOptions& options,
+                                                       const Superblock& layout, std::string path,
+                                                       uint64_t bytes) {
+  (void)co_await env.disk.remove(path);
+  const auto free = co_await env.disk.freeBytes(options.directory);
+  CO_TRY(free);
+  // A start that follows the removal of the ballast must not take that space.
+  const uint64_t needed = bytes + ballastBytes(layout) + kMetadataRoom;
+  if (*free < needed)
+    co_return fail(Errc::kNoSpace, path + " and the metadata need " +
+                                       std::to_string(needed / kMiB) + " MiB, but only " +
+                                       std::to_string(*free / kMiB) + " MiB are free");
+  co_return co_await env.disk.open(path, OpenOptions{.createBytes = bytes});
+}
 
 Task<Result<void>> Store::create(Env& env, StoreOptions options, Uuid cluster) {
   Undo undo(env, options);
@@ -356,17 +427,11 @@ Task<Result<StoreFiles>> openStoreFiles(Env& env, StoreOptions options, bool wri
                                        remedyForDamage(options));
   CO_TRY(superblock);
   out.superblock = *superblock;
-  if (out.superblock.ownLogFile()) {
-    auto log = co_await env.disk.open(logPath(options), o);
-    if (!log && log.error().code == Errc::kNotFound)
-      co_return fail(Errc::kCorrupt, "the log of the store is gone: " + log.error().message +
-                                         remedyForDamage(options));
-    CO_TRY(log);
-    out.log = std::move(*log);
-  }
   auto secret = unlock(env, options, out, writable);
   CO_TRY(secret);
 
+  // The old cache goes first, so that LevelDB finds room on a full file system.
+  if (writable && out.record) (void)co_await env.disk.remove(cachePath(options));
   auto kv = env.kv.open(env.reactor, metaPath(options), kvOptions(env, writable));
   if (!kv && kv.error().code == Errc::kNotFound)
     co_return fail(Errc::kCorrupt, "the metadata of the store is gone: " + kv.error().message +
@@ -392,6 +457,14 @@ Task<Result<StoreFiles>> openStoreFiles(Env& env, StoreOptions options, bool wri
                                             out.superblock.store.text() + " of cluster " +
                                             out.superblock.cluster.text() +
                                             ": use the metadata and the data of the same store");
+  if (out.superblock.ownLogFile()) {
+    auto log = co_await env.disk.open(logPath(options), o);
+    if (!log && log.error().code == Errc::kNotFound)
+      co_return fail(Errc::kCorrupt, "the log of the store is gone: " + log.error().message +
+                                         remedyForDamage(options));
+    CO_TRY(log);
+    out.log = std::move(*log);
+  }
   auto applied = out.kv->get(keys::kApplied);
   if (applied)
     out.applied = Decoder(*applied).get<uint64_t>();
@@ -404,24 +477,10 @@ Task<Result<StoreFiles>> openStoreFiles(Env& env, StoreOptions options, bool wri
     CO_TRY(osd);
   const uint64_t localBytes = out.superblock.inBucket ? out.file->size() : out.superblock.sizeBytes;
   CO_TRY(co_await attachBucket(env, options, out, *secret));
-  if (*secret) encryptFiles(env, out, **secret);  // so a bucket gets only ciphertext
-  // Rewrite the damaged copy. If that fails, the good copy is still enough.
-  if (writable && out.damagedSuperblock) {
-    auto mended =
-        co_await writeSuperblock(env, *out.file, out.superblock, out.damagedSuperblock->copy);
-    if (out.superblock.old) CO_TRY(mended);  // never overwrite the only good copy
-  }
-  // Upgrade the version before writing anything that an older program would not understand.
-  if (writable && out.superblock.old)
-    CO_TRY(co_await writeSuperblocks(env, *out.file, out.superblock));
-  if (writable && options.reserveAgain) {
-    Result<void> reserved;
-    co_await offloaded(env.reactor,
-                       [&] { reserved = reserveFiles(options, out.superblock, localBytes); });
-    if (!reserved)
-      env.log.warning("the store's space is not fully reserved: free some space, then restart",
-                      {{"reason", reserved.error().message}});
-  }
+  if (writable) attachCache(env, options, out);
+  if (*secret) encryptFiles(env, out, **secret);  // so a bucket and a cache get only ciphertext
+  if (out.superblock.logMoved) CO_TRY(co_await checkProgress(env, options, out));
+  if (writable) CO_TRY(co_await updateFiles(env, options, out, *secret, localBytes));
   co_return out;
 }
 

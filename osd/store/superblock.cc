@@ -19,7 +19,8 @@ constexpr uint32_t kDeviceVersion = 1;
 constexpr uint64_t kEncrypted = 1;
 constexpr uint64_t kHasBlobs = 2;
 constexpr uint64_t kInBucket = 4;
-constexpr uint64_t kKnownIncompat = kEncrypted | kHasBlobs | kInBucket;
+constexpr uint64_t kLogMoved = 8;
+constexpr uint64_t kKnownIncompat = kEncrypted | kHasBlobs | kInBucket | kLogMoved;
 constexpr size_t kMaxDevicePath = 1024;
 
 struct Layout {
@@ -90,8 +91,8 @@ bool partsFollow(const Superblock& s) {
       s.sizeBytes > kMaxPhysBlocks * kBlockSize || s.walBytes > kMaxPhysBlocks * kBlockSize ||
       s.walOffset > s.sizeBytes || s.dataOffset > s.sizeBytes)
     return false;
-  bool logFits = s.ownLogFile() ? s.dataOffset >= head
-                                : s.walOffset >= head && s.walOffset + s.walBytes <= s.dataOffset;
+  bool logFits = s.walOffset == 0 ? s.dataOffset >= head
+                                  : s.walOffset >= head && s.walOffset + s.walBytes <= s.dataOffset;
   return logFits && s.dataBlocks <= (s.sizeBytes - s.dataOffset) / kBlockSize;
 }
 }  // namespace
@@ -112,6 +113,7 @@ void encodeSuperblock(const Superblock& s, MutBytes block) {
   l.dataBlocks = s.dataBlocks;
   if (s.hasBlobs) l.incompat |= kHasBlobs;
   if (s.inBucket) l.incompat |= kInBucket;
+  if (s.logMoved) l.incompat |= kLogMoved;
   if (s.key) {
     l.incompat |= kEncrypted;
     s.key->encode().copy(l.key, sizeof l.key);
@@ -146,6 +148,7 @@ Result<Superblock> decodeSuperblock(Bytes block, const std::string& where) {
   if (!sane) return fail(Errc::kCorrupt, where + " describes an impossible layout");
   s.hasBlobs = (l.incompat & kHasBlobs) != 0;
   s.inBucket = (l.incompat & kInBucket) != 0;
+  s.logMoved = (l.incompat & kLogMoved) != 0;
   if ((l.incompat & kEncrypted) == 0) return s;
   const auto key = KeyHeader::decode({l.key, sizeof l.key});
   if (!key) return fail(Errc::kCorrupt, where + " has no valid key header");
@@ -183,6 +186,8 @@ Task<Result<Superblock>> readSuperblock(Env& env, File& file, const std::string&
       old = std::exchange(s->key, good->key) != good->key || old;
     // A crash can leave the flag in only one copy.
     if (s && good && s->hasBlobs != good->hasBlobs) old = s->hasBlobs = good->hasBlobs = true;
+    // After an interrupted move of the log, the first copy is the newer one.
+    if (s && good) old = std::exchange(s->logMoved, good->logMoved) != good->logMoved || old;
     if (!s) {
       // Report a newer format even if the other copy is readable. Prefer "damaged" to "not found",
       // because it says more.

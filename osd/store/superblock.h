@@ -1,6 +1,6 @@
 // The superblock lies at the start of a store, and records the store's format, identity and layout.
 // Store::create() writes two copies of it. The copies change only when the store is upgraded to a
-// newer format version, gets a new disk key, or stores its first compressed data.
+// newer format version, gets a new disk key, stores its first compressed data, or moves its log.
 #pragma once
 
 #include <optional>
@@ -24,14 +24,15 @@ struct Superblock {
   uint64_t dataOffset = 0;
   uint64_t dataBlocks = 0;
   // True if the copies on disk need rewriting: a copy has format version 2, or the two copies
-  // differ in `key` or `hasBlobs` (below). This field is not stored.
+  // differ in `key`, `hasBlobs` or `logMoved` (below). This field is not stored.
   bool old = false;
   std::optional<KeyHeader> key = {};  // set if the store is encrypted
   bool hasBlobs = false;              // true if the store may hold compressed data
   bool inBucket = false;  // true if the data blocks are in a bucket (osd/bucket/README.md)
+  bool logMoved = false;  // true if the log is a file, and its region on the device is unused
 
-  [[nodiscard]] bool ownLogFile() const { return walOffset == 0; }
-  [[nodiscard]] RingLog::Region wal() const { return {walOffset, walBytes}; }
+  [[nodiscard]] bool ownLogFile() const { return walOffset == 0 || logMoved; }
+  [[nodiscard]] RingLog::Region wal() const { return {logMoved ? 0 : walOffset, walBytes}; }
   [[nodiscard]] uint64_t offsetOf(PhysBlock block) const { return dataOffset + block * kBlockSize; }
   bool operator==(const Superblock&) const = default;
 };

@@ -12,9 +12,10 @@ import os
 import statistics
 import sys
 import time
-from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack
 from pathlib import Path
+
+from throttle import throttled
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../system"))
 from harness import Cluster, check, sh  # noqa: E402
@@ -22,24 +23,6 @@ from harness import Cluster, check, sh  # noqa: E402
 MIB, FILE_MIB, DISK_MIB_PER_S, ROUNDS = 1 << 20, 1536, 40, 3
 PIECE = os.urandom(MIB)
 MOUNTS = {"defaults": "", "512 MiB": 'cache_bytes = "512MiB"\nwrite_buffer_bytes = "512MiB"'}
-
-
-@contextmanager
-def slow_disk(pid: int, directory: str) -> Iterator[None]:
-    number = os.stat(directory).st_dev
-    device = Path(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}").resolve()
-    disk = ((device.parent if (device / "partition").exists() else device) / "dev").read_text().strip()
-    group, rate = Path(f"/sys/fs/cgroup/blkio/cairn-bench-{pid}"), DISK_MIB_PER_S * MIB
-    group.mkdir()
-    try:
-        for direction in ("read", "write"):
-            (group / f"blkio.throttle.{direction}_bps_device").write_text(f"{disk} {rate}")
-        (group / "cgroup.procs").write_text(str(pid))
-        yield
-    finally:
-        for member in (group / "cgroup.procs").read_text().split():
-            (group.parent / "cgroup.procs").write_text(member)
-        group.rmdir()
 
 
 def measure(path: str) -> tuple[float, float]:
@@ -62,7 +45,7 @@ def measure(path: str) -> tuple[float, float]:
 
 with Cluster("bench_streams", osds=12, replicas=2, osd_size="4GiB", mounted=False) as c, ExitStack() as stack:
     for osd in c.osd_names():
-        stack.enter_context(slow_disk(c.pid(osd), c.data))
+        stack.enter_context(throttled(c.pid(osd), os.stat(c.data).st_dev, bps=DISK_MIB_PER_S * MIB))
     directories = dict(argument.split("=", 1) for argument in sys.argv[2:])
     for n, (name, settings) in enumerate(MOUNTS.items()):
         directories[name] = mount = f"{c.root}/mount{n}"

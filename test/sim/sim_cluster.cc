@@ -169,6 +169,7 @@ osd::StoreOptions SimCluster::storeOptions(size_t i) const {
   o.sizeBytes = options_.storeBytes;
   o.walBytes = 4 * kMiB;  // the minimum, so that it wraps
   o.cacheBytes = 64 * kKiB;
+  if (i % 2 == 1) o.memoryCacheBytes = 512 * kKiB;
   o.reserveBytes = 4 * kMiB;
   return o;
 }

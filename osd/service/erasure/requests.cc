@@ -121,10 +121,11 @@ Task<Result<ReadData>> ErasurePool::readBlocks(GroupRef group, ChunkId chunk, Bl
   const ShardSet wanted = layout.shardsOf(blocks);
   // A range within one unit is read from one shard and returned as it is.
   if (std::popcount(wanted) == 1) {
-    auto one = co_await shards_.direct(group, chunk, layout.shardOf(blocks.from), rows);
+    auto one =
+        co_await shards_.direct(group, chunk, layout.shardOf(blocks.from), rows, Via::kCache);
     if (one || isDamage(one.error())) co_return one;
   }
-  auto decoded = co_await shards_.rows(group, chunk, wanted, rows);
+  auto decoded = co_await shards_.rows(group, chunk, wanted, rows, 0, Via::kCache);
   CO_TRY(decoded);
   if (decoded->damaged != 0) co_return fail(Errc::kCorrupt, "some shards are damaged");
   co_return joined(layout, blocks, decoded->rows, rows);

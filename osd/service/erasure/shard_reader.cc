@@ -41,7 +41,7 @@ ShardSet ShardReader::held(const GroupRef& group) const {
 }
 
 Task<Result<ReadData>> ShardReader::direct(GroupRef group, ChunkId chunk, uint8_t shard,
-                                           BlockRange rows) {
+                                           BlockRange rows, Via via) {
   const auto offset = static_cast<uint32_t>(rows.from * kBlockSize);
   const auto length = static_cast<uint32_t>((rows.to - rows.from) * kBlockSize);
   const PlacementGroup* lists = groups_.lists(group->id);
@@ -52,12 +52,13 @@ Task<Result<ReadData>> ShardReader::direct(GroupRef group, ChunkId chunk, uint8_
   if (holder == lists->osds.end())
     co_return fail(Errc::kUnavailable, "no in-sync member holds shard " + std::to_string(shard) +
                                            " of chunk " + std::to_string(chunk.value));
-  if (*holder == map_.self()) co_return co_await store_.read(inStore(chunk, shard), offset, length);
-  co_return co_await members_.fetch(*holder, group->id, chunk, offset, length);
+  if (*holder == map_.self())
+    co_return co_await store_.read(inStore(chunk, shard), offset, length, via);
+  co_return co_await members_.fetch(*holder, group->id, chunk, offset, length, via);
 }
 
 Task<Result<ShardReader::Decoded>> ShardReader::rows(GroupRef group, ChunkId chunk, ShardSet wanted,
-                                                     BlockRange rows, ShardSet avoid) {
+                                                     BlockRange rows, ShardSet avoid, Via via) {
   const Pool* of = pool(group->id);
   if (of == nullptr) co_return fail(Errc::kStaleEpoch, "the pool is not in the map");
   const ShardLayout layout = ShardLayout::of(*of);
@@ -70,7 +71,7 @@ Task<Result<ShardReader::Decoded>> ShardReader::rows(GroupRef group, ChunkId chu
     const std::vector<uint8_t> numbers = numbersOf(ask);
     std::vector<Task<Result<ReadData>>> reads;
     reads.reserve(numbers.size());
-    for (uint8_t shard : numbers) reads.push_back(direct(group, chunk, shard, rows));
+    for (uint8_t shard : numbers) reads.push_back(direct(group, chunk, shard, rows, via));
     auto answers = co_await whenAll(env_.reactor, std::move(reads));
     for (size_t i = 0; i < numbers.size(); ++i) {
       if (answers[i]) {

@@ -28,7 +28,8 @@ class ShardReader {
 
   // Reads rows of one shard from its holder. kUnavailable: there is no holder, or it does not
   // reply. kCorrupt, kIo: the rows are damaged on the holder.
-  Task<Result<ReadData>> direct(GroupRef group, ChunkId chunk, uint8_t shard, BlockRange rows);
+  Task<Result<ReadData>> direct(GroupRef group, ChunkId chunk, uint8_t shard, BlockRange rows,
+                                Via via = Via::kDisk);
 
   struct Decoded {
     ShardRows rows;             // includes all wanted shards
@@ -39,7 +40,7 @@ class ShardReader {
   // Returns `rows` of the shards in `wanted`, read or decoded. Does not read the shards in `avoid`.
   // Errors: kCorrupt if too few shards are intact; kUnavailable if too few shards are reachable.
   Task<Result<Decoded>> rows(GroupRef group, ChunkId chunk, ShardSet wanted, BlockRange rows,
-                             ShardSet avoid = 0);
+                             ShardSet avoid = 0, Via via = Via::kDisk);
 
   // The shards that in-sync members hold.
   [[nodiscard]] ShardSet held(const GroupRef& group) const;

@@ -241,7 +241,7 @@ Task<Result<void>> FakeStore::clone(ChunkId source, uint32_t sourceOffset, Chunk
   co_return Result<void>{};
 }
 
-Task<Result<ReadData>> FakeStore::read(ChunkId chunk, uint32_t offset, uint32_t length) {
+Task<Result<ReadData>> FakeStore::read(ChunkId chunk, uint32_t offset, uint32_t length, Via) {
   CAIRN_ASSERT(offset % kBlockSize == 0 && length % kBlockSize == 0 && length != 0,
                "reads are whole blocks");
   Busy busy(*this, chunk, offset, uint64_t{offset} + length, false);

@@ -79,7 +79,7 @@ class FakeStore final : public Store {
   Task<Result<void>> remove(std::vector<ChunkId> chunks, Stamp stamp) override;
   Task<Result<void>> clone(ChunkId source, uint32_t sourceOffset, ChunkId target,
                            uint32_t targetOffset, uint32_t length, Stamp stamp) override;
-  Task<Result<ReadData>> read(ChunkId chunk, uint32_t offset, uint32_t length) override;
+  Task<Result<ReadData>> read(ChunkId chunk, uint32_t offset, uint32_t length, Via via) override;
   Result<std::optional<uint32_t>> checksum(ChunkId chunk, uint32_t block) override;
   Result<std::vector<std::pair<uint32_t, uint32_t>>> extents(ChunkId chunk, uint32_t offset,
                                                              size_t limit) override;

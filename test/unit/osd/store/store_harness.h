@@ -18,6 +18,7 @@ namespace cairn::osd::test {
 
 inline constexpr Uuid kStoreCluster{0xc1, 0x05};
 inline const char* const kDirectory = "/osd";
+inline const char* const kDevice = "/dev/disk";
 inline const char* const kHost = "host";
 
 inline StoreOptions smallStore() {
@@ -96,6 +97,11 @@ class StoreHost {
   }
   // Call before create(). The spool has two slots.
   void useBucket(Duration delay) { options.bucket = {&bucket, 8 * kMiB, delay}; }
+  // Call before create(). Puts the data on the device kDevice.
+  void useDevice() {
+    options.device = kDevice;
+    REQUIRE(world.machine(kHost).disk.create(kDevice, options.sizeBytes));
+  }
   Errc create() {
     Env& env = *env_;
     auto made = world.await(*node, Store::create(env, options, kStoreCluster));
@@ -177,8 +183,8 @@ class StoreHost {
     return code(world.await(*node, store->remove(ids, stampOf(version))));
   }
   Result<ReadData> read(uint64_t chunk, uint32_t block, uint32_t blocks) {
-    auto data =
-        world.await(*node, store->read(ChunkId(chunk), block * kBlockSize, blocks * kBlockSize));
+    auto data = world.await(
+        *node, store->read(ChunkId(chunk), block * kBlockSize, blocks * kBlockSize, via));
     REQUIRE(data);
     return std::move(*data);
   }
@@ -211,6 +217,7 @@ class StoreHost {
   FakeObjects bucket;
   bool accepted = true;  // if true, open() acts as if an MDS had accepted the store
   Packing packing;       // for write()
+  Via via = Via::kDisk;  // for read() and tags()
   std::string diskKeys;  // the next simulated process starts with these; see NodeOptions
   sim::SimNode* node = nullptr;
   std::unique_ptr<Store> store;

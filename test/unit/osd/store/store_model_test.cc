@@ -57,18 +57,26 @@ struct Op {
   Packing packing = {};
 };
 
+constexpr uint64_t kFirstBucketSeed = 300;
+
 class StoreModel {
  public:
   StoreModel(uint64_t seed, StoreOptions options)
       : host_(seed, options), random_(seed * 1001 + 7), compresses_(seed % 2 == 0) {
     // Discarded blocks read as garbage, so the model notices a discard of needed data.
     if (seed % 5 == 0) host_.options.discardPause = 1ms;
+    if (seed % 4 == 1 && seed < kFirstBucketSeed) {
+      host_.useDevice();
+      host_.options.memoryCacheBytes = 256 * kKiB;
+      host_.options.ssdCacheBytes = kMiB;
+    }
   }
 
   void run(int sessions, int opsPerSession) {
     REQUIRE(host_.create() == Errc::kOk);
     for (int session = 0; session < sessions; ++session) {
       CAPTURE(session);
+      host_.options.logInDirectory = session % 3 != 0;
       host_.mustOpen();
       renewLocks();
       verifyAll();
@@ -216,7 +224,7 @@ class StoreModel {
     const auto offset = static_cast<uint32_t>(op.first * kBlockSize);
     const auto length = static_cast<uint32_t>(op.count * kBlockSize);
     if (op.kind == Op::Kind::kRead) {
-      auto data = co_await store.read(id, offset, length);
+      auto data = co_await store.read(id, offset, length, Via::kCache);
       if (data) m.compare(chunk, op, *data);
       if (!data && !m.faults) CHECK(data.error().code == Errc::kCanceled);
       co_return;
@@ -581,7 +589,7 @@ TEST_CASE("store: the same when writes take long and end in any order") {
 }
 
 TEST_CASE("store: the same with the data in a bucket, and no object leaks") {
-  for (uint64_t seed = 300; seed <= 303; ++seed) {
+  for (uint64_t seed = kFirstBucketSeed; seed < kFirstBucketSeed + 4; ++seed) {
     CAPTURE(seed);
     StoreModel model(seed, smallStore());
     model.host().useBucket(seed % 3 == 0 ? 20ms : 2ms);

@@ -427,7 +427,7 @@ TEST_CASE("store: a newer or older format is refused with what to do") {
     std::vector<uint8_t> original(kBlockSize), block;
     host.blockFile()->read(0, original);
     block = original;
-    block[field] = 9;
+    block[field] = 128;
     uint32_t crc = crc32c(Bytes(block).first(kBlockSize - 4));
     std::memcpy(block.data() + kBlockSize - 4, &crc, 4);
     host.blockFile()->write(0, block, true);

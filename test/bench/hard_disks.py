@@ -1,0 +1,61 @@
+#!/usr/bin/env python3
+"""Measures 2 copies on three loop devices that are as slow as hard disks.
+
+usage: test/bench/hard_disks.py BUILD-DIR [plain|defaults|ssd|DIRECTORY]...
+
+Each device serves 150 reads, 150 writes and 150 MiB a second, wherever the data lies. A DIRECTORY should be a mount of
+a filesystem with the same limits. Needs root, fio, and the blkio controller of cgroup v1.
+"""
+# The harness has no annotations.
+# mypy: allow-untyped-calls
+import json
+import os
+import sys
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+
+from throttle import throttled
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../system"))
+from devices import device_osd, loop_device  # noqa: E402
+from harness import Cluster, check, sh  # noqa: E402
+
+SETUPS = {"plain": ["memory_cache=0"], "defaults": [], "ssd": ["wal_location=data", "ssd_cache=2GiB"]}
+LARGE = "--filename=large --size=1536m --direct=1 --fallocate=truncate"
+DEEP = "--ioengine=libaio --iodepth=32"
+JOBS = {
+    "1 MiB writes": f"{LARGE} --rw=write --bs=1m {DEEP} --end_fsync=1",
+    "1 MiB reads, 8 readers of one file": f"{LARGE} --size=256m --rw=read --bs=1m --numjobs=8",
+    "1 MiB reads, first pass": f"{LARGE} --rw=read --bs=1m {DEEP}",
+    "4 KiB random reads after that": f"{LARGE} --rw=randread --runtime=10 {DEEP}",
+    "4 KiB appends with fsync": "--filename=log --size=1g --fallocate=none --rw=write --fsync=1 --runtime=10",
+    "4 KiB random writes for 60 s": f"{LARGE} --rw=randwrite --runtime=60 {DEEP}",
+}
+
+
+@contextmanager
+def cairn(settings: list[str]) -> Iterator[str]:
+    with Cluster("bench_hard_disks", osds=1, replicas=1) as c, ExitStack() as stack:
+        for name in ("a", "b", "c"):
+            device = stack.enter_context(loop_device(f"{c.root}/{name}.img", 4 << 30))
+            pid = stack.enter_context(device_osd(c, name, device, *settings))
+            stack.enter_context(throttled(pid, os.stat(device).st_rdev, bps=150 << 20, iops=150))
+        c.admin("pool", "create", "hdd", "--class", "hdd", "--replicas", "2")
+        c.cairn("layout", "set", c.mount, "--pool", "hdd")
+        yield c.mount
+        check(c.whole(), "an OSD was left out, so the figures mean nothing")
+
+
+def measure(directory: str) -> None:
+    for title, job in JOBS.items():
+        told = sh(f"fio --name=job --group_reporting --output-format=json {job}",
+                  cwd=directory, timeout=600)
+        result = json.loads(told)["jobs"][0]["write" if "write" in job else "read"]
+        print(f"  {title:36}{result['iops']:8.0f}/s, slowest {result['lat_ns']['max'] / 1e9:.1f} s", flush=True)
+    sh("rm -f large log", cwd=directory)
+
+
+for setup in sys.argv[2:] or SETUPS:
+    print(setup)
+    with ExitStack() as running:
+        measure(running.enter_context(cairn(SETUPS[setup])) if setup in SETUPS else setup)
