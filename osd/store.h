@@ -332,8 +332,6 @@ class Store {
   virtual Task<Result<void>> dropGroup(GroupId group) = 0;
 
   [[nodiscard]] virtual Space space() const = 0;
-  // True if a write of this size is delayed at present, because the disk lags behind the log.
-  [[nodiscard]] virtual bool paces(uint64_t /*bytes*/) const { return false; }
   // Lists the pools that have compressed data here.
   [[nodiscard]] virtual CompressedSizes compressed() const = 0;
   [[nodiscard]] virtual DiskDamage damage() const = 0;

@@ -111,6 +111,7 @@ class MemberCalls {
   // a request ends with kUnavailable, for example by a timeout, the member stays listed until it
   // answers another request for this group.
   [[nodiscard]] std::map<OsdId, TimePoint> awaited(GroupId group) const;
+  DiskQueues& disks() { return peers_.disks(); }
 
  private:
   Result<void> checkShard(Holder member, GroupId group) const;

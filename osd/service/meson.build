@@ -5,6 +5,7 @@ osd_sources += files(
   'copy_vote.cc',
   'damage_list.cc',
   'disk_health.cc',
+  'disk_queue.cc',
   'equalizer.cc',
   'erasure/erasure_pool.cc',
   'erasure/requests.cc',

@@ -108,6 +108,7 @@ bool Peers::isNearlyFull(OsdId peer) const {
 Task<Result<InMessage>> Peers::call(OsdId to, OutMessage message, Duration timeout) {
   const OsdEntry* entry = map_.map() ? map_.map()->osd(to) : nullptr;
   if (entry != nullptr) timeout += patienceFor(entry->deviceClass);
+  const DiskQueue::Job job(disks_.of(to), message.payloadBytes());
   auto answer = co_await attempt(to, std::move(message), timeout);
   const bool away = !answer && answer.error().code == Errc::kUnavailable;
   if (away && !closed_ && suspects_.insert(to).second)

@@ -15,6 +15,7 @@
 
 #include "common/base/env.h"
 #include "common/wire/rpc.h"
+#include "osd/service/disk_queue.h"
 #include "osd/service/map_state.h"
 #include "osd/service/peer_routes.h"
 
@@ -34,6 +35,7 @@ class Peers {
   Task<bool> probe(OsdId peer, Duration timeout);
 
   PeerRoutes& routes() { return routes_; }
+  DiskQueues& disks() { return disks_; }
   [[nodiscard]] bool isSuspect(OsdId peer) const { return suspects_.contains(peer); }
   [[nodiscard]] const std::set<OsdId>& suspects() const { return suspects_; }
   // Records the nearlyFull flag from the peer's latest reply to a mutation. A recorded flag expires
@@ -67,6 +69,7 @@ class Peers {
   const MapState& map_;
   const Uuid cluster_;
   PeerRoutes routes_;
+  DiskQueues disks_{env_, map_};
   std::map<OsdId, std::shared_ptr<RpcClient>> clients_;
   std::map<OsdId, Changeover> changeovers_;
   std::map<OsdId, uint64_t> timeouts_;  // how often a timeout made us drop the connection

@@ -191,7 +191,8 @@ Task<Result<void>> Replicator::send(GroupRef group, OsdId member, uint8_t shard,
                                     ChunkVersion committed) {
   if (number && committed) noteStripes(group, mutation, {group->id, number, committed});
   if (member == map_.self())
-    co_return co_await apply(mutation, {group->id, number, committed}, shard);
+    co_return co_await members_.disks().own().run(
+        mutation.crcs.size() * kBlockSize, apply(mutation, {group->id, number, committed}, shard));
   co_return co_await toMember(group, {member, shard}, &mutation, number, committed);
 }
 
@@ -258,7 +259,8 @@ Task<Result<ChunkVersion>> Replicator::mutate(Placement at, GroupRef group, Muta
   for (const Outcome& o : outcomes)
     sends.push_back(toMember(group, {o.member, at.group->shardOf(o.member)}, &mutation, number,
                              group->lacksCommitted(o.member) ? ChunkVersion{} : stamp.committed));
-  sends.push_back(apply(mutation, stamp, ownShard(group)));
+  sends.push_back(members_.disks().own().run(mutation.crcs.size() * kBlockSize,
+                                             apply(mutation, stamp, ownShard(group))));
   auto results = co_await whenAll(env_.reactor, std::move(sends));
   const Result<void> ours = std::move(results.back());
   for (size_t i = 0; i < outcomes.size(); ++i) outcomes[i].result = std::move(results[i]);

@@ -179,10 +179,6 @@ class Service final : public RpcHandler {
   MapState& map_;
   const std::function<void(const Error&)> onStoreError_;
   Probe probe_;
-  // Client writes that wait or run while the store paces them (Store::paces).
-  static constexpr uint64_t kPacedAtOnce = 32, kMostPaced = 256;
-  uint64_t pacedWrites_ = 0;
-  Semaphore pacedTurns_{env_.reactor, kPacedAtOnce};
   ChunkTable chunks_;
   GroupTable groups_;
   Peers peers_;

@@ -13,6 +13,8 @@ Task<Result<OutMessage>> Service::read(Context ctx, ChunkId chunk, uint32_t offs
                                        uint32_t length) {
   CO_TRY(checkRange(offset, length, true));
   if (length > kMaxIoBytes) co_return fail(Errc::kInvalid, "a read of more than 4 MiB");
+  if (DiskQueues& disks = peers_.disks(); disks.own().active())
+    CO_TRY(co_await disks.wait(ctx.session, std::vector(1, map_.self())));
   co_return co_await kindOf(ctx).read(ctx, chunk, offset, length);
 }
 
@@ -25,17 +27,12 @@ Task<Result<OutMessage>> Service::write(Context ctx, ChunkId chunk, uint32_t off
                                         uint32_t length, Buffer payload, Bytes crcs) {
   CO_TRY(checkRange(offset, length, false));
   CO_TRY(checkPayload(offset, length, payload, crcs));
-  if (pacedWrites_ < kPacedAtOnce && !store_.paces(length))
-    co_return co_await kindOf(ctx).write(ctx, chunk, offset, length, std::move(payload), crcs);
-  // The queue forms here. In the store of a member, a long wait would get that member excluded.
-  if (pacedWrites_ == kMostPaced)
-    co_return fail(Errc::kBusyTryLater, "the disk has a backlog of small writes");
-  ++pacedWrites_;
-  co_await pacedTurns_.acquire();
-  auto reply = co_await kindOf(ctx).write(ctx, chunk, offset, length, std::move(payload), crcs);
-  pacedTurns_.release();
-  --pacedWrites_;
-  co_return reply;
+  if (const PlacementGroup* lists = groups_.lists({ctx.target.pool, ctx.target.pg})) {
+    std::vector<OsdId> members = lists->osds;
+    members.insert(members.end(), lists->joining.begin(), lists->joining.end());
+    CO_TRY(co_await peers_.disks().wait(ctx.session, std::move(members)));
+  }
+  co_return co_await kindOf(ctx).write(ctx, chunk, offset, length, std::move(payload), crcs);
 }
 
 Task<Result<OutMessage>> Service::zero(Context ctx, ChunkId chunk, uint32_t offset,

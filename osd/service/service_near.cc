@@ -68,9 +68,12 @@ Task<Result<OutMessage>> Service::refer(Context ctx, schema::Read::Reader what) 
 }
 
 Task<Result<OutMessage>> Service::readCopy(Context ctx, schema::Read::Reader what) {
+  if (DiskQueues& disks = peers_.disks(); disks.own().active())
+    CO_TRY(co_await disks.wait(ctx.session, std::vector(1, map_.self())));
   auto held = co_await lockCopy(ctx, what, Need::kMember, map_.self());
   CO_TRY(held);
-  auto data = co_await store_.read(held->stored, what.getOffset(), what.getLength(), Via::kCache);
+  auto data = co_await peers_.disks().own().run(
+      what.getLength(), store_.read(held->stored, what.getOffset(), what.getLength(), Via::kCache));
   if (!data && data.error().code == Errc::kCorrupt)
     damage_.suspect({ctx.target.pool, ctx.target.pg}, held->stored,
                     blocksOf(what.getOffset(), what.getLength()));

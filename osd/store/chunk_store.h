@@ -135,7 +135,6 @@ class ChunkStore final : public Store {
   Result<void> trimRemovals(GroupId group, ChunkVersion upTo) override;
   Task<Result<void>> dropGroup(GroupId group) override;
   Space space() const override;
-  bool paces(uint64_t bytes) const override;
   CompressedSizes compressed() const override { return blobs_.sizes(); }
   DiskDamage damage() const override { return {bad_.count(), bad_.lastNs()}; }
   uint64_t logged() const override { return applied_; }

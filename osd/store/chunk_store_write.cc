@@ -173,16 +173,12 @@ Task<Result<std::vector<PhysRun>>> ChunkStore::takeBlocks(const ChunkMap& chunk,
 
 // ---- Writing ----
 
-bool ChunkStore::paces(uint64_t bytes) const {
-  return bytes < kDirectBytes && flushLags();
-}
-
 Task<Result<void>> ChunkStore::write(ChunkId chunk, uint32_t offset, Buffer data,
                                      std::vector<uint32_t> crcs, Stamp stamp, Charge charge,
                                      Packing packing) {
   CO_TRY(checkData(offset, data.size(), crcs.size()));
   const uint32_t first = blockOf(offset), count = blockOf(data.size());
-  if (paces(data.size())) co_await deferred_.keepPace();
+  if (data.size() < kDirectBytes && flushLags()) co_await deferred_.keepPace();
   CO_TRY(alive());
   auto opened = openToChange(chunk, first, count, stamp.group);
   CO_TRY(opened);

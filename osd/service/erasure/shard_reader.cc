@@ -53,7 +53,8 @@ Task<Result<ReadData>> ShardReader::direct(GroupRef group, ChunkId chunk, uint8_
     co_return fail(Errc::kUnavailable, "no in-sync member holds shard " + std::to_string(shard) +
                                            " of chunk " + std::to_string(chunk.value));
   if (*holder == map_.self())
-    co_return co_await store_.read(inStore(chunk, shard), offset, length, via);
+    co_return co_await members_.disks().own().run(
+        length, store_.read(inStore(chunk, shard), offset, length, via));
   co_return co_await members_.fetch(*holder, group->id, chunk, offset, length, via);
 }
 

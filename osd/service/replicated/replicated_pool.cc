@@ -14,6 +14,7 @@ constexpr uint64_t kReconciledAtOnce = 16;  // chunks
 ReplicatedPool::ReplicatedPool(const PoolParts& parts, Healer& healer)
     : env_(parts.env),
       store_(parts.store),
+      disks_(parts.members.disks()),
       chunks_(parts.chunks),
       map_(parts.map),
       groups_(parts.groups),

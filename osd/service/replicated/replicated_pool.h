@@ -63,6 +63,7 @@ class ReplicatedPool final : public PoolKind {
 
   Env& env_;
   Store& store_;
+  DiskQueues& disks_;
   ChunkTable& chunks_;
   MapState& map_;
   GroupTable& groups_;

@@ -92,7 +92,7 @@ Task<Result<OutMessage>> ReplicatedPool::read(Context ctx, ChunkId chunk, uint32
   auto guard = co_await entry->lock.lock(range.from, range.to, false);
   auto served = gate_.recheck(ctx, Need::kPrimary, chunk);
   CO_TRY(served);
-  auto data = co_await store_.read(chunk, offset, length, Via::kCache);
+  auto data = co_await disks_.own().run(length, store_.read(chunk, offset, length, Via::kCache));
   if (!data && data.error().code == Errc::kCorrupt) {
     guard.unlock();
     guard = co_await entry->lock.lock(range.from, range.to, true);

@@ -1,6 +1,7 @@
 osd_tests += files(
   'clone_test.cc',
   'cluster.cc',
+  'disk_queue_test.cc',
   'fake_store.cc',
   'fence_test.cc',
   'fills_test.cc',

@@ -1,0 +1,84 @@
+#include "osd/service/disk_queue.h"
+
+#include <algorithm>
+
+#include "common/metrics/metrics.h"
+
+namespace cairn::osd {
+
+namespace {
+// Enough work in flight for the full speed of a disk.
+constexpr double kHddJobs = 48, kSsdJobs = 512, kJobBytes = 32 * kMiB;
+// A fifth of the time after which a primary excludes a member.
+constexpr Duration kSlowJob = 1s;
+constexpr double kLeastShare = 1.0 / 32, kShareAfterSlowJob = 0.875, kSharePerQuickJob = 1.0 / 256;
+// After 10 s without a reply, a client drops its connection and repeats all its requests.
+constexpr Duration kLongestQueueing = 6s;
+}  // namespace
+
+DiskQueue::Job::Job(DiskQueue& queue, uint64_t bytes)
+    : queue_(queue), bytes_(bytes), start_(queue.reactor_.now()) {
+  ++queue_.jobs_;
+  queue_.bytes_ += bytes_;
+}
+
+DiskQueue::Job::~Job() {
+  --queue_.jobs_;
+  queue_.bytes_ -= bytes_;
+  const bool slow = queue_.reactor_.now() - start_ > kSlowJob;
+  double& share = queue_.share_;
+  share =
+      std::clamp(slow ? share * kShareAfterSlowJob : share + kSharePerQuickJob, kLeastShare, 1.0);
+  if (!queue_.full()) queue_.room_.set();
+}
+
+DiskQueue::DiskQueue(Env& env)
+    : reactor_(env.reactor),
+      room_(env.reactor),
+      next_(env.reactor),
+      waits_(env.metrics.counter("osd_disk_waits",
+                                 "How often a client request waited for a busy disk.")) {}
+
+bool DiskQueue::full() const {
+  // A bucket is slow even when it is idle, and gains from each further request.
+  if (deviceClass == schema::DeviceClass::CLOUD) return false;
+  const double mostJobs = deviceClass == schema::DeviceClass::HDD ? kHddJobs : kSsdJobs;
+  return static_cast<double>(jobs_) >= share_ * mostJobs ||
+         static_cast<double>(bytes_) >= share_ * kJobBytes;
+}
+
+Task<Result<void>> DiskQueue::wait(SessionId session, TimePoint until) {
+  ++waits_;
+  Lane& lane = lanes_.try_emplace(session, reactor_).first->second;
+  ++lane.requests;
+  const bool inTime = co_await takeTurn(lane, until);
+  if (--lane.requests == 0) lanes_.erase(session);
+  if (!inTime) co_return fail(Errc::kBusyTryLater, "a disk is overloaded");
+  co_return {};
+}
+
+Task<bool> DiskQueue::takeTurn(Lane& lane, TimePoint until) {
+  const auto first = co_await lane.first.lock();
+  if (reactor_.now() >= until) co_return false;
+  const auto next = co_await next_.lock();
+  if (reactor_.now() >= until) co_return false;
+  if (!full()) co_return true;
+  room_.reset();
+  co_return co_await room_.waitFor(until - reactor_.now());
+}
+
+DiskQueue& DiskQueues::of(OsdId osd) {
+  DiskQueue& queue = queues_.try_emplace(osd, env_).first->second;
+  if (const OsdEntry* entry = map_.map() ? map_.map()->osd(osd) : nullptr)
+    queue.deviceClass = entry->deviceClass;
+  return queue;
+}
+
+Task<Result<void>> DiskQueues::wait(SessionId session, std::vector<OsdId> disks) {
+  const TimePoint until = env_.reactor.now() + kLongestQueueing;
+  for (const OsdId osd : disks)
+    if (DiskQueue& queue = of(osd); queue.active()) CO_TRY(co_await queue.wait(session, until));
+  co_return {};
+}
+
+}  // namespace cairn::osd
