@@ -5,10 +5,8 @@
 #include <cstdio>
 
 #include "common/base/owned_fd.h"
-#include "common/base/text.h"
-#include "common/crypto/secret_file.h"
 #include "tools/cairn/spawn.h"
-#include "tools/gateway/download.h"
+#include "tools/cairn/webhook.h"
 
 namespace cairn::tools::watch {
 namespace {
@@ -29,29 +27,14 @@ Result<void> runCommand(const Options& o, const Change& c, const std::string& me
   return fail(Errc::kUnavailable, "the command ended with status " + std::to_string(code));
 }
 
-Result<std::string> webhookToken(const Options& o) {
-  if (o.tokenFile.empty()) return "";
-  if (!gateway::isSafeUrl(o.webhook))
-    return fail(Errc::kInvalid, "--webhook: the token would travel unencrypted; use https");
-  auto token = readSecretFile(o.tokenFile);
-  TRY(token);
-  token->erase(token->find_last_not_of("\r\n") + 1);
-  if (token->empty() || printable(*token) != *token)
-    return fail(Errc::kInvalid, quotedName(o.tokenFile) + " must hold the token as its only line");
-  return token;
-}
-
 }  // namespace
 
 Result<Receiver> makeReceiver(const Options& o) {
   if (!o.exec.empty()) return std::bind_front(runCommand, std::cref(o));
   if (o.webhook.empty()) return printMessage;
-  if (!gateway::isHttpUrl(o.webhook))
-    return fail(Errc::kInvalid, "--webhook: write a URL like https://HOST/PATH");
-  auto token = webhookToken(o);
-  TRY(token);
-  return [post = gateway::jsonPoster(o.webhook, o.caFile, *token)](
-             const Change&, const std::string& message) { return post(message); };
+  const auto webhook = openWebhook(o.webhook, o.tokenFile, o.caFile);
+  TRY(webhook);
+  return [post = *webhook](const Change&, const std::string& message) { return post(message); };
 }
 
 }  // namespace cairn::tools::watch
