@@ -12,6 +12,7 @@ subdir('expiry')
 subdir('totals')
 subdir('settings')
 subdir('disks')
+subdir('history')
 subdir('users')
 subdir('backup')
 mds_lib = static_library('cairn_mds', mds_sources, kwargs: core_code, include_directories: root_inc,

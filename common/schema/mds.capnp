@@ -65,6 +65,8 @@ struct MdsRequest {
     totals @60 :TotalsRequest;      # -> totals
     config @61 :UInt32;             # from administrators: 0, or ConfigReport.next -> config
     disks @62 :UInt32;              # from administrators: 0, or DiskPage.next -> disks
+    history @63 :UInt64;            # from administrators: the events after this id -> history
+    alerts @64 :Void;               # from administrators -> alerts
   }
   caller @39 :Caller;       # of a change, for the audit trail
   snapshotsFrom @41 :UInt64;  # snapshots: asks for one page, starting at this snapshot number; 0: all in one reply
@@ -381,6 +383,7 @@ struct Mutation {
     configSet @63 :ConfigChange;    # from administrators
     configUnset @64 :ConfigChange;  # from administrators, and from the leader
     osdDevices @65 :OsdDevices;     # from the leader: what a heartbeat has reported
+    historyAdd @66 :HistoryAdd;     # from the leader
   }
 }
 
@@ -773,6 +776,8 @@ struct MdsReply {
     totals @46 :Totals;
     config @50 :ConfigReport;
     disks @51 :DiskPage;
+    history @52 :List(HistoryEvent);  # oldest first; empty after the last page
+    alerts @53 :AlertList;
   }
   takesOpens @45 :Bool;       # reclaim: on this connection, the MDS accepts MdsRequest.opened
   shared @47 :Bool;           # lease: the reply grants a shared lease, and Attr.lease is `none`
@@ -1275,6 +1280,34 @@ struct AuditReply {
   forward @12 :Text;
   forwarded @13 :UInt64;      # the newest record that the receiver has
   watched @14 :List(Data);    # paths
+}
+
+# ---- the cluster's history (mds/history/README.md) ----
+
+struct HistoryEvent {
+  id @0 :UInt64;              # grows from event to event; at least timeNs / 1000
+  timeNs @1 :Int64;
+  enum Phase { once @0; begin @1; end @2; }  # an alert begins and ends
+  phase @2 :Phase;
+  kind @3 :Text;              # cairn-history(7) lists them
+  subject @4 :Text;           # such as "osd.3", or a pool's name; may be empty
+  host @5 :Text;
+  text @6 :Text;
+  osd @7 :UInt32;             # 0: none
+  lastedSec @8 :UInt32;       # end, and in AlertList: the time since the alert began
+  planned @9 :Bool;           # a maintenance explains the alert
+}
+
+struct HistoryAdd {
+  events @0 :List(HistoryEvent);
+  drop @1 :List(UInt64);      # ids of older events
+}
+
+struct AlertList {
+  cluster @0 :Text;
+  health @1 :Text;            # as in StatusReply
+  alerts @2 :List(HistoryEvent);  # those that have not ended, each with its present text
+  more @3 :UInt32;            # the number of alerts that did not fit
 }
 
 # ---- the command log ----

@@ -4,6 +4,7 @@
 
 #include "common/logging/log.h"
 #include "common/metrics/metrics.h"
+#include "mds/history/events.h"
 
 namespace cairn::mds {
 namespace {
@@ -83,15 +84,23 @@ std::string DiskService::warning(const OsdEntry& osd) const {
   return {};
 }
 
-std::vector<std::string> DiskService::notices() const {
-  std::vector<std::string> all;
+std::vector<HistoryEvent> DiskService::alerts() const {
+  std::vector<HistoryEvent> all;
   for (const auto& [id, osd] : state_.map().osds) {
     std::string text = warning(osd);
     if (text.empty()) continue;
-    // Disks of one age wear out together, and must not hide a failing one.
     const bool failing = std::ranges::any_of(reports_.at(id).devices, isFailingDevice);
-    all.insert(failing ? all.begin() : all.end(), std::move(text));
+    const char* kind = failing ? "disk-failing" : slow_.find(id) ? "disk-slow" : "disk-worn";
+    all.push_back(osdEvent(kind, osd, std::move(text)));
   }
+  return all;
+}
+
+std::vector<std::string> DiskService::notices() const {
+  std::vector<std::string> all;
+  // Disks of one age wear out together, and must not hide a failing one.
+  for (const HistoryEvent& alert : alerts())
+    all.insert(alert.kind == "disk-failing" ? all.begin() : all.end(), alert.text);
   if (const size_t count = all.size(); count > kDiskWarningsShown) {
     all.resize(kDiskWarningsShown);
     all.push_back(std::to_string(count) + " OSDs in all have a bad disk; see: cairn osd disks");

@@ -28,6 +28,8 @@ class DiskService {
   Result<OutMessage> list(OsdId from);
   // For `cairn status`.
   [[nodiscard]] std::vector<std::string> notices() const;
+  // The worst finding of each OSD.
+  [[nodiscard]] std::vector<HistoryEvent> alerts() const;
   // Call before each scrape.
   void publishGauges();
 

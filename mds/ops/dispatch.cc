@@ -124,6 +124,8 @@ Result<void> dispatch(OpContext& ctx) {
     case Kind::QUOTA_RECOUNT:
       ctx.quotas().resume();
       return ctx.owners().countMore();
+    case Kind::HISTORY_ADD:
+      return historyAdd(ctx, m.getHistoryAdd());
     case Kind::CONFIG_SET:
       return configSet(ctx, m.getConfigSet());
     case Kind::CONFIG_UNSET:

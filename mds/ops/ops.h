@@ -43,6 +43,7 @@ Result<void> poolCreate(OpContext& ctx, schema::PoolCreate::Reader args);
 Result<void> poolSet(OpContext& ctx, schema::PoolSet::Reader args);
 Result<void> poolRemove(OpContext& ctx, capnp::Text::Reader name);
 Result<void> rebalancePause(OpContext& ctx, bool paused);
+Result<void> historyAdd(OpContext& ctx, schema::HistoryAdd::Reader args);
 Result<void> configSet(OpContext& ctx, schema::ConfigChange::Reader args);
 Result<void> configUnset(OpContext& ctx, schema::ConfigChange::Reader args);
 Result<void> osdMaintenance(OpContext& ctx, schema::OsdMaintenance::Reader args);

@@ -326,6 +326,7 @@ Result<void> admitMutation(MdsRequest::Reader request, Role role) {
       break;
     case Mutation::OSD_STATE:
     case Mutation::OSD_DEVICES:
+    case Mutation::HISTORY_ADD:
     case Mutation::OSD_PROGRESS:
     case Mutation::OSDS_LOST:
     case Mutation::SESSION_END:
@@ -449,6 +450,8 @@ Result<void> admit(MdsRequest::Reader request, Role role) {
     case MdsRequest::QUOTAS:
     case MdsRequest::CONFIG:
     case MdsRequest::DISKS:
+    case MdsRequest::HISTORY:
+    case MdsRequest::ALERTS:
     case MdsRequest::EXPIRY_RULES:
     case MdsRequest::EXPIRY_LIST:
     case MdsRequest::TRASH_BINS:

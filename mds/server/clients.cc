@@ -119,6 +119,8 @@ Task<Result<OutMessage>> Server::evict(SessionId session, Caller& caller) {
   CO_TRY(unstored);
   env_.log.warning("an administrator evicts a client",
                    {{"session", session.value}, {"files_not_stored", *unstored}});
+  if (const SessionInfo* client = state_.session(session))
+    history_.record(clientEvent("client-evict", *client, "is evicted by an administrator"));
   // tick() ends a refused session as soon as its client has stopped trusting its leases.
   sessions_.refuse(session);
   CO_TRY(co_await waiters_.until(caller, [&] { return !sessions_.alive(session); }));

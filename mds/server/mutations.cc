@@ -486,6 +486,8 @@ Task<Result<void>> Server::expireReplaced(schema::SessionOpen::Reader open, KeyI
 }
 
 Task<Result<void>> Server::endSession(SessionId session, bool expired) {
+  if (const SessionInfo* client = state_.session(session); client != nullptr && expired)
+    history_.record(clientEvent("client-expire", *client, "lost its session"));
   Draft draft;
   auto end = draft.mutation().initSessionEnd();
   end.setSession(session.value);

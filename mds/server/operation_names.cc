@@ -184,6 +184,10 @@ std::string_view operationName(MdsRequest::Reader request) {
       return "config";
     case MdsRequest::DISKS:
       return "disks";
+    case MdsRequest::HISTORY:
+      return "history";
+    case MdsRequest::ALERTS:
+      return "alerts";
     case MdsRequest::EXPIRY_RULES:
       return "expiry_rules";
     case MdsRequest::EXPIRY_LIST:

@@ -139,6 +139,10 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
       co_return settings_.report(OsdId(request.getConfig()), options_.id, log_->group());
     case MdsRequest::DISKS:
       co_return disks_.list(OsdId(request.getDisks()));
+    case MdsRequest::HISTORY:
+      co_return history_.page(request.getHistory());
+    case MdsRequest::ALERTS:
+      co_return history_.alerts();
     case MdsRequest::EXPIRY_RULES:
       co_return expiry_.list(InodeId{request.getExpiryRules()});
     case MdsRequest::EXPIRY_LIST:

@@ -108,6 +108,7 @@ KeyRole roleForMutation(schema::Mutation::Reader m) {
     case Kind::GROUP_REPORT:
     case Kind::OSD_STATE:
     case Kind::OSD_DEVICES:
+    case Kind::HISTORY_ADD:
     case Kind::OSD_PROGRESS:
     case Kind::OSDS_LOST:
     case Kind::SESSION_END:
@@ -182,6 +183,8 @@ KeyRole roleNeeded(schema::MdsRequest::Reader request) {
     case Kind::TRASH_BINS:
     case Kind::CONFIG:
     case Kind::DISKS:
+    case Kind::HISTORY:
+    case Kind::ALERTS:
     case Kind::EXPIRY_RULES:
     case Kind::EXPIRY_LIST:
       return KeyRole::READ_ONLY;

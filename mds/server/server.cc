@@ -138,6 +138,7 @@ Task<Result<void>> Server::start(CommandLog& log) {
   locks_.start(now);
   osds_.start();
   settings_.reload();
+  history_.start(options_.id, options_.host);
   serving_ = true;
   afterGroup();
   orphans_.kick();
@@ -171,7 +172,8 @@ Task<void> Server::close() {
   removedSnapshots_.kick();
   scheduler_.leave();
   orphans_.stop();
-  // The commands of these three may wait for a checkpoint.
+  // The commands of these four may wait for a checkpoint.
+  co_await history_.flush();
   co_await marker_.flush();
   co_await osds_.recordProgress();
   co_await auditor_->close();
@@ -267,6 +269,7 @@ OpMetrics& Server::metricsOf(schema::MdsRequest::Reader request) {
 void Server::applied(schema::Command::Reader command, const Applied& result) {
   if (!serving_) return;  // start() reads the replayed state afterwards
   auto mutation = command.getMutation();
+  if (result.code == Errc::kOk) history_.applied(mutation);
   using Kind = schema::Mutation::Which;
   switch (mutation.which()) {
     case Kind::REMOVE:
@@ -459,6 +462,8 @@ Task<void> Server::eachSecond() {
     co_await osds_.recordProgress();
     co_await settings_.removeLapsed();
     co_await disks_.check();
+    history_.look();
+    co_await history_.flush();
   }
 }
 

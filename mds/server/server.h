@@ -25,6 +25,7 @@
 #include "mds/disks/service.h"
 #include "mds/expiry/open_files.h"
 #include "mds/expiry/service.h"
+#include "mds/history/service.h"
 #include "mds/log/command_log.h"
 #include "mds/quota/service.h"
 #include "mds/server/checkpointer.h"
@@ -52,7 +53,6 @@ namespace cairn::mds {
 
 class Auditor;
 class TierService;
-struct Health;
 
 struct ServerOptions {
   Uuid cluster;           // the cluster that the data directory belongs to
@@ -259,6 +259,7 @@ class Server final : public RpcHandler {
   void writeSpace(schema::MapReply::Builder reply);
   // status_reply.cc
   Health health(const ClusterMap& map);  // for status() and the metrics
+  Health healthWithWarnings();           // adds the alerts that are not problems yet
   Answer status();
   bool hasFirstReleasePeers();
   [[nodiscard]] Activity activity() const;
@@ -316,6 +317,7 @@ class Server final : public RpcHandler {
   SettingsService settings_{env_, state_, proposer_, options_.live,
                             [this](const Config& config) { useSettings(config); }};
   DiskService disks_{env_, state_, proposer_};
+  HistoryService history_{env_, state_, proposer_, [this] { return healthWithWarnings(); }};
   TrashExpiry trash_{env_, state_, proposer_, osds_};
   OpenFileMarker marker_{env_, state_, proposer_, sessions_};
   ExpiryService expiry_{env_, state_, proposer_,

@@ -4,7 +4,9 @@
 
 #include "common/cluster/capacity.h"
 #include "common/cluster/health.h"
+#include "common/config/config.h"
 #include "mds/cluster/placement.h"
+#include "mds/history/events.h"
 #include "mds/ops/limits.h"
 
 namespace cairn::mds {
@@ -136,10 +138,11 @@ void judgeMoves(const ClusterMap& map, const OsdEntry& osd, Health& out) {
              (!osd.up && !pg.osds.empty() && pg.inSync() < pool.width());
     });
     if (!held || usableDomains(map, pool) >= pool.width()) continue;
-    out.problems.push_back(
+    out.add(osdEvent(
+        "move-blocked", osd,
         osdName(osd.id) + " is out, but its data cannot move: pool " + pool.name +
-        needsMore(map, pool) + " (in an embedded cluster: cairn osd add)" +
-        (osd.up ? ", or take it back: cairn osd in " + std::to_string(osd.id.value) : ""));
+            needsMore(map, pool) + " (in an embedded cluster: cairn osd add)" +
+            (osd.up ? ", or take it back: cairn osd in " + std::to_string(osd.id.value) : "")));
   }
 }
 
@@ -163,14 +166,32 @@ void judgeRoom(const ClusterMap& map, Health& out) {
     if (auto from = leaving.find(id); from != leaving.end())
       text += ", or take " + osdName(from->second) + " back: cairn osd in " +
               std::to_string(from->second.value);
-    out.problems.push_back(std::move(text));
+    out.add(osdEvent("move-blocked", *map.osd(id), std::move(text)));
   }
+}
+
+void judgeOsdSpace(const OsdEntry& osd, Health& out) {
+  constexpr uint64_t kNearlyFullPercent = 90;
+  const bool full = osd.up && isFull(osd);
+  if (full)
+    out.add(osdEvent(
+        "osd-full", osd,
+        osdName(osd.id) +
+            " is full: writes to its placement groups are refused (ENOSPC), although other OSDs "
+            "may have room: delete files, add OSDs, or give it a smaller share "
+            "(cairn osd reweight " +
+            std::to_string(osd.id.value) + " WEIGHT)"));
+  if (osd.bytesTotal == 0 || osd.bytesUsed / kNearlyFullPercent < osd.bytesTotal / 100) return;
+  const std::string text = osdName(osd.id) + " is " +
+                           std::to_string(osd.bytesUsed / (osd.bytesTotal / 100 + 1)) +
+                           " % full: delete files or add OSDs";
+  out.alerts.push_back(osdEvent("osd-nearly-full", osd, text));
+  if (!full) out.problems.push_back(text);
 }
 
 void judgeOsds(const ClusterMap& map, const PoolCounts& counts,
                const std::function<Duration(OsdId)>& downFor,
                const std::map<OsdId, UnfitOsds::Unfit>& unfit, Health& out) {
-  constexpr uint64_t kNearlyFullPercent = 90;
   for (const auto& [id, osd] : map.osds) {
     const auto u = unfit.find(id);
     std::string text = osdName(id) + " at " + osd.addr;
@@ -182,19 +203,37 @@ void judgeOsds(const ClusterMap& map, const PoolCounts& counts,
     else if (u != unfit.end())
       text += u->second.rests ? " is handing its work over to other OSDs"
                               : " keeps serving, because groups would take no writes without it";
+    if (u != unfit.end()) out.alerts.push_back(osdEvent("osd-unfit", osd, text));
+    if (!osd.up)
+      out.alerts.emplace_back(osdEvent("osd-down", osd, text)).planned = osd.inMaintenance();
     if (!osd.up || u != unfit.end()) out.problems.push_back(std::move(text));
     judgeMoves(map, osd, out);
-    if (osd.up && isFull(osd))
-      out.problems.push_back(
-          osdName(id) +
-          " is full: writes to its placement groups are refused (ENOSPC), although other OSDs may "
-          "have room: delete files, add OSDs, or give it a smaller share (cairn osd reweight " +
-          std::to_string(id.value) + " WEIGHT)");
-    else if (osd.bytesTotal > 0 && osd.bytesUsed / kNearlyFullPercent >= osd.bytesTotal / 100)
-      out.problems.push_back(osdName(id) + " is " +
-                             std::to_string(osd.bytesUsed / (osd.bytesTotal / 100 + 1)) +
-                             " % full: delete files or add OSDs");
+    judgeOsdSpace(osd, out);
   }
+}
+
+// True if some OSDs of the pool are in maintenance, and none of its other OSDs has failed.
+bool hasOnlyPlannedAbsences(const ClusterMap& map, const Pool& pool) {
+  bool planned = false;
+  for (const auto& [id, osd] : map.osds) {
+    if (!pool.acceptsClassOf(osd) || (!osd.in && !osd.autoOut)) continue;
+    if (!osd.up && !osd.inMaintenance()) return false;
+    planned |= osd.inMaintenance();
+  }
+  return planned;
+}
+
+void addPoolProblem(const ClusterMap& map, const Pool& pool, const PgCounts& n, Health& out) {
+  if (const std::string why = whyNotPlaced(map, &pool); !why.empty())
+    return out.add({"pool-unavailable", pool.name, why});
+  const std::string text = judgePool(map, pool, n);
+  if (text.empty()) return;
+  // An unavailable pool stays degraded too, so that this alert spans the whole loss of redundancy.
+  out.add({.kind = "pool-degraded",
+           .subject = pool.name,
+           .text = text,
+           .planned = hasOnlyPlannedAbsences(map, pool)});
+  if (n.unavailable > 0) out.alerts.push_back({"pool-unavailable", pool.name, text});
 }
 
 // The options of `cairn pool create` for a pool like this one.
@@ -212,6 +251,12 @@ std::string creationOptions(const Pool& pool) {
 }
 
 }  // namespace
+
+void Health::add(HistoryEvent problem) {
+  if (problem.text.empty()) return;
+  problems.push_back(problem.text);
+  alerts.push_back(std::move(problem));
+}
 
 std::string whyNotPlaced(const ClusterMap& map, const Pool* pool) {
   if (pool == nullptr) {
@@ -232,14 +277,12 @@ Health judge(const ClusterMap& map, const std::function<Duration(OsdId)>& downFo
   for (const auto& [id, pool] : map.pools) counts[id] = countPgs(map, pool);
   judgeOsds(map, counts, downFor, unfit, out);
   judgeRoom(map, out);
-  if (map.pools.empty()) out.problems.push_back(whyNotPlaced(map, nullptr));
+  if (map.pools.empty()) out.add({"pool-unavailable", "", whyNotPlaced(map, nullptr)});
   for (const auto& [id, pool] : map.pools) {
     const PgCounts& n = counts[id];
     unavailable += n.unavailable;
     degraded += n.degraded;
-    auto why = whyNotPlaced(map, &pool);
-    if (why.empty()) why = judgePool(map, pool, n);
-    if (!why.empty()) out.problems.push_back(why);
+    addPoolProblem(map, pool, n, out);
   }
   // An OSD that is out does not affect the health, unless a group waits for it.
   const bool anyDown = std::any_of(map.osds.begin(), map.osds.end(), [](const auto& o) {
@@ -258,19 +301,35 @@ Health judge(const ClusterMap& map, const std::function<Duration(OsdId)>& downFo
   return out;
 }
 
-std::vector<std::string> judgeDisks(const ClusterMap& map, const std::map<OsdId, DiskDamage>& disks,
-                                    WallNs now) {
+std::vector<HistoryEvent> judgeDisks(const ClusterMap& map,
+                                     const std::map<OsdId, DiskDamage>& disks, WallNs now) {
   constexpr WallNs kTold = Duration(24h).count();
-  std::vector<std::string> out;
+  std::vector<HistoryEvent> out;
   for (const auto& [id, disk] : disks) {
     const OsdEntry* osd = map.osd(id);
     if (osd == nullptr || disk.lastNs + kTold < now) continue;
-    out.push_back("the " + mediumOf(*osd) + " of " + osdName(id) + " on " +
-                  (osd->host.empty() ? "an unnamed host" : osd->host) + " has damaged " +
-                  std::to_string(disk.badBlocks) +
-                  " blocks so far, which are repaired from other copies: if the number grows every "
-                  "day, replace the " +
-                  mediumOf(*osd) + " (cairn osd out " + std::to_string(id.value) + ")");
+    const std::string text =
+        "the " + mediumOf(*osd) + " of " + osdName(id) + " on " +
+        (osd->host.empty() ? "an unnamed host" : osd->host) + " has damaged " +
+        std::to_string(disk.badBlocks) +
+        " blocks so far, which are repaired from other copies: if the number grows every "
+        "day, replace the " +
+        mediumOf(*osd) + " (cairn osd out " + std::to_string(id.value) + ")";
+    out.push_back(osdEvent("disk-damaged", *osd, text));
+  }
+  return out;
+}
+
+std::vector<HistoryEvent> judgePoolSpace(const ClusterMap& map) {
+  constexpr uint64_t kLeastFreePercent = 15;
+  std::vector<HistoryEvent> out;
+  for (const auto& [id, pool] : map.pools) {
+    if (countPgs(map, pool).unavailable == pool.pgs.size()) continue;  // it lacks OSDs, not space
+    const Capacity room = capacity(map, pool);
+    if (room.bytesFree < room.bytesTotal / 100 * kLeastFreePercent)
+      out.push_back({"pool-nearly-full", pool.name,
+                     "pool " + pool.name + " has only " + formatBytes(room.bytesFree) + " of " +
+                         formatBytes(room.bytesTotal) + " free; delete files or add OSDs"});
   }
   return out;
 }

@@ -12,6 +12,11 @@ namespace {
 constexpr size_t kMaxClientsBytes = 128u << 10;
 constexpr size_t kFailingSchedulesShown = 5;
 
+// The problem of a member begins with its name, such as "mds.2".
+std::string memberNamedIn(const std::string& problem) {
+  return problem.starts_with("mds.") ? problem.substr(0, problem.find_first_of(" :")) : "";
+}
+
 void writeFollower(const MemberStatus& member, schema::StatusReply::Mds::Builder out) {
   out.setId(member.id);
   out.setAddr(member.addr);
@@ -29,7 +34,7 @@ Activity Server::activity() const {
   Activity a = Activity::mine(env_);
   for (const auto& [name, op] : metrics_) {
     if (name == "heartbeat" || name == "keepalive" || name == "status" || name == "map") continue;
-    if (name == "tier" || name == "audit") continue;
+    if (name == "tier" || name == "audit" || name == "history" || name == "alerts") continue;
     a.ops += op->latency.count();
     a.opsUs += static_cast<uint64_t>(op->latency.sumSeconds() * 1e6);
   }
@@ -42,44 +47,57 @@ Health Server::health(const ClusterMap& map) {
       unfit_.since(env_.reactor.now() - options_.osdLease));
   if (search_.lasts()) {
     health.problems.insert(health.problems.begin(), search_.problem());
+    health.alerts.push_back({"map-search", "", search_.problem()});
     health.text = "unavailable";
   }
   if (!backups_.damage().empty()) {
     health.problems.insert(health.problems.begin(), backups_.damage());
+    health.alerts.push_back({"metadata-damaged", "", backups_.damage()});
     if (health.text == "ok") health.text = "degraded";
   }
   for (const GroupStatus group = log_->group(); const std::string& problem : group.problems) {
-    health.problems.push_back(problem);
+    health.add({"mds-group", memberNamedIn(problem), problem});
     if (health.text == "ok") health.text = "degraded";
   }
-  if (!backups_.problem().empty()) health.problems.push_back(backups_.problem());
+  health.add({"metadata-backup", "", backups_.problem()});
   if (changes_.stalled())
-    health.problems.push_back("the metadata is not backed up: a write to " +
-                              options_.backup.directory + " hangs; check its disk");
-  if (!changes_.problem().empty()) health.problems.push_back(changes_.problem());
-  if (!space_.problem().empty()) health.problems.push_back(space_.problem());
-  for (const std::string& problem : auditor_->problems()) health.problems.push_back(problem);
-  if (auto problem = expiry_.problem(); !problem.empty()) health.problems.push_back(problem);
+    health.add({"metadata-backup", "",
+                "the metadata is not backed up: a write to " + options_.backup.directory +
+                    " hangs; check its disk"});
+  health.add({"metadata-backup", "", changes_.problem()});
+  health.add({"metadata-space", "", space_.problem()});
+  for (const std::string& problem : auditor_->problems()) health.add({"audit", "", problem});
+  health.add({"expiry", "", expiry_.problem()});
   size_t failing = 0;
   for (const auto& [dir, run] : scheduleRuns_)
     if (!run.problem.empty() && ++failing <= kFailingSchedulesShown)
-      health.problems.push_back(run.problem);
+      health.add({"snapshot-schedule", "", run.problem});
   if (failing > kFailingSchedulesShown)
     health.problems.push_back("and " + std::to_string(failing - kFailingSchedulesShown) +
                               " more failing snapshot schedules; the log names each");
-  if (auto why = osds_.whyNotOut(); !why.empty()) health.problems.push_back(std::move(why));
-  if (auto unreached = unreached_.problems(map, state_.sessions()); !unreached.empty()) {
-    health.problems.insert(health.problems.end(), unreached.begin(), unreached.end());
+  health.add({"rebuild-held", "", osds_.whyNotOut()});
+  for (const HistoryEvent& problem : unreached_.problems(map, state_.sessions())) {
+    health.add(problem);
     if (health.text == "ok") health.text = "degraded";
   }
   const ScrubProgress scrub = osds_.scrub();
   if (scrub.unrepairable != 0) {
-    health.problems.push_back(std::to_string(scrub.unrepairable) +
-                              (scrub.unrepairable == 1 ? " chunk has" : " chunks have") +
-                              " blocks that are damaged in every copy: reading them gives EIO");
+    health.add({"data-damaged", "",
+                std::to_string(scrub.unrepairable) +
+                    (scrub.unrepairable == 1 ? " chunk has" : " chunks have") +
+                    " blocks that are damaged in every copy: reading them gives EIO"});
     if (health.text == "ok") health.text = "degraded";
   }
   return health;
+}
+
+Health Server::healthWithWarnings() {
+  const ClusterMap map = osds_.currentMap();
+  Health all = health(map);
+  for (const auto& warnings : {judgeDisks(map, osds_.damagedDisks(), env_.reactor.wallNow()),
+                               disks_.alerts(), judgePoolSpace(map)})
+    all.alerts.insert(all.alerts.end(), warnings.begin(), warnings.end());
+  return all;
 }
 
 // Those peers report no version.
@@ -104,7 +122,9 @@ Result<OutMessage> Server::status() {
   reply.setHealth(health.text);
   auto problems = reply.initProblems(static_cast<uint32_t>(health.problems.size()));
   for (uint32_t i = 0; i < problems.size(); ++i) problems.set(i, health.problems[i].c_str());
-  auto told = judgeDisks(map, disks, env_.reactor.wallNow());
+  std::vector<std::string> told;
+  for (const auto& alert : judgeDisks(map, disks, env_.reactor.wallNow()))
+    told.push_back(alert.text);
   for (const std::string& notice : disks_.notices()) told.push_back(notice);
   for (const std::string& notice : judgeMaintenance(map, env_.reactor.wallNow()))
     told.push_back(notice);

@@ -1,5 +1,7 @@
 #include "mds/server/unreached_osds.h"
 
+#include "mds/history/events.h"
+
 namespace cairn::mds {
 
 namespace {
@@ -26,8 +28,8 @@ void UnreachedOsds::heard(SessionId session, capnp::List<schema::UnreachedOsd>::
   }
 }
 
-std::vector<std::string> UnreachedOsds::problems(const ClusterMap& map,
-                                                 const std::vector<SessionInfo>& sessions) const {
+std::vector<HistoryEvent> UnreachedOsds::problems(const ClusterMap& map,
+                                                  const std::vector<SessionInfo>& sessions) const {
   struct Said {
     size_t mounts = 0;
     std::string first, reason;
@@ -43,13 +45,14 @@ std::vector<std::string> UnreachedOsds::problems(const ClusterMap& map,
       if (said.mounts++ == 0) said = {1, s.mount + " on " + s.host, reason};
     }
   }
-  std::vector<std::string> out;
+  std::vector<HistoryEvent> out;
   for (const auto& [id, said] : osds)
-    out.push_back(
+    out.push_back(osdEvent(
+        "osd-unreached", *map.osd(id),
         "osd." + std::to_string(id.value) + " at " + map.osd(id)->addr +
-        " is up, but not reached by " + said.first +
-        (said.mounts > 1 ? " and " + std::to_string(said.mounts - 1) + " other mounts" : "") +
-        ", where operations wait (" + said.reason + "): " + adviceOnReaching(*map.osd(id)));
+            " is up, but not reached by " + said.first +
+            (said.mounts > 1 ? " and " + std::to_string(said.mounts - 1) + " other mounts" : "") +
+            ", where operations wait (" + said.reason + "): " + adviceOnReaching(*map.osd(id))));
   return out;
 }
 

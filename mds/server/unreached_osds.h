@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "common/cluster/cluster_map.h"
+#include "common/cluster/history_event.h"
 #include "common/schema/mds.capnp.h"
 #include "mds/state/state_machine.h"
 
@@ -19,9 +20,9 @@ class UnreachedOsds {
   void heard(SessionId session, capnp::List<schema::UnreachedOsd>::Reader osds);
   // The session is over.
   void forget(SessionId session) { bySession_.erase(session); }
-  // A sentence for each OSD that is up and that some client cannot reach.
-  [[nodiscard]] std::vector<std::string> problems(const ClusterMap& map,
-                                                  const std::vector<SessionInfo>& sessions) const;
+  // An alert for each OSD that is up and that some client cannot reach.
+  [[nodiscard]] std::vector<HistoryEvent> problems(const ClusterMap& map,
+                                                   const std::vector<SessionInfo>& sessions) const;
 
  private:
   // For each session: the OSDs that it cannot reach, each with the reason.

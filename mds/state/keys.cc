@@ -69,6 +69,9 @@ std::string orphan(InodeId ino) {
 std::string garbage(uint64_t seq) {
   return Key(kGarbage).u64(seq).take();
 }
+std::string historyEvent(uint64_t id) {
+  return Key(kHistory).u64(id).take();
+}
 std::string session(SessionId id) {
   return Key(kSession).u64(id.value).take();
 }

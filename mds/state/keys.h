@@ -22,7 +22,7 @@ namespace keys {
 inline constexpr char kInode = 'I', kDentry = 'D', kChunk = 'C', kXattr = 'X', kOrphan = 'O',
                       kGarbage = 'G', kSession = 'S', kReply = 'R', kMap = 'M', kPoolUse = 'U',
                       kCounters = 'N', kVersion = 'V', kDentriesEnd = 'E', kQuota = 'Q',
-                      kTrash = 'T', kExpiry = 'Y';
+                      kTrash = 'T', kExpiry = 'Y', kHistory = 'H';
 
 std::string inode(InodeId ino);
 std::string dentry(InodeId parent, uint64_t cookie, std::string_view name);
@@ -49,6 +49,7 @@ std::string foreigners();  // prefix
 std::string mapLost();
 std::string timeline();
 std::string settings();
+std::string historyEvent(uint64_t id);
 std::string mapAway(PoolId pool, PgIndex pg);
 std::string mapOsd(OsdId id);
 std::string mapDevices(OsdId id);

@@ -76,6 +76,10 @@ class Machine final : public StateMachine {
   Result<IntervalSet> foreignChunks() override { return state_.foreignChunks(); }
   Result<uint64_t> progressOf(OsdId id) override { return state_.progressOf(id); }
   Result<DeviceLabels> devicesOf(OsdId id) override { return loadDeviceLabels(state_.txn, id); }
+  Result<std::vector<HistoryEvent>> history(uint64_t after, size_t limit) override {
+    TRY(writeBack());
+    return loadHistory(*kv_, after, limit);
+  }
   Result<uint64_t> timeline() override { return state_.timeline(); }
   Result<std::vector<FileChunk>> keptChunks(InodeId ino, uint32_t index, size_t limit) override;
   [[nodiscard]] ChunkId nextChunk() const override { return ChunkId{state_.counters.nextChunk}; }

@@ -2,6 +2,7 @@
 
 #include "mds/disks/labels.h"
 #include "mds/expiry/rules.h"
+#include "mds/history/records.h"
 #include "mds/quota/owner_table.h"
 #include "mds/quota/table.h"
 #include "mds/settings/stored.h"
@@ -90,6 +91,8 @@ Result<void> checkRecord(std::string_view key, std::string_view value) {
     case keys::kExpiry:
       if (key.starts_with(keys::expiryRules())) return outcome(decodeExpiryRule(key, value));
       return outcome(decodeNumber(key, value));
+    case keys::kHistory:
+      return outcome(decodeHistoryEvent(key, value));
     case keys::kTiering:
       return checkTierRecord(key, value);
     case keys::kMap:

@@ -41,6 +41,7 @@
 #include "common/schema/mds.capnp.h"
 #include "common/wire/message.h"
 #include "mds/disks/labels.h"
+#include "mds/history/records.h"
 #include "mds/settings/stored.h"
 #include "mds/state/changed_directories.h"
 #include "mds/state/command_mark.h"
@@ -54,7 +55,7 @@ class AuditTrail;
 // of an MDS group refuse each other if their versions differ, and apply() refuses a command of a
 // higher version. A new release must not change the result of an existing command, because it
 // replays older releases' commands: after a crash, to catch up with a group, and in a restore.
-inline constexpr uint32_t kCommandRules = 20;
+inline constexpr uint32_t kCommandRules = 21;
 
 struct Dentry {
   std::string name;
@@ -332,6 +333,8 @@ class StateMachine {
   virtual Result<uint64_t> progressOf(OsdId id) = 0;
   // The devices that the OSD has last reported.
   virtual Result<DeviceLabels> devicesOf(OsdId id) = 0;
+  // See loadHistory().
+  virtual Result<std::vector<HistoryEvent>> history(uint64_t after, size_t limit) = 0;
   // The time of the last restore (mds/ops/new_timeline.cc), or 0.
   virtual Result<uint64_t> timeline() = 0;
 };

@@ -9,6 +9,7 @@
 
 #include "mds/audit/keys.h"
 #include "mds/expiry/rules.h"
+#include "mds/history/records.h"
 #include "mds/quota/verify.h"
 #include "mds/state/keys.h"
 #include "mds/state/machine.h"
@@ -103,6 +104,9 @@ class Verifier {
           with(decodeNumber(key, value), needsInode);
         break;
       }
+      case keys::kHistory:
+        with(decodeHistoryEvent(key, value), [](auto&) {});
+        break;
       case keys::kTiering:
         if (key.starts_with(keys::kPolicies))
           with(decodePolicy(key, value), [&](auto& policy) { inodes_.try_emplace(policy.ino); });

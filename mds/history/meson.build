@@ -1,0 +1,1 @@
+mds_sources += files('events.cc', 'records.cc', 'retention.cc', 'service.cc')

@@ -1,0 +1,28 @@
+// Chooses the events that leave the history. Each topic has its own limit, so a flapping OSD
+// displaces only its own past. One thread.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <set>
+
+#include "common/cluster/history_event.h"
+
+namespace cairn::mds {
+
+class HistoryRetention {
+ public:
+  static constexpr size_t kEvents = 20'000, kPerOsdTopic = 100, kPerOtherTopic = 1000;
+
+  // Counts the event. Returns the id of the event that must make room for it, if any.
+  std::optional<uint64_t> add(const HistoryEvent& event);
+
+ private:
+  using Topics = std::map<HistoryEvent::Topic, std::set<uint64_t>>;
+  uint64_t drop(uint64_t id);
+
+  Topics topics_;
+  std::map<uint64_t, Topics::iterator> topicOf_;
+};
+
+}  // namespace cairn::mds

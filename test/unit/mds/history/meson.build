@@ -1,0 +1,1 @@
+mds_tests += files('retention_test.cc', 'service_test.cc')

@@ -1,0 +1,127 @@
+// What the leader records, and what a new leader makes of it.
+#include "mds/history/service.h"
+
+#include "test/unit/mds/server/fixture.h"
+
+using namespace cairn;
+using namespace cairn::mds;
+using namespace cairn::mds::test;
+
+namespace {
+
+struct HistoryRig : Rig {
+  HistoryRig() {
+    options.server.osdOutAfter = 1min;
+    stopMds();
+    startMds();
+    startOsds(3);
+    pass(2s);
+  }
+  void pass(Duration time) {
+    until([] { return false; }, time);
+  }
+  std::vector<HistoryEvent> events(const std::string& kind) {
+    auto all = state().history(0, SIZE_MAX).value();
+    std::erase_if(all, [&](const HistoryEvent& e) { return e.kind != kind; });
+    return all;
+  }
+  // Each alert's kind and subject, and whether it is planned.
+  std::map<HistoryEvent::Topic, bool> alerts() {
+    std::map<HistoryEvent::Topic, bool> all;
+    const Got got = admin.call([](auto r) { r.setAlerts(); });
+    for (auto a : got.reply().getAlerts().getAlerts())
+      all[HistoryEvent::read(a).topic()] = a.getPlanned();
+    return all;
+  }
+  Peer admin{world, "admin", {schema::Hello::Role::ADMIN, {}, 0}};
+};
+
+}  // namespace
+
+TEST_CASE_FIXTURE(HistoryRig, "history: an outage keeps its duration across a power loss") {
+  osds[2]->stopBeating();
+  pass(70s);
+  REQUIRE(events("osd-out").size() == 1);
+  CHECK(events("osd-out")[0].text.contains("mds.osd_out_after"));
+  restartMds(sim::Crash::kProcess);
+  pass(10s);
+  osds[2]->keepBeating(300ms);
+  pass(3s);
+  syncAll();
+  pass(3s);
+  restartMds(sim::Crash::kPower);
+  for (const char* kind : {"osd-down", "pool-degraded"}) {
+    const auto found = events(kind);
+    REQUIRE(found.size() == 2);
+    CHECK(found[1].phase == HistoryEvent::Phase::END);
+    CHECK(found[1].lastedSec >= 76);
+    CHECK(found[1].lastedSec <= 86);
+  }
+  CHECK(events("osd-join").size() == 3);
+  CHECK(events("osd-in").size() == 1);
+}
+
+TEST_CASE_FIXTURE(HistoryRig, "history: a flapping OSD displaces only its own events") {
+  const auto flap = [this](FakeOsd& osd) {
+    osd.stopBeating();
+    pass(4s);
+    osd.keepBeating(300ms);
+    pass(2s);
+  };
+  flap(*osds[1]);
+  for (int i = 0; i < 55; ++i) {
+    flap(*osds[2]);
+    if (i == 30) restartMds(sim::Crash::kProcess);
+  }
+  const auto found = events("osd-down");
+  CHECK(std::ranges::count(found, osds[2]->id, &HistoryEvent::osd) ==
+        HistoryRetention::kPerOsdTopic);
+  CHECK(std::ranges::count(found, osds[1]->id, &HistoryEvent::osd) == 2);
+}
+
+TEST_CASE_FIXTURE(HistoryRig,
+                  "history: a lasting alert causes no commands, and a restart does not end it") {
+  osds[0]->bytesUsed = 95 * kGiB;
+  osds[1]->unfit = "its disk hangs";
+  pass(10s);
+  const LogIndex before = state().applied();
+  osds[0]->bytesUsed = 96 * kGiB;
+  pass(10s);
+  CHECK(state().applied() == before);
+  osds[1]->stopBeating();
+  restartMds(sim::Crash::kProcess);
+  pass(5s);
+  osds[1]->keepBeating(300ms);
+  pass(35s);
+  CHECK(events("osd-nearly-full").size() == 1);
+  CHECK(events("pool-nearly-full").size() == 1);
+  REQUIRE(events("osd-unfit").size() == 1);
+  CHECK(events("osd-unfit")[0].text.contains("its disk hangs"));
+}
+
+TEST_CASE_FIXTURE(HistoryRig, "history: a maintenance excuses only its own OSDs") {
+  const Got begun = admin.call([](auto r) {
+    auto maintenance = r.initMutate().initOsdMaintenance();
+    maintenance.initOsds(1).set(0, 3);
+    maintenance.setForSec(600);
+  });
+  REQUIRE(begun.code() == Errc::kOk);
+  osds[2]->stopBeating();
+  pass(5s);
+  CHECK(events("osd-maintenance").size() == 1);
+  CHECK(alerts().at({"osd-down", "osd.3"}));
+  CHECK(alerts().at({"pool-degraded", "default"}));
+  osds[1]->stopBeating();
+  pass(5s);
+  CHECK_FALSE(alerts().at({"osd-down", "osd.2"}));
+  CHECK_FALSE(alerts().at({"pool-degraded", "default"}));
+}
+
+TEST_CASE_FIXTURE(HistoryRig, "history: a silent client is recorded, and no peer can add events") {
+  Client client(world);
+  REQUIRE(client.openSession().code() == Errc::kOk);
+  CHECK(client.mutate([](auto m) { m.initHistoryAdd(); }).code() != Errc::kOk);
+  CHECK(admin.call([](auto r) { r.initMutate().initHistoryAdd(); }).code() != Errc::kOk);
+  pass(options.server.sessionTimeout + 10s);
+  CHECK(events("client-expire").size() == 1);
+}
