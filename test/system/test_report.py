@@ -11,7 +11,7 @@ import stat
 import subprocess
 import tarfile
 
-from harness import CAIRN, SETTINGS, Cluster, check, say, sh, write
+from harness import CAIRN, SETTINGS, Cluster, check, eventually, say, sh, write
 
 PASSWORD = "correct-horse"
 
@@ -64,11 +64,13 @@ with c:
     os.symlink(f"{c.data}/cairn.conf", f"{c.data}/log/link.log")
 
     say("a healthy cluster")
+    eventually(lambda: c.admin("history"), "the first events are stored")
     told = sh([CAIRN, "report", "--timeout", "60", "--data", c.data], cwd=c.root, umask=0, timeout=200)
     files = unpacked(told)
     check(told.startswith(os.path.realpath(c.root) + "/cairn-report-") and "can name files, users and hosts" in told, told)
     check(sorted(os.listdir(c.root)) == ["data", "disk.key", "mnt"], "no other file is left")
     state = {name: json.loads(files[f"cluster/{name}.json"]) for name in ("status", "df", "osd", "pool", "client", "mds", "scrub")}
+    check(json.loads(files["cluster/history.jsonl"].splitlines()[0])["kind"] == "mds-start", "the history is included")
     check(len(state["status"]["osds"]) == 2, "it has the state")
     check(files["machine/version.txt"].decode() == c.cairn("--version") and os.uname().release.encode() in files["machine/kernel.txt"], "the versions")
     check(os.path.realpath(c.mount).encode() in files["machine/mounts.txt"] and json.loads(files["mounts/1.json"]), "the mount")

@@ -112,6 +112,7 @@ def outages(c, web):
     c.kill(c.osd_names()[0], signal.SIGTERM)
     eventually(lambda: web.health() == (200, "degraded"), "the cluster is degraded")
     check(web.health("?strict")[0] == 503 and web.cluster()["status"]["problems"], "the problem is reported")
+    eventually(lambda: any(e["kind"] == "osd-join" for e in web.cluster()["events"]), "the history is listed")
 
     say("the MDS hangs")
     c.kill("mds", signal.SIGSTOP)

@@ -13,6 +13,7 @@
 #include "tools/cairn/bulk.h"
 #include "tools/cairn/command.h"
 #include "tools/cairn/find.h"
+#include "tools/cairn/history.h"
 #include "tools/cairn/limit.h"
 #include "tools/cairn/mirror.h"
 #include "tools/cairn/proof.h"
@@ -74,6 +75,7 @@ int main(int argc, char** argv) {
   speed::addBenchCommand(app, exitCode);
   addLimitCommand(app, exitCode);
   addStatusCommand(app, exitCode);
+  addHistoryCommand(app, exitCode);
   addTopCommand(app, exitCode);
   addWebCommand(app, exitCode);
   addDfCommand(app, exitCode);

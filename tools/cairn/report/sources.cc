@@ -246,6 +246,7 @@ std::vector<Part> fixedParts(const Target& target) {
           name, {"journalctl", units, "--lines=5000", "--output=short-iso-precise", "--no-pager"}));
   for (Words argv : {Words{"status"},
                      {"df"},
+                     Words{"history", "--since", "30d"},
                      Words{"osd", "ls"},
                      Words{"osd", "disks"},
                      Words{"pool", "ls"},
@@ -253,8 +254,8 @@ std::vector<Part> fixedParts(const Target& target) {
                      Words{"mds", "ls"},
                      Words{"config", "show"},
                      Words{"scrub", "status"}}) {
-    const std::string name =
-        "cluster/" + (argv.back() == "disks" ? argv.back() : argv[0]) + ".json";
+    const std::string name = "cluster/" + (argv.back() == "disks" ? argv.back() : argv[0]) +
+                             (argv[0] == "history" ? ".jsonl" : ".json");
     argv.insert(argv.begin(), "cairn");
     argv.emplace_back("--json");
     for (const auto& [option, value] :

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "tools/cairn/cluster_view.h"
+#include "tools/cairn/history.h"
 #include "tools/cairn/status.h"
 
 namespace cairn::tools::web {
@@ -15,6 +16,7 @@ namespace {
 constexpr Duration kPollInterval = 2s;
 constexpr Duration kCurrentFor = 5s;
 constexpr Duration kHistorySpan = 300s;
+constexpr size_t kEventsShown = 20;
 
 std::string compactText(const nlohmann::json& j) {
   return j.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace) + "\n";
@@ -82,8 +84,17 @@ Task<void> Monitor::poll() {
     }
     failing = !view;
     warm_.set();
+    if (view) co_await fetchEvents();
     co_await closed_.waitFor(kPollInterval);
   }
+}
+
+// The events appear in the next report, so they never delay the status.
+Task<void> Monitor::fetchEvents() {
+  const auto events = co_await fetchHistory(mds_, events_.empty() ? 0 : events_.front().id);
+  if (!events) co_return;  // an older MDS has no history
+  events_.insert(events_.begin(), events->rbegin(), events->rend());
+  if (events_.size() > kEventsShown) events_.resize(kEventsShown);
 }
 
 void Monitor::noteAnswer(const ClusterView& v) {
@@ -110,7 +121,9 @@ void Monitor::noteAnswer(const ClusterView& v) {
       {"advice", adviceLines(v)},
       {"osd_states", nlohmann::json::object()},
       {"largest_backlog", {{"chunks", mostChunks_}, {"scrub_groups", mostScrubGroups_}}},
+      {"events", nlohmann::json::array()},
       {"history", historyJson()}};
+  for (const HistoryEvent& event : events_) j["events"].push_back(historyEventJson(event));
   for (const auto& [id, osd] : v.map.osds)
     j["osd_states"][std::to_string(id.value)] = osdStateText(osd);
   report_ = {true, needsAttention(v), v.health, compactText(j)};

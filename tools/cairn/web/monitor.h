@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "common/cluster/history_event.h"
 #include "common/reactor/sync.h"
 #include "tools/cairn/command.h"
 #include "tools/cairn/top.h"
@@ -43,6 +44,7 @@ class Monitor {
     std::optional<uint64_t> readBytes, writtenBytes, mdsOps, osdOps;
   };
   Task<void> poll();
+  Task<void> fetchEvents();
   void noteAnswer(const ClusterView& v);
   void noteFailure(const std::string& reason);
   [[nodiscard]] nlohmann::json historyJson() const;
@@ -55,6 +57,7 @@ class Monitor {
   std::string answerTime_;  // empty before the first answer
   AllLooks looks_;
   std::deque<Sample> history_;
+  std::deque<HistoryEvent> events_;  // the newest first
   // The peak sizes of the recovery backlog and the scrub backlog. A peak is reset when its backlog
   // is empty. Progress is shown relative to these peaks.
   uint64_t mostChunks_ = 0, mostScrubGroups_ = 0;

@@ -30,6 +30,7 @@ function showCluster(cluster) {
   show('mds', sections.metadataServers(cluster));
   showPlacement(cluster);
   show('mounts', sections.mounts(cluster));
+  show('events', sections.recentEvents(cluster));
   show('identity', `Cluster ${id} · map epoch ${epoch}`);
   show('updated', `Updated ${moment(cluster.time)}`);
   byId('cluster').hidden = false;

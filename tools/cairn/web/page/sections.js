@@ -131,3 +131,13 @@ export function mounts({status, top}) {
     VERSION_COLUMN,
   ]);
 }
+
+const PHASE_TONES = {begin: 'warn', end: 'good', once: 'off'};
+
+export function recentEvents({events}) {
+  return [
+    events.map(event => el('p', {}, moment(event.time), ' ',
+      badge(PHASE_TONES[event.phase], event.phase === 'end' ? `${event.kind} ended` : event.kind), ' ', event.text)),
+    quiet('For all events, run: cairn history'),
+  ];
+}
