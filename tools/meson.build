@@ -71,6 +71,8 @@ work_sources += files('cairn/watch/arrivals.cc', 'cairn/watch/closes.cc', 'cairn
 cairn_sources += files('cairn/backup_directory.cc', 'cairn/mds_backup.cc')
 
 cairn_sources += files('cairn/history.cc')
+cairn_sources += files('cairn/notify.cc')
+work_sources += files('cairn/notify/message.cc', 'cairn/notify/receivers.cc', 'cairn/notify/run.cc', 'cairn/notify/tracker.cc')
 
 cairn_sources += files('cairn/dedupe.cc')
 work_sources += files('cairn/dedupe_run.cc')

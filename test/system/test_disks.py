@@ -58,6 +58,7 @@ with c:
     check("Pebble 2, serial PB-0042) is failing" in warning and warning.endswith("cairn osd out 1"), warning)
     check(c.admin("osd", "disks").splitlines()[1].split()[-6:] == ["failing", "41C", "93%", "-", "-", "2"], "the table")
     check([metric(name) for name in ("failing", "worn", "slow", "wear_ratio")] == [[1], [1], [0], [0.93]], "the metrics")
+    eventually(lambda: "disk-failing:osd.1" in c.admin("notify", "--test"), "an alert")
     c.admin("config", "set", "osd.disk_warnings", "false", "--osd", "1")
     eventually(lambda: not warnings() and metric("failing") == [0], "the warning is turned off")
 

@@ -16,6 +16,7 @@
 #include "tools/cairn/history.h"
 #include "tools/cairn/limit.h"
 #include "tools/cairn/mirror.h"
+#include "tools/cairn/notify.h"
 #include "tools/cairn/proof.h"
 #include "tools/cairn/report.h"
 #include "tools/cairn/speed.h"
@@ -76,6 +77,7 @@ int main(int argc, char** argv) {
   addLimitCommand(app, exitCode);
   addStatusCommand(app, exitCode);
   addHistoryCommand(app, exitCode);
+  notify::addCommand(app, exitCode);
   addTopCommand(app, exitCode);
   addWebCommand(app, exitCode);
   addDfCommand(app, exitCode);

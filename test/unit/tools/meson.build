@@ -3,6 +3,7 @@ test('tools', executable('test_tools', 'chunk_findings_test.cc', 'erasure_code_t
   meson.project_source_root() / 'tools/cairn/chunk_findings.cc',
   meson.project_source_root() / 'tools/cairn/erasure_code.cc',
   'trace_paths_test.cc', meson.project_source_root() / 'tools/cairn/speed/trace_paths.cc',
+  'notify_test.cc', meson.project_source_root() / 'tools/cairn/notify/tracker.cc',
   'watch_test.cc', meson.project_source_root() / 'tools/cairn/watch/translate.cc',
   'stream_test.cc', meson.project_source_root() / 'tools/cairn/transfer/stream.cc', dependencies: [dep_nbd, dep_proof, dep_xxhash],
   kwargs: test_program))
