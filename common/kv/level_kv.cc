@@ -12,6 +12,7 @@
 #include "common/kv/database_files.h"
 #include "common/kv/encrypted_env.h"
 #include "common/kv/frozen_env.h"
+#include "common/kv/gaps.h"
 #include "common/kv/host_env.h"
 #include "common/kv/kv.h"
 #include "common/kv/level_iterator.h"
@@ -117,6 +118,7 @@ class LevelKv final : public Kv {
       TRY(rekeyDatabase(*kv->encrypted_, path, options.log));
     leveldb::Options o;
     o.env = &kv->env_;
+    o.comparator = &countingComparator();
     o.create_if_missing = options.createIfMissing;
     o.error_if_exists = options.errorIfExists;
     o.paranoid_checks = true;
@@ -144,14 +146,16 @@ class LevelKv final : public Kv {
   Result<void> write(KvBatch& batch, bool durable) override {
     leveldb::WriteOptions o;
     o.sync = durable;
-    return resultOf(db_->Write(o, &batch.impl_->batch), name_);
+    TRY(resultOf(db_->Write(o, &batch.impl_->batch), name_));
+    gaps_.written(batch.impl_->batch);
+    return {};
   }
 
   std::unique_ptr<KvIterator> iterate() override {
     auto o = readOptions();
     o.fill_cache = false;  // a scan must not evict the blocks of point reads
-    return std::make_unique<LevelKvIterator>(
-        std::unique_ptr<leveldb::Iterator>(db_->NewIterator(o)), name_);
+    std::unique_ptr<leveldb::Iterator> it(db_->NewIterator(o));
+    return skippingGaps(std::make_unique<LevelKvIterator>(std::move(it), name_), gaps_);
   }
 
   // LevelDB's own synced write would block every writer, and so the reactor's thread, during its
@@ -185,6 +189,7 @@ class LevelKv final : public Kv {
   const std::unique_ptr<FrozenEnv> frozen_;        // for a read-only database
   const std::unique_ptr<EncryptedEnv> encrypted_;  // null without disk keys
   LogOrderEnv env_;
+  KeyGaps gaps_;
   std::unique_ptr<const leveldb::FilterPolicy> filter_;
   std::unique_ptr<leveldb::Cache> cache_;
   std::unique_ptr<leveldb::DB> db_;  // destroyed first: it uses the members above

@@ -2,6 +2,7 @@ common_sources += files(
   'database_files.cc',
   'encrypted_env.cc',
   'frozen_env.cc',
+  'gaps.cc',
   'host_env.cc',
   'level_kv.cc',
   'log_order_env.cc',
