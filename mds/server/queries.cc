@@ -87,8 +87,9 @@ Result<OutMessage> Queries::readdir(schema::Readdir::Reader args, SessionId sess
   bool end = entries->empty();
   const size_t n = fitting(*entries, args.getPlus());
   if (!end && n == entries->size() && n < limit) {
-    // Spares the caller a request that finds nothing.
-    auto more = state_.readdir(dir, entries->back().cookie, 1);
+    // Spares the caller a request that finds nothing. A short page of a live directory is its last.
+    Result<std::vector<Dentry>> more;
+    if (viewOf(dir) != 0) more = state_.readdir(dir, entries->back().cookie, 1);
     TRY(more);
     end = more->empty();
   }

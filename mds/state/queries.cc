@@ -58,6 +58,9 @@ Result<std::vector<Dentry>> Machine::readdir(InodeId ino, uint64_t cookie, size_
     return out;
   }
 
+  // Stopping at the last entry saves the iterator from stepping over the deleted keys after it.
+  if (dir->size == 0) return out;
+  const uint64_t most = out.size() + dir->size;
   const uint64_t from = std::max(cookie, kCookieDotDot) + 1;
   const std::string prefix = keys::dentries(ino);
   Result<void> failure;
@@ -73,7 +76,7 @@ Result<std::vector<Dentry>> Machine::readdir(InodeId ino, uint64_t cookie, size_
                           return false;
                         }
                         out.push_back({std::string(key.substr(17)), entry->ino, entry->type, at});
-                        return true;
+                        return out.size() < most;
                       }));
   TRY(failure);
   return out;

@@ -193,6 +193,15 @@ int main(int argc, char** argv) {
     r.setParent(parent(i));
     r.setName(data("r" + std::to_string(i)));
   });
+  // The deleted entries of all directories follow the entries of the root.
+  const auto list = [&](InodeId dir, uint64_t cookie) {
+    return [&, dir, cookie](uint64_t) { return machine.readdir(dir, cookie, 1024).has_value(); };
+  };
+  const uint64_t secondPage = machine.readdir(kRootInode, 0, 3)->back().cookie;
+  bench.query("list the root", 1, list(kRootInode, 0));
+  bench.query("list an emptied one", 1, list(InodeId(firstDirectory), 0));
+  bench.query("last page of the root", 1, list(kRootInode, secondPage));
+  bench.query("the same again", 10, list(kRootInode, secondPage));
   bench.run("create, empty", files, make(false));
   return 0;
 }

@@ -2,6 +2,7 @@
 
 #include <set>
 
+#include "common/kv/gaps.h"
 #include "mds/state/keys.h"
 
 using namespace cairn;
@@ -101,4 +102,19 @@ TEST_CASE("cookies: positive as a signed number, never one of the reserved") {
   }
   // Stored data depends on this hash, so it must never change. XXH3-64 of "a", shifted.
   CHECK(nameCookie("a") == 0xe6c632b61e964e1full >> 1);
+}
+
+TEST_CASE("readdir does not step over the deleted entries of the next directory") {
+  constexpr uint64_t kRemoved = 500;
+  Mds mds;
+  const InodeId listed = mds.dir("listed"), emptied = mds.dir("emptied");
+  mds.file("stays", listed);
+  for (uint64_t i = 0; i < kRemoved; ++i) {
+    mds.file(std::to_string(i), emptied);
+    REQUIRE(mds.remove(emptied, std::to_string(i), false).ok());
+  }
+  const uint64_t before = keyComparisons();
+  CHECK(mds->readdir(listed, 0, 100)->size() == 3);
+  CHECK(mds->readdir(emptied, 0, 100)->size() == 2);
+  CHECK(keyComparisons() - before < kRemoved);
 }
