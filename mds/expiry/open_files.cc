@@ -2,7 +2,7 @@
 
 #include "common/base/snapshot_inodes.h"
 #include "common/logging/log.h"
-#include "common/reactor/pulse.h"
+#include "mds/server/yield.h"
 
 namespace cairn::mds {
 namespace {
@@ -29,7 +29,7 @@ Task<void> OpenFileMarker::run(Event& stopped) {
       if (sessions_.unreclaimed() == 0) looked = env_.reactor.now();
       for (const SessionInfo& session : state_.sessions()) {
         for (InodeId ino : sessions_.opens().inodesOf(session.id)) pending_.insert(ino);
-        co_await yield(env_.reactor);
+        co_await yieldToNetwork(env_.reactor);
       }
     }
     co_await flush();
@@ -52,7 +52,7 @@ Task<void> OpenFileMarker::flush() {
       if (env_.reactor.now() > end) break;
     }
     if (files.empty()) {
-      co_await yield(env_.reactor);
+      co_await yieldToNetwork(env_.reactor);
       continue;
     }
     Draft draft(files.size());

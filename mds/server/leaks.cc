@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "common/logging/log.h"
-#include "common/reactor/pulse.h"
+#include "mds/server/yield.h"
 #include "mds/tiering/records.h"
 
 namespace cairn::mds {
@@ -62,7 +62,7 @@ Task<Result<Leaked>> findLeaked(Reactor& reactor, StateMachine& state,
     for (const FileChunk& c : *chunks) named.see(c.chunk.id);
     more = chunks->size() >= page;
     if (more) last = chunks->back();
-    co_await yield(reactor);
+    co_await yieldToNetwork(reactor);
     if (caller.gone()) co_return fail(gone());
   }
   last = {};
@@ -72,7 +72,7 @@ Task<Result<Leaked>> findLeaked(Reactor& reactor, StateMachine& state,
     for (const FileChunk& c : *kept) named.see(c.chunk.id);
     more = kept->size() >= page;
     if (more) last = kept->back();
-    co_await yield(reactor);
+    co_await yieldToNetwork(reactor);
     if (caller.gone()) co_return fail(gone());
   }
   uint64_t position = 0;
@@ -82,7 +82,7 @@ Task<Result<Leaked>> findLeaked(Reactor& reactor, StateMachine& state,
     for (const Garbage& g : *garbage) named.see(g.chunk);
     more = garbage->size() == page;
     if (more) position = garbage->back().id;
-    co_await yield(reactor);
+    co_await yieldToNetwork(reactor);
     if (caller.gone()) co_return fail(gone());
   }
   co_return Leaked{named.others(), below};

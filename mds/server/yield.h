@@ -6,9 +6,9 @@
 namespace cairn::mds {
 
 // Lets the reactor read its sockets. A loop that calls plain yield() runs many times before the
-// reactor reads one.
-inline auto yieldToNetwork(Reactor& reactor) {
-  return sleepFor(reactor, 100us);
+// reactor reads one. Any `rest` above 0 has that effect; a loop of short steps needs a short rest.
+inline auto yieldToNetwork(Reactor& reactor, Duration rest = 100us) {
+  return sleepFor(reactor, rest);
 }
 
 }  // namespace cairn::mds

@@ -2,7 +2,7 @@
 
 #include "common/base/snapshot_inodes.h"
 #include "common/logging/log.h"
-#include "common/reactor/pulse.h"
+#include "mds/server/yield.h"
 
 namespace cairn::mds {
 namespace {
@@ -64,7 +64,7 @@ Task<Result<std::optional<TreeSums>>> TotalsService::work(TreeCount& count) {
   const TimePoint end = env_.reactor.now() + kWorkPerRequest;
   while (true) {
     const auto turn = co_await turn_.lock();
-    co_await yield(env_.reactor);
+    co_await yieldToNetwork(env_.reactor, 1us);
     const auto sums = count.advance(kEntriesPerStep);
     if (!sums || *sums || env_.reactor.now() >= end) co_return sums;
   }

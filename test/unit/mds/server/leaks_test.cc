@@ -83,3 +83,18 @@ TEST_CASE("leaked chunks are removed from the OSDs, also after a crash, and noth
   for (uint64_t id : used) CHECK(timesRemoved(rig, id) == 0);
   for (uint64_t id : open) CHECK(timesRemoved(rig, id) == 0);
 }
+
+// Simulated time passes only while all tasks wait, as they must for a socket to be read.
+TEST_CASE("the search for leaked chunks lets the network run between its pages") {
+  Rig rig;
+  rig.startOsds(3);
+  Client c(rig.world);
+  REQUIRE(c.openSession().code() == Errc::kOk);
+  const Ids used = chunksOf(c.allocate(inoOf(c.create(kRootInode, "file")), 4));
+  const Suspect suspect{.chunk = ChunkId(used[0]), .pool = PoolId(1)};
+  const Caller caller;
+  const TimePoint start = rig.world.now();
+  auto search = findLeaked(rig.env->reactor, rig.state(), {suspect}, caller, 1);
+  REQUIRE(rig.world.await(*rig.node, std::move(search))->has_value());
+  CHECK(rig.world.now() - start >= 400us);
+}

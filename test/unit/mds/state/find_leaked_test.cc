@@ -3,8 +3,8 @@
 #include <set>
 
 #include "common/cluster/mix64.h"
-#include "common/reactor/pulse.h"
 #include "mds/server/leaks.h"
+#include "mds/server/yield.h"
 #include "test/unit/mds/state/fixture.h"
 
 using namespace cairn;
@@ -24,8 +24,12 @@ Task<void> look(Reactor& reactor, Mds& mds, std::vector<Suspect> suspects, const
 Task<void> meanwhile(Reactor& reactor, std::function<void()> change, const Found& until) {
   while (!until) {
     change();
-    co_await yield(reactor);
+    co_await yieldToNetwork(reactor);
   }
+}
+
+void runToEnd(ManualReactor& reactor) {
+  while (reactor.running() != 0) reactor.pass(1ms);
 }
 
 std::vector<Suspect> everyId(Mds& mds) {
@@ -148,7 +152,7 @@ TEST_CASE("findLeaked: whatever is going on, what is leaked is found, and nothin
           ++steps;
         },
         found));
-    reactor.settle();
+    runToEnd(reactor);
     REQUIRE(found);
     REQUIRE(found->has_value());
     CHECK(steps > 2);
@@ -168,7 +172,7 @@ TEST_CASE("findLeaked: whatever is going on, what is leaked is found, and nothin
     // Chunks in the garbage queue are not leaked.
     found.reset();
     reactor.start(look(reactor, churn.mds, everyId(churn.mds), caller, 50, found));
-    reactor.settle();
+    runToEnd(reactor);
     for (const Suspect& s : (*found)->chunks) CHECK_FALSE(ids.contains(s.chunk.value));
   }
 }
@@ -190,7 +194,7 @@ TEST_CASE("findLeaked: what nobody can know, or nobody could remove, is not take
                       {ChunkId(lost), pool},
                       {ChunkId(lost), pool}},
                      caller, 10, found));
-  reactor.settle();
+  runToEnd(reactor);
   REQUIRE((*found)->chunks.size() == 1);
   CHECK((*found)->chunks[0].chunk.value == lost);
 }
@@ -208,7 +212,7 @@ TEST_CASE("findLeaked: for somebody who has left nobody goes on looking") {
         if (++turns == 3) caller.leave();
       },
       found));
-  reactor.settle();
+  runToEnd(reactor);
   REQUIRE(found);
   CHECK(found->error().code == Errc::kUnavailable);
   CHECK(turns <= 4);
