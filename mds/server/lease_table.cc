@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/assert.h"
+#include "common/base/snapshot_inodes.h"
 
 namespace cairn::mds {
 
@@ -70,6 +71,7 @@ void LeaseTable::grant(SessionId id, InodeId ino, LeaseMode mode, uint64_t seria
     if (newest != nullptr) newest->previous = &lease;
     newest = &lease;
     ++size_;
+    if (inSnapshot(ino)) inSnapshots_.insert(ino);
   } else if (lease.keep < lease.mode) {
     answered(session, ino);
   }
@@ -238,11 +240,13 @@ void LeaseTable::setMode(Lease& lease, InodeId ino, LeaseMode mode) {
   lease.mode = mode;
 }
 
-std::vector<InodeId> LeaseTable::inodes(const std::function<bool(InodeId)>& wanted) const {
-  std::vector<InodeId> out;
-  for (const auto& [ino, lease] : byInode_)
-    if (wanted(ino)) out.push_back(ino);
-  return out;
+bool LeaseTable::advance(Scan& scan, size_t count) const {
+  // A rehash moves inodes between buckets. It doubles the table, so a scan seldom begins again.
+  if (scan.buckets != byInode_.bucket_count()) scan = {{}, 0, byInode_.bucket_count()};
+  for (; count != 0 && scan.bucket < scan.buckets; --count, ++scan.bucket)
+    for (auto at = byInode_.begin(scan.bucket); at != byInode_.end(scan.bucket); ++at)
+      scan.found.push_back(at->first);
+  return scan.bucket < scan.buckets;
 }
 
 // Marks the recall as answered; the caller sets `keep`.
@@ -264,6 +268,7 @@ void LeaseTable::remove(Session& session, InodeId ino) {
     byInode_[ino] = lease.next;
   } else {
     byInode_.erase(ino);
+    inSnapshots_.erase(ino);
   }
   session.leases.erase(it);
   --size_;

@@ -58,8 +58,15 @@ class LeaseTable {
   [[nodiscard]] size_t heldBy(SessionId session) const;
   // Inodes with a write lease.
   [[nodiscard]] const std::set<InodeId>& written() const { return written_; }
-  // All leased inodes for which `wanted` is true, in no order.
-  [[nodiscard]] std::vector<InodeId> inodes(const std::function<bool(InodeId)>& wanted) const;
+  // Leased inodes that belong to snapshots.
+  [[nodiscard]] const std::set<InodeId>& inSnapshots() const { return inSnapshots_; }
+  struct Scan {
+    std::vector<InodeId> found;      // in no order
+    size_t bucket = 0, buckets = 0;  // the position in the hash table, and that table's size
+  };
+  // Adds about `count` leased inodes to the scan, or fewer. False when the scan is complete. The
+  // table may change between calls: the scan finds each inode that is leased all the time.
+  bool advance(Scan& scan, size_t count) const;
 
   // Sets the session's lease to exactly `mode`. Cancels an unanswered recall of the previous lease.
   void grant(SessionId session, InodeId ino, LeaseMode mode, uint64_t serial,
@@ -152,7 +159,7 @@ class LeaseTable {
   std::unordered_map<InodeId, Lease*> byInode_;  // each inode's list of leases, newest first
   std::unordered_map<SessionId, Session> sessions_;
   std::set<SessionId> debtors_;
-  std::set<InodeId> written_;
+  std::set<InodeId> written_, inSnapshots_;
   size_t size_ = 0;
 };
 

@@ -207,10 +207,6 @@ Task<Result<Leases::Moving>> Leases::move(Caller& caller) {
   co_return Moving(*this);
 }
 
-void Leases::recallAll(const std::function<bool(InodeId)>& wanted) {
-  for (InodeId ino : table_.inodes(wanted)) recall(ino);
-}
-
 // Wakes the claims that no lease on this inode blocks any more. A return by one of many holders
 // wakes no claim.
 void Leases::wake(InodeId ino) {

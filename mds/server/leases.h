@@ -162,8 +162,6 @@ class Leases {
   }
   // Recalls all leases on the inode. Does not wait.
   void recall(InodeId ino) { push(table_.recall(ino, {}, LeaseMode::kNone, reactor_.now())); }
-  // Recalls all leases on inodes for which `wanted` is true. Does not wait.
-  void recallAll(const std::function<bool(InodeId)>& wanted);
   // Reduces the write lease on the file, if there is one, to a read lease. Does not wait.
   void recallWriter(InodeId ino) { push(table_.recall(ino, {}, LeaseMode::kRead, reactor_.now())); }
 

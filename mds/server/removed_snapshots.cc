@@ -11,9 +11,8 @@ Task<void> RemovedSnapshots::run(const Event& stopped) {
   constexpr Duration kJournalAgain = 10s;
   while (!stopped.isSet()) {
     work_.reset();
-    leases_.recallAll([this](InodeId ino) {
-      return viewOf(ino) != 0 && viewOf(ino) != kListView && !state_.inode(ino);
-    });
+    for (InodeId ino : leases_.table().inSnapshots())
+      if (!state_.inode(ino)) leases_.recall(ino);
     const auto removed = co_await journal();
     // A further removal interrupts the purge, because it must reach the journal soon.
     for (auto next = removed.begin(); next != removed.end() && !stopped.isSet();) {

@@ -45,7 +45,10 @@ Task<void> Server::finishWatch(std::vector<InodeId> left) {
 
 // Every open that begins after this has completed is recorded.
 Task<Result<void>> Server::announceWatch(Caller& caller) {
-  std::vector<InodeId> left = leases_.table().inodes([](InodeId) { return true; });
+  constexpr size_t kScannedInOneTurn = 8192;
+  LeaseTable::Scan scan;
+  while (leases_.table().advance(scan, kScannedInOneTurn)) co_await yieldToNetwork(env_.reactor);
+  std::vector<InodeId> left = std::move(scan.found);
   while (!left.empty()) {
     for (InodeId ino : co_await recallWatched(left)) {
       Leases::Claim claim(leases_, caller, {}, ClaimKind::kChange, {ino});

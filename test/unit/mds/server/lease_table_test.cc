@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "common/base/snapshot_inodes.h"
 #include "common/base/units.h"
 #include "common/reactor/clock.h"
 
@@ -240,6 +241,30 @@ TEST_CASE("whatever happens, the table says what a plain model says") {
       }
     }
   }
+}
+
+TEST_CASE("lease table: a scan in steps finds each inode once, although the table grows") {
+  LeaseTable table;
+  uint64_t next = 1;
+  while (next <= 100) table.grant(kA, InodeId(next++), kRead, 1);
+  LeaseTable::Scan scan;
+  REQUIRE(table.advance(scan, 10));
+  CHECK(scan.found.size() < 50);
+  while (next <= 1000) table.grant(kA, InodeId(next++), kRead, 1);
+  while (table.advance(scan, 10)) continue;
+  CHECK(scan.found.size() == 1000);
+  CHECK(std::set(scan.found.begin(), scan.found.end()).size() == 1000);
+}
+
+TEST_CASE("lease table: an inode of a snapshot is listed until its last lease ends") {
+  LeaseTable table;
+  const InodeId old = inView(7, kFile);
+  for (SessionId session : {kA, kB})
+    for (InodeId ino : {kFile, old}) table.grant(session, ino, kRead, 1);
+  table.dropSession(kB);
+  CHECK(table.inSnapshots() == std::set{old});
+  table.dropSession(kA);
+  CHECK(table.inSnapshots().empty());
 }
 
 }  // namespace cairn::mds::lease_table_test
