@@ -367,8 +367,9 @@ class File : public std::enable_shared_from_this<File> {
                                              Reading how, SessionId session);
   Task<Result<std::vector<Buffer>>> collect(std::vector<Task<Result<Buffer>>> reads);
   void readAhead(uint64_t from, uint64_t to, SessionId session);
-  // Fetches from several chunks at once, ahead of the read of [offset, position).
-  void readWide(WideWindow& window, uint64_t offset, uint64_t position, SessionId session);
+  // Fetches from several chunks at once, ahead of the read of [offset, position), up to `stop`.
+  void readWide(WideWindow& window, uint64_t offset, uint64_t position, uint64_t stop,
+                SessionId session);
   [[nodiscard]] uint64_t mostFills() const;
   std::shared_ptr<BlockCache::Fill> startFill(uint64_t index, uint64_t need, SessionId session);
   static Task<void> fillPiece(std::shared_ptr<File> self, std::shared_ptr<BlockCache::Fill> fill,

@@ -81,8 +81,9 @@ Task<Result<std::vector<Buffer>>> File::readHeld(Handle& handle, uint64_t offset
     at = next;
   }
   core_.cache.invalidate(ino_, plan.spentFrom, plan.spentTo);
-  if (plan.aheadTo > end) readAhead(end, plan.aheadTo, session);
-  if (plan.spentTo != 0) readWide(handle.wide, offset, end, session);
+  const uint64_t stop = std::min(size(), how.stopsAt);
+  if (const uint64_t to = std::min(plan.aheadTo, stop); to > end) readAhead(end, to, session);
+  if (plan.spentTo != 0) readWide(handle.wide, offset, end, stop, session);
   auto parts = co_await collect(std::move(reads));
   if (!parts || dirty.empty()) co_return parts;
 
@@ -185,13 +186,14 @@ void File::readAhead(uint64_t from, uint64_t to, SessionId session) {
   }
 }
 
-void File::readWide(WideWindow& window, uint64_t offset, uint64_t position, SessionId session) {
+void File::readWide(WideWindow& window, uint64_t offset, uint64_t position, uint64_t stop,
+                    SessionId session) {
   if (core_.options.readaheadBytes < Options::kDefaultReadahead) return;
-  if (position >= size()) return core_.wideReaders.leave(window.reader);
+  if (position >= stop) return core_.wideReaders.leave(window.reader);
   if (window.reader == 0) window.reader = core_.wideReaders.newReader();
   const uint64_t share = core_.wideReaders.shareOf(window.reader, core_.env.reactor.now());
-  const uint64_t end = std::min(
-      {size(), offset + share, position + window.reachBytes(core_.options.readaheadBytes)});
+  const uint64_t end =
+      std::min({stop, offset + share, position + window.reachBytes(core_.options.readaheadBytes)});
   const uint64_t room =
       std::min(mostFills(), core_.diskCache.isOpen() ? kWideFillsWithDiskCache : UINT64_MAX);
   // If two chunks have the same primary, the later one waits.

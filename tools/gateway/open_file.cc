@@ -25,7 +25,8 @@ Task<Result<void>> checkUnchanged(client::Filesystem& fs, const client::Attr& se
 
 Task<Result<std::vector<Buffer>>> readPiece(client::Filesystem& fs, File file, ByteRange& range) {
   const uint64_t length = std::min(range.length, kMiB - range.offset % kMiB);
-  auto parts = co_await fs.read(file->handle, range.offset, static_cast<uint32_t>(length));
+  auto parts = co_await fs.read(file->handle, range.offset, static_cast<uint32_t>(length),
+                                {.stopsAt = range.offset + range.length});
   CO_TRY(parts);
   uint64_t got = 0;
   for (const Buffer& part : *parts) got += part.size();

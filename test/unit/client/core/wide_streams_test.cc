@@ -31,7 +31,7 @@ struct SlowDisks {
   }
   Task<void> stream(std::shared_ptr<Handle> h, uint64_t from, uint64_t to) {
     for (uint64_t at = from; at < to; at += step) {
-      const auto parts = co_await c.fs->read(h, at, step);
+      const auto parts = co_await c.fs->read(h, at, step, how);
       const char last = (at + step) % kChunkSize == 0 ? 'x' : '\0';
       CHECK((parts && parts->back().bytes().back() == last));
       if (pause != 0s) co_await sleepFor(c.env.reactor, pause);
@@ -55,6 +55,7 @@ struct SlowDisks {
 
   FakeCluster c;
   uint32_t step = kMiB;
+  Reading how;
   Duration perPiece = 10ms, pause = 0s;
   uint64_t requests = 0, finished = 0, wasted = 0;
   int64_t longestQueue = 0;
@@ -64,6 +65,12 @@ TEST_CASE_FIXTURE(SlowDisks, "wide streams: a reader is faster than one disk") {
   CHECK(read(0, kSize) > 1.6);  // the usual read-ahead gives 1.25 at most
   CHECK(wasted == 0);
   CHECK(longestQueue <= 32);
+}
+
+TEST_CASE_FIXTURE(SlowDisks, "wide streams: no data is fetched past the announced end") {
+  how.stopsAt = 3 * kChunkSize + 4 * kMiB;
+  read(0, how.stopsAt);
+  CHECK(wasted == 0);
 }
 
 TEST_CASE_FIXTURE(SlowDisks, "wide streams: large reads do not evict the data ahead of them") {
