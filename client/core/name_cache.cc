@@ -190,8 +190,10 @@ void NameCache::learnXattr(InodeId ino, const std::string& name, Xattr value) {
 void NameCache::bind(Entry& dir, const std::string& name, std::optional<InodeId> ino) {
   if (!isEntryName(name)) return;
   const size_t cost = kNodeBytes + name.size();
+  const auto old = dir.names.find(name);
+  if (old != dir.names.end() && old->second == ino) return;
   bytes_ -= dir.bytes;
-  if (const auto old = dir.names.find(name); old != dir.names.end()) {
+  if (old != dir.names.end()) {
     if (old->second) --dir.present;
     if (old->second && dir.byCase) {
       const auto [first, end] = dir.byCase->equal_range(caseHash(name));

@@ -31,6 +31,10 @@ std::optional<HttpFields> parseQuery(std::string_view query) {
 }
 
 std::string xmlEscaped(std::string_view text) {
+  const auto plain = [](char c) {
+    return c >= ' ' && c <= '~' && c != '&' && c != '<' && c != '>';
+  };
+  if (std::ranges::all_of(text, plain)) return std::string(text);
   std::string out;
   for (const char c : closestUtf8(text)) {
     if (c == '&')

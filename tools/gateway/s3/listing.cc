@@ -48,10 +48,12 @@ Task<Outcome<void>> Listing::enter(Store& store, InodeId directory, std::string 
     std::ranges::move(*more, std::back_inserter(*entries));
   }
   Level level{directory, std::move(path), {}};
+  std::string key = level.path;
   for (Store::Entry& entry : *entries) {
     if ((entry.type != DT_DIR && entry.type != DT_REG) || entry.name == kWorkDirectory) continue;
     if (entry.type == DT_DIR) entry.name += '/';
-    const std::string key = level.path + entry.name;
+    key.resize(level.path.size());
+    key += entry.name;
     if (key > passed_ || (entry.type == DT_DIR && passed_.starts_with(key)))
       level.names.push_back(std::move(entry.name));
   }
@@ -95,17 +97,14 @@ Task<Outcome<void>> Listing::advance(Store& store) {
   co_return Outcome<void>{};
 }
 
-Task<Outcome<std::optional<Listing::Item>>> Listing::describe(Store& store,
-                                                              Candidate candidate) const {
+Task<Outcome<void>> Listing::describe(Store& store, Candidate candidate, Item& item) const {
   std::string& name = candidate.name;
-  if (!candidate.commonPrefix) {
-    if (query_.histories && !name.ends_with('/')) co_return Item{std::move(candidate.key)};
-    auto object = co_await store.object(candidate.directory, name, false);
+  if (!candidate.commonPrefix && (!query_.histories || name.ends_with('/'))) {
+    auto object = co_await store.object(candidate.directory, std::move(name), false);
     CO_TRY(object);
-    if (!*object) co_return std::nullopt;
-    co_return Item{std::move(candidate.key), std::move(*object)};
-  }
-  if (name.ends_with('/')) {
+    if (!*object) co_return Outcome<void>{};
+    item.object = std::move(*object);
+  } else if (name.ends_with('/')) {
     name.pop_back();
     auto directory = co_await store.findDirectory(candidate.directory, name);
     CO_TRY(directory);
@@ -113,23 +112,24 @@ Task<Outcome<std::optional<Listing::Item>>> Listing::describe(Store& store,
     if (!*directory && query_.histories)
       mirror = co_await findMirror(store, query_.bucket, candidate.key);
     CO_TRY(mirror);
-    if (!*directory && !*mirror) co_return std::nullopt;
+    if (!*directory && !*mirror) co_return Outcome<void>{};
   }
-  co_return Item{std::move(candidate.key), std::nullopt, true};
+  item.key = std::move(candidate.key);
+  item.commonPrefix = candidate.commonPrefix;
+  co_return Outcome<void>{};
 }
 
 Task<Outcome<std::vector<Listing::Item>>> Listing::next(Store& store, size_t count) {
   std::vector<Item> items;
+  items.reserve(count);  // the tasks refer to their items
   while (ahead_ && items.size() < count) {
-    std::vector<Task<Outcome<std::optional<Item>>>> batch;
-    while (ahead_ && batch.size() < std::min(count - items.size(), kDescribedAtOnce)) {
-      batch.push_back(describe(store, std::move(*ahead_)));
+    std::vector<Task<Outcome<void>>> batch;
+    while (ahead_ && items.size() < count && batch.size() < kDescribedAtOnce) {
+      batch.push_back(describe(store, std::move(*ahead_), items.emplace_back()));
       CO_TRY(co_await advance(store));
     }
-    for (auto& item : co_await whenAll(store.env.reactor, std::move(batch))) {
-      CO_TRY(item);
-      if (*item) items.push_back(std::move(**item));
-    }
+    for (auto& done : co_await whenAll(store.env.reactor, std::move(batch))) CO_TRY(done);
+    std::erase_if(items, [](const Item& item) { return item.key.empty(); });
   }
   if (!items.empty()) query_.after = items.back().key;
   co_return items;

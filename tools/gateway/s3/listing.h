@@ -56,7 +56,8 @@ class Listing {
   };
   Task<Outcome<void>> enter(Store& store, InodeId directory, std::string path);
   Task<Outcome<void>> advance(Store& store);
-  Task<Outcome<std::optional<Item>>> describe(Store& store, Candidate candidate) const;
+  // Fills in `item`, which must outlive the call. Its key stays empty if the entry is not listed.
+  Task<Outcome<void>> describe(Store& store, Candidate candidate, Item& item) const;
 
   Query query_;
   std::vector<Level> levels_;  // from the outermost directory to the current one

@@ -94,7 +94,9 @@ Xml::Xml(std::string_view root) {
 }
 
 Xml& Xml::open(std::string_view name, std::string_view attributes) {
-  out_.append("<").append(name).append(attributes.empty() ? "" : " ").append(attributes) += '>';
+  (out_ += '<') += name;
+  if (!attributes.empty()) (out_ += ' ') += attributes;
+  out_ += '>';
   open_.push_back(name);
   return *this;
 }
