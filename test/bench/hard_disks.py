@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures 2 copies on three loop devices that are as slow as hard disks.
 
-usage: test/bench/hard_disks.py BUILD-DIR [plain|defaults|ssd|DIRECTORY]...
+usage: test/bench/hard_disks.py BUILD-DIR [plain|defaults|ssd|overload|DIRECTORY]...
 
 Each device serves 150 reads, 150 writes and 150 MiB a second, wherever the data lies. A DIRECTORY should be a mount of
 a filesystem with the same limits. Needs root, fio, and the blkio controller of cgroup v1.
@@ -34,7 +34,7 @@ JOBS = {
 
 
 @contextmanager
-def cairn(settings: list[str]) -> Iterator[str]:
+def cairn(settings: list[str]) -> Iterator[Cluster]:
     with Cluster("bench_hard_disks", osds=1, replicas=1) as c, ExitStack() as stack:
         for name in ("a", "b", "c"):
             device = stack.enter_context(loop_device(f"{c.root}/{name}.img", 4 << 30))
@@ -42,20 +42,43 @@ def cairn(settings: list[str]) -> Iterator[str]:
             stack.enter_context(throttled(pid, os.stat(device).st_rdev, bps=150 << 20, iops=150))
         c.admin("pool", "create", "hdd", "--class", "hdd", "--replicas", "2")
         c.cairn("layout", "set", c.mount, "--pool", "hdd")
-        yield c.mount
-        check(c.whole(), "an OSD was left out, so the figures mean nothing")
+        yield c
+
+
+def fio(directory: str, options: str) -> list[str]:
+    """Describes the result of each group of jobs."""
+    told = sh(f"fio --group_reporting --output-format=json {options}", cwd=directory, timeout=600)
+    results = [job["write" if job["write"]["iops"] else "read"] for job in json.loads(told)["jobs"]]
+    return [f"{r['iops']:7.1f}/s, slowest {r['lat_ns']['max'] / 1e9:.1f} s" for r in results]
 
 
 def measure(directory: str) -> None:
     for title, job in JOBS.items():
-        told = sh(f"fio --name=job --group_reporting --output-format=json {job}",
-                  cwd=directory, timeout=600)
-        result = json.loads(told)["jobs"][0]["write" if "write" in job else "read"]
-        print(f"  {title:36}{result['iops']:8.0f}/s, slowest {result['lat_ns']['max'] / 1e9:.1f} s", flush=True)
+        print(f"  {title:36}", *fio(directory, f"--name=job {job}"), flush=True)
     sh("rm -f large log", cwd=directory)
 
 
-for setup in sys.argv[2:] or SETUPS:
+def overload(c: Cluster, stack: ExitStack) -> None:
+    """Twelve mounts keep 64 large writes in flight each, and another mount makes one small write at a time."""
+    jobs = f"--name=light --filename={c.mount}/light"
+    for n in range(12):
+        os.mkdir(mount := f"{c.root}/mount{n}")
+        c.cairn("mount", c.status()["mds"][0]["addr"], mount)
+        stack.callback(sh, ["umount", mount])
+        jobs += f" --name=heavy --filename={mount}/{n} --bs=1m --iodepth=64" + " --new_group" * (n == 0)
+    light, heavy = fio(c.root, "--size=384m --fallocate=truncate --direct=1 --ioengine=libaio --rw=randwrite "
+                       f"--time_based --runtime=40 {jobs}")
+    print(f"  small writes {light}\n  1 MiB writes {heavy}\n  groups", c.status()["pools"][-1]["pgs"], flush=True)
+
+
+for setup in sys.argv[2:] or [*SETUPS, "overload"]:
     print(setup)
     with ExitStack() as running:
-        measure(running.enter_context(cairn(SETUPS[setup])) if setup in SETUPS else setup)
+        if setup == "overload":
+            overload(running.enter_context(cairn([])), running)
+        elif setup in SETUPS:
+            cluster = running.enter_context(cairn(SETUPS[setup]))
+            measure(cluster.mount)
+            check(cluster.whole(), "an OSD was left out, so the figures mean nothing")
+        else:
+            measure(setup)
