@@ -102,6 +102,7 @@ class Handle {
   ErrorSeq::Seen seen;
   ReadPattern pattern;
   WideWindow wide;
+  bool followsRange = false;  // a read began at File::lastStop_
   Caller opener;
   bool wrote = false;        // see File::noteWriter
   bool filledPages = false;  // the kernel has read into its page cache through this handle
@@ -421,6 +422,7 @@ class File : public std::enable_shared_from_this<File> {
   InodeState state_;
   ChunkMap chunks_;
   DirtyMap dirty_;
+  uint64_t lastStop_ = UINT64_MAX;  // Reading::stopsAt of the last read
   ErrorSeq errors_;
   KernelState kernel_;
   std::vector<Caller> writers_;  // writers that no commit has reported to the audit trail yet

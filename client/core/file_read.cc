@@ -81,7 +81,9 @@ Task<Result<std::vector<Buffer>>> File::readHeld(Handle& handle, uint64_t offset
     at = next;
   }
   core_.cache.invalidate(ino_, plan.spentFrom, plan.spentTo);
-  const uint64_t stop = std::min(size(), how.stopsAt);
+  // A caller that asks for one range after the other probably wants the next range too.
+  handle.followsRange |= offset == std::exchange(lastStop_, how.stopsAt);
+  const uint64_t stop = handle.followsRange ? size() : std::min(size(), how.stopsAt);
   if (const uint64_t to = std::min(plan.aheadTo, stop); to > end) readAhead(end, to, session);
   if (plan.spentTo != 0) readWide(handle.wide, offset, end, stop, session);
   auto parts = co_await collect(std::move(reads));

@@ -211,7 +211,8 @@ struct Options {
 struct Reading {
   bool intoPages = false;  // the read fills the kernel's page cache, where mappings see the bytes
   bool quiet = false;      // do not update the access time (O_NOATIME)
-  // The file offset at which the caller will stop reading. Read-ahead stops there too.
+  // The file offset at which the caller will stop reading. Read-ahead stops there too, unless the
+  // caller has begun where the file's previous reader stopped.
   uint64_t stopsAt = UINT64_MAX;
 };
 

@@ -71,6 +71,12 @@ TEST_CASE_FIXTURE(SlowDisks, "wide streams: no data is fetched past the announce
   how.stopsAt = 3 * kChunkSize + 4 * kMiB;
   read(0, how.stopsAt);
   CHECK(wasted == 0);
+
+  // Unless the range follows the previous one.
+  const uint64_t from = std::exchange(how.stopsAt, how.stopsAt + 4 * kMiB), before = requests;
+  c.spawn(stream(c.open("f", O_RDONLY), from, how.stopsAt));
+  c.world.run(1s);
+  CHECK(requests - before > 4);
 }
 
 TEST_CASE_FIXTURE(SlowDisks, "wide streams: large reads do not evict the data ahead of them") {
