@@ -117,8 +117,8 @@ class Leases {
     // write leases and waits for their return. Returns false if either wait exceeds `patience`.
     Task<Result<bool>> close(Duration patience);
     // Call after close(). True if no session has a write lease on a selected file, and no link or
-    // rename in progress can add a file to the selection. close() cannot block a client's batch, so
-    // the result may become false again. still() then recalls the new write leases.
+    // rename in progress can add a file to the selection. A client's batch can gain write leases
+    // even after close(). A later call then returns false, and recalls these leases.
     [[nodiscard]] bool still() { return leases_.moving_ == 0 && recall().empty(); }
     // Waits until `done` returns true. Calls `done` whenever a lease is returned or look() is
     // called. Returns false if `patience` runs out first.
@@ -224,7 +224,7 @@ class Leases {
     //     granted.
     //   - No lease is granted on a `.snap` directory, on a file with shared leases, or before all
     //     sessions have reclaimed.
-    //   - During a Freeze, a write lease is granted again only with a `claim`.
+    //   - During a Freeze, even the current holder needs a `claim` to get a write lease.
     // `claim` is this session's own claim on the inode, if it has one. If another session has a
     // claim on the inode, a lease is granted only if `claim` is ahead in the queue
     // (Claim::acquired).
@@ -232,7 +232,8 @@ class Leases {
     // or kAcquireWrite.
     void attr(const Inode& inode, schema::Attr::Builder attr, LeaseMode wanted = LeaseMode::kRead,
               const Claim* claim = nullptr);
-    // Grants a shared lease. Requires: a claim of kSharers for the file's write lease is ready().
+    // Grants a shared lease. Requires: the file's write lease was claimed for the pseudo-session
+    // kSharers, and that claim is ready().
     Sharing share(const Inode& file);
     // Grants a read lease on the directory if possible. True if it was granted.
     bool directory(InodeId dir);
@@ -252,7 +253,7 @@ class Leases {
 
   void giveBack(SessionId session, schema::LeaseReturn::Reader back, TimePoint now);
   // Ends some soft leases, as LeaseTable::dropSoft() does. True if there were any. Requires: the
-  // client does not trust them any more, or must reconnect before its next renewal.
+  // client has stopped using these leases, or cannot renew them without reconnecting.
   bool revokeSoft(SessionId session, size_t limit, uint64_t belowSerial = UINT64_MAX);
   // Likewise, but ends all of them, and lets other requests run in between.
   Task<void> revokeAllSoft(SessionId session, uint64_t belowSerial = UINT64_MAX);
@@ -261,8 +262,9 @@ class Leases {
   // A listed lease is recalled at once if it conflicts with a Freeze, or with another session's
   // lease or Claim. A correct client lists no such lease. In a session's first reclaim after a
   // restart of the MDS, a Claim does not count as a conflict. The reason is that other sessions'
-  // requests may have queued up before that reclaim. In that reclaim, a write lease also displaces
-  // read leases. A write lease is recalled too if `mayWrite` returns false.
+  // requests may have queued up before that reclaim. Also, a write lease in that first reclaim wins
+  // over other sessions' read leases.
+  // A write lease is recalled too if `mayWrite` returns false.
   uint64_t reclaim(SessionId session, schema::Reclaim::Reader reclaim, uint64_t serial,
                    const std::function<bool(InodeId)>& mayWrite);
   // Completes a reclaim and drops the leases that the session did not list, except for soft ones.

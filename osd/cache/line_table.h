@@ -25,8 +25,8 @@ class LineTable {
   // The line's slot, if all `blocks` are valid there. A match counts as a use of the line.
   std::optional<Slot> find(Line line, LineBlocks blocks);
   // Gives the line a slot, which the caller must fill. If no slot is free, this tries to evict one
-  // line. Returns nullopt if that line was used recently, or if the slot is pinned. The next call
-  // tries the next slot. Requires: capacity() > 0.
+  // line. Returns nullopt if the candidate for eviction was used recently, or the needed slot is
+  // pinned. The next call tries the next candidate. Requires: capacity() > 0.
   std::optional<Slot> claim(Line line, LineBlocks valid);
   void invalidate(Line line, LineBlocks blocks);
   // claim() does not return a pinned slot. Each pin() needs one unpin().

@@ -60,7 +60,7 @@ class BatchRun : public Load {
 
   InodeId top;
   size_t instant = 0;       // changes that waited for no server
-  size_t instantNames = 0;  // those that changed a name; only batches make these instant
+  size_t instantNames = 0;  // changes of names that waited for no server; needs `batch`
   size_t lostSessions = 0;
 
  private:

@@ -9,12 +9,12 @@
 
 namespace cairn::tools {
 
-// How the process that serves a mount logs, and reports to the process that started it.
+// Settings of a mount's process: where it logs, and how it reports to its parent.
 struct Serving {
   LogLevel level = LogLevel::kInfo;
   int readyFd = -1;          // for announceReady(); -1 = no process waits for the mount
   int logFd = -1;            // -1 = stay in the foreground, and log to standard error
-  std::string keyFile = {};  // "" = the one that the servers name
+  std::string keyFile = {};  // if empty, the servers send the path of the key
   Duration poll{};
   bool mounted = false;
   int signal = 0;  // the last signal that has arrived
