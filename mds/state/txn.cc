@@ -66,10 +66,10 @@ Result<void> Txn::scan(std::string_view prefix, std::string_view from, const Vis
     if (!haveStored && !havePending) break;
     if (havePending && (!haveStored || pending->first <= stored->key())) {
       if (haveStored && pending->first == stored->key()) stored->next();  // overwritten
-      if (pending->second && !visit(pending->first, *pending->second)) return {};
+      if (pending->second && !visit(pending->first, *pending->second)) break;
       ++pending;
     } else {
-      if (!visit(stored->key(), stored->value())) return {};
+      if (!visit(stored->key(), stored->value())) break;
       stored->next();
     }
   }
