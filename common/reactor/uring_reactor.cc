@@ -207,7 +207,10 @@ void UringReactor::run(Task<void> main) {
     TimePoint now{};
     if (!timers_.empty()) {
       now = clock_.now();
-      if (fireTimers(now) > 0) runReady();
+      if (fireTimers(now) > 0) {
+        runReady();
+        now = clock_.now();
+      }
     }
     if (ended) break;
     bool wait = ready_.empty() && completed_.empty();
@@ -247,7 +250,8 @@ void UringReactor::pollThenWait() {
     submitAndWait(false, now);
     if (arrived()) return submitAndWait(false, now);  // this was not a wait
     now = clock_.now();
-    for (bool alone = true; alone && !arrived() && now < until;) {
+    const TimePoint end = timers_.empty() ? until : std::min(until, timers_.begin()->first);
+    for (bool alone = true; alone && !arrived() && now < end;) {
       ::sched_yield();
       const TimePoint before = std::exchange(now, clock_.now());
       alone = now - before < kLongYield;
