@@ -65,10 +65,14 @@ void Delegations::addSiblings(InodeId dir, std::vector<InodeId>& wanted) {
   const bool inRun = now - std::exchange(siblingsAskedAt_, now) < kGapInRun;
   siblings_ =
       inRun ? std::min<size_t>(8 * (siblings_ + 1), kMaxDelegatedAtOnce - wanted.size()) : 0;
+  if (now < nextSearch_) return;
   const auto more = core_.mds.names().entries(dir, siblings_, [this](InodeId ino) {
     const ServerAttr* attr = contains(ino) ? nullptr : core_.mds.names().attr(ino);
     return attr != nullptr && !S_ISDIR(attr->mode) && worthAsking(ino);
   });
+  // Without a listing, the cache knows only the file at hand. Each search would then pass all names
+  // that were removed before, so such searches get a twentieth of the time.
+  if (more.size() <= wanted.size()) nextSearch_ = now + 20 * (core_.env.reactor.now() - now);
   wanted.insert(wanted.end(), more.begin(), more.end());
 }
 

@@ -60,6 +60,7 @@ class Delegations {
   TimePoint pausesSweptAt_{};
   size_t siblings_ = 0;  // the limit on extra files in the last call of addSiblings()
   TimePoint siblingsAskedAt_{};
+  TimePoint nextSearch_{};                   // addSiblings() adds none before this time
   uint64_t nextNumber_ = 0, endNumber_ = 0;  // both 0 before the session's first reservation
   uint32_t reservation_ = 64;                // how many inode numbers to reserve next
   AsyncMutex reserving_;
