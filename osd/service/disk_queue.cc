@@ -8,10 +8,15 @@ namespace cairn::osd {
 
 namespace {
 // Enough work in flight for the full speed of a disk.
-constexpr double kHddJobs = 48, kSsdJobs = 512, kJobBytes = 32 * kMiB;
-// A fifth of the time after which a primary excludes a member.
+struct WorkLimit {
+  double jobs, bytes;
+};
+constexpr WorkLimit kHddWork{48, 16 * kMiB}, kSsdWork{512, 32 * kMiB};
+// A primary excludes a member after 5 s.
 constexpr Duration kSlowJob = 1s;
-constexpr double kLeastShare = 1.0 / 32, kShareAfterSlowJob = 0.875, kSharePerQuickJob = 1.0 / 256;
+constexpr double kLeastShare = 1.0 / 32, kSharePerQuickJob = 1.0 / 512;
+// Recovery does not wait here, and can keep the limit reached. So a request starts at least this often.
+constexpr Duration kLongestTurn = 1s;
 // After 10 s without a reply, a client drops its connection and repeats all its requests.
 constexpr Duration kLongestQueueing = 6s;
 }  // namespace
@@ -25,10 +30,7 @@ DiskQueue::Job::Job(DiskQueue& queue, uint64_t bytes)
 DiskQueue::Job::~Job() {
   --queue_.jobs_;
   queue_.bytes_ -= bytes_;
-  const bool slow = queue_.reactor_.now() - start_ > kSlowJob;
-  double& share = queue_.share_;
-  share =
-      std::clamp(slow ? share * kShareAfterSlowJob : share + kSharePerQuickJob, kLeastShare, 1.0);
+  queue_.adaptShare(start_);
   if (!queue_.full()) queue_.room_.set();
 }
 
@@ -39,12 +41,22 @@ DiskQueue::DiskQueue(Env& env)
       waits_(env.metrics.counter("osd_disk_waits",
                                  "How often a client request waited for a busy disk.")) {}
 
+void DiskQueue::adaptShare(TimePoint jobStart) {
+  const TimePoint now = reactor_.now();
+  if (now - jobStart <= kSlowJob) {
+    share_ = std::min(share_ + kSharePerQuickJob, 1.0);
+  } else if (now - halvedAt_ > kSlowJob) {  // one pause of the disk makes all jobs slow
+    share_ = std::max(share_ / 2, kLeastShare);
+    halvedAt_ = now;
+  }
+}
+
 bool DiskQueue::full() const {
   // A bucket is slow even when it is idle, and gains from each further request.
   if (deviceClass == schema::DeviceClass::CLOUD) return false;
-  const double mostJobs = deviceClass == schema::DeviceClass::HDD ? kHddJobs : kSsdJobs;
-  return static_cast<double>(jobs_) >= share_ * mostJobs ||
-         static_cast<double>(bytes_) >= share_ * kJobBytes;
+  const WorkLimit most = deviceClass == schema::DeviceClass::HDD ? kHddWork : kSsdWork;
+  return static_cast<double>(jobs_) >= share_ * most.jobs ||
+         static_cast<double>(bytes_) >= share_ * most.bytes;
 }
 
 Task<Result<void>> DiskQueue::wait(SessionId session, TimePoint until) {
@@ -64,7 +76,8 @@ Task<bool> DiskQueue::takeTurn(Lane& lane, TimePoint until) {
   if (reactor_.now() >= until) co_return false;
   if (!full()) co_return true;
   room_.reset();
-  co_return co_await room_.waitFor(until - reactor_.now());
+  (void)co_await room_.waitFor(kLongestTurn);
+  co_return true;
 }
 
 DiskQueue& DiskQueues::of(OsdId osd) {

@@ -50,12 +50,14 @@ class DiskQueue {
     size_t requests = 0;
   };
   [[nodiscard]] bool full() const;
+  void adaptShare(TimePoint jobStart);
   Task<bool> takeTurn(Lane& lane, TimePoint until);
 
   Reactor& reactor_;
   uint64_t jobs_ = 0, bytes_ = 0;  // in flight
   // Scales the limit. Other primaries use the same disk, so the share shrinks while jobs are slow.
   double share_ = 1;
+  TimePoint halvedAt_{};
   Event room_;
   std::map<SessionId, Lane> lanes_;
   AsyncMutex next_;  // held by the request that starts next

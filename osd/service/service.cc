@@ -14,19 +14,28 @@ constexpr Duration kDrain = 1s;
 }  // namespace
 
 // Counts a client's request in the limits while it lives.
+// Counts a request, in the total and for its session, for as long as this object exists.
 struct Service::Admission {
-  Admission(Service& s, size_t b) : service(&s), bytes(b) {
-    ++service->ops_;
-    service->bytes_ += bytes;
+  Admission(Service& s, SessionId id, size_t b) : service(&s), session(id), bytes(b) {
+    for (InFlight* count : {&s.inFlight_, &s.ofSession_[session]}) {
+      ++count->ops;
+      count->bytes += bytes;
+    }
   }
-  Admission(Admission&& o) noexcept : service(std::exchange(o.service, nullptr)), bytes(o.bytes) {}
+  Admission(Admission&& o) noexcept
+      : service(std::exchange(o.service, nullptr)), session(o.session), bytes(o.bytes) {}
   Admission& operator=(Admission&&) = delete;
   ~Admission() {
     if (service == nullptr) return;
-    --service->ops_;
-    service->bytes_ -= bytes;
+    const auto own = service->ofSession_.find(session);
+    for (InFlight* count : {&service->inFlight_, &own->second}) {
+      --count->ops;
+      count->bytes -= bytes;
+    }
+    if (own->second.ops == 0) service->ofSession_.erase(own);
   }
   Service* service;
+  SessionId session;
   size_t bytes;
 };
 
@@ -110,9 +119,9 @@ std::vector<Service::Gauge> Service::gauges() {
        "Time left of the lease on the cluster map; at 0 the OSD serves no requests.",
        [this] { return std::chrono::duration<double>(map_.leaseLeft()).count(); }},
       {"osd_ops_in_flight", "Client requests being served.",
-       [this] { return static_cast<double>(ops_); }},
+       [this] { return static_cast<double>(inFlight_.ops); }},
       {"osd_bytes_in_flight", "Data of client requests being served.",
-       [this] { return static_cast<double>(bytes_); }},
+       [this] { return static_cast<double>(inFlight_.bytes); }},
       {"osd_groups_led", "Placement groups for which this OSD is the primary.",
        [this] { return static_cast<double>(groups_.all().size()); }},
       {"osd_groups_active", "Active placement groups for which this OSD is the primary.",
@@ -207,14 +216,22 @@ Task<Result<void>> Service::onHello(const Identity& peer) {
   co_return Result<void>{};
 }
 
-Result<Service::Admission> Service::take(size_t bytes, bool background) {
-  if (ops_ >= options_.maxOps || (bytes_ != 0 && bytes_ + bytes > options_.maxBytes)) {
+Result<Service::Admission> Service::take(SessionId session, size_t bytes, bool background) {
+  // Sessions with many requests must not lock out those with few.
+  constexpr size_t kLightShare = 256;
+  const auto own = ofSession_.find(session);
+  const bool light =
+      own == ofSession_.end() || (own->second.ops < options_.maxOps / kLightShare &&
+                                  own->second.bytes < options_.maxBytes / kLightShare);
+  const size_t factor = light ? 2 : 1;
+  if (inFlight_.ops >= factor * options_.maxOps ||
+      (inFlight_.bytes != 0 && inFlight_.bytes + bytes > factor * options_.maxBytes)) {
     ++probe_.refusedBusy;
     return fail(Errc::kBusyTryLater, "osd." + std::to_string(map_.self().value) +
                                          ": too many requests at once; try again");
   }
   if (!background) throttle_.noteClient();
-  return Admission(*this, bytes);
+  return Admission(*this, session, bytes);
 }
 
 Task<Result<OutMessage>> Service::handle(const InMessage& request, RpcPeer& peer) {
@@ -278,7 +295,7 @@ Task<Result<OutMessage>> Service::dispatch(const InMessage& request, RpcPeer& pe
   switch (body.which()) {
     case schema::OsdRequest::READ: {
       auto r = body.getRead();
-      auto admission = take(std::min<size_t>(r.getLength(), kMaxIoBytes), background);
+      auto admission = take(ctx.session, std::min<size_t>(r.getLength(), kMaxIoBytes), background);
       CO_TRY(admission);
       recentReads_.note(ChunkId{r.getChunk()}, InodeId{r.getIno()}, clock.now());
       if (r.getNear() != 0)
@@ -292,13 +309,13 @@ Task<Result<OutMessage>> Service::dispatch(const InMessage& request, RpcPeer& pe
     }
     case schema::OsdRequest::READ_COPY: {
       auto r = body.getReadCopy();
-      auto admission = take(std::min<size_t>(r.getLength(), kMaxIoBytes));
+      auto admission = take(ctx.session, std::min<size_t>(r.getLength(), kMaxIoBytes));
       CO_TRY(admission);
       co_return co_await timed(probe_.read, clock, fromStore(readCopy(ctx, r)));
     }
     case schema::OsdRequest::WRITE: {
       auto w = body.getWrite();
-      auto admission = take(request.payload().size(), background);
+      auto admission = take(ctx.session, request.payload().size(), background);
       CO_TRY(admission);
       co_return co_await timed(background ? probe_.move : probe_.write, clock,
                                write(ctx, ChunkId{w.getChunk()}, w.getOffset(), w.getLength(),
@@ -306,20 +323,20 @@ Task<Result<OutMessage>> Service::dispatch(const InMessage& request, RpcPeer& pe
     }
     case schema::OsdRequest::ZERO: {
       auto z = body.getZero();
-      auto admission = take(0);
+      auto admission = take(ctx.session, 0);
       CO_TRY(admission);
       co_return co_await timed(probe_.zero, clock,
                                zero(ctx, ChunkId{z.getChunk()}, z.getOffset(), z.getLength()));
     }
     case schema::OsdRequest::ALLOCATE: {
       auto z = body.getAllocate();
-      auto admission = take(0);
+      auto admission = take(ctx.session, 0);
       CO_TRY(admission);
       co_return co_await timed(probe_.allocate, clock,
                                allocate(ctx, ChunkId{z.getChunk()}, z.getOffset(), z.getLength()));
     }
     case schema::OsdRequest::CLONE: {
-      auto admission = take(0, background);
+      auto admission = take(ctx.session, 0, background);
       CO_TRY(admission);
       auto c = body.getClone();
       CO_TRY(checkClone(c));
@@ -328,7 +345,7 @@ Task<Result<OutMessage>> Service::dispatch(const InMessage& request, RpcPeer& pe
     }
     case schema::OsdRequest::EXTENTS: {
       auto e = body.getExtents();
-      auto admission = take(0, background);
+      auto admission = take(ctx.session, 0, background);
       CO_TRY(admission);
       if (peer.identity().role == schema::Hello::Role::OSD)
         co_return co_await timed(

@@ -169,7 +169,7 @@ class Service final : public RpcHandler {
   Result<OutMessage> awaited(const Context& ctx);
 
   Task<Result<OutMessage>> fromStore(Task<Result<OutMessage>> task);
-  Result<Admission> take(size_t bytes, bool background = false);
+  Result<Admission> take(SessionId session, size_t bytes, bool background = false);
   PoolParts poolParts();
   void mapChanged();
 
@@ -202,10 +202,14 @@ class Service final : public RpcHandler {
   Recovery recovery_;
   Scrubber scrubber_;
   bool closed_ = false;
-  size_t ops_ = 0, bytes_ = 0;  // client requests in flight, and their bytes
-  size_t running_ = 0;          // requests in flight, from any sender
-  Event quiet_;                 // set when the last request ends after close()
-  Event named_;                 // set once this OSD knows its id
+  struct InFlight {
+    size_t ops = 0, bytes = 0;
+  };
+  InFlight inFlight_;  // the requests of all clients
+  std::map<SessionId, InFlight> ofSession_;
+  size_t running_ = 0;  // requests in flight, from any sender
+  Event quiet_;         // set when the last request ends after close()
+  Event named_;         // set once this OSD knows its id
   TaskScope scope_;
 };
 

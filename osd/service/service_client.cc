@@ -13,8 +13,6 @@ Task<Result<OutMessage>> Service::read(Context ctx, ChunkId chunk, uint32_t offs
                                        uint32_t length) {
   CO_TRY(checkRange(offset, length, true));
   if (length > kMaxIoBytes) co_return fail(Errc::kInvalid, "a read of more than 4 MiB");
-  if (DiskQueues& disks = peers_.disks(); disks.own().active())
-    CO_TRY(co_await disks.wait(ctx.session, std::vector(1, map_.self())));
   co_return co_await kindOf(ctx).read(ctx, chunk, offset, length);
 }
 
@@ -29,7 +27,9 @@ Task<Result<OutMessage>> Service::write(Context ctx, ChunkId chunk, uint32_t off
   CO_TRY(checkPayload(offset, length, payload, crcs));
   if (const PlacementGroup* lists = groups_.lists({ctx.target.pool, ctx.target.pg})) {
     std::vector<OsdId> members = lists->osds;
-    members.insert(members.end(), lists->joining.begin(), lists->joining.end());
+    if (const GroupRef group = groups_.find({ctx.target.pool, ctx.target.pg}))
+      for (const auto& [id, joiner] : group->joiners)
+        if (joiner->following) members.push_back(id);
     CO_TRY(co_await peers_.disks().wait(ctx.session, std::move(members)));
   }
   co_return co_await kindOf(ctx).write(ctx, chunk, offset, length, std::move(payload), crcs);

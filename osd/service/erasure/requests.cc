@@ -163,6 +163,8 @@ Task<Result<ReadData>> ErasurePool::decodeBlock(GroupRef group, ChunkId chunk, u
 Task<Result<OutMessage>> ErasurePool::read(Context ctx, ChunkId chunk, uint32_t offset,
                                            uint32_t length) {
   const BlockRange blocks = blocksOf(offset, length);
+  CO_TRY(co_await members_.disks().wait(
+      ctx.session, shards_.holdersOf({ctx.target.pool, ctx.target.pg}, blocks)));
   Served served;
   auto lock = co_await lockRows(ctx, chunk, blocks, false, served);
   CO_TRY(lock);

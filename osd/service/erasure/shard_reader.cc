@@ -33,6 +33,16 @@ const ErasureCode& ShardReader::code(const ShardLayout& layout) {
   return *code;
 }
 
+std::vector<OsdId> ShardReader::holdersOf(const GroupId& group, BlockRange blocks) const {
+  const Pool* of = pool(group);
+  const PlacementGroup* lists = groups_.lists(group);
+  if (of == nullptr || lists == nullptr) return {};
+  const ShardSet wanted = ShardLayout::of(*of).shardsOf(blocks);
+  std::vector<OsdId> holders = lists->osds;
+  std::erase_if(holders, [&](OsdId id) { return (wanted & bit(lists->shardOf(id))) == 0; });
+  return holders;
+}
+
 ShardSet ShardReader::held(const GroupRef& group) const {
   ShardSet set = 0;
   if (const PlacementGroup* lists = groups_.lists(group->id))

@@ -42,6 +42,8 @@ class ShardReader {
   Task<Result<Decoded>> rows(GroupRef group, ChunkId chunk, ShardSet wanted, BlockRange rows,
                              ShardSet avoid = 0, Via via = Via::kDisk);
 
+  // The holders of the data shards with these blocks of a chunk. Needs no lock.
+  [[nodiscard]] std::vector<OsdId> holdersOf(const GroupId& group, BlockRange blocks) const;
   // The shards that in-sync members hold.
   [[nodiscard]] ShardSet held(const GroupRef& group) const;
   [[nodiscard]] const ErasureCode& code(const ShardLayout& layout);

@@ -86,6 +86,7 @@ Error notThere(ChunkId chunk) {
 
 Task<Result<OutMessage>> ReplicatedPool::read(Context ctx, ChunkId chunk, uint32_t offset,
                                               uint32_t length) {
+  if (disks_.own().active()) CO_TRY(co_await disks_.wait(ctx.session, std::vector(1, map_.self())));
   CO_TRY(co_await gate_.admit(ctx, Need::kPrimary, chunk));
   auto entry = chunks_.use(chunk);
   const BlockRange range = blocksOf(offset, length);
@@ -211,7 +212,7 @@ Task<Result<OutMessage>> ReplicatedPool::write(Context ctx, ChunkId chunk, uint3
   auto locked = co_await lockToChange(ctx, range, served);
   CO_TRY(locked);
   const BlockReader stored = [&](uint32_t at) {
-    return store_.read(chunk, at, static_cast<uint32_t>(kBlockSize));
+    return disks_.own().run(kBlockSize, store_.read(chunk, at, static_cast<uint32_t>(kBlockSize)));
   };
   auto blocks = co_await completeBlocks(env_, stored, offset, payload, crcs);
   if (!blocks && blocks.error().code == Errc::kCorrupt) {
@@ -233,7 +234,7 @@ Task<Result<OutMessage>> ReplicatedPool::zero(Context ctx, ChunkId chunk, uint32
   auto locked = co_await lockToChange(ctx, range, served);
   CO_TRY(locked);
   const BlockReader stored = [&](uint32_t at) {
-    return store_.read(chunk, at, static_cast<uint32_t>(kBlockSize));
+    return disks_.own().run(kBlockSize, store_.read(chunk, at, static_cast<uint32_t>(kBlockSize)));
   };
   auto edges = co_await zeroEdges(env_, stored, offset, length);
   if (!edges && edges.error().code == Errc::kCorrupt) {

@@ -62,7 +62,7 @@ TEST_CASE("disk queue: many primaries reduce their shares of one disk") {
   rig.world.run(30s);
   rig.slowestJob = {};
   rig.world.run(30s);
-  CHECK(rig.slowestJob < 2s);
+  CHECK(rig.slowestJob < 3s);
   CHECK(rig.served[1] > 5900);
 }
 

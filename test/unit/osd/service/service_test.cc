@@ -465,6 +465,22 @@ TEST_CASE("requests beyond the limits are refused, not queued") {
   CHECK(c.read(1, 1, 0, kB));
 }
 
+TEST_CASE("a session with one request passes the flood of another") {
+  TestCluster c(1);
+  c.disk(1).delay = 300ms;
+  std::vector<TestCluster::Answer> flood;
+  for (uint64_t i = 0; i < 100; ++i)
+    flood.push_back(c.askLater(1, c.readRequest(i + 1, 0, kMaxIoBytes)));
+  c.run(100ms);
+  OutMessage request = c.readRequest(200, 0, kB);
+  request.body<schema::OsdRequest>().setSession(78);
+  const auto light = c.askLater(1, std::move(request));
+  REQUIRE(c.waitFor({light}));
+  CHECK(**light);
+  CHECK(c.disk(1).reads < 32);  // of the 65 that were accepted
+  REQUIRE(c.waitFor(flood));
+}
+
 TEST_CASE("requests that make no sense are refused and change nothing") {
   TestCluster c(2);
   REQUIRE(c.write(1, 42, 0, bytesOf(kB, 1)));
