@@ -35,7 +35,7 @@ Result<void> Proposer::onCommitted(LogIndex first, std::span<const Bytes> comman
     for (size_t i = 0; i < readers.size(); ++i) {
       observer_(readers[i], (*applied)[i]);
       if (auto it = waiting_.find(readers[i].getRandom()); it != waiting_.end())
-        *it->second = std::move((*applied)[i]);
+        *it->second.result = std::move((*applied)[i]);
       else  // replayed, or from another server
         lastTimeNs_ = readers[i].getTimeNs();
     }
@@ -68,7 +68,7 @@ Task<Result<std::string>> Proposer::propose(Draft draft) {
   CO_TRY(record);
   ++proposed_;
   Applied applied;
-  waiting_.emplace(random, &applied);
+  waiting_.emplace(random, Waiting{&applied, env_.reactor.now()});
   auto index = co_await log_->append(std::move(*record));
   waiting_.erase(random);
   if (!index) {
@@ -84,6 +84,13 @@ Task<Result<std::string>> Proposer::propose(Draft draft) {
   }
   if (applied.code != Errc::kOk) co_return fail(applied.code, std::move(applied.detail));
   co_return std::move(applied.reply);
+}
+
+Duration Proposer::longestWait() const {
+  const TimePoint now = env_.reactor.now();
+  TimePoint oldest = now;
+  for (const auto& [random, waiting] : waiting_) oldest = std::min(oldest, waiting.since);
+  return now - oldest;
 }
 
 Result<void> applyCommands(Env& env, StateMachine& state, LogIndex first,

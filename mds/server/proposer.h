@@ -66,8 +66,14 @@ class Proposer {
   std::function<void(const Error&)> onFatal;
 
   [[nodiscard]] uint64_t proposed() const { return proposed_; }
+  // The age of the oldest command that waits for the log; 0 if no command waits.
+  [[nodiscard]] Duration longestWait() const;
 
  private:
+  struct Waiting {
+    Applied* result;
+    TimePoint since;
+  };
   void fatal(const Error& error);
 
   Env& env_;
@@ -75,7 +81,7 @@ class Proposer {
   Observer observer_;
   AfterGroup afterGroup_;
   CommandLog* log_ = nullptr;
-  std::unordered_map<uint64_t, Applied*> waiting_;  // by the command's random number
+  std::unordered_map<uint64_t, Waiting> waiting_;  // by the command's random number
   int64_t lastTimeNs_ = 0;
   uint64_t proposed_ = 0;
   bool failed_ = false;

@@ -11,6 +11,7 @@ namespace cairn::mds {
 namespace {
 constexpr size_t kMaxClientsBytes = 128u << 10;
 constexpr size_t kFailingSchedulesShown = 5;
+constexpr Duration kLogStalledAfter = 30s;
 
 // The problem of a member begins with its name, such as "mds.2".
 std::string memberNamedIn(const std::string& problem) {
@@ -48,6 +49,13 @@ Health Server::health(const ClusterMap& map) {
   if (search_.lasts()) {
     health.problems.insert(health.problems.begin(), search_.problem());
     health.alerts.push_back({"map-search", "", search_.problem()});
+    health.text = "unavailable";
+  }
+  if (const Duration waited = proposer_.longestWait(); waited > kLogStalledAfter) {
+    const std::string problem = "a change has waited " + std::to_string(waited / 1s) +
+                                " s for the metadata log; check the metadata server's disk";
+    health.problems.insert(health.problems.begin(), problem);
+    health.alerts.push_back({"metadata-stalled", "", problem});
     health.text = "unavailable";
   }
   if (!backups_.damage().empty()) {

@@ -125,3 +125,17 @@ TEST_CASE_FIXTURE(HistoryRig, "history: a silent client is recorded, and no peer
   pass(options.server.sessionTimeout + 10s);
   CHECK(events("client-expire").size() == 1);
 }
+
+TEST_CASE_FIXTURE(HistoryRig, "history: a hung log disk raises an alert") {
+  auto& disk = world.machine("mds").disk.options;
+  const auto healthy = disk;
+  disk.syncLatency = 50s;
+  osds[2]->stopBeating();  // causes a command
+  pass(25s);
+  CHECK_FALSE(alerts().contains({"metadata-stalled", ""}));
+  pass(15s);
+  CHECK(alerts().contains({"metadata-stalled", ""}));
+  disk = healthy;
+  pass(60s);
+  CHECK(events("metadata-stalled").size() == 2);
+}
