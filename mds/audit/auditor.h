@@ -3,6 +3,7 @@
 // searches. See README.md. One reactor thread.
 #pragma once
 
+#include "common/cluster/history_event.h"
 #include "mds/audit/archive.h"
 #include "mds/audit/forwarder.h"
 #include "mds/audit/options.h"
@@ -41,6 +42,8 @@ class Auditor {
   [[nodiscard]] Result<void> admits(schema::Mutation::Reader change) const;
   // The problems that `cairn status` shows.
   [[nodiscard]] std::vector<std::string> problems() const;
+  // The same problems, each with its own subject.
+  [[nodiscard]] std::vector<HistoryEvent> alerts() const;
   // The notices that `cairn status` shows.
   [[nodiscard]] std::vector<std::string> notices() const;
   // True while admits() refuses changes of names.

@@ -109,17 +109,25 @@ Result<void> Auditor::admits(schema::Mutation::Reader m) const {
   return {};
 }
 
+std::vector<HistoryEvent> Auditor::alerts() const {
+  std::vector<HistoryEvent> all;
+  if (std::string why = whyFull(); !why.empty()) all.push_back({"audit", "space", std::move(why)});
+  if (!problem_.empty())
+    all.push_back(
+        {"audit", "files",
+         "audit records stay in the metadata until their files can be written: " + problem_});
+  if (!fillProblem_.empty())
+    all.push_back({"audit", "paths", "audit records lack the paths of old files: " + fillProblem_});
+  if (forwarder_ && !forwarder_->problem().empty())
+    all.push_back({"audit", "forward",
+                   "audit records are waiting to be forwarded to " + options_.forward + ": " +
+                       forwarder_->problem()});
+  return all;
+}
+
 std::vector<std::string> Auditor::problems() const {
   std::vector<std::string> all;
-  if (std::string why = whyFull(); !why.empty()) all.push_back(std::move(why));
-  if (!problem_.empty())
-    all.push_back("audit records stay in the metadata until their files can be written: " +
-                  problem_);
-  if (!fillProblem_.empty())
-    all.push_back("audit records lack the paths of old files: " + fillProblem_);
-  if (forwarder_ && !forwarder_->problem().empty())
-    all.push_back("audit records are waiting to be forwarded to " + options_.forward + ": " +
-                  forwarder_->problem());
+  for (const HistoryEvent& alert : alerts()) all.push_back(alert.text);
   return all;
 }
 

@@ -11,6 +11,8 @@ namespace cairn::mds {
 namespace {
 constexpr size_t kMaxClientsBytes = 128u << 10;
 constexpr size_t kFailingSchedulesShown = 5;
+// Further schedules share one alert, so that they cannot crowd out the alerts of OSDs.
+constexpr size_t kSchedulesWithOwnAlert = 50;
 constexpr Duration kLogStalledAfter = 30s;
 
 // The problem of a member begins with its name, such as "mds.2".
@@ -67,19 +69,27 @@ Health Server::health(const ClusterMap& map) {
     health.add({"mds-group", memberNamedIn(problem), problem});
     if (health.text == "ok") health.text = "degraded";
   }
-  health.add({"metadata-backup", "", backups_.problem()});
+  health.add({"metadata-backup", "dump", backups_.problem()});
   if (changes_.stalled())
-    health.add({"metadata-backup", "",
+    health.add({"metadata-backup", "changes",
                 "the metadata is not backed up: a write to " + options_.backup.directory +
                     " hangs; check its disk"});
-  health.add({"metadata-backup", "", changes_.problem()});
+  health.add({"metadata-backup", "changes", changes_.problem()});
   health.add({"metadata-space", "", space_.problem()});
-  for (const std::string& problem : auditor_->problems()) health.add({"audit", "", problem});
+  for (const HistoryEvent& alert : auditor_->alerts()) health.add(alert);
   health.add({"expiry", "", expiry_.problem()});
   size_t failing = 0;
-  for (const auto& [dir, run] : scheduleRuns_)
-    if (!run.problem.empty() && ++failing <= kFailingSchedulesShown)
-      health.add({"snapshot-schedule", "", run.problem});
+  for (const auto& [dir, run] : scheduleRuns_) {
+    if (run.problem.empty()) continue;
+    if (++failing <= kFailingSchedulesShown) health.problems.push_back(run.problem);
+    if (failing <= kSchedulesWithOwnAlert)
+      health.alerts.push_back(
+          {"snapshot-schedule", "inode." + std::to_string(dir.value), run.problem});
+  }
+  if (failing > kSchedulesWithOwnAlert)
+    health.alerts.push_back(
+        {"snapshot-schedule", "",
+         std::to_string(failing) + " snapshot schedules fail; the log names each"});
   if (failing > kFailingSchedulesShown)
     health.problems.push_back("and " + std::to_string(failing - kFailingSchedulesShown) +
                               " more failing snapshot schedules; the log names each");
