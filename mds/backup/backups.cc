@@ -163,6 +163,7 @@ void Backups::note(const Result<Backup>& made) {
     damage_.clear();
     problem_.clear();
     due_ = false;
+    dumped_ = true;
     env_.log.info("metadata dumped", {{"file", at(made->name)}, {"bytes", made->bytes}});
     return;
   }

@@ -74,6 +74,8 @@ class Backups {
   [[nodiscard]] const std::string& problem() const { return problem_; }
   // True from the moment at which a periodic dump is found to be due, until a dump succeeds.
   [[nodiscard]] bool due() const { return due_; }
+  // True if dumps are possible, but none has succeeded since the start.
+  [[nodiscard]] bool awaitsFirstDump() const { return !options_.directory.empty() && !dumped_; }
 
  private:
   Task<Result<Backup>> makeAlone();
@@ -106,7 +108,7 @@ class Backups {
   Event stopped_;
   std::atomic<bool> stop_ = false;  // tells the worker thread to cancel the dump
   std::string damage_, problem_;
-  bool due_ = false;
+  bool due_ = false, dumped_ = false;
 };
 
 }  // namespace cairn::mds

@@ -67,6 +67,7 @@ void HistoryService::look() {
   lookedEpoch_ = state_.map().epoch;
   Health health = judge_();
   health_ = health.text;
+  undecided_ = std::move(health.undecided);
   compare(std::move(health.alerts));
   earliestLook_ = now + (env_.reactor.clock().now() - now) * kRestPerLook;
   latestLook_ = std::max(earliestLook_, now + kQuietLookInterval);
@@ -103,7 +104,9 @@ bool HistoryService::isUnknown(const Open& open) const {
   const OsdEntry* osd = state_.map().osd(open.alert.osd);
   if (osd != nullptr && !osd->up && (kind.starts_with("disk-") || kind.ends_with("-full")))
     return true;
-  return open.inherited && env_.reactor.now() - startedAt_ < kReportsArriveWithin;
+  if (!open.inherited) return false;
+  return env_.reactor.now() - startedAt_ < kReportsArriveWithin ||
+         std::ranges::count(undecided_, open.alert.topic()) != 0;
 }
 
 HistoryEvent HistoryService::withDuration(HistoryEvent alert) const {

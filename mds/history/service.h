@@ -60,6 +60,7 @@ class HistoryService {
   MapEpoch osdsEpoch_, lookedEpoch_;
   TimePoint startedAt_, earliestLook_, latestLook_;
   std::string health_;
+  std::vector<HistoryEvent::Topic> undecided_;  // see Health
   std::map<HistoryEvent::Topic, Open> open_;
 };
 

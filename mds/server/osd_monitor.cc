@@ -272,7 +272,7 @@ std::vector<OsdId> OsdMonitor::lost() const {
 // Up to two are always allowed, so that small clusters heal themselves. OSDs already put out
 // automatically count too, or the rest would follow a few at a time. OSDs in maintenance do not
 // count as down, because the cause is known.
-std::string OsdMonitor::whyNotOut() const {
+std::string OsdMonitor::massFailure() const {
   constexpr size_t kAlways = 2;
   size_t all = 0, down = 0;
   for (const auto& [id, osd] : state_.map().osds) {
@@ -280,10 +280,21 @@ std::string OsdMonitor::whyNotOut() const {
     ++all;
     down += osd.up || osd.inMaintenance() ? 0 : 1;
   }
-  if (down <= std::max(kAlways, all / 4) || lost().empty()) return {};
+  if (down <= std::max(kAlways, all / 4)) return {};
   return std::to_string(down) + " of " + std::to_string(all) +
          " OSDs are down. The cause may be a network or power failure, so none of them is marked "
          "out automatically. To rebuild an OSD's data on other OSDs: cairn osd out ID";
+}
+
+std::string OsdMonitor::whyNotOut() const {
+  return lost().empty() ? "" : massFailure();
+}
+
+bool OsdMonitor::mayHoldRebuild() const {
+  return !massFailure().empty() &&
+         std::ranges::any_of(state_.map().osds, [this](const auto& entry) {
+           return !entry.second.up && entry.second.in && downFor(entry.first) <= options_.outAfter;
+         });
 }
 
 bool OsdMonitor::writable() {

@@ -117,6 +117,8 @@ class OsdMonitor {
   // message that explains this and says what to do. The message is empty if few enough OSDs are
   // down, or if no OSD is due to be marked lost (Options::outAfter).
   [[nodiscard]] std::string whyNotOut() const;
+  // True if too many OSDs are down, and one of them has not yet been down for `outAfter`.
+  [[nodiscard]] bool mayHoldRebuild() const;
   // How long the OSD has been down. For an OSD that is up, the time since its last heartbeat. Time
   // before this server started does not count.
   [[nodiscard]] Duration downFor(OsdId id) const;
@@ -175,6 +177,8 @@ class OsdMonitor {
   Task<void> callDown(std::vector<OsdId> silent);
   Task<void> watchMaintenance();
   [[nodiscard]] std::vector<OsdId> lost() const;
+  // Empty unless too many OSDs are down to put any of them out.
+  [[nodiscard]] std::string massFailure() const;
   [[nodiscard]] bool writable();
 
   Env& env_;

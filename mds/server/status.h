@@ -16,6 +16,8 @@ struct Health {
   std::string text;                   // ok | degraded | unavailable
   std::vector<std::string> problems;  // one sentence each: problem, cause, remedy
   std::vector<HistoryEvent> alerts;   // for mds/history; the first of each topic counts
+  // The alerts that this leader can neither confirm nor rule out yet.
+  std::vector<HistoryEvent::Topic> undecided = {};
 
   // Adds a problem and its alert. Does nothing if the text is empty.
   void add(HistoryEvent problem);

@@ -115,6 +115,8 @@ Health Server::healthWithWarnings() {
   for (const auto& warnings : {judgeDisks(map, osds_.damagedDisks(), env_.reactor.wallNow()),
                                disks_.alerts(), judgePoolSpace(map)})
     all.alerts.insert(all.alerts.end(), warnings.begin(), warnings.end());
+  if (backups_.awaitsFirstDump()) all.undecided.emplace_back("metadata-damaged", "");
+  if (osds_.mayHoldRebuild()) all.undecided.emplace_back("rebuild-held", "");
   return all;
 }
 

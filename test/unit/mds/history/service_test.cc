@@ -139,3 +139,16 @@ TEST_CASE_FIXTURE(HistoryRig, "history: a hung log disk raises an alert") {
   pass(60s);
   CHECK(events("metadata-stalled").size() == 2);
 }
+
+TEST_CASE_FIXTURE(HistoryRig, "history: a restart does not end a held rebuild") {
+  for (auto& osd : osds) osd->stopBeating();
+  pass(75s);
+  REQUIRE(events("rebuild-held").size() == 1);
+  restartMds(sim::Crash::kProcess);
+  pass(75s);
+  CHECK(events("rebuild-held").size() == 1);
+  restartMds(sim::Crash::kProcess);
+  osds[0]->keepBeating(300ms);
+  pass(40s);
+  CHECK(events("rebuild-held").size() == 2);
+}
