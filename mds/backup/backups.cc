@@ -104,15 +104,15 @@ Backups::Backups(Env& env, StateMachine& state, BackupOptions options, ChangeWri
 void Backups::stop() {
   stop_ = true;
   stopped_.set();
+  checked_.set();
 }
 
 Task<void> Backups::run() {
   if (!options_.automatic()) co_return;
   do {
     due_ = co_await isDue();
-    if (!due_) continue;
-    if (options_.mayBeOld && options_.mayBeOld()) continue;
-    (void)co_await make();
+    if (due_ && !(options_.mayBeOld && options_.mayBeOld())) (void)co_await make();
+    checked_.set();
   } while (!co_await stopped_.waitFor(std::min(kLookInterval, options_.interval)));
 }
 
@@ -262,9 +262,17 @@ Task<Result<Backups::Listing>> Backups::listFiles() {
   if (!options_.automatic())
     co_return fail(Errc::kNotSupported,
                    "the metadata server makes no backups; set mds.backup_interval to more than 0");
+  // Both waits together must end before the request times out.
+  const TimePoint deadline = env_.reactor.now() + kFlushPatience;
   if (!co_await changes_->flush(kFlushPatience) && changes_->problem().empty())
     co_return fail(Errc::kIo, options_.directory + ": the metadata server's disk does not answer");
+  // The server answers requests before it has checked the files of its last run.
+  if (!gapsCovered_)
+    static_cast<void>(
+        co_await checked_.waitFor(std::max<Duration>(deadline - env_.reactor.now(), 0s)));
   Listing listing{{}, changes_->problem()};
+  if (listing.problem.empty() && !gapsCovered_ && !checked_.isSet())
+    listing.problem = "the metadata server is still checking its backup after a start; try again";
   const bool covered = gapsCovered_ == changes_->gaps();
   const std::string newest = newest_;
   const Uuid cluster = state_.map().cluster;

@@ -62,6 +62,7 @@ class Backups {
     std::vector<Backup> files;  // change files, journals and dumps; the newest dump comes last
     std::string problem;        // empty: the files hold all changes from before the call
   };
+  // After a start, waits up to 10 s until run() has checked the files.
   // Requires: `changes` is set. Errors: kIo; kNotSupported if automatic backups are off.
   Task<Result<Listing>> listFiles();
   // Like read(), but for any listed file, and without decryption.
@@ -106,6 +107,7 @@ class Backups {
   std::string newest_;  // the name of the newest dump
   AsyncMutex turn_, serving_;
   Event stopped_;
+  Event checked_{env_.reactor};     // set after the first round of run(), including its dump
   std::atomic<bool> stop_ = false;  // tells the worker thread to cancel the dump
   std::string damage_, problem_;
   bool due_ = false, dumped_ = false;

@@ -120,5 +120,5 @@ with c:
             dumper.kill()
     os.unlink(hanging)
     c.up()
-    eventually(lambda: subprocess.call([CAIRN, "mds", "backup", copy, "--data", c.data]) == 0, "the new server has checked its change files")
+    c.admin("mds", "backup", copy)
     check("fifth" in drill(), "no change is lost")
