@@ -72,6 +72,17 @@ TEST_CASE_FIXTURE(Night, "notify: a receiver that was down learns what it has mi
   CHECK(pass(6min, down(1)) == "[+1 =0 -1]");
 }
 
+TEST_CASE_FIXTURE(Night, "notify: failures that last for one poll add up") {
+  std::string sent;
+  for (int i = 0; i < 13; ++i) {
+    CHECK(sent == "");
+    sent += pass(5s, down(1));
+    sent += pass(20s, {});
+  }
+  CHECK(sent == "[+1 =0 -0]");
+  CHECK(pass(5min, {}) == "[+0 =0 -1]");
+}
+
 TEST_CASE_FIXTURE(Night, "notify: a silent MDS ends no alert") {
   CHECK(pass(5min, down(1)) == "[+1 =0 -0]");
   CHECK(pass(5min, {HistoryEvent{kUnreachable}}, false) == "[+1 =1 -0]");

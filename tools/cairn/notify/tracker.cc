@@ -14,7 +14,8 @@ void Tracker::observe(TimePoint now, const std::vector<HistoryEvent>& alerts, bo
     if (alert.planned && (known == entries_.end() || !counts(known->second))) continue;
     present.insert(alert.topic());
     Entry& entry = entries_[alert.topic()];
-    if (known != entries_.end() && !entry.goneSince) entry.presentFor += passed;
+    // A poll after a pause counts too, or failures that last for one poll would never add up.
+    if (known != entries_.end()) entry.presentFor += passed;
     entry.goneSince.reset();
     entry.alert = alert;
   }
