@@ -24,7 +24,8 @@ class HistoryService {
   void applied(schema::Mutation::Reader mutation);
   // Gives the event its time and id.
   void record(HistoryEvent event);
-  // Records the alerts that have begun or ended, if a look is due. Call about once a second.
+  // Computes the current alerts, and records an event for each that has begun or ended. Call about
+  // once a second. Does nothing if the last computation is too recent (README.md).
   void look();
   Task<void> flush();
 
@@ -42,7 +43,8 @@ class HistoryService {
     std::optional<uint64_t> displaces;
   };
   void compare(std::vector<HistoryEvent> alerts);
-  // True if the alert may be absent only because its source has not reported.
+  // True if the leader cannot tell whether the problem has ended, so the alert must stay open. For
+  // example, an OSD that is down sends no reports about its disk.
   [[nodiscard]] bool isUnknown(const Open& open) const;
   [[nodiscard]] HistoryEvent withDuration(HistoryEvent alert) const;
 
