@@ -250,4 +250,15 @@ TEST_CASE_FIXTURE(BackedUp, "rebuild: changes are kept until two dumps hold them
   checkRebuilt(live());
 }
 
+TEST_CASE_FIXTURE(BackedUp, "backups: a listing right after a start waits for the check") {
+  workAndWait();
+  stopMds();
+  startMds();
+  static_cast<sim::SimReactor&>(env->reactor).offloadLatency = 100ms;
+  Peer copier(world, "copier", {schema::Hello::Role::ADMIN, {}, 0});
+  const Got got = copier.call([](auto r) { r.initDump().setList(true); });
+  REQUIRE(got.code() == Errc::kOk);
+  CHECK(std::string(got.reply().getDump().getProblem().cStr()) == "");
+}
+
 }  // namespace cairn::mds::test

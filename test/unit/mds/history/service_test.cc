@@ -152,3 +152,28 @@ TEST_CASE_FIXTURE(HistoryRig, "history: a restart does not end a held rebuild") 
   pass(40s);
   CHECK(events("rebuild-held").size() == 2);
 }
+
+TEST_CASE_FIXTURE(HistoryRig, "history: only a dump ends the alert about damaged metadata") {
+  options.server.backup = {.directory = "backup", .interval = 0s};
+  Client client(world);
+  client.openSession();
+  for (int i = 0; i < 300; ++i) client.makeDirectory(kRootInode, "directory " + std::to_string(i));
+  restartMds(sim::Crash::kProcess);  // moves the database's log into a table
+  const auto flipBits = [this] {
+    sim::SimVolume& volume = world.machine("mds").kv;
+    for (const std::string& path : volume.list())
+      if (auto& bytes = volume.find(path)->bytes; path.ends_with(".ldb") && bytes.size() >= 4096)
+        bytes[bytes.size() / 3] ^= 1;
+  };
+  const auto dump = [this] { return admin.call([](auto r) { r.initDump(); }).code(); };
+  flipBits();
+  REQUIRE(dump() == Errc::kCorrupt);
+  flipBits();
+  pass(7s);
+  restartMds(sim::Crash::kProcess);
+  pass(40s);
+  CHECK(events("metadata-damaged").size() == 1);
+  REQUIRE(dump() == Errc::kOk);
+  pass(7s);
+  CHECK(events("metadata-damaged").size() == 2);
+}

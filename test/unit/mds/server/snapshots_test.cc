@@ -261,6 +261,12 @@ TEST_CASE("status names only the first few of many failing schedules") {
   REQUIRE(lines.size() == 6);
   CHECK(lines[4].contains("schedule of /dir/d"));
   CHECK(lines[5].starts_with("and 7 more"));
+  const auto alerts = w.admin.call([](auto r) { r.setAlerts(); });
+  std::set<HistoryEvent::Topic> topics;
+  for (auto alert : alerts.reply().getAlerts().getAlerts())
+    topics.insert(HistoryEvent::read(alert).topic());
+  for (InodeId directory : directories)
+    CHECK(topics.contains({"snapshot-schedule", "inode." + std::to_string(directory.value)}));
 }
 
 }  // namespace cairn::mds::test::snapshots_test
