@@ -34,7 +34,7 @@ StoreOptions storeOptions(const Config& config, ObjectStore* bucket) {
   store.reserveBytes = config.bytes("osd.reserve");
   if (config.boolean("osd.discard")) store.discardPause = 1s;
   store.logInDirectory = config.text("osd.wal_location") == "data";
-  if (config.isSet("osd.memory_cache") || config.text("osd.class") == "hdd")
+  if (config.source("osd.memory_cache") != "default" || config.text("osd.class") == "hdd")
     store.memoryCacheBytes = config.bytes("osd.memory_cache");
   store.ssdCacheBytes = config.bytes("osd.ssd_cache");
   store.bucket = {bucket, config.bytes("osd.bucket_spool"), config.duration("osd.bucket_delay")};
