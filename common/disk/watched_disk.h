@@ -70,7 +70,7 @@ class WatchedDisk final : public Disk {
     return began_.empty() ? Duration::zero() : clock_.now() - began_.front().at;
   }
   [[nodiscard]] const DiskTotals& totals() const { return totals_; }
-  // Tests an idle disk: reads from each device's largest open file into `into`, and syncs that file.
+  // Tests an idle disk: reads from each device's largest open file into `into`, and syncs it.
   // `where` may be any number; it selects the position of the read.
   Task<void> probe(Buffer into, uint64_t where);
 

@@ -1,5 +1,5 @@
-// Assigns the lines of a disk to the slots of a cache. README.md defines the terms. Does no I/O. One
-// reactor thread.
+// Assigns the lines of a disk to the slots of a cache. README.md defines the terms. Does no I/O.
+// One reactor thread.
 #pragma once
 
 #include <cstdint>

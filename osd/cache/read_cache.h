@@ -1,5 +1,5 @@
-// Wraps the File of a slow disk, and keeps recently read data in memory and on an SSD. See README.md.
-// One reactor thread.
+// Wraps the File of a slow disk, and keeps recently read data in memory and on an SSD.
+// See README.md. One reactor thread.
 //
 // Only reads through reader() use the cache. Such a read returns the data of the last completed
 // write. It must not overlap a write in flight. The cache has no checksums: the caller must verify

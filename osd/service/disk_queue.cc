@@ -15,7 +15,8 @@ constexpr WorkLimit kHddWork{48, 16 * kMiB}, kSsdWork{512, 32 * kMiB};
 // A primary excludes a member after 5 s.
 constexpr Duration kSlowJob = 1s;
 constexpr double kLeastShare = 1.0 / 32, kSharePerQuickJob = 1.0 / 512;
-// Recovery does not wait here, and can keep the limit reached. So a request starts at least this often.
+// Recovery does not wait here, and can keep the limit reached. So a request starts at least
+// this often.
 constexpr Duration kLongestTurn = 1s;
 // After 10 s without a reply, a client drops its connection and repeats all its requests.
 constexpr Duration kLongestQueueing = 6s;

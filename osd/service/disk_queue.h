@@ -1,4 +1,4 @@
-// Limits the work that this OSD has in flight at one disk: its own, or that of another member. While
+// Limits the work that this OSD has in flight at one disk: its own, or another member's. While
 // the limit is reached, client requests that need the disk wait here. Sessions take turns, however
 // many requests each has sent. See osd/README.md, "Request limits". One reactor thread.
 #pragma once

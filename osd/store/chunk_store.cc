@@ -10,8 +10,8 @@ namespace {
 // Deferred data is flushed at this size. A larger value merges more writes, but costs memory and
 // recovery time.
 constexpr uint64_t kDeferredBytes = 8 * kMiB;
-// A start after a crash repeats the deferred writes of the whole log. So a flush that has taken this
-// long trims the log.
+// A start after a crash repeats the deferred writes of the whole log. So a flush that has taken
+// this long trims the log.
 constexpr Duration kSlowFlush = 2s;
 // Limit on concurrent data writes that bypass the log.
 constexpr uint64_t kDataWrites = 64;

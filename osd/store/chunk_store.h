@@ -65,7 +65,7 @@ struct StoreFiles {
   [[nodiscard]] File& logFile() const { return log ? *log : *file; }
 };
 Task<Result<StoreFiles>> openStoreFiles(Env& env, StoreOptions options, bool writable);
-// Creates a file that the store can do without. kNoSpace if the metadata would have too little room.
+// Creates a file that the store can do without. kNoSpace if the metadata would lack room.
 Task<Result<std::unique_ptr<File>>> createOptionalFile(Env& env, const StoreOptions& options,
                                                        const Superblock& layout, std::string path,
                                                        uint64_t bytes);
