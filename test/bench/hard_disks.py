@@ -4,7 +4,8 @@
 usage: test/bench/hard_disks.py BUILD-DIR [plain|defaults|ssd|overload|DIRECTORY]...
 
 Each device serves 150 reads, 150 writes and 150 MiB a second, wherever the data lies. A DIRECTORY should be a mount of
-a filesystem with the same limits. Needs root, fio, and the blkio controller of cgroup v1.
+a filesystem with the same limits. Needs root, fio, and the blkio controller of cgroup v1. The controller can charge
+a large request from io_uring twice.
 """
 # The harness has no annotations.
 # mypy: allow-untyped-calls
