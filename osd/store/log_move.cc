@@ -55,7 +55,9 @@ Task<void> markProgress(Env& env, StoreFiles& files, Lsn durable) {
   const Lsn mark[] = {durable, ~durable};
   std::vector<Buffer> parts(1, env.buffers.zeroed(kBlockSize));
   std::memcpy(parts[0].data(), mark, sizeof mark);
-  (void)co_await files.file->write(std::move(parts), kMarkOffset, true);
+  if (auto done = co_await files.file->write(std::move(parts), kMarkOffset, true); !done)
+    env.log.warning("the store's progress cannot be written to its device: check the disk",
+                    {{"reason", done.error().message}});
 }
 
 Task<Result<void>> checkProgress(Env& env, const StoreOptions& options, StoreFiles& files) {
