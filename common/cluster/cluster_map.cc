@@ -17,6 +17,16 @@ uint16_t Pool::usualMinSize() const {
   return static_cast<uint16_t>(ecParity > 1 ? ecData + 1 : ecData);
 }
 
+std::string domainKindName(schema::FailureDomain kind) {
+  if (kind == schema::FailureDomain::OSD) return "osd";
+  return kind == schema::FailureDomain::RACK ? "rack" : "host";
+}
+
+std::string OsdEntry::domain(schema::FailureDomain kind) const {
+  if (kind == schema::FailureDomain::OSD) return std::to_string(id.value);
+  return kind == schema::FailureDomain::RACK ? rack : host;
+}
+
 uint8_t PlacementGroup::shardOf(OsdId id) const {
   auto it = shards.find(id);
   return it == shards.end() ? 0 : it->second;
@@ -107,6 +117,8 @@ ClusterMap ClusterMap::read(schema::ClusterMap::Reader reader) {
     p.deviceClass = r.getDeviceClass();
     p.anyClass = r.getAnyClass();
     p.failureDomain = r.getFailureDomain();
+    p.perDomain = std::max<uint16_t>(r.getPerDomain(), 1);
+    p.primaryDomain = r.getPrimaryDomain().cStr();
     p.stripeUnit = r.getStripeUnit();
     p.minSize = r.getMinSize();
     p.compression = compressionOf(r.getCompression()).value_or(Compression::kNone);
@@ -177,6 +189,8 @@ void ClusterMap::write(schema::ClusterMap::Builder builder) const {
     r.setDeviceClass(p.deviceClass);
     r.setAnyClass(p.anyClass);
     r.setFailureDomain(p.failureDomain);
+    r.setPerDomain(p.perDomain);
+    if (!p.primaryDomain.empty()) r.setPrimaryDomain(p.primaryDomain);
     r.setStripeUnit(p.stripeUnit);
     r.setMinSize(p.minSize);
     r.setCompression(static_cast<uint8_t>(p.compression));

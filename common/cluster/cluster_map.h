@@ -22,6 +22,9 @@
 
 namespace cairn {
 
+// "osd", "host" or "rack".
+std::string domainKindName(schema::FailureDomain kind);
+
 struct OsdEntry {
   OsdId id;
   Uuid uuid;
@@ -45,6 +48,8 @@ struct OsdEntry {
   int64_t maintenanceEndsNs = 0;
 
   [[nodiscard]] bool inMaintenance() const { return maintenanceEndsNs != 0; }
+  // The name of this OSD's failure domain of that kind. OSDs without a rack share the rack "".
+  [[nodiscard]] std::string domain(schema::FailureDomain kind) const;
 };
 
 struct PlacementGroup {
@@ -80,6 +85,9 @@ struct Pool {
   schema::DeviceClass deviceClass = schema::DeviceClass::SSD;
   bool anyClass = true;
   schema::FailureDomain failureDomain = schema::FailureDomain::OSD;
+  uint16_t perDomain = 1;  // the most members that a group may have in one failure domain
+  // The host or rack whose members are preferred as primaries. Empty if there is no preference.
+  std::string primaryDomain = {};
   uint32_t stripeUnit = 0;
   uint16_t minSize = 1;  // a group with fewer in-sync members accepts no mutations
   Compression compression = Compression::kNone;  // of new data
@@ -98,6 +106,10 @@ struct Pool {
   [[nodiscard]] bool erasureCoded() const { return replicas == 0; }
   // The number of in-sync members that a read needs.
   [[nodiscard]] size_t needed() const { return erasureCoded() ? ecData : 1; }
+  // The number of members that a group can lose without losing data.
+  [[nodiscard]] size_t spare() const { return width() - needed(); }
+  // The word for a group's members, in messages.
+  [[nodiscard]] const char* membersName() const { return erasureCoded() ? "shards" : "copies"; }
   // The default minSize:
   //  - Replicated: half of the copies, rounded up.
   //  - Two or more parity shards: ecData + 1, so that acknowledged data survives one more loss.

@@ -689,6 +689,8 @@ struct PoolCreate {
   minSize @9 :UInt16;       # 0 = Pool::usualMinSize
   stripeUnit @10 :UInt32;   # of an erasure-coded pool, bytes: a power of two from 4 KiB to 1 MiB; 0 = 64 KiB
   compression @11 :UInt8;   # as in PoolInfo. An older MDS ignores it, so the sender checks the map afterwards.
+  perDomain @12 :UInt16;    # likewise; 0 = 1. This and the next field exclude autoDomain.
+  primaryDomain @13 :Text;  # likewise
 }
 
 struct PoolSet {
@@ -704,6 +706,9 @@ struct PoolSet {
   failureDomain @9 :Types.FailureDomain;
   setCompression @10 :Bool;   # an older MDS ignores this field too
   compression @11 :UInt8;     # as in PoolInfo
+  perDomain @12 :UInt16;      # 0: unchanged, or 1 with setFailureDomain. An older MDS ignores this and the next fields.
+  setPrimaryDomain @13 :Bool; # without it, a change of failureDomain clears primaryDomain
+  primaryDomain @14 :Text;
 }
 
 struct StoredChunk {

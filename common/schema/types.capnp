@@ -120,6 +120,8 @@ struct PoolInfo {
   minSize @10 :UInt16;        # with fewer members in sync, a group accepts no mutations and acknowledges none in flight
   emptied @11 :List(Emptied); # groups whose data was given up for lost (OsdRemove.loseData), by PgIndex
   compression @12 :UInt8;     # of new data: 0 none, 1 lz4, 2 zstd. An unknown value counts as none.
+  perDomain @13 :UInt16;      # the most members of a group in one failure domain. An older release sends 0, which means 1.
+  primaryDomain @14 :Text;    # the host or rack whose members are preferred as primaries; empty: none
 
   struct Emptied {
     pg @0 :UInt32;

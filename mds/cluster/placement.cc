@@ -2,63 +2,81 @@
 
 #include <algorithm>
 #include <bit>
-#include <set>
+#include <map>
 #include <string_view>
 
 namespace cairn::mds {
 namespace {
 
-bool usable(const OsdEntry& osd, const Pool& pool) {
-  return osd.in && osd.weight > 0 && pool.acceptsClassOf(osd);
-}
-
-// The name of the OSD's rack or host. Not used if each OSD is its own domain.
-std::string_view domainName(const OsdEntry& osd, schema::FailureDomain domain) {
-  return domain == schema::FailureDomain::RACK ? osd.rack : osd.host;
+// True if four fifths of the usable weight fit, although each host takes at most `perHost` of every
+// pool.width() units.
+bool fillsHosts(const ClusterMap& map, const Pool& pool, uint16_t perHost) {
+  std::map<std::string_view, uint64_t> weights;
+  uint64_t total = 0, fitting = 0;
+  for (const auto& [id, osd] : map.osds) {
+    if (!isUsable(osd, pool)) continue;
+    weights[osd.host] += osd.weight;
+    total += osd.weight;
+  }
+  for (const auto& [host, weight] : weights)
+    fitting += std::min(5 * weight * pool.width(), 4 * total * perHost);
+  return fitting >= 4 * total * pool.width();
 }
 
 }  // namespace
 
 std::vector<Candidate> candidates(const ClusterMap& map, const Pool& pool) {
+  const auto numberOf = [](auto& numbers, auto key) {
+    return numbers.try_emplace(std::move(key), static_cast<uint32_t>(numbers.size())).first->second;
+  };
   std::vector<Candidate> out;
-  std::map<std::string_view, uint32_t> names;
+  std::map<std::string, uint32_t> domains;
+  std::map<std::pair<uint32_t, std::string_view>, uint32_t> cells;
   for (const auto& [id, osd] : map.osds) {
-    if (!usable(osd, pool)) continue;
-    auto domain = static_cast<uint32_t>(out.size());
-    if (pool.failureDomain != schema::FailureDomain::OSD)
-      domain =
-          names.emplace(domainName(osd, pool.failureDomain), static_cast<uint32_t>(names.size()))
-              .first->second;
-    out.push_back({id, osd.weight, domain});
+    if (!isUsable(osd, pool)) continue;
+    const uint32_t domain = numberOf(domains, osd.domain(pool.failureDomain));
+    const uint32_t cell = pool.perDomain == 1
+                              ? domain
+                              : numberOf(cells, std::pair(domain, std::string_view(osd.host)));
+    out.push_back({id, osd.weight, domain, cell});
   }
   return out;
 }
 
-size_t usableDomains(const ClusterMap& map, const Pool& pool) {
-  std::set<uint32_t> domains;
-  for (const Candidate& c : candidates(map, pool)) domains.insert(c.domain);
-  return domains.size();
-}
-
-schema::FailureDomain chooseFailureDomain(const ClusterMap& map, const Pool& pool) {
-  Pool overHosts = pool;
-  overHosts.failureDomain = schema::FailureDomain::HOST;
-  return usableDomains(map, overHosts) >= pool.width() ? schema::FailureDomain::HOST
-                                                       : schema::FailureDomain::OSD;
+void chooseFailureDomain(const ClusterMap& map, Pool& pool, bool mayShareHosts) {
+  const auto perHost = lowestPerDomain(map, pool, schema::FailureDomain::HOST);
+  const bool fits =
+      perHost && (*perHost == 1 || (mayShareHosts && fillsHosts(map, pool, *perHost)));
+  pool.failureDomain = fits ? schema::FailureDomain::HOST : schema::FailureDomain::OSD;
+  pool.perDomain = fits ? *perHost : 1;
 }
 
 bool sharesHostsNeedlessly(const ClusterMap& map, const Pool& pool) {
-  if (pool.failureDomain != schema::FailureDomain::OSD ||
-      chooseFailureDomain(map, pool) != schema::FailureDomain::HOST)
-    return false;
-  return std::ranges::any_of(pool.pgs, [&](const PlacementGroup& group) {
-    if (!group.joining.empty()) return false;  // its members are changing
-    std::set<std::string_view> hosts;
-    return std::ranges::any_of(group.osds, [&](OsdId id) {
-      const OsdEntry* osd = map.osd(id);
-      return osd != nullptr && !hosts.insert(osd->host).second;
-    });
-  });
+  if (pool.failureDomain != schema::FailureDomain::OSD) return false;
+  const auto perHost = lowestPerDomain(map, pool, schema::FailureDomain::HOST);
+  return perHost && std::ranges::any_of(pool.pgs, [&](const PlacementGroup& group) {
+           if (!group.joining.empty()) return false;  // its members are changing
+           std::map<std::string_view, size_t> members;
+           return std::ranges::any_of(group.osds, [&](OsdId id) {
+             const OsdEntry* osd = map.osd(id);
+             return osd != nullptr && ++members[osd->host] > *perHost;
+           });
+         });
+}
+
+std::string shortageText(const ClusterMap& map, const Pool& pool) {
+  const std::string kind = domainKindName(pool.failureDomain);
+  std::string text = "needs " + std::to_string(pool.width()) + " ";
+  if (pool.perDomain > 1)
+    text += "OSDs, counting at most " + std::to_string(pool.perDomain) + " of each " + kind + ",";
+  else
+    text += pool.failureDomain == schema::FailureDomain::OSD ? "OSDs" : kind + "s";
+  return text + " and has " + std::to_string(possibleWidth(map, pool)) + ": start more cairn-osd";
+}
+
+std::string perDomainHint(const ClusterMap& map, const Pool& pool) {
+  const auto limit = lowestPerDomain(map, pool, pool.failureDomain);
+  return limit > pool.perDomain ? ", or set per-domain=" + std::to_string(limit.value_or(1)) : "";
 }
 
 size_t groupBytes(const Pool& pool) {
@@ -72,7 +90,7 @@ size_t groupBytes(const Pool& pool) {
 
 uint32_t choosePgCount(const ClusterMap& map, const Pool& pool) {
   uint64_t usableOsds = 0;
-  for (const auto& [id, osd] : map.osds) usableOsds += usable(osd, pool) ? 1 : 0;
+  for (const auto& [id, osd] : map.osds) usableOsds += isUsable(osd, pool) ? 1 : 0;
   const uint64_t wanted = usableOsds * 100 / std::max<size_t>(pool.width(), 1);
   const uint64_t most = std::min<uint64_t>(kMaxPgCount, kMaxPoolBytes / groupBytes(pool));
   return static_cast<uint32_t>(std::clamp<uint64_t>(std::bit_ceil(std::max<uint64_t>(wanted, 1)),

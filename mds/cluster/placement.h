@@ -3,7 +3,7 @@
 
 #include <vector>
 
-#include "common/cluster/cluster_map.h"
+#include "common/cluster/domains.h"
 
 namespace cairn::mds {
 
@@ -11,25 +11,31 @@ struct Candidate {
   OsdId id;
   uint32_t weight = 0;
   uint32_t domain = 0;  // failure domains are numbered from 0, without gaps
+  // If a group may have several members in a rack, each host is a *cell* of its rack. Otherwise a
+  // domain is one cell. Cells are numbered like domains.
+  uint32_t cell = 0;
 };
 
-// Returns the *usable* OSDs, sorted by id. An OSD is usable if it may store the pool's data: it is
-// marked `in`, has a device class that the pool accepts, and has a weight above 0. It need not be
-// up. If the pool's failure domain is the host, all OSDs without a host name count as one domain.
-// If the failure domain is the rack, all OSDs without a rack name count as one domain.
+// Returns the usable OSDs (common/cluster/domains.h), sorted by id.
 std::vector<Candidate> candidates(const ClusterMap& map, const Pool& pool);
 
-// Number of failure domains that contain a usable OSD. A placement group needs pool.width()
-// domains, one for each member.
-size_t usableDomains(const ClusterMap& map, const Pool& pool);
+// Sets the pool's failure domain to the host, if the pool then fits. Otherwise sets it to the OSD.
+// With `mayShareHosts`, a host can get several members of a group, but as few as possible. That
+// is not done if the hosts are so unequal that over a fifth of their space would stay unused.
+void chooseFailureDomain(const ClusterMap& map, Pool& pool, bool mayShareHosts);
+// The first value of kCommandRules with Pool::perDomain.
+inline constexpr uint16_t kPerDomainSinceRules = 22;
 
-// Returns FailureDomain::HOST if `map` has enough hosts to put each member of a group on a
-// different host. Otherwise returns FailureDomain::OSD.
-schema::FailureDomain chooseFailureDomain(const ClusterMap& map, const Pool& pool);
-
-// True if some group of the pool has two in-sync members on one host, although FailureDomain::HOST
-// would avoid that. This happens if a pool gets its data before the cluster has enough hosts.
+// True if some group of the pool has more in-sync members on one host than lowestPerDomain(). This
+// happens if a pool gets its data before the cluster has enough hosts. Only pools with the failure
+// domain OSD are judged.
 bool sharesHostsNeedlessly(const ClusterMap& map, const Pool& pool);
+
+// For a pool that does not fit into the cluster: "needs 3 hosts and has 2: start more ...".
+std::string shortageText(const ClusterMap& map, const Pool& pool);
+// ", or set per-domain=N" if the pool would then fit; otherwise empty. Not for an outage, because
+// the setting would outlast it.
+std::string perDomainHint(const ClusterMap& map, const Pool& pool);
 
 // Number of groups for a new pool: a power of two in [128, 8192], chosen so that each OSD holds
 // about 100 groups. The number is fixed for the pool's life. With the minimum of 128, a small

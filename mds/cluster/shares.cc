@@ -12,14 +12,17 @@ std::vector<uint32_t> divide(uint64_t total, uint32_t most, const std::vector<Cl
   std::iota(order.begin(), order.end(), 0);
   std::ranges::sort(order, [&](uint32_t a, uint32_t b) {
     const Claim &x = claims[a], &y = claims[b];
-    return x.weight != y.weight ? x.weight > y.weight : x.tie < y.tie;
+    // The claim with the most weight for each seat reaches its cap first.
+    const Wide ofX = Wide(x.weight) * y.seats, ofY = Wide(y.weight) * x.seats;
+    return ofX != ofY ? ofX > ofY : x.tie < y.tie;
   });
   Wide weights = 0;
   for (const Claim& c : claims) weights += c.weight;
   auto next = order.begin();
-  for (; next != order.end() && Wide(total) * claims[*next].weight >= Wide(most) * weights;
-       ++next) {
-    shares[*next] = most;
+  for (; next != order.end(); ++next) {
+    const uint32_t cap = most * claims[*next].seats;
+    if (Wide(total) * claims[*next].weight < Wide(cap) * weights) break;
+    shares[*next] = cap;
     total -= shares[*next];
     weights -= claims[*next].weight;
   }

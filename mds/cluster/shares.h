@@ -9,13 +9,15 @@ namespace cairn::mds {
 
 struct Claim {
   uint64_t weight = 0;
-  uint32_t has = 0;  // the units that this claim holds before the division
-  uint64_t tie = 0;  // breaks ties; unique per claim
+  uint32_t has = 0;    // the units that this claim holds before the division
+  uint64_t tie = 0;    // breaks ties; unique per claim
+  uint32_t seats = 1;  // multiplies the cap
 };
 
 // Divides `total` units among the claims in proportion to their weights, and returns each claim's
-// share. Each share is capped at `most`, and the excess goes to the other claims by weight. Units
-// stay undistributed only if every share reaches the cap. Requires: all weights are above 0.
+// share. Each share is capped at `most` times its seats, and the excess goes to the other claims by
+// weight. Units stay undistributed only if every share reaches its cap. The share of a claim
+// without weight is meaningless.
 //
 // Shares are first rounded down. Each unit that is left over then rounds one fractional share up.
 // Claims that already hold more than their rounded-down share come first, so that no unit moves

@@ -4,6 +4,7 @@
 #include <deque>
 #include <limits>
 #include <numeric>
+#include <span>
 #include <utility>
 
 #include "common/cluster/mix64.h"
@@ -60,10 +61,18 @@ class Correction {
   struct Osd {
     OsdId id;
     uint64_t weight = 0;
-    uint32_t domain = 0;
+    uint32_t domain = 0, cell = 0;
+    bool preferred = false;        // as a primary
     uint32_t share = 0;            // number of groups it should be in
     std::vector<uint32_t> groups;  // the groups it is in
     [[nodiscard]] bool hasRoom() const { return groups.size() < share; }
+  };
+  // A failure domain or a cell (placement.h).
+  struct Part {
+    std::vector<uint32_t> osds;
+    std::vector<uint32_t> cells;  // of a domain
+    uint32_t seats = 0;           // the most members of one group
+    uint32_t taken = 0;           // by `seated_`
   };
   // Members with holes (kNobody).
   using Group = std::vector<uint32_t>;
@@ -76,11 +85,16 @@ class Correction {
     return group < holders_.size() &&
            std::ranges::find(holders_[group], osds_[osd].id) != holders_[group].end();
   }
+  void setSeats(Part& domain);
+  [[nodiscard]] Claim claimOf(std::span<const uint32_t> osds, uint32_t seats) const;
   void setShares();
+  void shareDomain(const Part& domain, uint32_t total);
   void dropSurplus();
   // Selects the place that fits() tests: the place of `from` in `group`, or a free one.
   void consider(uint32_t group, uint32_t from);
-  [[nodiscard]] bool fits(uint32_t osd) const { return marks_[osds_[osd].domain] != mark_; }
+  void seat(uint32_t osd);
+  void unseatAll();
+  [[nodiscard]] bool fits(uint32_t osd) const;
   [[nodiscard]] uint32_t returning(uint32_t group, uint32_t from) const;
   uint32_t newcomer();
   // Gives the place to an OSD that can take it without an exchange.
@@ -89,19 +103,19 @@ class Correction {
   void fill();
   void giveAway(uint32_t osd);
   bool exchange(uint32_t from, uint32_t hole);
+  size_t putPreferredFirst(Group& group) const;
   void choosePrimaries();
 
   const bool paused_;  // full groups keep their members and their primary
   const Pool& pool_;
   const Members& holders_;
   const uint64_t seed_;
-  uint32_t domains_ = 0;
+  std::vector<Part> domains_, cells_;
   std::vector<Osd> osds_;        // the usable ones, by id
   std::vector<uint32_t> index_;  // by OsdId: in osds_
   std::vector<Group> groups_;
-  std::vector<uint32_t> room_;   // OSDs with room, once per place; some are stale
-  std::vector<uint64_t> marks_;  // by domain: the last `mark_` for which it was taken
-  uint64_t mark_ = 0;
+  std::vector<uint32_t> room_;    // OSDs with room, once per place; some are stale
+  std::vector<uint32_t> seated_;  // the members that fits() takes as given
 };
 
 Correction::Correction(const ClusterMap& map, const Pool& pool, const Members& holders)
@@ -114,32 +128,69 @@ Correction::Correction(const ClusterMap& map, const Pool& pool, const Members& h
   const auto usable = candidates(map, pool);
   osds_.reserve(usable.size());
   for (const Candidate& c : usable) {
-    index_[c.id.value] = static_cast<uint32_t>(osds_.size());
-    osds_.push_back({c.id, c.weight, c.domain, 0, {}});
-    domains_ = std::max(domains_, c.domain + 1);
+    const uint32_t osd = index_[c.id.value] = static_cast<uint32_t>(osds_.size());
+    const bool preferred = !pool.primaryDomain.empty() &&
+                           map.osd(c.id)->domain(pool.failureDomain) == pool.primaryDomain;
+    osds_.push_back({c.id, c.weight, c.domain, c.cell, preferred, 0, {}});
+    if (c.domain == domains_.size()) domains_.emplace_back();
+    if (c.cell == cells_.size()) {
+      cells_.emplace_back();
+      domains_[c.domain].cells.push_back(c.cell);
+    }
+    domains_[c.domain].osds.push_back(osd);
+    cells_[c.cell].osds.push_back(osd);
   }
-  marks_.resize(domains_);
+  for (Part& domain : domains_) setSeats(domain);
+}
+
+// In each round, every cell with another OSD gets one more seat.
+void Correction::setSeats(Part& domain) {
+  domain.seats = std::min<uint32_t>(pool_.perDomain, static_cast<uint32_t>(domain.osds.size()));
+  for (uint32_t seats = 0; seats < domain.seats;)
+    for (uint32_t c : domain.cells)
+      if (cells_[c].seats < cells_[c].osds.size()) {
+        ++cells_[c].seats;
+        ++seats;
+      }
+}
+
+void Correction::seat(uint32_t osd) {
+  seated_.push_back(osd);
+  ++domains_[osds_[osd].domain].taken;
+  ++cells_[osds_[osd].cell].taken;
+}
+
+void Correction::unseatAll() {
+  for (uint32_t osd : seated_)
+    domains_[osds_[osd].domain].taken = cells_[osds_[osd].cell].taken = 0;
+  seated_.clear();
+}
+
+bool Correction::fits(uint32_t osd) const {
+  const Part &domain = domains_[osds_[osd].domain], &cell = cells_[osds_[osd].cell];
+  return domain.taken < domain.seats && cell.taken < cell.seats &&
+         (cell.taken == 0 || std::ranges::count(seated_, osd) == 0);
 }
 
 void Correction::consider(uint32_t group, uint32_t from) {
-  ++mark_;
+  unseatAll();
   for (uint32_t osd : groups_[group])
-    if (osd != kNobody && osd != from) marks_[osds_[osd].domain] = mark_;
+    if (osd != kNobody && osd != from) seat(osd);
 }
 
-// A member leaves a hole if it was removed, is out, or shares a domain with another member.
+// A member leaves a hole if it was removed, is out, or exceeds the seats of its domain or cell.
 void Correction::read(const Members& targets) {
   for (uint32_t g = 0; g < groups_.size(); ++g) {
     Group& group = groups_[g];
     group.reserve(std::max(pool_.width(), g < targets.size() ? targets[g].size() : 0));
     if (g < targets.size())
       for (OsdId id : targets[g]) group.push_back(indexOf(id));
-    ++mark_;
+    unseatAll();
     for (bool holding : {true, false})
       for (uint32_t& osd : group) {
         if (osd == kNobody || holds(osd, g) != holding) continue;
         if (fits(osd))
-          marks_[osds_[osd].domain] = mark_;
+          seat(osd);
         else
           osd = kNobody;
       }
@@ -148,31 +199,39 @@ void Correction::read(const Members& targets) {
   }
 }
 
+Claim Correction::claimOf(std::span<const uint32_t> osds, uint32_t seats) const {
+  Claim claim{.tie = draw(osds_[osds.front()].id.value, 0), .seats = seats};
+  for (uint32_t osd : osds) {
+    claim.weight += osds_[osd].weight;
+    claim.has += static_cast<uint32_t>(osds_[osd].groups.size());
+  }
+  return claim;
+}
+
 void Correction::setShares() {
-  std::vector<Claim> ofDomains(domains_);
-  std::vector<std::vector<uint32_t>> members(domains_);
-  for (uint32_t i = 0; i < osds_.size(); ++i) {
-    Claim& claim = ofDomains[osds_[i].domain];
-    claim.weight += osds_[i].weight;
-    claim.has += static_cast<uint32_t>(osds_[i].groups.size());
-    if (members[osds_[i].domain].empty()) claim.tie = draw(osds_[i].id.value, 0);
-    members[osds_[i].domain].push_back(i);
+  std::vector<Claim> claims;
+  size_t seats = 0;
+  for (const Part& domain : domains_) {
+    claims.push_back(claimOf(domain.osds, domain.seats));
+    seats += domain.seats;
   }
   const auto groups = static_cast<uint32_t>(groups_.size());
-  const auto shares =
-      divide(groups * std::min<uint64_t>(pool_.width(), domains_), groups, ofDomains);
+  const auto shares = divide(groups * std::min(pool_.width(), seats), groups, claims);
+  for (size_t d = 0; d < domains_.size(); ++d) shareDomain(domains_[d], shares[d]);
+}
+
+void Correction::shareDomain(const Part& domain, uint32_t total) {
+  const auto groups = static_cast<uint32_t>(groups_.size());
   std::vector<Claim> claims;
-  for (uint32_t d = 0; d < domains_; ++d) {
-    if (members[d].size() == 1) {
-      osds_[members[d][0]].share = shares[d];
-      continue;
-    }
+  claims.reserve(domain.cells.size());
+  for (uint32_t c : domain.cells) claims.push_back(claimOf(cells_[c].osds, cells_[c].seats));
+  const auto ofCells = divide(total, groups, claims);
+  for (size_t c = 0; c < ofCells.size(); ++c) {
+    const std::vector<uint32_t>& osds = cells_[domain.cells[c]].osds;
     claims.clear();
-    for (uint32_t i : members[d])
-      claims.push_back({osds_[i].weight, static_cast<uint32_t>(osds_[i].groups.size()),
-                        draw(osds_[i].id.value, 0)});
-    const auto parts = divide(shares[d], groups, claims);
-    for (size_t i = 0; i < parts.size(); ++i) osds_[members[d][i]].share = parts[i];
+    for (const uint32_t& osd : osds) claims.push_back(claimOf({&osd, 1}, 1));
+    const auto shares = divide(ofCells[c], groups, claims);
+    for (size_t i = 0; i < osds.size(); ++i) osds_[osds[i]].share = shares[i];
   }
 }
 
@@ -318,23 +377,39 @@ bool Correction::exchange(uint32_t from, uint32_t hole) {
   return !steps.empty();
 }
 
+// Returns how many members, from the first on, may be the primary.
+size_t Correction::putPreferredFirst(Group& group) const {
+  auto end = group.begin();
+  for (auto it = group.begin(); it != group.end(); ++it)
+    if (osds_[*it].preferred) std::iter_swap(it, end++);
+  return end == group.begin() ? group.size() : static_cast<size_t>(end - group.begin());
+}
+
 void Correction::choosePrimaries() {
+  // With a preference, a group divides this weight among its eligible members. All numbers from 1
+  // to 20 divide it.
+  constexpr uint64_t kGroupWeight = 232'792'560;
   std::vector<std::vector<uint32_t>> led(osds_.size());
+  std::vector<std::span<const uint32_t>> eligible(groups_.size());
+  std::vector<Claim> claims(osds_.size());
   uint32_t groups = 0;
   for (uint32_t g = 0; g < groups_.size(); ++g) {
     if (groups_[g].empty()) continue;
+    eligible[g] = std::span(groups_[g]).first(putPreferredFirst(groups_[g]));
+    for (uint32_t osd : eligible[g])
+      claims[osd].weight += pool_.primaryDomain.empty() ? 1 : kGroupWeight / eligible[g].size();
     led[groups_[g].front()].push_back(g);
     ++groups;
   }
   if (groups == 0) return;
-  std::vector<Claim> claims;
-  for (uint32_t i = 0; i < osds_.size(); ++i)
-    claims.push_back(
-        {osds_[i].groups.size(), static_cast<uint32_t>(led[i].size()), draw(osds_[i].id.value, 1)});
+  for (uint32_t i = 0; i < osds_.size(); ++i) {
+    claims[i].has = static_cast<uint32_t>(led[i].size());
+    claims[i].tie = draw(osds_[i].id.value, 1);
+  }
   const auto shares = divide(groups, groups, claims);
   auto next = [&](uint32_t osd, const auto& reach) {
     for (uint32_t g : led[osd])
-      for (uint32_t member : groups_[g])
+      for (uint32_t member : eligible[g])
         if (member != osd && reach(Step{g, osd, member}) == Reached::kEnd) return;
   };
   auto hasRoom = [&](uint32_t osd) { return led[osd].size() < shares[osd]; };

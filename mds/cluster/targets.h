@@ -8,15 +8,16 @@
 //     scratch after each change, so twice as much data moves as with the hash alone.
 //
 // After a correction the following holds, and tests check it:
-//   - All members of a group are *usable* (placement.h): they are marked `in`, have a weight above
-//     0, and have a device class that the pool accepts.
-//   - The members of a group are in distinct failure domains. A group has Pool.width() members, or
-//     one per domain if there are fewer domains.
+//   - All members of a group are usable (common/cluster/domains.h).
+//   - A failure domain holds at most Pool::perDomain members of a group. A group has Pool::width()
+//     members, or as many as that limit allows.
+//   - The members in one rack are on different hosts. If the rack has too few hosts for that, each
+//     host gets the lowest limit with which the rack can still hold its members.
 //   - Each failure domain, and each OSD in it, has a number of groups proportional to its weight,
-//     rounded down or up. There is one exception, because a domain holds at most one member of each
-//     group. If a domain's weight calls for more groups than the pool has, the other domains share
-//     the excess by weight.
-//   - Each OSD is the primary of about the same fraction of the groups that it holds.
+//     rounded down or up. If a weight calls for more members than the limits allow, the other
+//     domains or OSDs share the excess by weight.
+//   - Members in Pool::primaryDomain come first, so one of them is the primary, and another one
+//     succeeds it. Apart from that, each OSD leads about the same fraction of its groups.
 //   - Only slightly more data moves than is necessary to reach these shares. A returning OSD gets
 //     back nearly all the groups whose data it still has.
 //   - Each OSD shares groups with OSDs all over the cluster, not with a few fixed partners. So if

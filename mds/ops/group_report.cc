@@ -68,7 +68,7 @@ Result<void> groupReport(OpContext& ctx, capnp::List<schema::GroupChange>::Reade
   ++map.epoch.value;
   for (auto& [key, next] : changed) {
     Pool& pool = map.pools.at(key.first);
-    settle(cluster, pool, key.second, next);
+    settle(cluster, pool, key.second, next, ctx.command().getRules());
     next.epoch = map.epoch;
     pool.pgs[key.second.value] = std::move(next);
   }

@@ -16,11 +16,11 @@ bool contains(const std::vector<OsdId>& list, OsdId id) {
 
 // While the groups hold no data, the failure domain adapts to the OSDs that register. After that it
 // is fixed, because all groups of a pool must follow the same rule.
-void chooseDomain(ClusterState& cluster, Pool& pool, bool nothingStored) {
+void chooseDomain(ClusterState& cluster, Pool& pool, bool nothingStored, uint16_t rules) {
   if (!cluster.autoDomain.contains(pool.id)) return;
   const bool placed = std::ranges::any_of(pool.pgs, [](const auto& g) { return !g.osds.empty(); });
   if (nothingStored || !placed)
-    pool.failureDomain = chooseFailureDomain(cluster.map, pool);
+    chooseFailureDomain(cluster.map, pool, pool.erasureCoded() && rules >= kPerDomainSinceRules);
   else
     cluster.autoDomain.erase(pool.id);
 }
@@ -32,6 +32,7 @@ bool isUp(const ClusterMap& map, OsdId id) {
 
 // If several target OSDs hold the same shard, one keeps it and the data of the others is not
 // trusted any more. Order of preference: in sync, complete, away, only started to rebuild it.
+// Among equals, the first in `target` wins.
 void separate(const std::vector<OsdId>& target, PlacementGroup& group, std::vector<OsdId>& away) {
   auto trust = [&](OsdId id) {
     return contains(group.osds, id) ? 3 : contains(group.complete, id) ? 2 : contains(away, id);
@@ -47,6 +48,42 @@ void separate(const std::vector<OsdId>& target, PlacementGroup& group, std::vect
       std::erase(group.complete, id);
       std::erase(away, id);
     }
+}
+
+// A joiner is appended to `osds`, so that list is ordered by age. The other OSDs come last.
+std::vector<OsdId> oldestFirst(const std::vector<OsdId>& target, const PlacementGroup& group) {
+  std::vector<OsdId> ordered = group.osds;
+  std::erase_if(ordered, [&](OsdId id) { return !contains(target, id); });
+  std::ranges::copy_if(target, std::back_inserter(ordered),
+                       [&](OsdId id) { return !contains(group.osds, id); });
+  return ordered;
+}
+
+// Gives each new OSD of the target the shard of a member that leaves the same failure domain.
+void handOverWithinDomains(const ClusterMap& map, const Pool& pool,
+                           const std::vector<OsdId>& target, PlacementGroup& group) {
+  // Missing shards are more urgent, and must get the OSDs that are up.
+  if (group.inSync() < pool.width()) return;
+  const auto isTaken = [&](uint8_t shard) {
+    return std::ranges::any_of(
+        target, [&](OsdId id) { return group.shards.contains(id) && group.shardOf(id) == shard; });
+  };
+  const auto domainOf = [&](OsdId id) { return map.osd(id)->domain(pool.failureDomain); };
+  for (OsdId id : target) {
+    if (group.shards.contains(id)) continue;
+    const auto leaving = std::ranges::find_if(group.osds, [&](OsdId old) {
+      return isUp(map, old) && !isTaken(group.shardOf(old)) && domainOf(old) == domainOf(id);
+    });
+    if (leaving != group.osds.end()) group.shards[id] = group.shardOf(*leaving);
+  }
+}
+
+bool crowdsDomain(const ClusterMap& map, const Pool& pool, const std::vector<OsdId>& members) {
+  std::map<std::string, size_t> inDomain;
+  return std::ranges::any_of(members, [&](OsdId id) {
+    const OsdEntry* osd = map.osd(id);
+    return osd != nullptr && ++inDomain[osd->domain(pool.failureDomain)] > pool.perDomain;
+  });
 }
 
 // Assigns the shards that the target lacks to its OSDs without one. OSDs that are up come first,
@@ -65,18 +102,6 @@ void fill(const ClusterMap& map, const Pool& pool, const std::vector<OsdId>& tar
   for (bool up : {true, false})
     for (OsdId id : target)
       if (isUp(map, id) == up && !group.shards.contains(id)) group.shards[id] = *next++;
-}
-
-// The failure domain of an OSD in the pool, by name.
-std::string domainOf(const Pool& pool, const OsdEntry& osd) {
-  switch (pool.failureDomain) {
-    case schema::FailureDomain::HOST:
-      return osd.host;
-    case schema::FailureDomain::RACK:
-      return osd.rack;
-    default:
-      return std::to_string(osd.id.value);
-  }
 }
 
 // Picks up to pool.width() in-sync members with distinct shards, preferring target OSDs. Keeps
@@ -121,12 +146,12 @@ std::vector<OsdId> pausedTarget(const ClusterMap& map, const Pool& pool,
   if (members.size() == pool.width() &&
       std::ranges::all_of(members, [&](OsdId id) { return contains(placed, id); }))
     return placed;
-  std::set<std::string> domains;
+  std::map<std::string, size_t> inDomain;
   std::set<uint8_t> shards;
   auto take = [&](OsdId id) {
     if (!contains(members, id)) members.push_back(id);
     if (group.shards.contains(id)) shards.insert(group.shardOf(id));
-    if (const OsdEntry* osd = map.osd(id)) domains.insert(domainOf(pool, *osd));
+    if (const OsdEntry* osd = map.osd(id)) ++inDomain[osd->domain(pool.failureDomain)];
   };
   for (OsdId id : std::vector<OsdId>(members)) take(id);
   for (OsdId id : away | std::views::reverse) {  // the last to leave lacks the least
@@ -137,12 +162,14 @@ std::vector<OsdId> pausedTarget(const ClusterMap& map, const Pool& pool,
     if (comesBack && needed && members.size() < pool.width()) take(id);
   }
   for (OsdId id : placed)
-    if (members.size() < pool.width() && !domains.contains(domainOf(pool, *map.osd(id)))) take(id);
+    if (members.size() < pool.width() && !contains(members, id) &&
+        inDomain[map.osd(id)->domain(pool.failureDomain)] < pool.perDomain)
+      take(id);
   return members;
 }
 
 void settle(const ClusterMap& map, const Pool& pool, const std::vector<OsdId>& placed,
-            PlacementGroup& group, std::vector<OsdId>& away) {
+            PlacementGroup& group, std::vector<OsdId>& away, uint16_t rules) {
   const std::vector<OsdId> before = group.osds;
   std::erase_if(group.osds, [&map](OsdId id) { return !isUp(map, id); });
   if (group.inSync() < pool.needed())
@@ -155,11 +182,17 @@ void settle(const ClusterMap& map, const Pool& pool, const std::vector<OsdId>& p
   std::ranges::copy_if(before, std::back_inserter(away),
                        [&away](OsdId id) { return !contains(away, id); });
   std::erase_if(away, [&](OsdId id) { return contains(group.osds, id) || !map.osd(id); });
-  const std::vector<OsdId> target =
-      map.rebalancePaused ? pausedTarget(map, pool, placed, group, away) : placed;
+  const bool guardsDomains =
+      rules >= kPerDomainSinceRules && pool.failureDomain != schema::FailureDomain::OSD;
+  std::vector<OsdId> target = placed;
+  if (map.rebalancePaused) {
+    target = pausedTarget(map, pool, placed, group, away);
+    if (guardsDomains && target != group.osds && crowdsDomain(map, pool, target)) target = placed;
+  }
 
   if (pool.erasureCoded()) {
-    separate(target, group, away);
+    separate(guardsDomains ? oldestFirst(target, group) : target, group, away);
+    if (guardsDomains) handOverWithinDomains(map, pool, target, group);
     fill(map, pool, target, group);
   }
   if (target.size() == pool.width() &&
@@ -176,13 +209,14 @@ void settle(const ClusterMap& map, const Pool& pool, const std::vector<OsdId>& p
   forgetOthers(target, away, group);
 }
 
-void settle(ClusterState& cluster, const Pool& pool, PgIndex index, PlacementGroup& next) {
+void settle(ClusterState& cluster, const Pool& pool, PgIndex index, PlacementGroup& next,
+            uint16_t rules) {
   const std::pair key(pool.id, index);
   std::vector<OsdId> away;
   if (auto at = cluster.away.find(key); at != cluster.away.end()) away = at->second;
   for (OsdId id : pool.pgs[index.value].osds)
     if (!contains(next.osds, id) && !contains(away, id)) away.push_back(id);
-  settle(cluster.map, pool, cluster.targets.at(pool.id)[index.value], next, away);
+  settle(cluster.map, pool, cluster.targets.at(pool.id)[index.value], next, away, rules);
   if (away.empty())
     cluster.away.erase(key);
   else
@@ -207,12 +241,12 @@ Members holders(const ClusterState& cluster, const Pool& pool) {
 
 }  // namespace
 
-void newEpoch(ClusterState& cluster, const Counters& counters) {
+void newEpoch(OpContext& ctx, ClusterState& cluster) {
   ClusterMap& map = cluster.map;
   ++map.epoch.value;
-  const bool nothingStored = !counters.stored;
+  const bool nothingStored = !ctx.counters().stored;
   for (auto& [id, pool] : map.pools) {
-    chooseDomain(cluster, pool, nothingStored);
+    chooseDomain(cluster, pool, nothingStored, ctx.command().getRules());
     Members& targets = cluster.targets[id];
     correct(map, pool, holders(cluster, pool), targets);
     for (uint32_t i = 0; i < pool.pgs.size(); ++i) {
@@ -231,7 +265,7 @@ void newEpoch(ClusterState& cluster, const Counters& counters) {
             next.shards[target[shard]] = shard;
       }
       if (next.osds.empty()) continue;
-      settle(cluster, pool, PgIndex{i}, next);
+      settle(cluster, pool, PgIndex{i}, next, ctx.command().getRules());
       if (!sameMembers(next, group)) next.epoch = map.epoch;
       group = std::move(next);
     }

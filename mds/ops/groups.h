@@ -19,8 +19,10 @@
 // Pool::width() OSDs, taken from these sources in this order:
 //   - the in-sync members, so that a group with all its copies or shards in sync does not move;
 //   - the `away` OSDs (see below) that are not marked out, so that a short absence moves no data;
-//   - the OSDs of the usual target. Such an OSD is skipped if the paused target already has an OSD
-//     in the same failure domain.
+//   - the OSDs of the usual target. Such an OSD is skipped if the paused target already has
+//     Pool::perDomain OSDs in the same failure domain.
+// A group in the middle of a move could end up with too many members in one failure domain. Such a
+// group keeps its usual target, and so finishes the move.
 // An OSD that was joining only to rebalance is not in the paused target. So it leaves `joining` as
 // the pause begins. That OSD deletes the data that it received, and starts over after the pause.
 // Keeping the data would be costly. The primary would have to send every write to the OSD during
@@ -60,10 +62,12 @@
 //   - An OSD that enters the target without a shard gets a shard that no other target OSD holds. If
 //     a member outside the target holds that shard, the shard is copied to the new OSD. The old
 //     holder stays in `osds` until step 2 removes it.
+//   - If possible, a moving shard stays in its failure domain.
 //   - Target OSDs hold distinct shards. Otherwise a shard could be missing although all target OSDs
 //     are in sync. If a changed target has two holders of one shard, only one keeps the shard. A
 //     holder in `osds` is preferred, then one in `complete`, then one in `away`. The other holder
-//     starts over with a different shard.
+//     starts over with a different shard. Of two holders in `osds`, the older one keeps it, because
+//     the members from before the move fit into the failure domains.
 //
 // Away (ClusterState.away): OSDs that left `osds` and have not been in sync since. These OSDs keep
 // their data, even if the group has replaced them. When an away OSD returns, there are two cases:
@@ -73,7 +77,7 @@
 #pragma once
 
 #include "mds/cluster/placement.h"
-#include "mds/state/state.h"
+#include "mds/ops/context.h"
 
 namespace cairn::mds::ops {
 
@@ -86,16 +90,18 @@ namespace cairn::mds::ops {
 //     for writes.
 //   - The cluster has never allocated a chunk, and the target is full-width. There is no data to
 //     copy, so each OSD of a new cluster gets its share of the groups at once, without joining.
-void newEpoch(ClusterState& cluster, const Counters& counters);
+void newEpoch(OpContext& ctx, ClusterState& cluster);
 
 // Applies the rule to one group whose `osds` is not empty; the caller updates the epochs. `placed`
 // is the group's entry in ClusterState.targets, and `away` is its entry in ClusterState.away.
+// `rules` is that of the command.
 void settle(const ClusterMap& map, const Pool& pool, const std::vector<OsdId>& placed,
-            PlacementGroup& group, std::vector<OsdId>& away);
+            PlacementGroup& group, std::vector<OsdId>& away, uint16_t rules);
 
 // Applies the rule to `next`, the new state of group `index` in `cluster`. An OSD that is in the
 // group's current `osds` but not in `next.osds` counts as failed, and is added to `away`.
-void settle(ClusterState& cluster, const Pool& pool, PgIndex index, PlacementGroup& next);
+void settle(ClusterState& cluster, const Pool& pool, PgIndex index, PlacementGroup& next,
+            uint16_t rules);
 
 // The target of a group while rebalancing is paused. `placed` is the group's usual target.
 std::vector<OsdId> pausedTarget(const ClusterMap& map, const Pool& pool,

@@ -76,7 +76,7 @@ Result<void> mapFound(OpContext& ctx, schema::ClusterMap::Reader args) {
   uint32_t& nextPool = ctx.counters().nextPool;
   nextPool = std::max(nextPool, found.poolsEnd.value);
   map.poolsEnd = PoolId(nextPool);
-  newEpoch(cluster, ctx.counters());
+  newEpoch(ctx, cluster);
   map.fence = {SessionId(ctx.counters().nextSession), {}};
   for (const auto& [id, session] : ctx.state().sessions)
     map.fence.alive.insert(map.fence.alive.end(), id);

@@ -144,7 +144,7 @@ Result<void> osdMaintenance(OpContext& ctx, schema::OsdMaintenance::Reader args)
     if (args.getExpired() && stored > ctx.timeNs()) continue;  // prolonged meanwhile
     changed = std::exchange(stored, endsNs) != endsNs || changed;
   }
-  if (changed) newEpoch(cluster, ctx.counters());
+  if (changed) newEpoch(ctx, cluster);
   return {};
 }
 

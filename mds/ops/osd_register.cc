@@ -26,7 +26,7 @@ OsdEntry* findStore(ClusterMap& map, const Uuid& uuid) {
   return nullptr;
 }
 
-void leaveGroups(ClusterState& cluster, OsdId id) {
+void leaveGroups(ClusterState& cluster, OsdId id, uint16_t rules) {
   ++cluster.map.epoch.value;
   for (auto& [poolId, pool] : cluster.map.pools)
     for (uint32_t i = 0; i < pool.pgs.size(); ++i) {
@@ -37,7 +37,7 @@ void leaveGroups(ClusterState& cluster, OsdId id) {
       if (next.upToDate() < pool.needed()) continue;
       // If the OSD was the last member, the OSDs in `complete` take over.
       if (next.osds.empty()) std::swap(next.osds, next.complete);
-      settle(cluster, pool, PgIndex{i}, next);
+      settle(cluster, pool, PgIndex{i}, next, rules);
       next.epoch = cluster.map.epoch;
       pool.pgs[i] = std::move(next);
     }
@@ -74,7 +74,7 @@ Result<void> osdRegister(OpContext& ctx, schema::OsdRegister::Reader args) {
   } else {
     auto recorded = ctx.state().progressOf(osd->id);
     TRY(recorded);
-    if (isSetBack(*osd, *recorded, args)) leaveGroups(cluster, osd->id);
+    if (isSetBack(*osd, *recorded, args)) leaveGroups(cluster, osd->id, ctx.command().getRules());
   }
   if (osd->incarnation != args.getIncarnation() && args.getProgress() != 0)
     ctx.state().putProgress(osd->id, args.getProgress());
@@ -89,7 +89,7 @@ Result<void> osdRegister(OpContext& ctx, schema::OsdRegister::Reader args) {
   osd->pid = args.getPid();
   osd->incarnation = args.getIncarnation();
   comeUp(*osd);
-  if (encodeOsd(*osd) != encodeOsd(before)) newEpoch(cluster, ctx.counters());
+  if (encodeOsd(*osd) != encodeOsd(before)) newEpoch(ctx, cluster);
   ctx.reply().setId(osd->id.value);
   return {};
 }

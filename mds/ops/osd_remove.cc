@@ -98,7 +98,7 @@ Result<void> osdRemove(OpContext& ctx, schema::OsdRemove::Reader args) {
                                  ", whose members are down: start those members or this OSD again, "
                                  "or, if this OSD is gone for good, use --force");
   cluster.map.osds.erase(id);
-  newEpoch(cluster, ctx.counters());
+  newEpoch(ctx, cluster);
   return {};
 }
 

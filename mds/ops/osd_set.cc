@@ -25,7 +25,7 @@ Result<void> osdSet(OpContext& ctx, schema::OsdSet::Reader args) {
     osd.fixedWeight = args.getWeight() != 0;
     osd.weight = osd.fixedWeight ? args.getWeight() : weightOf(osd.bytesTotal);
   }
-  if (encodeOsd(osd) != before) newEpoch(cluster, ctx.counters());
+  if (encodeOsd(osd) != before) newEpoch(ctx, cluster);
   return {};
 }
 

@@ -22,7 +22,7 @@ Result<void> osdState(OpContext& ctx, capnp::List<schema::OsdState>::Reader args
     else
       osd.up = false;
   }
-  if (changed) newEpoch(cluster, ctx.counters());
+  if (changed) newEpoch(ctx, cluster);
   return {};
 }
 

@@ -21,7 +21,7 @@ Result<void> osdsLost(OpContext& ctx, capnp::List<uint32_t>::Reader args) {
     it->second.in = false;
     it->second.autoOut = changed = true;
   }
-  if (changed) newEpoch(cluster, ctx.counters());
+  if (changed) newEpoch(ctx, cluster);
   return {};
 }
 

@@ -1,6 +1,7 @@
 // Creates a pool and replies with its id.
 //
-// Errors: kExists, kInvalid (name, redundancy, stripe unit, groups), kNoSpace (too many pools).
+// Errors: kExists, kInvalid (name, redundancy, stripe unit, groups, placement), kNotFound (primary
+// domain), kNoSpace (too many pools).
 #include <algorithm>
 #include <bit>
 
@@ -51,6 +52,15 @@ Result<void> setStripeUnit(Pool& pool, uint32_t bytes) {
   return {};
 }
 
+Result<void> setPlacement(const ClusterMap& map, Pool& pool, schema::PoolCreate::Reader args) {
+  if (args.getAutoDomain() && (args.getPerDomain() != 0 || args.getPrimaryDomain().size() != 0))
+    return fail(Errc::kInvalid,
+                "per-domain and primary-domain need the failure domain host or rack");
+  pool.perDomain = std::max<uint16_t>(args.getPerDomain(), 1);
+  TRY(checkPerDomain(pool));
+  return setPrimaryDomain(map, pool, textOf(args.getPrimaryDomain()));
+}
+
 }  // namespace
 
 Result<void> poolCreate(OpContext& ctx, schema::PoolCreate::Reader args) {
@@ -78,6 +88,7 @@ Result<void> poolCreate(OpContext& ctx, schema::PoolCreate::Reader args) {
   pool.failureDomain = args.getFailureDomain();
   if (!isKnownClass(pool.deviceClass) || pool.failureDomain > schema::FailureDomain::RACK)
     return fail(Errc::kInvalid, "unknown device class or failure domain");
+  if (knowsPerDomain(ctx)) TRY(setPlacement(map, pool, args));
   if (args.getPgCount() > kMaxPgCount)
     return fail(Errc::kInvalid,
                 "a pool can have at most " + std::to_string(kMaxPgCount) + " placement groups");

@@ -29,7 +29,7 @@ Result<void> poolRemove(OpContext& ctx, capnp::Text::Reader text) {
   ClusterState& cluster = ctx.changeCluster();
   cluster.map.pools.erase(id);
   cluster.autoDomain.erase(id);
-  newEpoch(cluster, ctx.counters());
+  newEpoch(ctx, cluster);
   return {};
 }
 

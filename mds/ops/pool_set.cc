@@ -1,4 +1,4 @@
-// Changes the number of copies, minSize, class or failure domain of a pool in use. The data
+// Changes the number of copies, minSize, class or placement of a pool in use. The data
 // follows: new members join, and surplus members leave once the whole target is in sync. Starts one
 // new epoch if anything changed. Also sets the compression, which moves no data.
 //
@@ -39,9 +39,23 @@ Result<void> change(Pool& pool, schema::PoolSet::Reader args) {
   if (args.getSetFailureDomain()) {
     if (args.getFailureDomain() > schema::FailureDomain::RACK)
       return fail(Errc::kInvalid, "unknown failure domain");
+    if (pool.failureDomain != args.getFailureDomain()) pool.primaryDomain.clear();
     pool.failureDomain = args.getFailureDomain();
+    pool.perDomain = 1;
   }
   return {};
+}
+
+Result<void> changePlacement(const ClusterMap& map, Pool& pool, schema::PoolSet::Reader args) {
+  if (args.getPerDomain() != 0) pool.perDomain = args.getPerDomain();
+  if (args.getSetPrimaryDomain()) TRY(setPrimaryDomain(map, pool, textOf(args.getPrimaryDomain())));
+  return checkPerDomain(pool);
+}
+
+Result<void> checkPoolFits(const ClusterMap& map, const Pool& pool) {
+  if (possibleWidth(map, pool) >= pool.width()) return {};
+  return fail(Errc::kNoSpace,
+              "the changed pool " + shortageText(map, pool) + perDomainHint(map, pool));
 }
 
 }  // namespace
@@ -55,18 +69,19 @@ Result<void> poolSet(OpContext& ctx, schema::PoolSet::Reader args) {
   ClusterState& cluster = ctx.changeCluster();
   Pool& pool = cluster.map.pools.at(before.id);
   TRY(change(pool, args));
-  const bool fixed = args.getSetFailureDomain() && cluster.autoDomain.erase(pool.id) != 0;
+  const bool newRules = knowsPerDomain(ctx);
+  if (newRules) TRY(changePlacement(cluster.map, pool, args));
+  const bool setsDomains = args.getSetFailureDomain() || (newRules && args.getPerDomain() != 0);
+  const bool fixed =
+      (setsDomains || !pool.primaryDomain.empty()) && cluster.autoDomain.erase(pool.id) != 0;
   auto encoded = [](const Pool& p) { return encodePool({p, false, 0}); };
   if (!fixed && encoded(pool) == encoded(before)) return {};
 
-  const bool onlyCompression = !args.getSetReplicas() && !args.getSetMinSize() &&
-                               !args.getSetClass() && !args.getSetFailureDomain();
+  // A lower minSize lets a pool serve while a failure domain is missing.
+  const bool needsRoom = args.getSetReplicas() || (args.getSetMinSize() && !newRules) ||
+                         args.getSetClass() || setsDomains;
   const bool placed = std::ranges::any_of(pool.pgs, [](const auto& g) { return !g.osds.empty(); });
-  if (const size_t domains = usableDomains(cluster.map, pool);
-      placed && !onlyCompression && domains < pool.width())
-    return fail(Errc::kNoSpace, "the changed pool needs " + std::to_string(pool.width()) +
-                                    " failure domains, and there are " + std::to_string(domains) +
-                                    ": start more cairn-osd first");
+  if (placed && needsRoom) TRY(checkPoolFits(cluster.map, pool));
   const auto stopped = std::ranges::count_if(pool.pgs, [&](const auto& g) {
     return g.inSync() >= before.minSize && g.inSync() < pool.minSize;
   });
@@ -76,7 +91,7 @@ Result<void> poolSet(OpContext& ctx, schema::PoolSet::Reader args) {
                     std::to_string(stopped) +
                     " placement groups, which have fewer members in sync: change the pool in "
                     "steps, with a min-size of at most the number of members in sync");
-  newEpoch(cluster, ctx.counters());
+  newEpoch(ctx, cluster);
   return {};
 }
 

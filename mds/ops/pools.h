@@ -1,6 +1,8 @@
 // Helpers for operations that change pools in the cluster map.
 #pragma once
 
+#include <algorithm>
+
 #include "mds/ops/context.h"
 #include "mds/ops/groups.h"
 
@@ -26,6 +28,38 @@ inline Result<void> setCompression(Pool& pool, uint8_t value) {
   return {};
 }
 
+// An older MDS logs the fields perDomain and primaryDomain, but ignores them. So must a replay.
+inline bool knowsPerDomain(const OpContext& ctx) {
+  return ctx.command().getRules() >= kPerDomainSinceRules;
+}
+
+// Errors: kInvalid if the loss of one failure domain could lose data that has redundancy.
+inline Result<void> checkPerDomain(const Pool& pool) {
+  if (pool.perDomain == 1) return {};
+  if (pool.failureDomain == schema::FailureDomain::OSD)
+    return fail(Errc::kInvalid, "per-domain needs the failure domain host or rack");
+  if (pool.perDomain <= pool.spare()) return {};
+  return fail(Errc::kInvalid, "with redundancy " + pool.redundancy() + " and per-domain " +
+                                  std::to_string(pool.perDomain) + ", the loss of one " +
+                                  domainKindName(pool.failureDomain) +
+                                  " would lose data: give a per-domain of at most " +
+                                  std::to_string(std::max<size_t>(pool.spare(), 1)));
+}
+
+// An empty `name` ends the preference. Errors: kInvalid, kNotFound (no OSD is in that domain).
+inline Result<void> setPrimaryDomain(const ClusterMap& map, Pool& pool, std::string_view name) {
+  if (!name.empty() && pool.failureDomain == schema::FailureDomain::OSD)
+    return fail(Errc::kInvalid, "primary-domain needs the failure domain host or rack");
+  if (!name.empty() && std::ranges::none_of(map.osds, [&](const auto& entry) {
+        return pool.acceptsClassOf(entry.second) && entry.second.domain(pool.failureDomain) == name;
+      }))
+    return fail(Errc::kNotFound, "pool " + pool.name + " has no OSD whose " +
+                                     domainKindName(pool.failureDomain) + " is '" +
+                                     std::string(name) + "'; `cairn osd ls` shows the names");
+  pool.primaryDomain = name;
+  return {};
+}
+
 // Adds `pool` with `pgCount` groups, in a new epoch. With `autoDomain`, the MDS chooses the pool's
 // failure domain to suit the OSDs. Requires: `pool` is validated, and has no id or groups yet.
 inline PoolId addPool(OpContext& ctx, Pool pool, bool autoDomain, uint32_t pgCount) {
@@ -37,7 +71,7 @@ inline PoolId addPool(OpContext& ctx, Pool pool, bool autoDomain, uint32_t pgCou
   if (autoDomain) cluster.autoDomain.insert(id);
   cluster.map.pools[id] = std::move(pool);
   cluster.map.poolsEnd = PoolId(ctx.counters().nextPool);
-  newEpoch(cluster, ctx.counters());
+  newEpoch(ctx, cluster);
   return id;
 }
 

@@ -10,7 +10,7 @@ Result<void> rebalancePause(OpContext& ctx, bool paused) {
   if (ctx.cluster().map.rebalancePaused == paused) return {};
   ClusterState& cluster = ctx.changeCluster();
   cluster.map.rebalancePaused = paused;
-  newEpoch(cluster, ctx.counters());
+  newEpoch(ctx, cluster);
   return {};
 }
 

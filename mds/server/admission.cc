@@ -111,6 +111,7 @@ Result<void> checkRegister(schema::OsdRegister::Reader r) {
 
 Result<void> checkPool(schema::PoolCreate::Reader p) {
   TRY(checkLabel("a pool's name", p.getName(), kMaxPoolNameBytes));
+  TRY(checkLabel("a primary domain", p.getPrimaryDomain(), 255));
   if (p.getName().size() == 0) return fail(Errc::kInvalid, "a pool needs a name");
   if (!isKnownClass(p.getDeviceClass())) return fail(Errc::kInvalid, "unknown device class");
   if (static_cast<uint16_t>(p.getFailureDomain()) > 2)
@@ -240,6 +241,7 @@ Result<void> admitMutation(MdsRequest::Reader request, Role role) {
     case Mutation::POOL_SET:
       TRY(only(role, Role::ADMIN, "administrators"));
       TRY(checkLabel("a pool's name", m.getPoolSet().getName(), kMaxPoolNameBytes));
+      TRY(checkLabel("a primary domain", m.getPoolSet().getPrimaryDomain(), 255));
       if (!isKnownClass(m.getPoolSet().getDeviceClass()))
         return fail(Errc::kInvalid, "unknown device class");
       needsSession = false;

@@ -76,7 +76,8 @@ size_t mapBytes(const ClusterMap& map) {
   for (const auto& [id, osd] : map.osds)
     bytes += kOsdBytes + osd.addr.size() + osd.host.size() + osd.rack.size();
   for (const auto& [id, pool] : map.pools)
-    bytes += kPoolBytes + pool.name.size() + pool.pgs.size() * groupBytes(pool);
+    bytes += kPoolBytes + pool.name.size() + pool.primaryDomain.size() +
+             pool.pgs.size() * groupBytes(pool);
   for (const auto& [id, key] : map.keys.all)
     bytes += clientKeyBytes(key.name.size(), key.user.groups.size());
   return bytes;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/base/text.h"
 #include "common/cluster/capacity.h"
 #include "common/cluster/health.h"
 #include "common/config/config.h"
@@ -102,13 +103,6 @@ std::string whatFollows(const ClusterMap& map, const PoolCounts& counts, OsdId i
   return ": other OSDs serve its data" + wayOut + orRemove;
 }
 
-std::string needsMore(const ClusterMap& map, const Pool& pool) {
-  constexpr const char* kDomains[] = {"OSDs", "hosts", "racks"};
-  const auto domain = std::min<size_t>(static_cast<size_t>(pool.failureDomain), 2);
-  return " needs " + std::to_string(pool.width()) + " " + kDomains[domain] + " and has " +
-         std::to_string(usableDomains(map, pool)) + ": start more cairn-osd";
-}
-
 // Describes the pool's degraded and unavailable groups; empty if none. Rebalancing is not a
 // problem.
 std::string judgePool(const ClusterMap& map, const Pool& pool, const PgCounts& n) {
@@ -123,7 +117,7 @@ std::string judgePool(const ClusterMap& map, const Pool& pool, const PgCounts& n
   if (text.empty()) return text;
   text = "pool " + pool.name + ": of its " + std::to_string(pool.pgs.size()) +
          " placement groups, " + text;
-  return usableDomains(map, pool) < pool.width() ? text + "; it" + needsMore(map, pool) : text;
+  return possibleWidth(map, pool) < pool.width() ? text + "; it " + shortageText(map, pool) : text;
 }
 
 // Reports each pool that has too few other OSDs to take the data of an OSD that was put out.
@@ -137,11 +131,11 @@ void judgeMoves(const ClusterMap& map, const OsdEntry& osd, Health& out) {
       return std::ranges::count(pg.osds, osd.id) != 0 ||
              (!osd.up && !pg.osds.empty() && pg.inSync() < pool.width());
     });
-    if (!held || usableDomains(map, pool) >= pool.width()) continue;
+    if (!held || possibleWidth(map, pool) >= pool.width()) continue;
     out.add(osdEvent(
         "move-blocked", osd,
-        osdName(osd.id) + " is out, but its data cannot move: pool " + pool.name +
-            needsMore(map, pool) + " (in an embedded cluster: cairn osd add)" +
+        osdName(osd.id) + " is out, but its data cannot move: pool " + pool.name + " " +
+            shortageText(map, pool) + " (in an embedded cluster: cairn osd add)" +
             (osd.up ? ", or take it back: cairn osd in " + std::to_string(osd.id.value) : "")));
   }
 }
@@ -245,6 +239,8 @@ std::string creationOptions(const Pool& pool) {
   if (pool.minSize != pool.usualMinSize()) text += " --min-size " + std::to_string(pool.minSize);
   if (!pool.anyClass) text += std::string(" --class ") + className(pool.deviceClass);
   if (pool.failureDomain == schema::FailureDomain::RACK) text += " --failure-domain rack";
+  if (pool.perDomain > 1) text += " --per-domain " + std::to_string(pool.perDomain);
+  if (!pool.primaryDomain.empty()) text += " --primary-domain " + quotedName(pool.primaryDomain);
   if (pool.compression != Compression::kNone)
     text += " --compression " + std::string(compressionName(pool.compression));
   return text;
@@ -266,7 +262,7 @@ std::string whyNotPlaced(const ClusterMap& map, const Pool* pool) {
   const bool placed = std::all_of(pool->pgs.begin(), pool->pgs.end(),
                                   [](const PlacementGroup& pg) { return !pg.osds.empty(); });
   if (placed && !pool->pgs.empty()) return {};
-  return "pool " + pool->name + needsMore(map, *pool);
+  return "pool " + pool->name + " " + shortageText(map, *pool) + perDomainHint(map, *pool);
 }
 
 Health judge(const ClusterMap& map, const std::function<Duration(OsdId)>& downFor,
@@ -349,13 +345,17 @@ std::vector<std::string> judgeMaintenance(const ClusterMap& map, WallNs now) {
 
 std::vector<std::string> judgeDomains(const ClusterMap& map) {
   std::vector<std::string> out;
-  for (const auto& [id, pool] : map.pools)
-    if (sharesHostsNeedlessly(map, pool))
-      out.push_back("pool " + pool.name + " keeps several " +
-                    (pool.erasureCoded() ? "shards" : "copies") +
-                    " of some data on one host, although there are enough hosts to keep them "
-                    "apart; to move them: cairn pool set " +
-                    pool.name + " failure-domain=host");
+  for (const auto& [id, pool] : map.pools) {
+    if (!sharesHostsNeedlessly(map, pool)) continue;
+    const uint16_t perHost = lowestPerDomain(map, pool, schema::FailureDomain::HOST).value_or(1);
+    const std::string limit = std::to_string(perHost);
+    out.push_back("pool " + pool.name + " keeps " +
+                  (perHost == 1 ? "several " : "more than " + limit + " ") + pool.membersName() +
+                  " of some data on one host, although there are enough hosts to keep them "
+                  "apart; to move them: cairn pool set " +
+                  pool.name + " failure-domain=host" +
+                  (perHost == 1 ? "" : " per-domain=" + limit));
+  }
   return out;
 }
 

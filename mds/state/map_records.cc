@@ -5,8 +5,8 @@
 namespace cairn::mds {
 namespace {
 
-// Record versions that have one more field.
-constexpr uint8_t kEmptiedGroup = 2, kOsdInMaintenance = 2;
+// Record versions that have more fields.
+constexpr uint8_t kEmptiedGroup = 2, kOsdInMaintenance = 2, kPoolWithPlacement = 2;
 
 }  // namespace
 
@@ -143,11 +143,14 @@ Result<OsdEntry> decodeOsd(std::string_view key, std::string_view value) {
 std::string encodePool(const PoolRecord& r) {
   const Pool& p = r.pool;
   Encoder out;
-  out.u8(kRecordVersion).bytes(p.name).varint(p.replicas).varint(p.ecData).varint(p.ecParity);
+  const bool placement = p.perDomain != 1 || !p.primaryDomain.empty();
+  out.u8(placement ? kPoolWithPlacement : kRecordVersion);
+  out.bytes(p.name).varint(p.replicas).varint(p.ecData).varint(p.ecParity);
   out.u8(static_cast<uint8_t>(p.deviceClass)).u8(static_cast<uint8_t>(p.failureDomain));
   out.u8(static_cast<uint8_t>((p.anyClass ? 1 : 0) | (r.autoDomain ? 2 : 0) |
                               static_cast<uint8_t>(p.compression) << 2));
   out.varint(p.stripeUnit).varint(p.minSize).varint(r.pgCount);
+  if (placement) out.varint(p.perDomain).bytes(p.primaryDomain);
   return out.take();
 }
 
@@ -170,7 +173,12 @@ Result<PoolRecord> decodePool(std::string_view key, std::string_view value) {
   p.stripeUnit = in.varint32();
   p.minSize = static_cast<uint16_t>(in.varint32());
   r.pgCount = in.varint32();
-  if (version != kRecordVersion || !in.done()) return fail(damaged(key, version));
+  if (version == kPoolWithPlacement) {
+    p.perDomain = static_cast<uint16_t>(in.varint32());
+    p.primaryDomain = in.bytes();
+  }
+  if (version < kRecordVersion || version > kPoolWithPlacement || p.perDomain == 0 || !in.done())
+    return fail(damaged(key, version, kPoolWithPlacement));
   return r;
 }
 

@@ -34,12 +34,13 @@ TEST_CASE("a pool is placed over hosts if there are enough") {
   addOsd(map, 2, 10, "a");
   addOsd(map, 3, 10, "b");
   Pool pool = makePool(3, 128);
-  CHECK(usableDomains(map, pool) == 3);
-  CHECK(chooseFailureDomain(map, pool) == schema::FailureDomain::OSD);
-  pool.failureDomain = schema::FailureDomain::HOST;
-  CHECK(usableDomains(map, pool) == 2);
+  chooseFailureDomain(map, pool, false);
+  CHECK(pool.failureDomain == schema::FailureDomain::OSD);
+  CHECK(possibleWidth(map, pool) == 3);
   pool.replicas = 2;
-  CHECK(chooseFailureDomain(map, pool) == schema::FailureDomain::HOST);
+  chooseFailureDomain(map, pool, false);
+  CHECK(pool.failureDomain == schema::FailureDomain::HOST);
+  CHECK(possibleWidth(map, pool) == 2);
 }
 
 TEST_CASE("a pool has too few groups once the cluster has outgrown it, and a new pool never") {

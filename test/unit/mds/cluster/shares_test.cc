@@ -21,6 +21,8 @@ TEST_CASE("shares: by weight, in whole pieces, and who has one more already keep
   CHECK(divide(16, 8, {{1, 0, 1}, {8, 0, 2}, {1, 0, 3}}) == Shares{4, 8, 4});
   CHECK(divide(24, 8, {{1, 0, 1}, {8, 0, 2}, {2, 0, 3}}) == Shares{8, 8, 8});
   CHECK(divide(30, 8, {{1, 0, 1}, {8, 0, 2}, {2, 0, 3}}) == Shares{8, 8, 8});
+  // The lighter claim reaches its cap first.
+  CHECK(divide(22, 8, {{5, 0, 1, 2}, {4, 0, 2, 1}}) == Shares{14, 8});
 }
 
 TEST_CASE("shares: all is given, nobody is a whole piece off, and having it changes nothing") {

@@ -180,6 +180,37 @@ void checkPlaced(const Cluster& c) {
   CHECK(again == c.targets);
 }
 
+// The lowest limit for each host with which a domain can hold all the members that it may.
+size_t hostLimit(const Cluster& c, const std::string& domain) {
+  std::map<std::string, size_t> ofHost;
+  std::vector<size_t> ranks;
+  for (const auto& [id, osd] : c.map.osds)
+    if (osd.in && osd.domain(c.pool.failureDomain) == domain) ranks.push_back(++ofHost[osd.host]);
+  std::ranges::sort(ranks);
+  return ranks.at(std::min<size_t>(c.pool.perDomain, ranks.size()) - 1);
+}
+
+void checkLimits(const Cluster& c) {
+  const auto domainOf = [&](OsdId id) { return c.map.osd(id)->domain(c.pool.failureDomain); };
+  const size_t width = std::min(c.pool.width(), possibleWidth(c.map, c.pool));
+  std::map<OsdId, size_t> hostLimits;
+  for (const auto& o : candidates(c.map, c.pool)) hostLimits[o.id] = hostLimit(c, domainOf(o.id));
+  for (const auto& group : c.targets) {
+    REQUIRE(group.size() == width);
+    REQUIRE(std::set(group.begin(), group.end()).size() == width);
+    std::map<std::string, size_t> inDomain, onHost;
+    for (OsdId id : group) {
+      REQUIRE(++inDomain[domainOf(id)] <= c.pool.perDomain);
+      REQUIRE(++onHost[c.map.osd(id)->host] <= hostLimits.at(id));
+    }
+    REQUIRE(std::ranges::is_partitioned(
+        group, [&](OsdId id) { return domainOf(id) == c.pool.primaryDomain; }));
+  }
+  Members again = c.targets;
+  correct(c.map, c.pool, c.targets, again);
+  REQUIRE(again == c.targets);
+}
+
 }  // namespace
 
 TEST_CASE("targets: shares are what weights say, and changes move what they must") {
@@ -356,4 +387,57 @@ TEST_CASE("targets: the same changes give the same lists for ever") {
   for (const auto& l : c.targets)
     for (OsdId o : l) digest = mix64(digest ^ o.value);
   CHECK(digest == 504923922401958030ull);
+}
+
+TEST_CASE("targets: several members in a domain keep all limits, under random changes") {
+  size_t moved = 0, must = 0;
+  for (uint64_t seed = 1; seed <= 150; ++seed) {
+    CAPTURE(seed);
+    Cluster c(seed, static_cast<uint16_t>(3 + seed % 10), 1U << (seed % 8));
+    const bool racks = c.below(2) == 0;
+    c.pool.failureDomain = racks ? schema::FailureDomain::RACK : schema::FailureDomain::HOST;
+    c.pool.perDomain = static_cast<uint16_t>(2 + c.below(3));
+    const uint64_t hosts = 2 + c.below(10), rackCount = 2 + c.below(3);
+    const auto add = [&] {
+      const uint64_t host = c.below(hosts);
+      c.add(static_cast<uint32_t>(1000 + c.below(100'000)), "h" + std::to_string(host),
+            "r" + std::to_string(host % rackCount));
+    };
+    for (uint64_t i = 3 + c.below(30); i > 0; --i) add();
+    c.place();
+    for (int step = 0; step < 10; ++step) {
+      CAPTURE(step);
+      checkLimits(c);
+      const Members before = c.targets;
+      auto had = c.copies();
+      OsdEntry& osd = c.map.osds.at(OsdId(static_cast<uint32_t>(1 + c.below(c.last))));
+      const uint64_t change = c.below(4);
+      if (change == 0) add();
+      if (change == 1) osd.in = !osd.in;
+      if (change == 2) osd.weight = static_cast<uint32_t>(1000 + c.below(100'000));
+      if (change == 3) c.pool.primaryDomain = osd.domain(c.pool.failureDomain);
+      c.place();
+      if (change == 3) CHECK(newMembers(before, c.targets) == 0);
+      moved += newMembers(before, c.targets);
+      for (auto [id, n] : c.copies()) must += n - std::min(n, had[id]);
+    }
+  }
+  CHECK(static_cast<double>(moved) < 1.1 * static_cast<double>(must));
+}
+
+TEST_CASE("targets: two sites share the copies evenly, and one of them the primaries") {
+  Cluster c(1, 4, 240);
+  c.pool.failureDomain = schema::FailureDomain::RACK;
+  c.pool.perDomain = 2;
+  c.pool.primaryDomain = "east";
+  for (int i = 0; i < 6; ++i) c.add(65536, "e" + std::to_string(i % 3), "east");
+  for (int i = 0; i < 8; ++i) c.add(65536, "w" + std::to_string(i % 2), "west");
+  c.place();
+  checkLimits(c);
+  std::map<OsdId, size_t> led;
+  for (const auto& group : c.targets) ++led[group.front()];
+  for (auto [id, n] : c.copies()) {
+    CHECK(n == (id.value <= 6 ? 80 : 60));
+    CHECK(led[id] == (id.value <= 6 ? 40 : 0));
+  }
 }

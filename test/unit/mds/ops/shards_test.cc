@@ -175,7 +175,7 @@ TEST_CASE("shards: of two in the target with one shard the better one keeps it")
   const Osds target = {a, b, c, d};
   PlacementGroup group;
   Osds away;
-  auto settle = [&] { ops::settle(map, pool, target, group, away); };
+  auto settle = [&] { ops::settle(map, pool, target, group, away, kCommandRules); };
   SUBCASE("both in sync: the first in the target's order") {
     group.osds = {b, a, e, f};
     group.shards = {{b, 1}, {a, 1}, {e, 0}, {f, 2}};

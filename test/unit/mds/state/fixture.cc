@@ -121,6 +121,7 @@ Error Mds::tryReopen() {
 
 Answer Mds::run(const Build& build, By by) {
   if (by.timeNs == 0) by.timeNs = now += 1'000'000'000;
+  if (by.rules == 0) by.rules = rules;
   auto message = command(build, by);
   const schema::Command::Reader reader = message->getRoot<schema::Command>().asReader();
   auto applied = machine_->apply(LogIndex(machine_->applied().value + 1), {&reader, 1});

@@ -29,7 +29,7 @@ struct By {
   std::vector<uint64_t> openBy = {};
   int64_t timeNs = 0;         // if 0, Mds::run() advances Mds::now by 1 s and uses the new value
   uint32_t uid = UINT32_MAX;  // of the caller; unknown by default
-  uint16_t rules = 0;
+  uint16_t rules = 0;         // if 0, Mds::run() uses Mds::rules
 };
 
 using Build = std::function<void(schema::Mutation::Builder)>;
@@ -92,6 +92,7 @@ class Mds {
   Error tryReopen();
 
   Answer run(const Build& build, By by = {});
+  uint16_t rules = 0;
 
   Answer bootstrap(uint16_t replicas);
   Answer addOsd(uint64_t uuid, const std::function<void(schema::OsdRegister::Builder)>& more = {});
