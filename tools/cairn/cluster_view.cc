@@ -15,11 +15,6 @@ namespace {
 std::string text(capnp::Text::Reader t) {
   return {t.begin(), t.size()};
 }
-const char* domainName(schema::FailureDomain d) {
-  return d == schema::FailureDomain::RACK   ? "rack"
-         : d == schema::FailureDomain::HOST ? "host"
-                                            : "osd";
-}
 
 nlohmann::json timeOrNull(int64_t unixNs) {
   return unixNs == 0 ? nlohmann::json() : nlohmann::json(timeText(unixNs));
@@ -29,7 +24,7 @@ nlohmann::json timeOrNull(int64_t unixNs) {
 
 schema::FailureDomain failureDomainNamed(std::string_view name) {
   for (auto domain : {schema::FailureDomain::HOST, schema::FailureDomain::RACK})
-    if (name == domainName(domain)) return domain;
+    if (name == domainKindName(domain)) return domain;
   return schema::FailureDomain::OSD;
 }
 
@@ -75,7 +70,7 @@ ClusterView ClusterView::read(schema::StatusReply::Reader r) {
                pool.width(),
                countPgs(v.map, pool),
                pool.minSize,
-               domainName(pool.failureDomain),
+               domainKindName(pool.failureDomain),
                pool.compression};
     for (const auto& [osd, activity] : v.osdActivity)
       if (auto size = activity.compressed.find(id); size != activity.compressed.end())
@@ -136,6 +131,7 @@ nlohmann::json ClusterView::json() const {
          {"pid", pidHere(o.host, o.pid)},
          {"class", className(o.deviceClass)},
          {"host", o.host},
+         {"rack", textOrNull(o.rack)},
          {"version", textOrNull(versionOf(id))},
          {"disk_key", textOrNull(osdActivity.contains(id) ? osdActivity.at(id).diskKey : "")},
          {"up", o.up},
@@ -158,6 +154,8 @@ nlohmann::json ClusterView::json() const {
                           {"class", p.deviceClass},
                           {"min_size", p.minSize},
                           {"failure_domain", p.failureDomain},
+                          {"per_domain", map.pools.at(p.id).perDomain},
+                          {"primary_domain", textOrNull(map.pools.at(p.id).primaryDomain)},
                           {"compression", p.compressionJson()},
                           {"chunks", p.chunks},
                           {"bytes", p.bytes},

@@ -30,6 +30,8 @@ void addChunkConditions(CLI::App& c, ChunkConditions& o) {
       ->delimiter(',');
   addRepeated(c, "--without-host", "NAME", o.without.hosts, "Likewise for all OSDs of this host")
       ->delimiter(',');
+  addRepeated(c, "--without-rack", "NAME", o.without.racks, "Likewise for all OSDs of this rack")
+      ->delimiter(',');
 }
 
 void addInodeConditions(CLI::App& c, FindOptions& o) {

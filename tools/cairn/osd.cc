@@ -4,7 +4,7 @@
 #include <CLI/CLI.hpp>
 #include <iostream>
 
-#include "tools/cairn/cluster_view.h"
+#include "tools/cairn/cluster_change.h"
 #include "tools/cairn/command.h"
 #include "tools/cairn/daemon_starts.h"
 #include "tools/cairn/embedded.h"
@@ -23,39 +23,6 @@ struct OsdOptions {
   std::string weight;
   bool force = false, loseData = false;
 };
-
-using FillMutation = std::function<void(schema::Mutation::Builder)>;
-
-Task<Result<void>> mutateMds(Env& env, std::vector<Endpoint> servers, FillMutation fill) {
-  MdsConnection connection(env, std::move(servers));
-  auto reply = co_await connection.ask(
-      [&](schema::MdsRequest::Builder request) { fill(request.initMutate()); });
-  co_await connection.close();
-  CO_TRY(reply);
-  co_return Result<void>{};
-}
-
-// Sends a mutation to the MDS, and prints `done`, unless it is empty, if it succeeds.
-int changeCluster(const Target& target, const FillMutation& fill, const std::string& done) {
-  auto servers = target.endpoints();
-  if (!servers) {
-    printError(servers.error());
-    return 1;
-  }
-  const int code = runInWorld(
-      [&](Env& env, UringReactor&) { return mutateMds(env, *servers, fill); }, target.keyFile());
-  if (code == 0 && !done.empty()) std::cout << done << "\n";
-  return code;
-}
-
-// Like changeCluster(), but `report` prints the outcome, from the state of the cluster afterwards.
-int changeAndReport(const Target& target, const FillMutation& fill,
-                    const std::function<Result<void>(const ClusterView&)>& report) {
-  if (const int code = changeCluster(target, fill, ""); code != 0) return code;
-  const auto reported = report(viewAfterChange(target));
-  if (!reported) printError(reported.error());
-  return reported ? 0 : 1;
-}
 
 std::string osdName(uint32_t id) {
   return "osd." + std::to_string(id);
@@ -274,28 +241,6 @@ int removeOsd(const OsdOptions& o) {
   return saved ? 0 : 1;
 }
 
-// An MDS of an older release ignores the failure domain and the compression without an error, so
-// this checks them.
-Result<void> printPoolSet(const ClusterView& v, const std::string& name,
-                          std::optional<schema::FailureDomain> domain,
-                          std::optional<Compression> method) {
-  const Pool* pool = v.map.poolByName(name);
-  if ((domain || method) && pool == nullptr)
-    return fail(Errc::kUnavailable, "cannot confirm the change of pool " + name +
-                                        ": check it with `cairn pool ls`, or run this again");
-  const auto tooOld = [&](const std::string& setting) {
-    return fail(Errc::kNotSupported,
-                "the metadata server is too old to change the " + setting + " of pool " + name +
-                    ", and has applied only the other settings: upgrade it, then run this again");
-  };
-  if (domain && pool->failureDomain != *domain) return tooOld("failure domain");
-  if (method && pool->compression != *method) return tooOld("compression");
-  printMoves(v, "pool " + name + " is changed",
-             method ? "; the compression applies to new data"
-                    : "; if data has to move: cairn status --watch");
-  return {};
-}
-
 void addRebalanceCommand(CLI::App& osd, int& exitCode) {
   auto* rebalance =
       osd.add_subcommand("rebalance", "Pause or resume the movement of data between OSDs");
@@ -346,83 +291,6 @@ void addOsdAdminCommands(CLI::App& osd, int& exitCode) {
   weigh->callback([o = weighOptions, &exitCode] { exitCode = reweight(*o); });
   addRebalanceCommand(osd, exitCode);
   addRebuildCommand(osd, exitCode);
-}
-
-void addPoolAdminCommands(CLI::App& pool, int& exitCode) {
-  struct Options {
-    Target target;
-    std::string name;
-    std::vector<std::string> settings;
-  };
-  auto* set = pool.add_subcommand("set", "Change a pool in use; data moves accordingly");
-  auto s = std::make_shared<Options>();
-  addTargetOptions(*set, s->target);
-  set->add_option("NAME", s->name, "Name of the pool")->required();
-  set->add_option("SETTING", s->settings,
-                  "replicas=N, min-size=N (or auto), class=ssd|hdd|any, "
-                  "failure-domain=osd|host|rack, compression=none|lz4|zstd")
-      ->required()
-      ->check([](const std::string& text) -> std::string {
-        const auto at = text.find('=');
-        const std::string key = text.substr(0, at),
-                          value = at == text.npos ? "" : text.substr(at + 1);
-        const bool number = !value.empty() && value.size() <= 2 &&
-                            value.find_first_not_of("0123456789") == value.npos && value != "0" &&
-                            value != "00";
-        if (key == "replicas" && number) return "";
-        if (key == "min-size" && (number || value == "auto")) return "";
-        if (key == "class" && (classNamed(value) || value == "any")) return "";
-        if (key == "failure-domain" && (value == "osd" || value == "host" || value == "rack"))
-          return "";
-        if (key == "compression" && compressionNamed(value)) return "";
-        return "replicas=N, min-size=N, class=ssd|hdd|cloud|any, failure-domain=osd|host|rack or "
-               "compression=none|lz4|zstd, not '" +
-               text + "'";
-      });
-  set->callback([s, &exitCode] {
-    std::optional<schema::FailureDomain> domain;
-    std::optional<Compression> method;
-    exitCode = changeAndReport(
-        s->target,
-        [&](schema::Mutation::Builder m) {
-          auto p = m.initPoolSet();
-          p.setName(s->name);
-          for (const std::string& text : s->settings) {
-            const auto at = text.find('=');
-            const std::string key = text.substr(0, at), value = text.substr(at + 1);
-            const auto number = static_cast<uint16_t>(std::strtoul(value.c_str(), nullptr, 10));
-            if (key == "replicas") {
-              p.setSetReplicas(true);
-              p.setReplicas(number);
-            } else if (key == "min-size") {
-              p.setSetMinSize(true);
-              p.setMinSize(number);  // auto: 0
-            } else if (key == "failure-domain") {
-              domain = failureDomainNamed(value);
-              p.setSetFailureDomain(true);
-              p.setFailureDomain(*domain);
-            } else if (key == "compression") {
-              method = compressionNamed(value);
-              p.setSetCompression(true);
-              p.setCompression(static_cast<uint8_t>(*method));
-            } else {
-              p.setSetClass(true);
-              p.setAnyClass(value == "any");
-              p.setDeviceClass(classNamed(value).value_or(schema::DeviceClass::SSD));
-            }
-          }
-        },
-        [&](const ClusterView& v) { return printPoolSet(v, s->name, domain, method); });
-  });
-  auto* rm = pool.add_subcommand("rm", "Remove a pool that no file and no directory uses");
-  auto r = std::make_shared<Options>();
-  addTargetOptions(*rm, r->target);
-  rm->add_option("NAME", r->name, "Name of the pool")->required();
-  rm->callback([r, &exitCode] {
-    exitCode = changeCluster(
-        r->target, [&](schema::Mutation::Builder m) { m.setPoolRemove(r->name); },
-        "pool " + r->name + " is removed");
-  });
 }
 
 }  // namespace cairn::tools

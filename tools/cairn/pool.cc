@@ -8,12 +8,14 @@
 #include <optional>
 
 #include "common/base/text.h"
+#include "common/cluster/domains.h"
 #include "common/config/config.h"
 #include "common/schema/osd.capnp.h"
 #include "tools/cairn/cluster_view.h"
 #include "tools/cairn/command.h"
 #include "tools/cairn/erasure_code.h"
 #include "tools/cairn/output.h"
+#include "tools/cairn/pool_show.h"
 #include "tools/cairn/tier.h"
 
 namespace cairn::tools {
@@ -28,7 +30,8 @@ struct PoolOptions {
   Target target;
   std::string name, deviceClass = "any", failureDomain = "auto", compression = "none";
   std::optional<std::string> ec, stripeUnit;
-  unsigned replicas = 3, minSize = 0, groups = 0;
+  std::string primaryDomain;
+  unsigned replicas = 3, minSize = 0, groups = 0, perDomain = 0;
 };
 
 struct Redundancy {
@@ -62,16 +65,30 @@ Result<Redundancy> redundancyOf(const PoolOptions& o) {
   return r;
 }
 
-// Prints why a new pool cannot store data yet. The MDS judges that (mds/server/status.cc).
-// Also warns if the MDS is too old to know compression.
-Task<void> warnAboutPool(MdsConnection& connection, std::string pool, Compression method) {
-  auto status = co_await connection.ask([](schema::MdsRequest::Builder b) { b.setStatus(); });
-  if (!status) co_return;
-  const ClusterView view = ClusterView::read(status->body<schema::MdsReply>().getStatus());
-  if (const Pool* made = view.map.poolByName(pool); made != nullptr && made->compression != method)
-    std::cerr << "warning: the metadata server is too old for compression. Upgrade it, then run: "
-                 "cairn pool set "
-              << pool << " compression=" << compressionName(method) << "\n";
+// An MDS of an older release ignores some options without an error.
+void warnOfIgnoredOptions(const PoolOptions& o, const Pool& made) {
+  const auto warn = [&](const char* setting, const std::string& value) {
+    std::cerr << "warning: the metadata server is too old for " << setting
+              << ". Upgrade it, then run: cairn pool set " << o.name << " " << setting << "="
+              << value << "\n";
+  };
+  if (compressionName(made.compression) != o.compression) warn("compression", o.compression);
+  if (o.perDomain > made.perDomain) warn("per-domain", std::to_string(o.perDomain));
+  if (made.primaryDomain != o.primaryDomain) warn("primary-domain", quotedName(o.primaryDomain));
+}
+
+// Prints the weaknesses of a new pool. The MDS judges if it can store data (mds/server/status.cc).
+void warnAboutPool(const ClusterView& view, const Pool& made) {
+  const std::string& pool = made.name;
+  warnOfStall(made);
+  std::set<std::string> hosts;
+  for (const auto& [id, osd] : view.map.osds)
+    if (isUsable(osd, made)) hosts.insert(osd.host);
+  if (hosts.size() > 1 && toleranceOf(view.map, made, schema::FailureDomain::OSD).withoutLoss > 0 &&
+      made.failureDomain == schema::FailureDomain::OSD &&
+      toleranceOf(view.map, made, schema::FailureDomain::HOST).withoutLoss == 0)
+    std::cerr << "warning: pool " << pool
+              << " does not survive the loss of a host; see cairn-placement(7)\n";
   for (const std::string& problem : view.problems)
     if (problem.starts_with("pool " + pool + " needs "))
       std::cerr << "warning: " << printable(problem)
@@ -96,17 +113,28 @@ Task<Result<void>> createPool(Env& env, std::vector<Endpoint> servers, const Poo
     p.setCompression(static_cast<uint8_t>(method));
     p.setAnyClass(o.deviceClass == "any");
     p.setDeviceClass(classNamed(o.deviceClass).value_or(schema::DeviceClass::SSD));
-    p.setAutoDomain(o.failureDomain == "auto");
-    p.setFailureDomain(failureDomainNamed(o.failureDomain));
+    const bool chosen = o.failureDomain != "auto";
+    const bool impliesHost = !chosen && (o.perDomain != 0 || !o.primaryDomain.empty());
+    p.setAutoDomain(!chosen && !impliesHost);
+    p.setFailureDomain(failureDomainNamed(impliesHost ? "host" : o.failureDomain));
+    p.setPerDomain(static_cast<uint16_t>(o.perDomain));
+    if (!o.primaryDomain.empty()) p.setPrimaryDomain(o.primaryDomain);
   });
-  if (reply) co_await warnAboutPool(connection, o.name, method);
+  ClusterView view;
+  if (reply) view = (co_await fetchView(connection)).value_or(ClusterView{});
   co_await connection.close();
   CO_TRY(reply);
+  const Pool* made = view.map.poolByName(o.name);
+  if (made != nullptr) {
+    warnOfIgnoredOptions(o, *made);
+    warnAboutPool(view, *made);
+  }
   if (o.deviceClass == "cloud" && redundancy.replicas == 1)
     std::cerr
         << "warning: the objects in a bucket cannot be read without the directory of their "
            "OSD. With one copy, keep that directory on redundant storage; see cairn-cloud(7)\n";
   std::cout << "pool " << o.name << " keeps " << redundancy.text()
+            << (made != nullptr && made->perDomain > 1 ? ", " + placementText(*made) : "")
             << "; new files use it under directories with: cairn layout set DIR --pool " << o.name
             << "\n";
   co_return Result<void>{};
@@ -369,6 +397,7 @@ void addPoolCommand(CLI::App& app, int& exitCode) {
   auto* pool = app.add_subcommand("pool", "Pools: kinds of redundancy");
   pool->require_subcommand(1);
   addPoolLs(*pool, exitCode);
+  addPoolShow(*pool, exitCode);
   addPoolAdminCommands(*pool, exitCode);
   addPoolMigrate(*pool, exitCode);
   auto* create = pool->add_subcommand("create", "Make a pool");
@@ -413,6 +442,15 @@ void addPoolCommand(CLI::App& app, int& exitCode) {
           "Keep copies apart by osd, host or rack (default: host if there are enough hosts)")
       ->check(CLI::IsMember({"auto", "osd", "host", "rack"}))
       ->type_name("DOMAIN");
+  create
+      ->add_option("--per-domain", o->perDomain,
+                   "Allow this many copies or shards on each host, or in each rack")
+      ->check(CLI::Range(1, 6))
+      ->type_name("N");
+  create
+      ->add_option("--primary-domain", o->primaryDomain,
+                   "Serve clients from this host or rack while it works")
+      ->type_name("NAME");
   create
       ->add_option("--compression", o->compression,
                    "Compress data on the disks: none, lz4 or zstd (default: none)")

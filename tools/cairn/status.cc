@@ -43,6 +43,9 @@ std::vector<std::vector<std::string>> osdTable(const ClusterView& v) {
   std::vector<std::vector<std::string>> rows = {{"OSD", "ADDRESS", "HOST", "CLASS", "STATE",
                                                  "WEIGHT", "USED", "SIZE", "USE", "BAD BLOCKS",
                                                  "VERSION"}};
+  const bool racks =
+      std::ranges::any_of(v.map.osds, [](const auto& o) { return !o.second.rack.empty(); });
+  if (racks) rows.back().emplace_back("RACK");
   for (const auto& [id, o] : v.map.osds) {
     const auto disk = v.disks.find(id);
     rows.push_back({std::to_string(id.value), o.addr, o.host, className(o.deviceClass),
@@ -50,6 +53,7 @@ std::vector<std::vector<std::string>> osdTable(const ClusterView& v) {
                     formatBytes(o.bytesTotal), percent(o.bytesUsed, o.bytesTotal),
                     std::to_string(disk == v.disks.end() ? 0 : disk->second.badBlocks),
                     versionText(v.versionOf(id))});
+    if (racks) rows.back().push_back(o.rack.empty() ? "-" : o.rack);
   }
   return rows;
 }
@@ -65,10 +69,13 @@ std::string groups(const PgCounts& n) {
 std::vector<std::vector<std::string>> poolTable(const ClusterView& v) {
   std::vector<std::vector<std::string>> rows = {
       {"POOL", "REDUNDANCY", "CLASS", "CHUNKS", "DATA", "MIN-SIZE", "DOMAIN", "PLACEMENT GROUPS"}};
-  for (const auto& p : v.pools)
+  for (const auto& p : v.pools) {
+    const uint16_t perDomain = v.map.pools.at(p.id).perDomain;
     rows.push_back({p.name, p.redundancy, p.deviceClass, std::to_string(p.chunks),
-                    formatBytes(p.bytes), std::to_string(p.minSize), p.failureDomain,
+                    formatBytes(p.bytes), std::to_string(p.minSize),
+                    (perDomain == 1 ? "" : std::to_string(perDomain) + "/") + p.failureDomain,
                     groups(p.pgs)});
+  }
   return rows;
 }
 

@@ -16,6 +16,7 @@ Result<void> addOsds(const NamedOsds& named, const ClusterMap& map, std::set<Osd
   std::vector<OsdSelection> selections;
   if (!named.ids.empty()) selections.push_back({.ids = named.ids});
   for (const std::string& host : named.hosts) selections.push_back({.host = host});
+  for (const std::string& rack : named.racks) selections.push_back({.rack = rack});
   for (const OsdSelection& selection : selections) {
     auto ids = selectedOsds(selection, map);
     TRY(ids);

@@ -10,9 +10,9 @@ namespace cairn::tools::finder {
 
 struct NamedOsds {
   std::vector<uint32_t> ids;
-  std::vector<std::string> hosts;
+  std::vector<std::string> hosts, racks;
 
-  [[nodiscard]] bool empty() const { return ids.empty() && hosts.empty(); }
+  [[nodiscard]] bool empty() const { return ids.empty() && hosts.empty() && racks.empty(); }
 };
 
 struct ChunkConditions {

@@ -57,7 +57,8 @@ export function capacity({status, df}) {
       numberColumn('Free', pool => bytes(pool.bytes_free)),
       textColumn('Fill, with other pools', pool =>
         fillBar(share(pool.bytes_total - pool.bytes_free, pool.bytes_total))),
-      textColumn('Redundancy', pool => `${pool.redundancy} by ${pool.failure_domain}`),
+      textColumn('Redundancy', pool =>
+        `${pool.redundancy}${pool.per_domain > 1 ? `, ${pool.per_domain} per` : ' by'} ${pool.failure_domain}`),
       textColumn('Class', pool => pool.class),
       textColumn('Compression', ({compression: {method, original_bytes, stored_bytes}}) =>
         original_bytes > stored_bytes ? `${method}, saves ${bytes(original_bytes - stored_bytes)}` : method),

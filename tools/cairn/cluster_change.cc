@@ -1,0 +1,39 @@
+#include "tools/cairn/cluster_change.h"
+
+#include <iostream>
+
+namespace cairn::tools {
+namespace {
+
+Task<Result<void>> mutateMds(Env& env, std::vector<Endpoint> servers, FillMutation fill) {
+  MdsConnection connection(env, std::move(servers));
+  auto reply = co_await connection.ask(
+      [&](schema::MdsRequest::Builder request) { fill(request.initMutate()); });
+  co_await connection.close();
+  CO_TRY(reply);
+  co_return Result<void>{};
+}
+
+}  // namespace
+
+int changeCluster(const Target& target, const FillMutation& fill, const std::string& done) {
+  auto servers = target.endpoints();
+  if (!servers) {
+    printError(servers.error());
+    return 1;
+  }
+  const int code = runInWorld(
+      [&](Env& env, UringReactor&) { return mutateMds(env, *servers, fill); }, target.keyFile());
+  if (code == 0 && !done.empty()) std::cout << done << "\n";
+  return code;
+}
+
+int changeAndReport(const Target& target, const FillMutation& fill,
+                    const std::function<Result<void>(const ClusterView&)>& report) {
+  if (const int code = changeCluster(target, fill, ""); code != 0) return code;
+  const auto reported = report(viewAfterChange(target));
+  if (!reported) printError(reported.error());
+  return reported ? 0 : 1;
+}
+
+}  // namespace cairn::tools
