@@ -3,6 +3,7 @@ import concurrent.futures
 import json
 import pathlib
 import subprocess
+from collections.abc import Iterable
 
 from harness import CAIRN, CAIRN_MDS, CAIRN_OSD, eventually, need, sh
 from namespaces import Machines, Programs
@@ -14,9 +15,9 @@ EXAMPLE = pathlib.Path(__file__).resolve().parents[2] / "packaging/example/etcd.
 class EtcdCluster(Programs):
     """etcd has the example's settings. The mounts and the OSD are given only the first server's address."""
 
-    def __init__(self, name: str, timeout: str = "500ms") -> None:
+    def __init__(self, name: str, timeout: str = "500ms", mounts: Iterable[str] = ("a", "b")) -> None:
         need("etcd", "ip", "nsenter", "openssl")
-        super().__init__(name, Machines([*SERVERS, "user"]), ["a", "b"], dict.fromkeys(["osd", "a", "b"], "user"))
+        super().__init__(name, Machines([*SERVERS, "user"]), mounts, dict.fromkeys(["osd", *mounts], "user"))
         self.timeout = timeout
         self.key, self.pem = f"{self.root}/key", f"{self.root}/etcd.pem"
 
@@ -65,13 +66,17 @@ class EtcdCluster(Programs):
         names = {self.machines.address(name) + ":7400": name for name in SERVERS}
         return [names[m["addr"]] for m in eventually(roles, "three members are in sync", 60)]
 
-    def up(self) -> None:
+    def start_all_etcd(self) -> None:
+        """Also makes the keys."""
         sh([CAIRN, "key", "new", self.key])
         sh(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/O=test",
             "-addext", "subjectAltName=IP:127.0.0.1" + "".join(",IP:" + self.machines.address(s) for s in SERVERS),
             "-out", self.pem, "-keyout", f"{self.root}/etcd.key"])
         for name in SERVERS:
             self.start_etcd(name)
+
+    def up(self) -> None:
+        self.start_all_etcd()
         with concurrent.futures.ThreadPoolExecutor() as pool:  # they race to found the group
             list(pool.map(self.start_mds, SERVERS))
         self.settle()
