@@ -23,12 +23,13 @@ class Cluster:
         self.spec = spec
         self.hosts = in_parallel(reach, spec.hosts)
         self.mds_hosts = [host for host in self.hosts if "mds" in host.spec.roles]
+        self.etcd_hosts = [host for wanted in spec.etcd_hosts for host in self.hosts if host.spec is wanted]
         # Commands run here. A plan can ask the cluster only through a host that is set up.
         self.admin = max(self.mds_hosts, key=lambda host: "/etc/cairn/mds.conf" in host.files)
 
     def check_addresses(self, host: Host) -> None:
         for other in self.spec.hosts:
-            if not other.disks and "mds" not in other.roles:
+            if not other.disks and "mds" not in other.roles and not (other.is_witness and host in self.etcd_hosts):
                 continue
             found = host.call("addresses", other.address)
             if not found or (other is not host.spec and any(ipaddress.ip_address(a).is_loopback for a in found)):

@@ -6,7 +6,7 @@ import re
 from .host import Host
 from .service import literal
 from .spec import SECTIONS, host_of
-from .steps import in_parallel
+from .steps import Failure, in_parallel
 
 STABLE_NAMES = ("/dev/disk/by-path", "/dev/disk/by-id")  # the last one is preferred
 
@@ -21,21 +21,43 @@ def empty_disks(host: Host) -> list[str]:
             for d in devices if d["size"] != "0B" and not host.call("device_use", d["path"])]
 
 
-def draft(logins: list[str], packages: str | None, ssh: list[str]) -> str:
-    def section(position: int) -> str:
-        login = logins[position]
-        address = login.rpartition("@")[2]
-        name = address.replace(":", "-").strip("-")
-        host = Host(host_of(name, {"ssh": login, "address": address}, {section: {} for section in SECTIONS}), ssh)
-        roles = ["mds"] if position < (3 if len(logins) >= 3 else 1) else []
-        roles += ["tierd"] if position == 0 else ["backup"] if position == len(logins) - 1 else []
-        return "\n".join([
-            f"[hosts.{name if re.fullmatch(r'[A-Za-z0-9_-]+', name) else literal(name)}]",
-            *([f"address = {literal(address)}"] if address != name else []),
-            *([f"ssh = {literal(login)}"] if login != address else []),
-            f"roles = {literal(roles)}", 'mount = "/mnt/cairn"', "disks = [", *empty_disks(host),
-            '  # { data = "/srv/cairn", size = "100GiB" },', "]"])
+def address_of(login: str) -> str:
+    return login.rpartition("@")[2]
 
+
+def section(login: str, roles: list[str], ssh: list[str]) -> str:
+    address = address_of(login)
+    name = address.replace(":", "-").strip("-")
+    host = Host(host_of(name, {"ssh": login, "address": address}, {table: {} for table in SECTIONS}), ssh)
+    lines = [f"[hosts.{name if re.fullmatch(r'[A-Za-z0-9_-]+', name) else literal(name)}]",
+             *([f"address = {literal(address)}"] if address != name else []),
+             *([f"ssh = {literal(login)}"] if login != address else []), f"roles = {literal(roles)}"]
+    if "witness" not in roles:
+        lines += ['mount = "/mnt/cairn"', "disks = [", *empty_disks(host),
+                  '  # { data = "/srv/cairn", size = "100GiB" },', "]"]
+    return "\n".join(lines)
+
+
+def members_among(logins: list[str], witness: str | None) -> list[str]:
+    if not witness:
+        return logins[:3 if len(logins) >= 3 else 1]
+    if address_of(witness) in map(address_of, logins):
+        raise Failure(f"{witness} is named as a server and as the witness, so both would fail together; name another host")
+    if len(logins) < 2:
+        raise Failure("a witness decides between two servers; name a second server, or leave out --witness")
+    each = 2 if len(logins) >= 4 else 1
+    return logins[:each] + logins[-each:]  # the hosts are named site by site
+
+
+def draft(logins: list[str], witness: str | None, packages: str | None, ssh: list[str]) -> str:
+    members = members_among(logins, witness)
+    roles = {login: ["mds"] if login in members else [] for login in logins}
+    roles[logins[0]].append("tierd")
+    if len(logins) > 1:
+        roles[logins[-1]].append("backup")
+    if witness:
+        roles[witness] = ["witness"]
     source = f"packages = {literal(os.path.abspath(packages))}" if packages else '# packages = "DIRECTORY"'
     return "\n\n".join([f"# See cairn-deploy(8). Remove the # before each disk that Cairn may overwrite.\n{source}",
-                        f"[mds]\nreplicas = {min(len(logins), 3)}", *in_parallel(section, range(len(logins)))])
+                        f"[mds]\nreplicas = {min(len(logins), 3)}",
+                        *in_parallel(lambda login: section(login, roles[login], ssh), roles)])

@@ -1,4 +1,4 @@
-"""The etcd that holds the record of a group of metadata servers: one member beside each server.
+"""The etcd that holds the record of a group of metadata servers: one member beside each server and on each witness.
 
 It starts with one member and grows by one at a time. So a first setup, an added host and a replaced host take one path.
 """
@@ -47,7 +47,7 @@ def unhealthy(host: Host) -> str:
 class Etcd:
     def __init__(self, cluster: Cluster) -> None:
         self.hosts = cluster.hosts
-        self.services = [self.service_on(host) for host in cluster.mds_hosts] if cluster.spec.runs_etcd else []
+        self.services = [self.service_on(host) for host in cluster.etcd_hosts]
         wanted = [service.host for service in self.services]
         self.present = [host for host in cluster.hosts if SETTINGS in host.files and host.call("entries", DATA + "/wal")]
         self.retired = [host for host in cluster.hosts if SETTINGS in host.files and host not in wanted]

@@ -1,4 +1,4 @@
-"""Gives servers the cluster's key, and each other host a client key of its own (cairn-keys(7))."""
+"""Gives servers the cluster's key, and each other user of the cluster a client key of its own (cairn-keys(7))."""
 from collections.abc import Iterator
 from functools import partial
 
@@ -15,7 +15,7 @@ def cluster_keys(host: Host) -> set[str]:
 
 def store(host: Host, key: str) -> None:
     # The packages of the daemons create the group.
-    host.write(KEY, key, *((0o640, "cairn") if host.spec.roles or host.spec.disks else (0o600, "root")))
+    host.write(KEY, key, *((0o640, "cairn") if host.spec.daemons_need_key else (0o600, "root")))
 
 
 def take_draft(host: Host, *command: str) -> str:
@@ -52,7 +52,7 @@ def server_steps(cluster: Cluster, is_new: bool) -> Iterator[Step]:
                               f"unmount Cairn there, stop its gateway, and remove {KEY}")
             yield (Step(host.name, "create the key of a new cluster", create) if host is source else
                    Step(host.name, "copy the cluster's key", partial(copy, source, host)))
-        elif KEY in host.files and (host.spec.roles or host.spec.disks):
+        elif KEY in host.files and host.spec.daemons_need_key:
             if host.attempt("setpriv", "--reuid=cairn", "--regid=cairn", "--clear-groups", "test", "-r", KEY).code:
                 yield Step(host.name, "let the daemons read the key", partial(copy, host, host))
 
@@ -65,5 +65,5 @@ def client_steps(cluster: Cluster) -> Iterator[Step]:
         store(host, take_draft(cluster.admin, *cluster.command("key", "export" if exists else "create", host.name, DRAFT)))
 
     for host in cluster.hosts:
-        if (host.spec.mount or host.spec.roles) and not host.spec.is_server and KEY not in host.files:
+        if (host.spec.mount or host.spec.daemons_need_key) and not host.spec.is_server and KEY not in host.files:
             yield Step(host.name, f"install the client key '{host.name}'", partial(create, host))

@@ -8,6 +8,7 @@ from . import power, spec
 from .cluster import Cluster, NoAnswer
 from .draft import draft
 from .plan import Plan
+from .risks import risks
 from .steps import Failure, Step, say
 
 DIFFERS = 3
@@ -27,6 +28,8 @@ def parse_arguments() -> argparse.Namespace:
         if name == "init":
             command.add_argument("hosts", metavar="[USER@]HOST", nargs="+")
             command.add_argument("--packages", metavar="DIR", help="the directory with the .deb files")
+            command.add_argument("--witness", metavar="[USER@]HOST",
+                                 help="a further small host that lets two servers, or two sites, take over from each other")
             continue
         command.add_argument("file", metavar="FILE", help="the cluster file")
         if name == "reboot":
@@ -87,11 +90,14 @@ def run(arguments: argparse.Namespace) -> int:
     ssh = ["ssh", "-F", arguments.ssh_config] if arguments.ssh_config else ["ssh"]
     command = arguments.command
     if command == "init":
-        say(draft(list(dict.fromkeys(arguments.hosts)), arguments.packages, ssh))
+        say(draft(list(dict.fromkeys(arguments.hosts)), arguments.witness, arguments.packages, ssh))
         return 0
     wanted = spec.load(arguments.file)
     if command == "reboot":
         spec.check_known(f"the hosts of {arguments.file}", arguments.hosts, [host.name for host in wanted.hosts])
+    if command in ("plan", "apply"):
+        for risk in risks(wanted):
+            print(f"warning: {risk}", file=sys.stderr, flush=True)
     plan = Plan(Cluster(wanted, ssh, locked=command != "plan"), getattr(arguments, "allow_pause", False))
     if command == "reboot":
         steps = power.reboot_steps(plan, arguments.hosts)

@@ -61,7 +61,7 @@ class Metadata:
     def settings_on(self, host: Host) -> Settings:
         spec = self.cluster.spec
         settings = {"data": "/var/lib/cairn/mds", "listen": host.spec.listen(7700), "advertise": host.spec.mds_endpoint,
-                    "key": KEY, "replicas": 3, "create": False} | metrics_at(spec, host, 7701)
+                    "key": KEY, "replicas": 2 if spec.is_pair else 3, "create": False} | metrics_at(spec, host, 7701)
         if self.is_group:
             settings |= {"group": "main"} | (etcd.MDS_SETTINGS if spec.runs_etcd else {})
         return settings | host.spec.settings["mds"]
@@ -79,7 +79,8 @@ class Metadata:
         files = settings_file(host, CONF, "mds", new)
         if old and self.has_data(host):
             if "group" in old and "group" not in new:
-                raise Failure("a group of metadata servers cannot shrink to one; give the role mds to three hosts")
+                raise Failure("a group of metadata servers cannot shrink to one; "
+                              "give the role mds to three hosts, or to two beside a witness")
             fixed = {"data": old.get("data"), "advertise": old_endpoint(host)}
             if "group" in old:
                 fixed |= {"group": old["group"], "etcd": old.get("etcd", "http://127.0.0.1:2379")}

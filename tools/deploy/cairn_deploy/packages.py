@@ -10,8 +10,9 @@ from .host import NOTES, Host
 from .spec import Spec
 from .steps import Failure, Step, in_parallel
 
+# A witness needs the unit of etcd and the user cairn, which come with cairn-mds.
 ROLE_PACKAGES = {"mds": "cairn-mds", "backup": "cairn-mds", "tierd": "cairn-tierd", "gateway": "cairn-gateway",
-                 "web": "cairn-tools"}
+                 "web": "cairn-tools", "witness": "cairn-mds"}
 UPLOADS = "/var/cache/cairn-deploy"
 APT = ("apt-get", "-q", "-oDPkg::Lock::Timeout=300")
 
@@ -44,7 +45,7 @@ def needed_on(spec: Spec, host: Host) -> set[str]:
         names.add("cairn-osd")
     if host.spec.mount:
         names.add("cairn-client")
-    if "mds" in host.spec.roles and spec.runs_etcd:
+    if host.spec in spec.etcd_hosts:
         names |= {"etcd-server", "etcd-client", "openssl"}
     return names and names | {"cairn-tools"}
 

@@ -86,7 +86,8 @@ def remaining_reboots(steps: list[Step]) -> str:
 
 
 def reboot_steps(plan: Plan, names: list[str]) -> list[Step]:
-    hosts = [host for host in plan.cluster.hosts if (host.name in names if names else host.spec.is_server)]
+    hosts = [host for host in plan.cluster.hosts
+             if (host.name in names if names else host.spec.is_server or host.spec.is_witness)]
     if plan.steps():
         raise Failure("the cluster differs from the file; run `cairn-deploy apply` first")
     with contextlib.suppress(FileNotFoundError), open(BOOT_ID, encoding="ascii") as file:

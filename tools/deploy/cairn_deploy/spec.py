@@ -14,7 +14,7 @@ from .steps import Failure
 Settings = dict[str, Any]
 Value = TypeVar("Value")
 
-ROLES = ("mds", "backup", "tierd", "gateway", "web")
+ROLES = ("mds", "witness", "backup", "tierd", "gateway", "web")
 SECTIONS = ("mds", "osd", "client", "tierd", "gateway")
 HOST_KEYS = ("address", "ssh", "rack", "roles", "disks", "mount", "mount_options", *SECTIONS)
 # These settings follow from the rest of the file.
@@ -50,7 +50,15 @@ class HostSpec:
     @property
     def is_server(self) -> bool:
         """Whether the host needs the cluster's key."""
-        return bool(self.disks or set(self.roles) - {"gateway"})
+        return bool(self.disks or set(self.roles) - {"gateway", "witness"})
+
+    @property
+    def is_witness(self) -> bool:
+        return "witness" in self.roles
+
+    @property
+    def daemons_need_key(self) -> bool:
+        return self.is_server or "gateway" in self.roles
 
 
 @dataclass
@@ -70,6 +78,19 @@ class Spec:
     @property
     def runs_etcd(self) -> bool:
         return len(self.mds_hosts) > 1 and "etcd" not in self.mds_hosts[0].settings["mds"]
+
+    @property
+    def witnesses(self) -> list[HostSpec]:
+        return [host for host in self.hosts if host.is_witness]
+
+    @property
+    def etcd_hosts(self) -> list[HostSpec]:
+        return self.mds_hosts + self.witnesses if self.runs_etcd else []
+
+    @property
+    def is_pair(self) -> bool:
+        """Whether two hosts hold all data, and a witness lets each go on without the other."""
+        return bool(self.witnesses) and sum(bool(host.disks) for host in self.hosts) == 2
 
 
 def port_of(settings: Settings, default: int) -> int:
@@ -154,6 +175,10 @@ def host_of(name: str, table: Settings, shared: dict[str, Settings]) -> HostSpec
         raise Failure(f"{where}: the address {address!r} must be a host name or an IP address, without a port")
     if re.search(r"[\s%\\]", host.mount_options):
         raise Failure(f"{where}: separate mount_options by commas, without blanks, '%' or backslashes")
+    if table.get("mds", {}).get("preferred") and "mds" not in host.roles:
+        raise Failure(f"{where}: mds.preferred has no effect without the role mds; move it to a host with that role")
+    if host.is_witness and "mds" in host.roles:
+        raise Failure(f"{where}: a host with the role mds already has a vote in etcd; give the role witness to another host")
     if set(host.roles) == {"web"} and not host.disks:
         raise Failure(f"{where}: the role web runs as the user of the daemons; move it to a host that has one")
     return host
@@ -163,9 +188,15 @@ def check_cluster(spec: Spec) -> None:
     members = spec.mds_hosts
     if not members:
         raise Failure('no host keeps the metadata; add roles = ["mds"] to one host, or to three')
-    if len(members) > 9 or (len(members) == 2 and spec.runs_etcd):
-        raise Failure(f"{len(members)} hosts have the role mds; give it to one host, or to three to nine, "
-                      "because a takeover needs a majority")
+    if len(members) > 9:
+        raise Failure(f"{len(members)} hosts have the role mds, but a group has at most nine members; give it to fewer")
+    if len(spec.etcd_hosts) == 2:
+        raise Failure('2 hosts have the role mds, but a takeover needs a majority; add a host with roles = ["witness"], '
+                      "or give the role mds to one host or to three")
+    if spec.witnesses and not spec.runs_etcd:
+        reason = ("a single metadata server needs no etcd; give the role mds to a second host" if len(members) == 1 else
+                  "mds.etcd names another etcd; remove that setting")
+        raise Failure(f"{spec.witnesses[0].name} is a witness, but {reason}, or remove the role witness")
     if len({("etcd" in host.settings["mds"], host.settings["mds"].get("group")) for host in members}) > 1:
         raise Failure("the metadata servers differ in group or etcd; set these in [mds], for all hosts")
     if not NAME.fullmatch(str(members[0].settings["mds"].get("group", "main"))):
