@@ -16,8 +16,9 @@ KEY = "/etc/cairn/key"
 UNITS = "/etc/systemd/system"
 # Notes about unfinished work, for the next run.
 NOTES = "/var/lib/cairn-deploy"
+NOTIFY_OPTIONS, NOTIFY_SECRETS = "/etc/default/cairn-notify", "/etc/cairn/notify.d"
 SURVEYED = [KEY, "/etc/cairn/*.conf", "/etc/cairn/etcd/*", f"{UNITS}/*.mount", f"{UNITS}/cairn-*.d/deploy.conf",
-            f"{NOTES}/*", "/var/lib/dpkg/info/*cairn*.md5sums"]
+            f"{NOTES}/*", "/var/lib/dpkg/info/*cairn*.md5sums", NOTIFY_OPTIONS, f"{NOTIFY_SECRETS}/*"]
 PYTHON = 'python3 -I -c "import json, sys; exec(json.loads(sys.stdin.readline()))"'
 LOGIN = "sh -c " + shlex.quote(f'test "$(id -u)" = 0 || set -- sudo -n; exec "$@" {PYTHON}')
 

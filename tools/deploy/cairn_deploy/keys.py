@@ -1,6 +1,7 @@
 """Gives servers the cluster's key, and each other user of the cluster a client key of its own (cairn-keys(7))."""
 from collections.abc import Iterator
 from functools import partial
+from typing import Any
 
 from .cluster import Cluster
 from .host import KEY, Host
@@ -57,12 +58,22 @@ def server_steps(cluster: Cluster, is_new: bool) -> Iterator[Step]:
                 yield Step(host.name, "let the daemons read the key", partial(copy, host, host))
 
 
+def named(cluster: Cluster, name: str) -> list[Any]:
+    return [key for key in cluster.ask("key", "ls") if key["name"] == name and not key["revoked"]]
+
+
+def client_key(cluster: Cluster, name: str, role: str, remedy: str) -> str:
+    """The text of that key, which is created if it does not exist."""
+    exists = named(cluster, name)
+    if any((key["role"], key["dir"], key["uid"]) != (role, "/", None) for key in exists):
+        raise Failure(f"a key '{name}' with other rights exists; rename the host, or {remedy}")
+    words = ["export"] if exists else ["create", "--role", role]
+    return take_draft(cluster.admin, *cluster.command("key", *words, name, DRAFT))
+
+
 def client_steps(cluster: Cluster) -> Iterator[Step]:
     def create(host: Host) -> None:
-        exists = [key for key in cluster.ask("key", "ls") if key["name"] == host.name and not key["revoked"]]
-        if any((key["role"], key["dir"], key["uid"]) != ("mount", "/", None) for key in exists):
-            raise Failure(f"a key '{host.name}' with other rights exists; rename the host, or put a key into its {KEY}")
-        store(host, take_draft(cluster.admin, *cluster.command("key", "export" if exists else "create", host.name, DRAFT)))
+        store(host, client_key(cluster, host.name, "mount", f"put a key into its {KEY}"))
 
     for host in cluster.hosts:
         if (host.spec.mount or host.spec.daemons_need_key) and not host.spec.is_server and KEY not in host.files:

@@ -45,6 +45,8 @@ def needed_on(spec: Spec, host: Host) -> set[str]:
         names.add("cairn-osd")
     if host.spec.mount:
         names.add("cairn-client")
+    if host.name == spec.notify.get("host"):
+        names.add("cairn-tools")
     if host.spec in spec.etcd_hosts:
         names |= {"etcd-server", "etcd-client", "openssl"}
     return names and names | {"cairn-tools"}

@@ -6,6 +6,7 @@ from .clients import Clients
 from .cluster import Cluster
 from .etcd import Etcd
 from .metadata import Metadata
+from .notify import Notify
 from .packages import Packages
 from .steps import Failure, Step, in_parallel
 from .storage import Storage
@@ -19,9 +20,10 @@ class Plan:
         self.etcd = Etcd(cluster)
         self.storage = Storage(cluster, may_pause)
         self.clients = Clients(cluster)
+        self.notify = Notify(cluster)
         # In the order in which they start.
         self.services = [*self.etcd.services, *self.metadata.services, *(disk.service for disk in self.storage.disks),
-                         *self.clients.mounts, *self.clients.daemons]
+                         *self.clients.mounts, *self.clients.daemons, *self.notify.services]
 
     def check_new_filesystem(self) -> None:
         for disk in self.storage.disks + self.storage.retired:
@@ -55,4 +57,5 @@ class Plan:
             steps.append(Step("cluster", "check the settings", self.check_settings))
         return [*steps, *keys.server_steps(self.cluster, is_new), *self.etcd.steps(), *self.metadata.steps(packages),
                 *self.metadata.removals(), *self.etcd.removals(), *self.storage.steps(packages),
-                *keys.client_steps(self.cluster), *self.clients.removals(), *self.clients.steps(packages)]
+                *keys.client_steps(self.cluster), *self.clients.removals(), *self.clients.steps(packages),
+                *self.notify.steps(packages)]

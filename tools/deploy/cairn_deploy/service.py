@@ -56,6 +56,7 @@ class Service:
     package: str = ""
     files: dict[str, str] = field(default_factory=dict)  # without the header
     directory: str = ""  # to be created for the user cairn
+    secrets: dict[str, str] = field(default_factory=dict)  # files only for root: they get no header, and are never shown
 
     def state(self) -> dict[str, str]:
         names = "ActiveState,UnitFileState,InvocationID,SourcePath,NeedDaemonReload"
@@ -64,13 +65,21 @@ class Service:
     def runs(self) -> bool:
         return self.state()["ActiveState"] == "active"
 
+    def contents(self) -> dict[str, str]:
+        return self.secrets | {path: HEADER + text for path, text in self.files.items()}
+
+    def write(self, path: str, text: str) -> None:
+        self.host.write(path, text, 0o600 if path in self.secrets else 0o644)
+
     def changed_files(self) -> list[str]:
-        return [path for path, text in self.files.items() if self.host.files.get(path) != HEADER + text]
+        return [path for path, text in self.contents().items() if self.host.files.get(path) != text]
 
     def differences(self) -> list[str]:
         lines = []
         for path in self.changed_files():
-            if path in self.host.files:
+            if path in self.secrets:
+                lines.append(f"{path}: a new secret")
+            elif path in self.host.files:
                 old, new = self.host.files[path].splitlines(), self.files[path].splitlines()
                 lines += [f"{path}: - {line}" for line in old if line and line[0] != "#" and line not in new]
                 lines += [f"{path}: + {line}" for line in new if line and line not in old]
@@ -97,7 +106,7 @@ class Service:
         if self.directory:
             self.host.call("make_data_directory", self.directory)
         for path in self.changed_files():
-            self.host.write(path, HEADER + self.files[path])
+            self.write(path, self.contents()[path])
         state = self.state()
         has_unit_files = any(path.startswith(UNITS) for path in self.files)
         if has_unit_files or state["NeedDaemonReload"] == "yes" or state["UnitFileState"] != "enabled":
@@ -109,7 +118,7 @@ class Service:
     def restore_files(self) -> None:
         for path in self.changed_files():
             if path in self.host.files:
-                self.host.write(path, self.host.files[path])
+                self.write(path, self.host.files[path])
         self.host.run("systemctl", "daemon-reload")
 
     def start(self, absence: Callable[[], str] = str, converted: Callable[[], bool] = bool) -> None:

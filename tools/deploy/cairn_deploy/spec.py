@@ -17,6 +17,8 @@ Value = TypeVar("Value")
 ROLES = ("mds", "witness", "backup", "tierd", "gateway", "web")
 SECTIONS = ("mds", "osd", "client", "tierd", "gateway")
 HOST_KEYS = ("address", "ssh", "rack", "roles", "disks", "mount", "mount_options", *SECTIONS)
+RECEIVERS = ("mail", "webhook", "webhook_file", "exec")
+NOTIFY_KEYS = ("host", *RECEIVERS, "token_file", "ca_file", "name", "delay", "repeat", "ignore")
 # These settings follow from the rest of the file.
 DERIVED = ("mds", "key", "advertise", "host", "rack", "create")
 PER_DISK = ("device", "data", "bucket", "listen", "metrics_listen")
@@ -66,6 +68,7 @@ class Spec:
     packages: str  # a directory; empty if the hosts' repositories have the packages
     metrics: bool
     hosts: list[HostSpec]
+    notify: Settings  # empty without the table
 
     @property
     def mds_hosts(self) -> list[HostSpec]:
@@ -184,6 +187,28 @@ def host_of(name: str, table: Settings, shared: dict[str, Settings]) -> HostSpec
     return host
 
 
+def notify_of(table: Settings, hosts: Collection[str]) -> Settings:
+    """No message repeats a value that may be a secret."""
+    where = "[notify]"
+    check_known(where, table, NOTIFY_KEYS)
+    for key, value in table.items():
+        for item in value if key in ("mail", "ignore") and isinstance(value, list) else [value]:
+            if not isinstance(item, str) or not item or not (item.isprintable() or key == "exec"):
+                raise Failure(f"{where}: {key} must be one line of text in quotes, and not empty")
+        if key.endswith("_file") and not PATH.fullmatch(value):
+            raise Failure(f"{where}: {key} names a file on the host; give an absolute path of letters, digits and ._-:+=@,")
+    if "host" not in table:
+        raise Failure(f'{where}: no host sends the messages; add host = "NAME", preferably one without the role mds')
+    check_known(f"{where} host", [table["host"]], hosts)
+    if not any(table.get(key) for key in RECEIVERS):
+        raise Failure(f"{where}: the messages have no receiver; set one of {', '.join(RECEIVERS)}")
+    if "webhook" in table and "webhook_file" in table:
+        raise Failure(f"{where}: webhook and webhook_file both give the URL; remove one")
+    if "webhook" in table and not re.fullmatch(r"https?://\S+", table["webhook"]):
+        raise Failure(f"{where}: webhook is no URL; write it like https://HOST/PATH")
+    return table
+
+
 def check_cluster(spec: Spec) -> None:
     members = spec.mds_hosts
     if not members:
@@ -217,12 +242,13 @@ def parse(content: bytes, directory: str) -> Spec:
         remedy = "replace its no-break spaces by blanks" if b"\xc2\xa0" in content else "cairn-deploy(8) has an example"
         raise Failure(f"this is not TOML in UTF-8: {error}; {remedy}") from None
     where = "before the first table"
-    check_known("at the top level", table, ("packages", "metrics", "hosts", *SECTIONS))
+    check_known("at the top level", table, ("packages", "metrics", "hosts", "notify", *SECTIONS))
     shared = sections_of("", table)
     hosts: Settings = value_of(where, table, "hosts", Settings())
     packages = os.path.expanduser(value_of(where, table, "packages", ""))
     spec = Spec(packages=packages and os.path.join(directory, packages), metrics=value_of(where, table, "metrics", False),
-                hosts=[host_of(name, value_of("[hosts]", hosts, name, Settings()), shared) for name in hosts])
+                hosts=[host_of(name, value_of("[hosts]", hosts, name, Settings()), shared) for name in hosts],
+                notify=notify_of(value_of(where, table, "notify", Settings()), hosts) if "notify" in table else {})
     check_cluster(spec)
     return spec
 
