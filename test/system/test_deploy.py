@@ -4,6 +4,7 @@
 import atexit
 import json
 import os
+import re
 import subprocess
 import tempfile
 from typing import Any
@@ -47,6 +48,13 @@ print(count)
 """
 
 
+def plan_without_hosts(content: bytes) -> str:
+    done = subprocess.run([DEPLOY, "plan", "--ssh-config", "/nonexistent", "/dev/stdin"], input=content,
+                          capture_output=True, check=False)
+    check(done.returncode == 1, f"the plan fails: {done.stderr!r}")
+    return done.stderr.decode()
+
+
 def bad_files() -> None:
     good = FILE.replace("DEVICE", "/dev/x")
     cases = [(good.replace(old, new).encode(), words) for old, new, words in [
@@ -55,12 +63,29 @@ def bad_files() -> None:
         ("hosts.d]", "hosts.d.example]", "name with dots"), ("/dev/x", "/srv/x", "is no disk"),
         ("192.0.2.4", "c:7700", "without a port"), ("192.0.2.4", "b", "b and c have the address"),
         ("my-files", "my files", "absolute path"), ("size =", "listen =", "HOST:PORT"), ("[osd]", "[osd", "line 6")]]
+    witness, notify = '[hosts.w]\nroles = ["witness"]\n', good + '[notify]\nhost = "d"\n'
+    cases += [(text.encode(), words) for text, words in [
+        (good + witness, "needs no etcd"), (good.replace("tierd", "witness"), "already has a vote"),
+        (good.replace("web", "mds").replace("[mds]", '[mds]\netcd = "x"') + witness, "names another etcd"),
+        (good + "mds.preferred = true", "without the role mds"), (good + "[notify]", "no host sends"),
+        (good + '[notify]\nhost = "e"', "'e' is unknown"), (notify, "no receiver"), (notify + "delay = 5", "in quotes"),
+        (notify + 'webhook = "chat/SECRET"', "is no URL"), (notify + 'webhook_file = "http://d/SECRET"', "names a file")]]
     # A file that is understood gets as far as its last table.
     cases += [((good + "mont = 1").replace("\n", "\r\n").encode(coding), "'mount'") for coding in ("utf-8-sig", "utf-16")]
     for content, words in cases:
-        done = subprocess.run([DEPLOY, "plan", "--ssh-config", "/nonexistent", "/dev/stdin"], input=content,
-                              capture_output=True, check=False)
-        check(done.returncode == 1 and words in done.stderr.decode(), f"{words}: {done.stderr!r}")
+        told = plan_without_hosts(content)
+        check(words in told and "SECRET" not in told, f"{words}: {told!r}")
+
+
+def risky_racks() -> None:
+    """Each letter is the rack of one host."""
+    for members, witnesses, stops in [("xy", "z", []), ("xxyy", "z", []), ("xxx", "", []), ("xy", "y", ["y etcd"]),
+                                      ("xxyy", "", ["x etcd", "y etcd"]), ("xxy", "z", ["x etcd", "x metadata"])]:
+        text = "".join(f'[hosts.{role}{n}]\nroles = ["{role}"]\nrack = "{rack}"\n'
+                       for role, racks in (("mds", members), ("witness", witnesses)) for n, rack in enumerate(racks))
+        told = plan_without_hosts(text.encode())
+        found = [" ".join(words) for words in re.findall(r"rack (.) would stop (?:the )?(\w+)", told)]
+        check(found == stops and "/nonexistent" in told, f"{members} and {witnesses}: {told}")
 
 
 class Site:
@@ -172,6 +197,7 @@ def lose_the_first_host(site: Site, device: str) -> None:
 
 def main() -> None:
     bad_files()
+    risky_racks()
     with tempfile.NamedTemporaryFile(dir=BUILD) as image:
         image.truncate(256 << 20)
         made = subprocess.run(["losetup", "--find", "--show", image.name], capture_output=True, text=True, check=False)
