@@ -85,7 +85,8 @@ Result<MemberOptions> memberOptions(Daemon& daemon) {
   auto address = daemon.advertised(mds->listen.port);
   TRY(address);
   return MemberOptions{std::move(*mds), address->text(),
-                       daemon.config().duration("mds.group_timeout")};
+                       daemon.config().duration("mds.group_timeout"),
+                       daemon.config().boolean("mds.preferred")};
 }
 
 // Null for a single server.

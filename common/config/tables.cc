@@ -132,6 +132,10 @@ constexpr Setting kMds[] = {
      "How long the leader of a group waits for a member. A member takes over from a leader that "
      "is silent for 1.4 times as long.",
      Unit::kDuration, "500ms", 100 * kMs, 60'000 * kMs},
+    {"mds.preferred",
+     "This member of a group should lead, for example because it is near the clients. A leader "
+     "without this setting hands over to it; see cairn-mds-group(7).",
+     Unit::kBool, "false"},
     {"mds.etcd", "URLs of the etcd that holds the group's record, separated by commas.",
      Unit::kText, "http://127.0.0.1:2379"},
     {"mds.etcd_ca", "Certificate that verifies an https etcd. Unset: those of the system.",

@@ -68,5 +68,6 @@ struct FollowerReply {
   freeBytes @7 :UInt64;       # on the file system of its data directory
   diskKey @8 :Text;           # as in Activity
   settings @9 :Types.UsedSettings;  # append: a few times a second
+  preferred @10 :Bool;        # it has mds.preferred, and enough free space to stay the leader
   struct File { name @0 :Text; bytes @1 :UInt64; tailBytes @2 :UInt32; tailHash @3 :UInt64; }  # XXH3
 }

@@ -221,6 +221,7 @@ Task<Result<OutMessage>> Follower::obey(schema::LeaderOrder::Reader order, Buffe
   reply.setPid(options_.mds.server.pid);
   reply.setVersion(std::string(versionText()));
   reply.setFreeBytes(replica_.freeBytes());
+  reply.setPreferred(options_.preferred && reply.getFreeBytes() >= options_.ampleSpaceBytes());
   reply.setProblem(problem());
   if (order.isAppend()) followSettings(reply);
   co_return out;

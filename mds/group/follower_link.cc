@@ -69,11 +69,25 @@ std::string FollowerLink::problem() const {
   return unreadable.empty() ? problem_ : "the leader cannot read a file for it: " + unreadable;
 }
 
+Duration FollowerLink::preferredFor() const {
+  return preferredSince_ ? term_.env.reactor.now() - *preferredSince_ : Duration();
+}
+
+void FollowerLink::notePreference(bool preferred) {
+  const bool fit = term_.record.isInSync(member.token) && failure().empty() && problem().empty() &&
+                   freeBytes_ >= term_.options.ampleSpaceBytes();
+  if (!preferred || !fit)
+    preferredSince_.reset();
+  else if (!preferredSince_)
+    preferredSince_ = term_.env.reactor.now();
+}
+
 void FollowerLink::noteFailure(std::string& slot, std::string reason) {
   if (slot.empty() && !over())
     term_.env.log.warning("a member does not follow",
                           {{"member", member.label()}, {"reason", reason}});
   slot = std::move(reason);
+  preferredSince_.reset();
   if (standing == Standing::kJoining) standing = Standing::kOut;
   term_.progress.fire();
   term_.review.fire();
@@ -83,6 +97,7 @@ Task<Result<InMessage>> FollowerLink::order(Fill fill, std::string payload, Dura
   Reactor& reactor = term_.env.reactor;
   if (reactor.now() < term_.silentUntil)
     co_await term_.ended.waitFor(term_.silentUntil - reactor.now());
+  if (!client_.isConnected()) preferredSince_.reset();  // it may have restarted between two orders
   const uint64_t serial = term_.record.serial;
   OutMessage message;
   auto o =
@@ -163,6 +178,7 @@ Task<Result<void>> FollowerLink::sendBatch() {
   if (reply.hasSettings()) reported_.settings = readUsedSettings(reply.getSettings());
   freeBytes_ = reply.getFreeBytes();
   problem_ = reply.getProblem().cStr();
+  notePreference(reply.getPreferred());
   matched_ = reply.getMatched();
   caughtUp_ = matched_ && all;
   if (matched_) {

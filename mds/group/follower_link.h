@@ -49,12 +49,16 @@ class FollowerLink {
   [[nodiscard]] uint64_t freeBytes() const { return freeBytes_; }
   // Describes a minor problem: the follower can still be in sync.
   [[nodiscard]] std::string problem() const;
+  // For how long a preferred follower has been *fit to lead* without a break: connected, in sync,
+  // with ample space and without a problem. Zero for any other follower.
+  [[nodiscard]] Duration preferredFor() const;
 
  private:
   using Fill = std::function<void(schema::LeaderOrder::Builder)>;
   Task<Result<InMessage>> order(Fill fill, std::string payload, Duration timeout);
   [[nodiscard]] bool over() const { return closed_.isSet() || term_.ended.isSet(); }
   void noteFailure(std::string& slot, std::string reason);
+  void notePreference(bool preferred);
   Task<void> sendCommands();
   Task<Result<void>> sendBatch();
   Result<void> checkHistory(LogPosition applied);
@@ -77,6 +81,7 @@ class FollowerLink {
   TimePoint skippedUntil_;         // when to try them again
   MemberStatus reported_;
   uint64_t freeBytes_ = 0;
+  std::optional<TimePoint> preferredSince_;
   Event closed_;
   TaskScope scope_;
 };

@@ -25,7 +25,7 @@ void Term::end(const std::string& reason) {
 }
 
 Leader::Leader(Env& env, const MemberOptions& options, Replica& replica, Arbiter& arbiter,
-               std::function<void()> onConfirmed)
+               HandoverBackoff& backoff, std::function<void()> onConfirmed)
     : term_{.env = env,
             .options = options,
             .replica = replica,
@@ -40,6 +40,7 @@ Leader::Leader(Env& env, const MemberOptions& options, Replica& replica, Arbiter
       scope_(env.reactor) {
   scope_.spawn(commitAll());
   scope_.spawn(watchDisk());
+  if (!options.preferred) scope_.spawn(yieldToPreferred(backoff));
 }
 
 Task<void> Leader::close() {
@@ -151,14 +152,25 @@ Task<Result<void>> Leader::shareFiles(FileArea area) {
 // Heartbeats go on while a disk hangs or fills, so the followers would not take over by themselves.
 Task<void> Leader::watchDisk() {
   const Duration slow = kSlowDiskTimeouts * term_.options.timeout;
-  const uint64_t low = term_.options.lowSpaceBytes();
+  const uint64_t low = term_.options.lowSpaceBytes(), ample = term_.options.ampleSpaceBytes();
   while (!co_await term_.ended.waitFor(term_.record.timing.heartbeat())) {
     const FollowerLink* next = roster_.successor();
     if (next == nullptr) continue;
     if (writingSince_ && term_.env.reactor.now() >= *writingSince_ + slow && next->has(log_.last()))
       term_.end("the disk of " + next->member.label() + " is much faster");
-    if (term_.replica.freeBytes() < low && next->freeBytes() >= 2 * low && next->problem().empty())
+    if (term_.replica.freeBytes() < low && next->freeBytes() >= ample && next->problem().empty())
       term_.end(next->member.label() + " has more free space");
+  }
+}
+
+Task<void> Leader::yieldToPreferred(HandoverBackoff& backoff) {
+  Reactor& reactor = term_.env.reactor;
+  backoff.noteTakeover(reactor.now());
+  while (!co_await term_.ended.waitFor(term_.record.timing.heartbeat())) {
+    const FollowerLink* next = roster_.successor();
+    if (next == nullptr || next->preferredFor() < backoff.wait() || !roster_.mayAnswer()) continue;
+    backoff.noteHandover(reactor.now());
+    term_.end(next->member.label() + " is preferred");
   }
 }
 

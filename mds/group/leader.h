@@ -6,6 +6,7 @@
 //     member's log is short, and cannot fill that member's RingLog.
 #pragma once
 
+#include "mds/group/handover_backoff.h"
 #include "mds/group/roster.h"
 
 namespace cairn::mds {
@@ -15,7 +16,7 @@ class Leader final : public CommandLog {
   // Requires: `replica.record()` names this member as the leader. `onConfirmed` is called when
   // Roster::mayAnswer() may have become true. The references must outlive this object.
   Leader(Env& env, const MemberOptions& options, Replica& replica, Arbiter& arbiter,
-         std::function<void()> onConfirmed);
+         HandoverBackoff& backoff, std::function<void()> onConfirmed);
 
   // Commits and applies the log entries of earlier leaders. If those leaders granted longer leases
   // than this leader does, inherit() first waits for the difference between the two lease times,
@@ -42,6 +43,7 @@ class Leader final : public CommandLog {
   Task<Result<void>> writeBatch();
   Result<void> applyBatch();
   Task<void> watchDisk();
+  Task<void> yieldToPreferred(HandoverBackoff& backoff);
   void countMutedTime();
 
   Term term_;

@@ -78,7 +78,8 @@ Task<void> Member::run() {
 Task<void> Member::lead() {
   ++takeovers_;
   env_.log.info("taking over", {{"epoch", replica_.record().epoch}});
-  leader_ = std::make_shared<Leader>(env_, options_, replica_, arbiter_, [this] { rpc_.resume(); });
+  leader_ = std::make_shared<Leader>(env_, options_, replica_, arbiter_, backoff_,
+                                     [this] { rpc_.resume(); });
   TaskScope closing(env_.reactor);
   closing.spawn(closeTerm());
   if (co_await leader_->inherit()) co_await serve();

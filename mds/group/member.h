@@ -65,6 +65,7 @@ class Member final : private RpcHandler {
   Arbiter& arbiter_;
   Replica replica_;
   Follower follower_;
+  HandoverBackoff backoff_;
   std::shared_ptr<Leader> leader_;
   std::unique_ptr<Server> server_;
   RpcServer rpc_;

@@ -1,6 +1,7 @@
 #include "mds/group/roster.h"
 
 #include <algorithm>
+#include <tuple>
 
 #include "common/logging/log.h"
 
@@ -23,7 +24,7 @@ Roster::Roster(Term& term, Arbiter& arbiter)
 FollowerLink* Roster::successor() {
   if (!arbiterProblem_.empty()) return nullptr;
   const auto fitness = [](const FollowerLink& link) {
-    return std::pair(link.problem().empty(), link.freeBytes());
+    return std::tuple(link.problem().empty(), link.preferredFor(), link.freeBytes());
   };
   FollowerLink* best = nullptr;
   for (FollowerLink& link : links_)

@@ -102,6 +102,23 @@ Task<void> makeNames(Env& env, client::Filesystem& fs, const bool& stop, uint64_
   }
 }
 
+void prefer(SimGroup& group, size_t i) {
+  group.preferred.insert(i);
+  group.end(i);
+  group.settle();
+}
+
+bool comesToLead(SimGroup& group, size_t i, Duration limit) {
+  return group.runUntil([&] { return group.leader() == i; }, limit);
+}
+
+void crashAndStart(SimCluster& c, size_t i, Duration down) {
+  c.world.kill(c.group().node(i));
+  c.group().end(i);
+  pass(c.group(), down);
+  c.group().start(i);
+}
+
 }  // namespace
 
 TEST_CASE("group: each change happens once across twenty takeovers") {
@@ -214,6 +231,86 @@ TEST_CASE("group: a leader whose disk fills hands over") {
   pass(c.group(), 5s);
   timeMkdir(c);
   CHECK(c.group().record().epoch == 2);
+}
+
+TEST_CASE("group: a preferred member gets the lead, and each change happens once") {
+  forSeeds(4, [](uint64_t seed) {
+    bool stop = false;
+    uint64_t made = 0;
+    SimCluster c(seed, anyGroup(seed));
+    c.mount(0);
+    prefer(c.group(), 1);
+    REQUIRE(!comesToLead(c.group(), 1, 13s));
+    c.clientNode(0).spawn(makeNames(c.clientEnv(0), c.fs(0), stop, made));
+    CHECK(comesToLead(c.group(), 1, 4s));
+    stop = true;
+    CHECK(timeMkdir(c) < 200ms);
+    pass(c.group(), 2s);
+    CHECK(c.group().record().epoch == 2);
+    CHECK(c.metadata().inode(kRootInode)->size == made + 1);
+    c.group().checkCopies();
+  });
+}
+
+TEST_CASE("group: a preferred leader stays, and at its stop chooses a preferred follower") {
+  SimCluster c(1, groupOf(4));
+  SimGroup& group = c.group();
+  prefer(group, 2);
+  REQUIRE(comesToLead(group, 2, 20s));
+  prefer(group, 3);
+  pass(group, 20s);
+  CHECK(group.record().epoch == 2);
+  group.end(2);
+  CHECK(comesToLead(group, 3, 200ms));
+}
+
+TEST_CASE("group: a preferred member gets the lead only when it is fit") {
+  SimCluster c(1, groupOf(2));
+  SimGroup& group = c.group();
+  prefer(group, 1);
+  auto& faults = c.world.machine(SimGroup::host(1)).kv.faults;
+  const auto capacity = faults.capacityBytes;
+  SUBCASE("it crashes again and again") {
+    for (const Duration down : {0s, 0s, 0s, 1s, 1s}) {
+      pass(group, 10s);
+      crashAndStart(c, 1, down);
+    }
+  }
+  SUBCASE("it has little room, but reports no problem yet") {
+    faults.capacityBytes = mds::MemberOptions().ampleSpaceBytes() - kMiB;
+    pass(group, 30s);
+  }
+  SUBCASE("it cannot reach the arbiter") {
+    c.world.network().cut(SimGroup::host(1), SimGroup::kArbiterHost);
+    pass(group, 30s);
+  }
+  CHECK(group.record().epoch == 1);
+  faults.capacityBytes = capacity;
+  c.world.network().healAll();
+  CHECK(comesToLead(group, 1, 25s));
+}
+
+TEST_CASE("group: a preferred member that crashes as the leader waits longer") {
+  SimCluster c(1, groupOf(2));
+  SimGroup& group = c.group();
+  prefer(group, 1);
+  REQUIRE(comesToLead(group, 1, 20s));
+  group.settle();
+  crashAndStart(c, 1, 2s);
+  CHECK(!comesToLead(group, 1, 55s));
+  CHECK(comesToLead(group, 1, 20s));
+}
+
+TEST_CASE("group: the wait for a handover grows to an hour, and a quiet hour resets it") {
+  mds::HandoverBackoff backoff;
+  TimePoint now;
+  for (const Duration wait : {15s, 60s, 240s, 960s, 3600s, 3600s}) {
+    backoff.noteTakeover(now += 1min);
+    CHECK(backoff.wait() == wait);
+    backoff.noteHandover(now += wait);
+  }
+  backoff.noteTakeover(now + 1h);
+  CHECK(backoff.wait() == 15s);
 }
 
 TEST_CASE("group: a leader that does not know of its successor answers nothing") {

@@ -71,6 +71,7 @@ void SimGroup::start(size_t i) {
   p.arbiter = std::make_unique<Link>(*this, *p.node);
   if (!std::exchange(p.enrolled, true)) enroll(i);
   mds::MemberOptions o{.mds = options_, .address = address(i).text(), .catchUpBytes = 16 * kKiB};
+  o.preferred = preferred.contains(i);
   o.mds.directory = p.directory;
   o.mds.listen = address(i);
   o.mds.server.audit = {.on = true, .sealInterval = 2s};

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <deque>
+#include <set>
 
 #include "common/sim/sim_world.h"
 #include "mds/group/member.h"
@@ -46,8 +47,9 @@ class SimGroup {
   // Checks that the databases are equal, and that each member has the whole audit trail.
   void checkCopies();
 
-  std::string stored;        // the arbiter's value
-  double arbiterErrors = 0;  // the probability that the arbiter does not answer a request
+  std::string stored;          // the arbiter's value
+  double arbiterErrors = 0;    // the probability that the arbiter does not answer a request
+  std::set<size_t> preferred;  // these members get mds.preferred at their next start
 
  private:
   class Link;
