@@ -284,7 +284,7 @@ Task<Result<uint64_t>> Equalizer::blocks(GroupRef group, ChunkId chunk, OsdId me
 }
 
 Task<Result<bool>> Equalizer::isNewer(GroupRef group, ChunkId chunk, OsdId member) {
-  auto theirs = co_await members_.digest(member, group->id, chunk, 0, kBlockSize);
+  auto theirs = co_await members_.stat(member, group->id, chunk);
   CO_TRY(theirs);
   CO_TRY(group->counts(member));
   auto ours = store_.lastChange(chunk);
@@ -343,7 +343,7 @@ Task<Result<uint64_t>> Equalizer::takeNewer(GroupRef group, ChunkId chunk, OsdId
   if (!*newer) co_return uint64_t{0};
   uint64_t taken = 0;
   for (uint32_t offset = 0;; offset += static_cast<uint32_t>(kStretch * kBlockSize)) {
-    auto theirs = co_await members_.digest(member, group->id, chunk, 0, kBlockSize);
+    auto theirs = co_await members_.stat(member, group->id, chunk);
     CO_TRY(theirs);
     auto ourEnd = endOf(store_, chunk);
     CO_TRY(ourEnd);
@@ -383,7 +383,7 @@ Task<Result<uint64_t>> Equalizer::removeThere(GroupRef group, const ChunkTable::
   if (*info) co_return fail(Errc::kBusyTryLater, "the chunk was created in the meantime");
   auto removal = store_.lastChange(chunk.id());
   CO_TRY(removal);
-  auto theirs = co_await members_.digest(member, group->id, chunk.id(), 0, kBlockSize);
+  auto theirs = co_await members_.stat(member, group->id, chunk.id());
   CO_TRY(theirs);
   if (!theirs->exists && !*removal) co_return uint64_t{0};
   Mutation gone;
@@ -403,7 +403,7 @@ Task<Result<void>> Equalizer::passVersion(GroupRef group, const ChunkTable::Ref&
   CO_TRY(info);
   if (!*info) co_return Result<void>{};  // removed meanwhile, on the member too
   const ChunkVersion version = (*info)->version;
-  auto theirs = co_await members_.digest(member, group->id, chunk.id(), 0, kBlockSize);
+  auto theirs = co_await members_.stat(member, group->id, chunk.id());
   CO_TRY(theirs);
   if (theirs->exists && theirs->version >= version) co_return Result<void>{};
   auto first = co_await store_.read(chunk.id(), 0, kBlockSize);

@@ -161,6 +161,11 @@ Task<Result<MemberDigest>> MemberCalls::digest(OsdId to, GroupId group, ChunkId 
   co_return out;
 }
 
+// Members refuse an empty range. The last block is a hole in every shard and in most copies.
+Task<Result<MemberDigest>> MemberCalls::stat(OsdId to, GroupId group, ChunkId chunk) {
+  return digest(to, group, chunk, kChunkSize - kBlockSize, kBlockSize);
+}
+
 Task<Result<ReadData>> MemberCalls::fetch(OsdId to, GroupId group, ChunkId chunk, uint32_t offset,
                                           uint32_t length, Via via) {
   OutMessage m;

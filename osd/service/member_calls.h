@@ -82,6 +82,8 @@ class MemberCalls {
   // has kDamagedHash.
   Task<Result<MemberDigest>> digest(OsdId to, GroupId group, ChunkId chunk, uint32_t offset,
                                     uint32_t length);
+  // Like digest(), for callers that need no hashes. Reads no data unless the chunk is full.
+  Task<Result<MemberDigest>> stat(OsdId to, GroupId group, ChunkId chunk);
   // Reads at most 4 MiB from the member and verifies the data. kCorrupt, kIo: the member cannot
   // read the blocks.
   Task<Result<ReadData>> fetch(OsdId to, GroupId group, ChunkId chunk, uint32_t offset,

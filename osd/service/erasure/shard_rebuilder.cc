@@ -25,9 +25,8 @@ Error ended() {
 
 // ---- Surveying the members ----
 
-Task<Result<MemberDigest>> ShardRebuilder::first(GroupRef group, ChunkId chunk, OsdId member) {
-  if (member != map_.self())
-    co_return co_await members_.digest(member, group->id, chunk, 0, kBlockSize);
+Task<Result<MemberDigest>> ShardRebuilder::stat(GroupRef group, ChunkId chunk, OsdId member) {
+  if (member != map_.self()) co_return co_await members_.stat(member, group->id, chunk);
   const ChunkId stored = inStore(chunk, groups_.lists(group->id)->shardOf(member));
   auto info = store_.stat(stored);
   CO_TRY(info);
@@ -42,7 +41,7 @@ Task<Result<ShardRebuilder::Survey>> ShardRebuilder::survey(GroupRef group, Chun
   if (group->over || lists == nullptr) co_return fail(ended());
   std::vector<Task<Result<MemberDigest>>> asks;
   for (OsdId id : lists->osds)
-    if (id != without) asks.push_back(first(group, chunk, id));
+    if (id != without) asks.push_back(stat(group, chunk, id));
   Survey all;
   for (auto& answer : co_await whenAll(env_.reactor, std::move(asks))) {
     CO_TRY(answer);
@@ -55,8 +54,8 @@ Task<Result<ShardRebuilder::Survey>> ShardRebuilder::survey(GroupRef group, Chun
 
 Task<Result<bool>> ShardRebuilder::exists(GroupRef group, ChunkId chunk) {
   if (group->over || groups_.lists(group->id) == nullptr) co_return fail(ended());
-  // A survey costs a read on every member, and most chunks have a shard here.
-  auto own = co_await first(group, chunk, map_.self());
+  // A survey costs a call to every member, and most chunks have a shard here.
+  auto own = co_await stat(group, chunk, map_.self());
   CO_TRY(own);
   if (own->exists) co_return true;
   auto known = co_await survey(group, chunk, {});
@@ -195,7 +194,7 @@ Task<Result<uint64_t>> ShardRebuilder::removeThere(GroupRef group, ChunkId chunk
   if (group->over || lists == nullptr) co_return fail(ended());
   auto removal = store_.lastChange(inStore(chunk, lists->shardOf(map_.self())));
   CO_TRY(removal);
-  auto theirs = co_await members_.digest(member.id, group->id, chunk, 0, kBlockSize);
+  auto theirs = co_await members_.stat(member.id, group->id, chunk);
   CO_TRY(theirs);
   if (!theirs->exists && !*removal) co_return uint64_t{0};
   Mutation gone;

@@ -66,7 +66,7 @@ class ShardRebuilder {
     uint32_t end = 0;  // end of the longest shard, in bytes
   };
   Task<Result<Survey>> survey(GroupRef group, ChunkId chunk, OsdId without);
-  Task<Result<MemberDigest>> first(GroupRef group, ChunkId chunk, OsdId member);
+  Task<Result<MemberDigest>> stat(GroupRef group, ChunkId chunk, OsdId member);
   // nullopt if the chunk was removed.
   Task<Result<std::optional<Equalizer::Progress>>> stretch(GroupRef group, ChunkId chunk,
                                                            Holder member, BlockRange rows,

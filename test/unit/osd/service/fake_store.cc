@@ -260,6 +260,7 @@ Task<Result<ReadData>> FakeStore::read(ChunkId chunk, uint32_t offset, uint32_t 
     out.hole = b == it->second.blocks.end() || b->first >= first + count;
   }
   if (out.hole) co_return out;
+  ++disk_->dataReads;
   out.data = env_.buffers.zeroed(length);
   out.crcs.assign(count, crc32cZeroBlock());
   for (uint32_t i = 0; i < count; ++i) {

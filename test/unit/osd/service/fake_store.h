@@ -47,6 +47,7 @@ struct FakeDisk {
   Duration noteDelay{};   // of keepNote()
   // Counters
   uint64_t mutations = 0, reads = 0, blocksRead = 0, clones = 0, notesKept = 0;
+  uint64_t dataReads = 0;  // reads of more than holes, which need the disk
   // Counts violations of osd/store.h: conflicting operations that ran at once on the same bytes.
   uint64_t violations = 0;
 

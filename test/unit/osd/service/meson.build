@@ -22,6 +22,7 @@ osd_tests += files(
   'service_near_test.cc',
   'service_test.cc',
   'sharer_test.cc',
+  'small_chunks_test.cc',
   'staged_slots_test.cc',
   'stripes_damage_test.cc',
   'stripes_failure_test.cc',
