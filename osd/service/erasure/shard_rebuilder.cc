@@ -297,20 +297,17 @@ bool ShardRebuilder::agree(const ShardLayout& l, const ShardRows& rows, ShardSet
   return true;
 }
 
-// The first row of `rows` whose blocks are all intact but inconsistent with each other.
-Task<Result<std::optional<uint32_t>>> ShardRebuilder::firstWrong(GroupRef group, ChunkId chunk,
-                                                                 BlockRange rows) {
-  const Pool* pool = reader_.pool(group->id);
-  if (group->over || pool == nullptr) co_return fail(ended());
+// The first row of `rows` whose blocks in `read` are all intact but inconsistent with each other.
+Result<std::optional<uint32_t>> ShardRebuilder::firstWrong(const Group& group, BlockRange rows,
+                                                           const ShardReader::Decoded& read) {
+  const Pool* pool = reader_.pool(group.id);
+  if (group.over || pool == nullptr) return fail(ended());
   const ShardLayout l = ShardLayout::of(*pool);
-  const ShardSet held = reader_.held(group);
-  auto read = co_await reader_.rows(group, chunk, held, rows);
-  CO_TRY(read);
-  std::optional<uint32_t> wrong;
-  if (std::ranges::all_of(read->rows, [](const auto& r) { return r.second.hole; })) co_return wrong;
-  for (uint32_t row = 0; row < rows.to - rows.from && !wrong; ++row)
-    if (!agree(l, read->rows, read->read, row)) wrong = rows.from + row;
-  co_return wrong;
+  if (std::ranges::all_of(read.rows, [](const auto& r) { return r.second.hole; }))
+    return std::nullopt;
+  for (uint32_t row = 0; row < rows.to - rows.from; ++row)
+    if (!agree(l, read.rows, read.read, row)) return rows.from + row;
+  return std::nullopt;
 }
 
 // Repairs a shard that is wrong despite valid checksums: the one without which the others are
@@ -348,7 +345,9 @@ Task<Result<uint64_t>> ShardRebuilder::mend(GroupRef group, ChunkId chunk, Block
   auto written = co_await heal(group, chunk, rows);
   CO_TRY(written);
   for (BlockRange rest = rows; rest.from < rest.to;) {
-    auto wrong = co_await firstWrong(group, chunk, rest);
+    auto read = co_await reader_.rows(group, chunk, reader_.held(group), rest);
+    CO_TRY(read);
+    auto wrong = firstWrong(*group, rest, *read);
     CO_TRY(wrong);
     if (!*wrong) break;
     auto mended = co_await mendRow(group, chunk, **wrong);
@@ -374,7 +373,7 @@ Task<Result<uint64_t>> ShardRebuilder::scrub(GroupRef group, ChunkId chunk, Thro
     if (!read && read.error().code != Errc::kCorrupt) co_return fail(read.error());
     if (read && read->damaged == 0 && (reader_.held(group) & ~read->read) != 0)
       co_return fail(Errc::kUnavailable, "not all shards can be read now");
-    auto wrong = read && read->damaged == 0 ? co_await firstWrong(group, chunk, rows)
+    auto wrong = read && read->damaged == 0 ? firstWrong(*group, rows, *read)
                                             : Result<std::optional<uint32_t>>(rows.from);
     CO_TRY(wrong);
     if (!*wrong) continue;

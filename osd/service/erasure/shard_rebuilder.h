@@ -82,7 +82,8 @@ class ShardRebuilder {
   Task<Result<uint64_t>> writeBlocks(const GroupRef& group, ChunkId chunk, uint8_t shard,
                                      BlockRange rows, const ReadData& data);
   bool agree(const ShardLayout& layout, const ShardRows& rows, ShardSet shards, uint32_t row);
-  Task<Result<std::optional<uint32_t>>> firstWrong(GroupRef group, ChunkId chunk, BlockRange rows);
+  Result<std::optional<uint32_t>> firstWrong(const Group& group, BlockRange rows,
+                                             const ShardReader::Decoded& read);
   Task<Result<uint64_t>> mendRow(GroupRef group, ChunkId chunk, uint32_t row);
   Task<Result<uint64_t>> mend(GroupRef group, ChunkId chunk, BlockRange rows);
 

@@ -25,5 +25,10 @@ TEST_CASE("small chunks: a deep scrub reads each copy once") {
   CHECK(readsOfScrub(c) == 3);
 }
 
+TEST_CASE("small chunks: a deep scrub reads each shard that has data once") {
+  TestCluster c(kSix);
+  CHECK(readsOfScrub(c) == 3);
+}
+
 }  // namespace
 }  // namespace cairn::osd::test
