@@ -62,11 +62,13 @@ class Equalizer {
     uint32_t theirEnd = 0;      // end of the member's last stored block, in bytes
     ChunkVersion theirVersion;  // the member's version before the call; 0 if it lacked the chunk
     uint64_t fetched = 0;       // bytes that were read from other OSDs to decode the data
+    bool firstStored = false;   // true if a shard that was read has data in row 0
 
     Progress& operator+=(const Progress& more) {
       sent += more.sent;
       fetched += more.fetched;
       changed |= more.changed;
+      firstStored |= more.firstStored;
       theirEnd = std::max(theirEnd, more.theirEnd);
       theirVersion = std::max(theirVersion, more.theirVersion);
       return *this;

@@ -73,7 +73,10 @@ Task<Result<ShardRebuilder::Expected>> ShardRebuilder::expected(const GroupRef& 
   if (group->over || lists == nullptr) co_return fail(ended());
   auto decoded = co_await reader_.rows(group, chunk, ShardSet{1} << member.shard, rows);
   CO_TRY(decoded);
-  co_return Expected{std::move(decoded->rows.at(member.shard)), decoded->fetchedBytes};
+  const bool firstStored = rows.from == 0 && std::ranges::any_of(decoded->rows, [](const auto& r) {
+                             return !r.second.hole && r.second.crcs.front() != crc32cZeroBlock();
+                           });
+  co_return Expected{std::move(decoded->rows.at(member.shard)), decoded->fetchedBytes, firstStored};
 }
 
 // Works row by row. Rows that cannot be decoded are marked as lost on the member too.
@@ -116,6 +119,7 @@ Task<Result<std::optional<Equalizer::Progress>>> ShardRebuilder::stretch(
                    : co_await levelDamaged(group, chunk, member, rows, version);
   CO_TRY(some);
   if (good) some->fetched = good->fetchedBytes;
+  some->firstStored = good && good->firstStored;
   co_return *some;
 }
 
@@ -127,7 +131,7 @@ Task<Result<uint64_t>> ShardRebuilder::rows(GroupRef group, ChunkId chunk, Holde
   if (!known->exists) co_return co_await removeThere(group, chunk, member);
   uint64_t sent = 0;
   bool told = false;  // the member has our version
-  bool exists = false;
+  bool exists = false, firstStored = false;
   const std::vector<BlockSet> parts = rows.parts(kStretch, kRowPiecesAtOnce);
   // A decoded row needs K-1 blocks from other OSDs, and one block goes to the member.
   const Pool* pool = reader_.pool(group->id);
@@ -164,6 +168,7 @@ Task<Result<uint64_t>> ShardRebuilder::rows(GroupRef group, ChunkId chunk, Holde
       transferred += p.fetched + p.sent;
       end = std::max(end, p.theirEnd);
       exists |= p.changed || p.theirVersion != ChunkVersion{};
+      firstStored |= p.firstStored;
       told |= p.changed || p.theirVersion >= known->version;
     }
     turn.transferred(transferred);
@@ -177,9 +182,15 @@ Task<Result<uint64_t>> ShardRebuilder::rows(GroupRef group, ChunkId chunk, Holde
     CO_TRY(now);
     if (!now->exists) co_return sent;
   }
-  auto good = co_await expected(group, chunk, member, {0, 1});
-  CO_TRY(good);
-  CO_TRY(co_await equalizer_.touch(group, chunk, member, good->hole, exists, known->version));
+  // touch() zeroes a hole, so a hole must be seen under this lock. Otherwise it only reserves the
+  // block, which is harmless even if the row has changed since it was read.
+  bool hole = false;
+  if (!firstStored) {
+    auto good = co_await expected(group, chunk, member, {0, 1});
+    CO_TRY(good);
+    hole = good->hole;
+  }
+  CO_TRY(co_await equalizer_.touch(group, chunk, member, hole, exists, known->version));
   co_return sent;
 }
 

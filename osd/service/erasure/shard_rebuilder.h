@@ -74,6 +74,7 @@ class ShardRebuilder {
   Task<Result<uint64_t>> removeThere(GroupRef group, ChunkId chunk, Holder member);
   struct Expected : ReadData {
     uint64_t fetchedBytes = 0;  // see ShardReader::Decoded
+    bool firstStored = false;   // see Equalizer::Progress
   };
   Task<Result<Expected>> expected(const GroupRef& group, ChunkId chunk, Holder member,
                                   BlockRange rows);

@@ -30,5 +30,20 @@ TEST_CASE("small chunks: a deep scrub reads each shard that has data once") {
   CHECK(readsOfScrub(c) == 3);
 }
 
+TEST_CASE("small chunks: a rebuild reads each shard that it needs once") {
+  // osd.2 has an empty data shard, which is decoded from shard 0 and parity. osd.6 has parity.
+  for (const auto& [osd, reads] : {std::pair(2u, 2u), std::pair(6u, 1u)}) {
+    TestCluster c(kSix);
+    c.lose(osd);
+    REQUIRE(c.writeUntilDone(42, 0, bytesOf(kB, 1)));
+    rest(c);
+    takeDataReads(c);
+    c.restart(osd);
+    REQUIRE(c.waitForCopies(6));
+    CHECK(takeDataReads(c) == reads);
+    checkWords(c, 42, 1);
+  }
+}
+
 }  // namespace
 }  // namespace cairn::osd::test
