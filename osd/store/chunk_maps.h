@@ -43,6 +43,8 @@ class ChunkMap {
   // Returns the extent group, or null if all its blocks are holes. Requires: loaded(index).
   [[nodiscard]] const ExtentGroup* group(uint32_t index) const;
   [[nodiscard]] bool loaded(uint32_t index) const { return loaded_[index]; }
+  // The number of loaded extent groups that are not empty.
+  [[nodiscard]] size_t groupCount() const { return groups_.size(); }
 
   // The mapping of one block. place() requires that the block's extent group is loaded.
   struct Place {

@@ -12,9 +12,12 @@ namespace {
 constexpr size_t kDirectBytes = 64 * kKiB;
 // Data limit of a record, which keeps the whole record well below a quarter of the smallest log.
 constexpr uint32_t kInlineBlocks = 512 * kKiB / kBlockSize;
-// Chunks per remove record. Bounds the work of applying it in one step.
+// Chunks whose maps are loaded in one step, and full chunks per remove record. Bounds the work of
+// applying the record in one step.
 constexpr size_t kRemoveChunks = 8;
-// The same limit for dropGroup(), whose entries include tombstones.
+// Small chunks per remove record. Each record waits for the disk.
+constexpr size_t kRemoveSmallChunks = 128;
+// Entries per record of dropGroup(). They include tombstones.
 constexpr size_t kDropEntries = 512;
 // The metadata's buffer is written behind in steps that do not stall the reactor.
 constexpr size_t kMetadataBytes = 128 * kKiB;
@@ -429,16 +432,19 @@ Task<Result<void>> ChunkStore::remove(std::vector<ChunkId> chunks, Stamp stamp) 
   Record record;
   record.kind = RecordKind::kRemove;
   for (size_t done = 0; done < chunks.size(); done += record.chunks.size()) {
-    const auto from = chunks.begin() + static_cast<ptrdiff_t>(done);
-    const size_t n = std::min(kRemoveChunks, chunks.size() - done);
-    record.chunks.assign(from, from + static_cast<ptrdiff_t>(n));
+    record.chunks.clear();
     record.stamp = stamp;
     record.stamp.version.value += done;
     std::vector<ChunkRef> held;
-    for (ChunkId id : record.chunks) {
-      auto opened = openToChange(id, 0, kChunkBlocks, stamp.group);
+    const size_t most = std::min(kRemoveSmallChunks, chunks.size() - done);
+    for (size_t i = 0, groups = 0; i < most && groups < kRemoveChunks * kChunkGroups; ++i) {
+      // Unlike yield(), a timer lets the reactor serve the network before more maps are loaded.
+      if (i != 0 && i % kRemoveChunks == 0) co_await sleepFor(env_.reactor, 1us);
+      auto opened = openToChange(chunks[done + i], 0, kChunkBlocks, stamp.group);
       CO_TRY(opened);
+      groups += (*opened)->groupCount();
       held.push_back(*opened);
+      record.chunks.push_back(chunks[done + i]);
     }
     CO_TRY(co_await commit(record, {}));
   }

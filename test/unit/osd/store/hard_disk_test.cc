@@ -149,5 +149,20 @@ TEST_CASE("hard disk: a power loss during a move of the log loses no write") {
   }
 }
 
+TEST_CASE("hard disk: the removal of many small chunks waits for few log writes") {
+  HardDiskHost host;
+  host.createAndOpen();
+  const auto chunks = range(1, 200);
+  for (uint64_t chunk : chunks) REQUIRE(host.write(chunk, 0, chunk, 1, chunk) == Errc::kOk);
+  const uint64_t before = host.store->logged();
+  REQUIRE(host.remove(chunks, 1001) == Errc::kOk);
+  CHECK(host.store->logged() - before == 2);
+  host.crash(sim::Crash::kPower);
+  host.mustOpen();
+  CHECK(host.store->space().chunks == 0);
+  for (uint64_t chunk : chunks)
+    CHECK(host.store->lastChange(ChunkId(chunk)).value().value().version.value == 1000 + chunk);
+}
+
 }  // namespace
 }  // namespace cairn::osd::test
