@@ -15,6 +15,10 @@ constexpr WorkLimit kHddWork{48, 16 * kMiB}, kSsdWork{512, 32 * kMiB};
 // A primary excludes a member after 5 s.
 constexpr Duration kSlowJob = 1s;
 constexpr double kLeastShare = 1.0 / 32, kSharePerQuickJob = 1.0 / 512;
+// In a burst, all primaries use their shares of a hard disk before any of them sees a slow job. So
+// a share starts small, and is small again after it has not been needed for a while.
+constexpr double kFirstHddShare = 1.0 / 4;
+constexpr Duration kShareKeptFor = 10s;
 // Recovery does not wait here, and can keep the limit reached. So a request starts at least
 // this often.
 constexpr Duration kLongestTurn = 1s;
@@ -24,8 +28,10 @@ constexpr Duration kLongestQueueing = 6s;
 
 DiskQueue::Job::Job(DiskQueue& queue, uint64_t bytes)
     : queue_(queue), bytes_(bytes), start_(queue.reactor_.now()) {
+  queue_.expireShare();
   ++queue_.jobs_;
   queue_.bytes_ += bytes_;
+  if (queue_.load() >= kFirstHddShare) queue_.shareKeptUntil_ = start_ + kShareKeptFor;
 }
 
 DiskQueue::Job::~Job() {
@@ -42,6 +48,11 @@ DiskQueue::DiskQueue(Env& env)
       waits_(env.metrics.counter("osd_disk_waits",
                                  "How often a client request waited for a busy disk.")) {}
 
+void DiskQueue::expireShare() {
+  if (deviceClass == schema::DeviceClass::HDD && reactor_.now() >= shareKeptUntil_)
+    share_ = std::min(share_, kFirstHddShare);
+}
+
 void DiskQueue::adaptShare(TimePoint jobStart) {
   const TimePoint now = reactor_.now();
   if (now - jobStart <= kSlowJob) {
@@ -52,12 +63,11 @@ void DiskQueue::adaptShare(TimePoint jobStart) {
   }
 }
 
-bool DiskQueue::full() const {
+double DiskQueue::load() const {
   // A bucket is slow even when it is idle, and gains from each further request.
-  if (deviceClass == schema::DeviceClass::CLOUD) return false;
+  if (deviceClass == schema::DeviceClass::CLOUD) return 0;
   const WorkLimit most = deviceClass == schema::DeviceClass::HDD ? kHddWork : kSsdWork;
-  return static_cast<double>(jobs_) >= share_ * most.jobs ||
-         static_cast<double>(bytes_) >= share_ * most.bytes;
+  return std::max(static_cast<double>(jobs_) / most.jobs, static_cast<double>(bytes_) / most.bytes);
 }
 
 Task<Result<void>> DiskQueue::wait(SessionId session, TimePoint until) {

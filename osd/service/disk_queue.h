@@ -49,7 +49,10 @@ class DiskQueue {
     AsyncMutex first;
     size_t requests = 0;
   };
-  [[nodiscard]] bool full() const;
+  // The work in flight, as a fraction of the unscaled limit.
+  [[nodiscard]] double load() const;
+  [[nodiscard]] bool full() const { return load() >= share_; }
+  void expireShare();
   void adaptShare(TimePoint jobStart);
   Task<bool> takeTurn(Lane& lane, TimePoint until);
 
@@ -57,7 +60,7 @@ class DiskQueue {
   uint64_t jobs_ = 0, bytes_ = 0;  // in flight
   // Scales the limit. Other primaries use the same disk, so the share shrinks while jobs are slow.
   double share_ = 1;
-  TimePoint halvedAt_{};
+  TimePoint halvedAt_{}, shareKeptUntil_{};
   Event room_;
   std::map<SessionId, Lane> lanes_;
   AsyncMutex next_;  // held by the request that starts next

@@ -66,5 +66,26 @@ TEST_CASE("disk queue: many primaries reduce their shares of one disk") {
   CHECK(rig.served[1] > 5900);
 }
 
+TEST_CASE("disk queue: a burst from many primaries does not time out, also after light use") {
+  QueueRig rig(20);
+  for (int burst = 0; burst < 2; ++burst) {
+    for (DiskQueue& queue : rig.primaries)
+      for (int i = 0; i < 100; ++i) rig.node.spawn(rig.request(queue, 1));
+    rig.world.run(30s);
+    CHECK(rig.slowestJob < 4s);
+    for (size_t i = 0; i < 500 * rig.primaries.size(); ++i) {
+      rig.node.spawn(rig.request(rig.primaries[i % rig.primaries.size()], 1));
+      rig.world.run(10ms);
+    }
+  }
+}
+
+TEST_CASE("disk queue: a single primary soon gets the whole limit") {
+  QueueRig rig(1);
+  for (int i = 0; i < 100; ++i) rig.node.spawn(rig.flood(rig.primaries[0]));
+  rig.world.run(5s);
+  CHECK(rig.slowestJob >= 48 * 10ms);
+}
+
 }  // namespace
 }  // namespace cairn::osd
