@@ -1,7 +1,7 @@
 """Slows a disk down for one process. Needs root, and the blkio controller of cgroup v1."""
 import os
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 
@@ -19,6 +19,8 @@ def throttled(pid: int, device_number: int, **limits: int) -> Iterator[None]:
         (group / "cgroup.procs").write_text(str(pid))
         yield
     finally:
-        for member in (group / "cgroup.procs").read_text().split():
-            (group.parent / "cgroup.procs").write_text(member)
+        # A process that is exiting cannot be moved, and stays listed until it is gone.
+        while members := (group / "cgroup.procs").read_text().split():
+            with suppress(ProcessLookupError):
+                (group.parent / "cgroup.procs").write_text(members[0])
         group.rmdir()
