@@ -29,6 +29,7 @@ struct RpcClient::Connection {
   TimePoint lastSlow = TimePoint::min();  // the latest progress of a slow frame
   uint64_t newestAnswered = 0;            // the highest id of a call that was answered
   bool pinged = false;
+  bool greeted = false;  // until then, the server accepts only hellos
   bool trusted = false;  // the server has proved the key, or does not have to
 
   void send(OutMessage message) {
@@ -291,6 +292,7 @@ Task<Result<void>> RpcClient::tryEstablish() {
   CO_TRY(reply);
   auto conn = setup_;
   if (!conn) co_return fail(lastError_);
+  conn->greeted = true;
   peerIdentity_ = answeredIdentity(reply->body<schema::Hello>());
   if (options_.onConnect) CO_TRY(co_await options_.onConnect(*this));
   if (conn->dead.isSet()) co_return fail(conn->why);
@@ -408,7 +410,7 @@ Task<void> RpcClient::watchSilence(std::shared_ptr<Connection> conn) {
     Duration silent = env_.reactor.now() - std::max(conn->lastHeard, conn->waitingSince);
     if (silent >= options_.silenceTimeout) {
       broken(*conn, Error(Errc::kUnavailable, options_.to.text() + " does not answer"));
-    } else if (silent >= options_.silenceTimeout / 2 && !conn->pinged) {
+    } else if (silent >= options_.silenceTimeout / 2 && conn->greeted && !conn->pinged) {
       conn->pinged = true;
       OutMessage ping;
       ping.header().setKind(schema::RpcHeader::Kind::PING);

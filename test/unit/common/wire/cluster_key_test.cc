@@ -94,6 +94,11 @@ size_t timesLogged(const SimWorld& world, std::string_view event) {
   return times;
 }
 
+Task<void> resumeAfter(SimWorld& world, Reactor& reactor, SimNode& paused, Duration time) {
+  co_await sleepFor(reactor, time);
+  world.resume(paused);
+}
+
 Task<void> passOn(Stream& from, Stream& to) {
   uint8_t bytes[4096];
   while (true) {
@@ -468,4 +473,20 @@ TEST_CASE("a client key proves its id and role, with and without TLS") {
             Errc::kInvalid, "alone");
     world.await(server.node, rpc.close());
   }
+}
+
+TEST_CASE("no ping interrupts the handshake with a slow server") {
+  ScratchDir dir;
+  const std::string key = keyFile(dir, "a", keyLine('a'));
+  SimWorld world(1);
+  End server(world, "server", key), client(world, "server", key);
+  Echo echo;
+  RpcServer rpc(server.env, echo);
+  REQUIRE(rpc.start({"0.0.0.0", 7000}));
+  world.pause(server.node);
+  TaskScope scope(client.env.reactor);
+  // A ping is due after 2.5 s, and the hello times out after 3 s.
+  scope.spawn(resumeAfter(world, client.env.reactor, server.node, 2800ms));
+  CHECK(callOnce(world, client, {"server", 7000}));
+  world.await(server.node, rpc.close());
 }
