@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # mypy: allow-untyped-calls
 """An erasure code on few hosts loses a host, and a cluster of two sites loses a site."""
+import json
 import os
 import pathlib
 
@@ -49,8 +50,17 @@ def lose_host(c: StretchedCluster) -> None:
     files |= store(east, "after")
     verify(west, files)
     check(c.pool("ec")["may_fail_without_loss"]["osd"] == 0, "the report follows the failure")
+    check(c.attempt("scrub", "start", "--light").returncode == 1, "a scrub misses the OSDs that are down")
+    down = [str(osd["id"]) for osd in json.loads(c.admin("osd", "ls", "--json")) if not osd["up"]]
+    for number in down:
+        c.admin("osd", "out", number)
+    c.settle()
+    check(c.pool("ec")["may_fail_without_stall"]["host"] == 1, "the rebuild on three hosts keeps the limit")
+    c.admin("scrub", "start", "--light")
     for osd in ("west1-1", "west1-2"):
         c.start_osd(osd)
+    for number in down:
+        c.admin("osd", "in", number)
 
 
 def lose_site(c: StretchedCluster) -> None:

@@ -31,6 +31,13 @@ Task<Result<void>> askOsd(Env& env, const OsdEntry& osd, bool deep) {
   co_return Result<void>{};
 }
 
+bool leadsAnyGroup(const ClusterMap& map, OsdId id) {
+  for (const auto& [poolId, pool] : map.pools)
+    for (const PlacementGroup& group : pool.pgs)
+      if (!group.osds.empty() && group.osds.front() == id) return true;
+  return false;
+}
+
 Task<Result<void>> startScrub(Env& env, std::vector<Endpoint> servers, bool deep) {
   MdsConnection connection(env, std::move(servers));
   auto reply = co_await connection.ask([](schema::MdsRequest::Builder b) { b.setStatus(); });
@@ -40,6 +47,7 @@ Task<Result<void>> startScrub(Env& env, std::vector<Endpoint> servers, bool deep
   size_t asked = 0;
   std::string missing;
   for (const auto& [id, osd] : view.map.osds) {
+    if (!osd.up && !osd.in && !leadsAnyGroup(view.map, id)) continue;  // it has been replaced
     auto done = osd.up ? co_await askOsd(env, osd, deep) : fail(Errc::kUnavailable, "it is down");
     if (!done && done.error().code == Errc::kPermission) co_return done;
     if (done)
