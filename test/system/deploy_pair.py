@@ -78,6 +78,9 @@ def create(site: Site) -> None:
     check("warning" not in told and "SECRET" not in told, "no warning and no secret is shown")
     pool = site.ask("status")["pools"][0]
     check(pool["failure_domain"] == "host", f"one copy on each host: {pool}")
+    site.hosts.run("a", "cairn pool set default min-size=2")
+    check("the loss of one host can stop pool default" in site.deploy("plan"), "the real pool is judged")
+    site.hosts.run("a", "cairn pool set default min-size=1")
     check(not site.hosts.run("w", "grep -rl cairn1: /etc/cairn; ls /etc/cairn/key || true"), "the witness lacks the key")
     check([message["test"] for message in messages(site)[:1]] == [True], "a test message has arrived")
 

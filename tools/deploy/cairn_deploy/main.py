@@ -8,7 +8,7 @@ from . import power, spec
 from .cluster import Cluster, NoAnswer
 from .draft import draft
 from .plan import Plan
-from .risks import risks
+from .risks import pool_risks, risks
 from .steps import Failure, Step, say
 
 DIFFERS = 3
@@ -82,7 +82,8 @@ def take(steps: list[Step], remedy: Callable[[list[Step]], str]) -> None:
 def report(plan: Plan) -> None:
     status = plan.cluster.ask("status")
     say(f"The cluster at {plan.cluster.spec.servers} matches the file. Health: {status['health']}.")
-    for line in [*status["problems"], *status["notices"], *plan.storage.notices(status)]:
+    for line in [*status["problems"], *status["notices"], *plan.storage.notices(status),
+                 *pool_risks(plan.cluster.spec, status["pools"])]:
         say(f"  {line}")
 
 

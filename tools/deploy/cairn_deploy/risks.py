@@ -1,5 +1,6 @@
 """Finds the single failures that a cluster file seems to guard against, but that would stop the cluster."""
 from collections.abc import Iterator
+from typing import Any
 
 from .spec import HostSpec, Spec
 
@@ -23,7 +24,17 @@ def risks(spec: Spec) -> Iterator[str]:
     if len(racks) > 1:
         for rack in sorted(racks - {""}):
             yield from rack_risks(spec, rack)
-    copies = str(spec.mds_hosts[0].settings["mds"].get("replicas", 2))
-    if spec.is_pair and copies != "2":
-        yield (f"with replicas = {copies} on two hosts with disks, the loss of one host can stop the first pool; "
-               "set replicas = 2 in [mds], and change an existing pool with `cairn pool set`")
+
+
+def pool_risks(spec: Spec, pools: list[Any]) -> Iterator[str]:
+    """A witness lets the metadata outlast half of the servers. The pools must do so too."""
+    if not any(host.is_witness for host in spec.hosts):
+        return
+    racks = {host.rack for host in spec.hosts if host.disks}
+    has_sites = not spec.is_pair and (len(racks) > 1 or len(spec.mds_hosts) > 2)
+    for pool in pools:
+        width = sum(map(int, pool["redundancy"].removesuffix("x").split("+")))
+        spread = pool["failure_domain"] in (("rack",) if has_sites else ("host", "rack"))
+        if pool["class"] != "cloud" and (not spread or width - pool.get("per_domain", 1) < pool["min_size"]):
+            yield (f"warning: the loss of one {'site' if has_sites else 'host'} can stop pool {pool['name']}; "
+                   "see cairn-placement(7)")
