@@ -22,7 +22,8 @@
 //   - the OSDs of the usual target. Such an OSD is skipped if the paused target already has
 //     Pool::perDomain OSDs in the same failure domain.
 // A group in the middle of a move could end up with too many members in one failure domain. Such a
-// group keeps its usual target, and so finishes the move.
+// group keeps its usual target, and so finishes the move. That does not apply if the paused target
+// is exactly `osds`: the pause then takes no member away, and only delays the correction.
 // An OSD that was joining only to rebalance is not in the paused target. So it leaves `joining` as
 // the pause begins. That OSD deletes the data that it received, and starts over after the pause.
 // Keeping the data would be costly. The primary would have to send every write to the OSD during
