@@ -27,7 +27,8 @@ class DirtyBudget {
     }
     co_return Result<void>{};
   }
-  // Each call of the next four functions stands for one extent.
+  // take() adds one extent of size `bytes` to the usage, and give() subtracts one. takeIdle() and
+  // giveIdle() do the same for the idle counters only (see idleBytes()).
   void take(uint64_t bytes) {
     used_ += bytes;
     ++usedExtents_;

@@ -7,8 +7,9 @@
 //     for GroupTiming::promise() before it tries to lead. Only the leader's handOver order ends the
 //     promise early.
 //   - The member refuses an order if the order's epoch is older than the member's stored epoch.
-//   - The member leads only after the arbiter has acknowledged the swap that makes it the leader.
-//     The member confirms no order during that swap.
+//   - To take over, the member names itself as the leader in the group's record, with a
+//     compare-and-swap at the arbiter (arbiter.h). The member confirms no order during that swap,
+//     and leads only after the arbiter has acknowledged the swap.
 #pragma once
 
 #include <array>

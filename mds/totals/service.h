@@ -17,9 +17,10 @@ class TotalsService {
   TotalsService(const TotalsService&) = delete;
   TotalsService& operator=(const TotalsService&) = delete;
 
-  // Counts for a short time, and waits for no client. If the count is unfinished, the reply has a
-  // token (Totals.resume) with which the next request continues. Errors: kStale, kNotDirectory,
-  // kBusyTryLater, kInvalid for a directory `.snap`, and those of the database.
+  // Adds up the totals of the directory's tree, but pauses after about 100 ms (kWorkPerRequest).
+  // Never waits for a client. If the count is unfinished, the reply has a token (Totals.resume)
+  // with which the next request continues. Errors: kStale, kNotDirectory, kBusyTryLater, kInvalid
+  // for a directory `.snap`, and those of the database.
   Task<Result<OutMessage>> answer(schema::TotalsRequest::Reader request);
 
  private:

@@ -19,7 +19,8 @@ class UserGuard {
 
   // Adds a pass to each file in the reply, and removes the xattr names that only root may see.
   void complete(schema::MdsReply::Builder reply) const;
-  // What the permits for the reply's chunks should allow. Requires: the reply has chunks.
+  // Returns the user's access to the chunks in `reply`: none, read or write. The permits for these
+  // chunks should grant that access. Requires: the reply has chunks.
   DataAccess accessTo(schema::MdsReply::Reader reply);
 
  private:

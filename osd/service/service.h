@@ -149,7 +149,8 @@ class Service final : public RpcHandler {
   Task<Result<OutMessage>> refer(Context ctx, schema::Read::Reader what);
   // At the member. The data may be uncommitted, so the client compares it with the referral.
   Task<Result<OutMessage>> readCopy(Context ctx, schema::Read::Reader what);
-  // Admits and locks a read. Errors: kInvalid unless `holder` is in sync in a replicated group.
+  // Admits a read, and takes a shared lock on its blocks. Errors: kInvalid if the pool is
+  // erasure-coded, or if `holder` is not an in-sync member of the group.
   Task<Result<MemberRange>> lockCopy(const Context& ctx, schema::Read::Reader what, Need need,
                                      OsdId holder);
 

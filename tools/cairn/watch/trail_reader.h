@@ -21,7 +21,8 @@ class TrailReader {
   // Returns records that follow `mark`, and moves `mark` to the last of them.
   Task<Result<Page>> read(TrailMark& mark);
 
-  // Sets `writerLost` of each file with a session that expired after `mark`.
+  // Searches the records after `mark` for sessions that expired. Sets `writerLost` on each file in
+  // `files` whose writers (PendingFile::sessions) include such a session.
   Task<Result<void>> findLostWriters(const TrailMark& mark, PendingFiles& files);
 
  private:
