@@ -89,8 +89,7 @@ class Bench:
         return sum(groups.values()) - groups["clean"]
 
     def await_redundancy(self) -> None:
-        while self.degraded():
-            time.sleep(0.25)
+        eventually(lambda: not self.degraded(), "all groups are clean", 900)
 
     def requests(self) -> tuple[int, int]:
         """The reads and the writes so far. A sync counts as a write."""
@@ -111,12 +110,14 @@ class Bench:
     def used(self) -> int:
         return sum(osd["bytes_used"] for osd in self.c.status()["osds"] if osd["host"] in self.running)
 
+    def scrubbing(self) -> bool:
+        return bool(json.loads(self.c.admin("scrub", "status", "--json"))["groups_left"])
+
     def scrub(self) -> None:
         with self.timed("scrub"):
             self.c.admin("scrub", "start")
-            for running in (True, False):
-                while bool(json.loads(self.c.admin("scrub", "status", "--json"))["groups_left"]) != running:
-                    time.sleep(0.25)
+            eventually(self.scrubbing, "the scrub begins")
+            eventually(lambda: not self.scrubbing(), "the scrub ends", 900)
 
     def absence(self) -> None:
         self.stop("a")
@@ -158,8 +159,7 @@ class Bench:
             create(f"{self.c.mount}/new", NEW_FILES)
         with self.timed("remove"):
             sh(["rm", "-r", f"{self.c.mount}/new"])
-            while self.used() > before + (1 << 20):
-                time.sleep(0.25)
+            eventually(lambda: self.used() <= before + (1 << 20), "the space is freed", 900)
         check(not self.degraded(), "an OSD was left out, so the figures mean nothing")
 
     def burst(self) -> None:
@@ -174,7 +174,7 @@ class Bench:
             with self.timed("burst"), subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as writers:
                 while writers.poll() is None:
                     degraded = max(degraded, self.degraded())
-                    time.sleep(0.25)
+                    time.sleep(0.25)  # the sampling interval
                 told = writers.communicate()[0]
         print(f"  {describe(told, 'write')}; up to {degraded} groups lacked a member")
 
