@@ -34,6 +34,7 @@ def check_refusals(c: StretchedCluster) -> None:
 
 
 def lose_host(c: StretchedCluster) -> None:
+    """A host with two OSDs cannot exceed the limit, so per_domain_test.cc checks that with three."""
     say("4+2 on four hosts")
     made = c.attempt("pool", "create", "ec", "--ec", "4+2", "--groups", "16")
     check("at most 2 shards on each host" in made.stdout and "cairn pool set ec min-size=4" in made.stderr, f"{made}")
@@ -55,7 +56,7 @@ def lose_host(c: StretchedCluster) -> None:
     for number in down:
         c.admin("osd", "out", number)
     c.settle()
-    check(c.pool("ec")["may_fail_without_stall"]["host"] == 1, "the rebuild on three hosts keeps the limit")
+    check(c.pool("ec")["may_fail_without_stall"]["host"] == 1, "the report follows the rebuild")
     c.admin("scrub", "start", "--light")
     for osd in ("west1-1", "west1-2"):
         c.start_osd(osd)
