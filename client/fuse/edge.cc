@@ -65,6 +65,11 @@ ssize_t writeToKernel(int fd, iovec* iov, int count, void* userdata) {
     add(kInitFlags, kInitExt | FUSE_HANDLE_KILLPRIV_V2);
     if (edge.longSetxattr()) add(kInitFlags, FUSE_SETXATTR_EXT);
     add(kInitFlags2, kDirectIoAllowMmap | kAllowIdmap);
+    // With larger pages, libfuse allows fewer of them. But each buffer of a writev(2) takes one,
+    // and an append is atomic only within one request.
+    const uint16_t maxPages = kMaxWrite / (4 * kKiB);
+    std::memcpy(static_cast<char*>(iov[1].iov_base) + offsetof(fuse_init_out, max_pages), &maxPages,
+                sizeof maxPages);
   }
   return ::writev(fd, iov, count);
 }
@@ -375,11 +380,12 @@ void FuseEdge::dispatch(std::span<uint8_t> request) {
   if (takeNewer(*this, request)) return;
   taking_ = header->unique;
   takingBytes_ = {reinterpret_cast<const char*>(request.data()), request.size()};
-  clearsSuid_ = flaggedToClearSuid(request);
   if (header->opcode == FUSE_INIT) {
     init_ = takingBytes_;
     longSetxattr_ = offersLongSetxattr(request);
   }
+  clearsSuid_ =
+      flaggedToClearSuid(request, {reinterpret_cast<const uint8_t*>(init_.data()), init_.size()});
   fuse_buf buf{};
   buf.mem = request.data();
   buf.size = request.size();

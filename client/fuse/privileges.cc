@@ -1,5 +1,6 @@
 #include "client/fuse/privileges.h"
 
+#include <fcntl.h>
 #include <linux/fuse.h>
 
 #include <algorithm>
@@ -20,13 +21,21 @@ T partAt(std::span<const uint8_t> request, size_t offset) {
 }
 }  // namespace
 
-bool flaggedToClearSuid(std::span<const uint8_t> request) {
+bool flaggedToClearSuid(std::span<const uint8_t> request, std::span<const uint8_t> init) {
   constexpr size_t kBody = sizeof(fuse_in_header);
-  switch (partAt<fuse_in_header>(request, 0).opcode) {
-    case FUSE_WRITE:
-      return (partAt<fuse_write_in>(request, kBody).write_flags & FUSE_WRITE_KILL_SUIDGID) != 0;
-    case FUSE_OPEN:
-      return (partAt<fuse_open_in>(request, kBody).open_flags & FUSE_OPEN_KILL_SUIDGID) != 0;
+  const auto header = partAt<fuse_in_header>(request, 0);
+  const bool implied =
+      (partAt<fuse_init_in>(init, kBody).flags & FUSE_HANDLE_KILLPRIV_V2) == 0 && header.uid != 0;
+  switch (header.opcode) {
+    case FUSE_WRITE: {
+      const uint32_t flags = partAt<fuse_write_in>(request, kBody).write_flags;
+      return (flags & FUSE_WRITE_KILL_SUIDGID) != 0 || (implied && (flags & FUSE_WRITE_CACHE) == 0);
+    }
+    case FUSE_OPEN: {
+      const auto open = partAt<fuse_open_in>(request, kBody);
+      return (open.open_flags & FUSE_OPEN_KILL_SUIDGID) != 0 ||
+             (implied && (open.flags & O_TRUNC) != 0);
+    }
     case FUSE_SETATTR:
       return (partAt<fuse_setattr_in>(request, kBody).valid & FATTR_KILL_SUIDGID) != 0;
     default:

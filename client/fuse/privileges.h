@@ -22,7 +22,10 @@
 
 namespace cairn::client {
 
-[[nodiscard]] bool flaggedToClearSuid(std::span<const uint8_t> request);
+// `init` is the INIT request. Linux 5.10 does not know the promise, and sets no flag for buffered
+// writes or O_TRUNC. There, these requests count as flagged unless the caller is root.
+[[nodiscard]] bool flaggedToClearSuid(std::span<const uint8_t> request,
+                                      std::span<const uint8_t> init);
 
 // Requires: `init` is the INIT request.
 [[nodiscard]] bool offersLongSetxattr(std::span<const uint8_t> init);
