@@ -17,6 +17,7 @@
 #include <fstream>
 
 #include "tools/cairn/embedded.h"
+#include "tools/cairn/inherited_fds.h"
 
 namespace cairn::tools {
 
@@ -142,10 +143,10 @@ Result<void> DaemonProcess::start(const std::vector<std::string>& argv, int time
   for (auto& w : words) pointers.push_back(w.data());
   pointers.push_back(nullptr);
 
+  const std::set<int> kept = {ready[1], pidFd, log};
   pid_t pid = ::fork();
   if (pid == 0) {
-    // The caller's descriptors would keep its locks and pipes for as long as the daemon lives.
-    ::close_range(STDERR_FILENO + 1, ~0U, CLOSE_RANGE_CLOEXEC);
+    closeAllBut(kept);
     ::fcntl(ready[1], F_SETFD, 0);
     ::fcntl(pidFd, F_SETFD, 0);    // keeps the lock for as long as the daemon lives
     recordPid(pidFd, ::getpid());  // the parent may be killed before it does

@@ -1,9 +1,11 @@
 // cairn: the command line of Cairn. Under other names it is the helper of mount(8) and umount(8).
+#include <sys/utsname.h>
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cstdio>
+#include <cstring>
 #include <set>
 #include <string_view>
 
@@ -49,10 +51,21 @@ void parseArguments(CLI::App& app, int argc, char** argv) {
   app.parse(std::move(words));
 }
 
+// Vendors add system calls to old kernels, so the version alone does not decide.
+cairn::Result<void> checkKernel() {
+  utsname system{};
+  if (::uname(&system) != 0 || ::strverscmp(system.release, "5.10") >= 0 ||
+      ::close_range(~0U, ~0U, 0) == 0)
+    return {};
+  return cairn::fail(cairn::Errc::kNotSupported, std::string("Linux ") + system.release +
+                                                     " is too old; Cairn needs 5.10 or later");
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
   using namespace cairn::tools;
+  if (const auto usable = checkKernel(); !usable) return exitCodeOf(usable);
   std::string_view name = argv[0];
   name = name.substr(name.rfind('/') + 1);
   if (const auto code = successorMain(argc, argv, name.data())) return *code;

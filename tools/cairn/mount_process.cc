@@ -12,7 +12,6 @@
 #include <cstdlib>
 #include <map>
 #include <optional>
-#include <set>
 
 #include "client/fuse/mount_table.h"
 #include "client/views/views.h"
@@ -21,6 +20,7 @@
 #include "common/daemon/daemon.h"
 #include "tools/cairn/command.h"
 #include "tools/cairn/exit_note.h"
+#include "tools/cairn/inherited_fds.h"
 #include "tools/cairn/utab.h"
 
 namespace cairn::tools {
@@ -28,16 +28,6 @@ namespace cairn::tools {
 namespace {
 
 constexpr const char* kDefaultConfig = "/etc/cairn/client.conf";
-
-// The caller's descriptors would keep its locks and pipes for as long as the mount lives.
-void closeAllBut(const std::set<int>& kept) {
-  int next = STDERR_FILENO + 1;
-  for (const int fd : kept) {
-    if (fd > next) ::close_range(next, fd - 1, 0);
-    next = std::max(next, fd + 1);
-  }
-  ::close_range(next, ~0U, 0);
-}
 
 // Returns N for the path /dev/fd/N, and -1 for any other path.
 int descriptorNamed(std::string_view path) {
