@@ -44,15 +44,7 @@ Outcome<> Connection::start() {
       started_.post();
     }
   };
-  sigset_t mask;
-  ::pthread_sigmask(SIG_SETMASK, nullptr, &mask);
-  try {
-    thread_.emplace(1, wakeFd_).submit(main, Blocks::kHere, *this);
-  } catch (...) {
-    // The pool leaves the caller's signals blocked if it cannot start a thread.
-    ::pthread_sigmask(SIG_SETMASK, &mask, nullptr);
-    throw;
-  }
+  thread_.emplace(1, wakeFd_).submit(main, Blocks::kHere, *this);
   started_.wait();
   return startOutcome_;
 }
@@ -103,7 +95,7 @@ Task<void> Connection::serve(UringReactor& reactor, Context& context) {
   for (Inbox taken; !taken.stop;) {
     eventfd_t count = 0;
     UringOp woken;
-    io_uring_prep_read(reactor.sqe(&woken), wakeFd_, &count, sizeof count, 0);
+    io_uring_prep_read(reactor.sqe(&woken), wakeFd_, &count, sizeof count, kNoOffset);
     co_await woken;
     {
       const std::lock_guard lock(mutex_);

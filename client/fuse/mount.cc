@@ -228,6 +228,8 @@ Result<void> mountOrTakeOver(FuseEdge& edge, const MountOptions& options) {
   const GivenOptions& given = options.given;
   const std::vector<std::string> arguments = {"-o",
                                               fuseOptions(given, options.source, ::geteuid() == 0)};
+  if (const std::string& reason = edge.reactor.whyEmulated(); !reason.empty())
+    edge.env.log.info("running without io_uring", {{"reason", reason}});
   if (options.predecessor) return edge.takeOver(*options.predecessor, arguments);
   TRY(edge.mount(options.directory, arguments));
   if ((given.flags & MS_NOSYMFOLLOW) != 0) TRY(followNoLinks(options.directory));

@@ -136,7 +136,10 @@ Result<int> runIn(const DaemonSpec& spec, const CommandLine& line,
   LogLevel level = LogLevel::kInfo;
   parseLogLevel(config->text(spec.section + ".log_level"), level);
   Log log(reactor.clock(), STDERR_FILENO, spec.section, level);
-  if (!buffers.arena().empty() && !reactor.registerArena(buffers.arena()))
+  const bool emulated = !reactor.whyEmulated().empty();
+  if (emulated && !errand)
+    log.info("running without io_uring", {{"reason", reactor.whyEmulated()}});
+  if (!emulated && !buffers.arena().empty() && !reactor.registerArena(buffers.arena()))
     log.warning(
         "memory is not registered",
         {{"reason", "the process may not lock enough memory: raise LimitMEMLOCK (ulimit -l)"}});

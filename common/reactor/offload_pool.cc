@@ -4,6 +4,8 @@
 #include <signal.h>
 #include <sys/eventfd.h>
 
+#include <exception>
+
 namespace cairn {
 
 OffloadPool::~OffloadPool() {
@@ -16,23 +18,30 @@ OffloadPool::~OffloadPool() {
 }
 
 void OffloadPool::submit(std::function<void()> work, Blocks on, Completion& done) {
+  std::deque<Job>& queue = on == Blocks::kHere ? local_ : remote_;
   bool grow;
   {
     std::lock_guard lock(mutex_);
-    (on == Blocks::kHere ? local_ : remote_).push_back({std::move(work), &done});
+    queue.push_back({std::move(work), &done});
     grow = local_.size() + remote_.size() > idle_ && threads_.size() < maxThreads_;
   }
-  if (!grow) {
-    changed_.notify_all();  // not every thread may take it
-    return;
-  }
+  if (!grow) return changed_.notify_one();
   // A thread inherits its creator's signal mask. A pool thread must never receive a signal that the
   // reactor reads from its signalfd.
   sigset_t all, before;
   sigfillset(&all);
   pthread_sigmask(SIG_SETMASK, &all, &before);
-  threads_.emplace_back([this] { threadMain(); });
+  std::exception_ptr refusal;
+  try {
+    threads_.emplace_back([this] { threadMain(); });
+  } catch (...) {
+    refusal = std::current_exception();
+  }
   pthread_sigmask(SIG_SETMASK, &before, nullptr);
+  // At a container's limit of tasks, the job waits for one of the threads that exist.
+  if (!threads_.empty()) return;
+  queue.pop_back();
+  std::rethrow_exception(refusal);
 }
 
 void OffloadPool::takeDone(std::vector<Completion*>& out) {

@@ -1,5 +1,5 @@
 // The Reactor for real processes. One io_uring (the *ring*) drives the sockets, disks, timers and
-// the FUSE descriptor of a thread.
+// the FUSE descriptor of a thread. Where io_uring is not available, the ring is emulated (ring.h).
 //
 // Thread: call everything here, including run(), on the thread that called create(), because the
 // ring uses IORING_SETUP_SINGLE_ISSUER. A process that forks must create its reactor in the child.
@@ -27,6 +27,7 @@
 #include "common/base/result.h"
 #include "common/reactor/poll_policy.h"
 #include "common/reactor/reactor.h"
+#include "common/reactor/ring.h"
 #include "common/reactor/sync.h"
 #include "common/reactor/system_clock.h"
 
@@ -39,8 +40,6 @@ struct UringOptions {
   unsigned entries = 1024;
   // Maximum number of threads for offload(); at least 2. A thread starts when it is first needed.
   unsigned offloadThreads = 4;
-  // Sets up the ring as on kernels before 6.1: without SINGLE_ISSUER and DEFER_TASKRUN.
-  bool basicRing = false;
 };
 
 // An awaitable io_uring operation. It lives in the coroutine's frame and allocates nothing.
@@ -68,8 +67,8 @@ class UringOp final : public Completion {
 
 class UringReactor final : public Reactor {
  public:
-  // Fails with kNotSupported when the kernel or its settings refuse io_uring; the message gives the
-  // cause and the remedy.
+  // Emulates the ring if the kernel refuses io_uring. With CAIRN_IO_URING=0 in the environment it
+  // always emulates, and with 1 it fails instead.
   static Result<std::unique_ptr<UringReactor>> create(UringOptions options = {});
   ~UringReactor() override;
   UringReactor(const UringReactor&) = delete;
@@ -95,16 +94,20 @@ class UringReactor final : public Reactor {
   // to `limit` late.
   void pollBeforeSleep(Duration limit) { polling_ = PollPolicy(limit); }
 
+  // Empty if the reactor uses io_uring.
+  [[nodiscard]] const std::string& whyEmulated() const { return whyEmulated_; }
+
   // ---- Operations of the ring ----
 
   // Returns a submission queue entry, never null: if the queue is full, sqe() submits the queue
   // first. The operation's result goes to `done`, or is discarded if `done` is null. The entry is
   // submitted at the end of this turn. sqe() stores `done` as the entry's user data, which the
-  // io_uring_prep_*() functions preserve.
+  // io_uring_prep_*() functions preserve. A new kind of operation also needs a case in
+  // emulated_ring.cc.
   io_uring_sqe* sqe(Completion* done);
   // Ensures that the next `n` entries from sqe() reach the kernel in one submission. Entries that
   // are linked with IOSQE_IO_LINK must be submitted together.
-  void reserve(unsigned n);
+  void reserve(unsigned n) { ring_->reserve(n); }
   // Requests cancellation of the operation that reports to `done`. The operation completes with
   // -ECANCELED, or with its result if it finished first.
   void cancel(Completion& done);
@@ -124,6 +127,7 @@ class UringReactor final : public Reactor {
   // these cases; disk operations then still work, but a little more slowly:
   //   - The arena is empty, or cannot be locked in memory.
   //   - The user is not root, and the arena exceeds a quarter of RLIMIT_MEMLOCK.
+  //   - The ring is emulated.
   bool registerArena(MutBytes arena);
   // True if all of [data, data + size) is registered. For such memory, pass 0 as the buffer index
   // of io_uring's fixed-buffer operations.
@@ -148,29 +152,23 @@ class UringReactor final : public Reactor {
  private:
   struct Root;
   struct WakeOp;
-  struct Completed {
-    Completion* done;
-    int result;
-  };
   explicit UringReactor(UringOptions options);
 
   static Root drive(Task<void> main, bool& ended, std::exception_ptr& error);
   void runReady();
   void submitAndWait(bool wait, TimePoint now);
   void pollThenWait();
-  [[nodiscard]] bool kernelHasCompletions() const;
-  void reap();
   void dispatch();
   void armWake();
 
   SystemClock clock_;
   UringOptions options_;
-  io_uring ring_{};
-  bool ringOpen_ = false;
+  std::unique_ptr<Ring> ring_;
+  std::string whyEmulated_;
   PollPolicy polling_;
   size_t inFlight_ = 0;  // operations that have a Completion
   std::vector<std::coroutine_handle<>> ready_, running_;
-  std::vector<Completed> completed_, dispatching_;  // taken off the ring, not yet dispatched
+  std::vector<Ring::Completed> dispatching_;
 
   MutBytes arena_;
 
@@ -212,9 +210,5 @@ class UringReactor::PollAwaiter final : public Completion {
 inline UringReactor::PollAwaiter UringReactor::pollFd(int fd, unsigned events) {
   return PollAwaiter(*this, fd, events);
 }
-
-// Explains why io_uring_setup(2) failed with `err`, and gives the remedy. `disabledSysctl` is the
-// value of kernel.io_uring_disabled, -1 if it is not known.
-std::string explainUringFailure(int err, int disabledSysctl);
 
 }  // namespace cairn

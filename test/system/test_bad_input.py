@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """Bad input gets one clear line that names the thing, the reason and the way out; exit code 1 (2 for usage); nothing half-done stays."""
 import contextlib
-import ctypes
 import os
 import random
 import re
@@ -32,23 +31,6 @@ def refused(command, *words, code=1, timeout=60, **more):
 def running(pattern):
     """Processes whose command line matches."""
     return subprocess.run(["pgrep", "-f", "--", pattern], capture_output=True, text=True, check=False).stdout.split()
-
-
-def without_io_uring():
-    """For a child before exec: a seccomp(2) filter that refuses io_uring_setup, as that of Docker does."""
-    class Filter(ctypes.Structure):
-        _fields_ = [("length", ctypes.c_ushort), ("code", ctypes.c_char_p)]
-
-    load, jump_if_equal, ret = 0x20, 0x15, 0x06
-    io_uring_setup, allow, eperm = 425, 0x7FFF0000, 0x00050001
-    program = b"".join(struct.pack("HBBI", *instruction) for instruction in (
-        (load, 0, 0, 0), (jump_if_equal, 0, 1, io_uring_setup), (ret, 0, 0, eperm), (ret, 0, 0, allow)))
-    libc = ctypes.CDLL(None, use_errno=True)
-    code = ctypes.create_string_buffer(program, len(program))
-    described = Filter(4, ctypes.cast(code, ctypes.c_char_p))
-    no_new_privileges, set_seccomp, with_filter = 38, 22, 2
-    if libc.prctl(no_new_privileges, 1, 0, 0, 0) != 0 or libc.prctl(set_seccomp, with_filter, ctypes.byref(described)) != 0:
-        raise OSError(ctypes.get_errno(), "prctl")
 
 
 def crc32c(data, crc=0):
@@ -170,11 +152,7 @@ with Cluster("bad-input", osds=1, replicas=1, osd_size="512MiB") as c:
         eventually(lambda: not running(f"mount 127.0.0.1:.* {d}/point"), "an interrupted mount ends", 10)
     check(not os.path.ismount(f"{d}/point"), "nothing is mounted")
 
-    say("no io_uring, no /dev/fuse, no O_DIRECT")
-    for command in ([CAIRN_MDS, *FLAT, "--set", f"mds.data={d}/mds2"], [CAIRN_OSD, *osd_flags, "--set", f"osd.data={d}/osd2"],
-                    [CAIRN, "status", "--cluster", mds], [CAIRN, "mount", mds, f"{d}/point"]):
-        refused(command, "io_uring", "seccomp", preexec_fn=without_io_uring)
-    check(not os.path.exists(f"{d}/mds2") and not os.path.exists(f"{d}/osd2"), "nothing is left behind")
+    say("no /dev/fuse, no O_DIRECT")
     if ROOT:
         hidden = "mount -t tmpfs none /dev && mknod /dev/null c 1 3 && exec \"$@\""
         r = subprocess.run(["unshare", "-m", "sh", "-c", hidden, "sh", CAIRN, "mount", mds, f"{d}/point"],

@@ -308,5 +308,6 @@ with Cluster("reload", replicas=2, osd_size="512MiB") as c:
         step()
     equal(client_at(a), (session, pid))
     descriptors = sh(["ls", "-l", f"/proc/{pid}/fd"])
-    equal([descriptors.count(name) for name in ("/dev/fuse", "/run/cairn-mounts", "memfd", "io_uring")], [1, 1, 0, 1])
+    equal([descriptors.count(name) for name in ("/dev/fuse", "/run/cairn-mounts", "memfd")], [1, 1, 0])
+    equal(descriptors.count("io_uring") + descriptors.count("eventpoll"), 2)  # the ring, and the wait for requests
     umount_waits()

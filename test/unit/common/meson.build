@@ -20,5 +20,6 @@ if get_option('b_sanitize') != 'thread'  # these run in one thread
 endif
 # jerasure.h includes its parts without their folder.
 dep_jerasure_parts = declare_dependency(compile_args: '-isystem/usr/include/jerasure')
-test('common', executable('test_common', common_tests, dependencies: [dep_common, dep_jerasure_parts], kwargs: test_program),
-  timeout: 300)
+test_common = executable('test_common', common_tests, dependencies: [dep_common, dep_jerasure_parts], kwargs: test_program)
+test('common', test_common, timeout: 300)
+test('without_uring/common', test_common, args: '--source-file=*/uring_*', env: {'CAIRN_IO_URING': '0'}, timeout: 300)

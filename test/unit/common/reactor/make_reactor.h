@@ -1,4 +1,4 @@
-// Creates a reactor for a test. If io_uring is unavailable, the test fails and prints the reason.
+// Creates a reactor for a test. With CAIRN_IO_URING=0, the same test runs on the emulated ring.
 #pragma once
 
 #include <doctest/doctest.h>

@@ -178,11 +178,9 @@ TEST_CASE("a reactor that polls sees events and timers, during a poll and after 
     }
     CHECK(done == 6);
   };
-  for (const bool basic : {false, true}) {
-    auto r = makeReactor({.basicRing = basic});
-    r->pollBeforeSleep(1ms);
-    r->run(body(*r));
-  }
+  auto r = makeReactor();
+  r->pollBeforeSleep(1ms);
+  r->run(body(*r));
 }
 
 TEST_CASE("an operation is canceled by its completion") {
@@ -191,7 +189,7 @@ TEST_CASE("an operation is canceled by its completion") {
     UringOp reading;
     char byte;
     op = &reading;
-    io_uring_prep_read(r.sqe(&reading), p.in, &byte, 1, 0);
+    io_uring_prep_read(r.sqe(&reading), p.in, &byte, 1, kNoOffset);
     out = co_await reading;
   };
   static constexpr auto body = [](UringReactor& r, Pipe& p) -> Task<void> {
@@ -359,7 +357,7 @@ TEST_CASE("a reactor that dies takes back operations that are in flight") {
   Reading reading;
   {
     auto r = makeReactor();
-    io_uring_prep_read(r->sqe(&reading), p.in, reading.bytes, sizeof reading.bytes, 0);
+    io_uring_prep_read(r->sqe(&reading), p.in, reading.bytes, sizeof reading.bytes, kNoOffset);
     r->run(nothing(*r));
   }
   // The kernel has released the buffer, so new data stays in the pipe.
@@ -371,14 +369,14 @@ TEST_CASE("a reactor that dies takes back operations that are in flight") {
   CHECK_FALSE(reading.told);
 }
 
-TEST_CASE("the plain ring of older kernels does the same") {
+TEST_CASE("reads, writes, polls and offloaded work alternate without a lost wake-up") {
   static constexpr auto echo = [](UringReactor& r, Pipe& there, Pipe& back) -> Task<void> {
     char byte = 0;
     UringOp op;
     for (int i = 0; i < 1000; ++i) {
-      io_uring_prep_read(r.sqe(&op), there.in, &byte, 1, 0);
+      io_uring_prep_read(r.sqe(&op), there.in, &byte, 1, kNoOffset);
       CHECK(co_await op == 1);
-      io_uring_prep_write(r.sqe(&op), back.out, &byte, 1, 0);
+      io_uring_prep_write(r.sqe(&op), back.out, &byte, 1, kNoOffset);
       CHECK(co_await op == 1);
     }
   };
@@ -388,23 +386,23 @@ TEST_CASE("the plain ring of older kernels does the same") {
     UringOp op;
     for (int i = 0; i < 1000; ++i) {
       char out = static_cast<char>(i), in = 0;
-      io_uring_prep_write(r.sqe(&op), there.out, &out, 1, 0);
+      io_uring_prep_write(r.sqe(&op), there.out, &out, 1, kNoOffset);
       CHECK(co_await op == 1);
       co_await offloaded(r, [] {});
       CHECK(co_await r.pollFd(back.in, POLLIN) == POLLIN);
-      io_uring_prep_read(r.sqe(&op), back.in, &in, 1, 0);
+      io_uring_prep_read(r.sqe(&op), back.in, &in, 1, kNoOffset);
       CHECK(co_await op == 1);
       CHECK(in == out);
     }
     co_await scope.join();
     co_await sleepFor(r, 1ms);
   };
-  auto r = makeReactor({.basicRing = true});
+  auto r = makeReactor();
   Pipe there, back;
   r->run(body(*r, there, back));
 }
 
-TEST_CASE("a system that forbids io_uring gets an error, not a crash") {
+TEST_CASE("a system that forbids io_uring gets the emulation, unless io_uring is required") {
   // Refuse the system call with a filter, as a container does, in a child process.
   pid_t child = ::fork();
   if (child == 0) {
@@ -418,10 +416,12 @@ TEST_CASE("a system that forbids io_uring gets an error, not a crash") {
     if (::prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0 ||
         ::prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &program) != 0)
       ::_exit(77);
-    auto r = UringReactor::create();
-    bool said = !r && r.error().code == Errc::kNotSupported &&
-                r.error().message.find("io_uring") != std::string::npos;
-    ::_exit(said ? 0 : 1);
+    ::unsetenv("CAIRN_IO_URING");
+    const auto emulated = UringReactor::create();
+    if (!emulated || !(*emulated)->whyEmulated().contains("io_uring")) ::_exit(1);
+    ::setenv("CAIRN_IO_URING", "1", 1);
+    const auto required = UringReactor::create();
+    ::_exit(!required && required.error().code == Errc::kNotSupported ? 0 : 2);
   }
   int status = 0;
   REQUIRE(::waitpid(child, &status, 0) == child);
@@ -432,11 +432,9 @@ TEST_CASE("a system that forbids io_uring gets an error, not a crash") {
     CHECK(WEXITSTATUS(status) == 0);
 }
 
-TEST_CASE("why there is no io_uring is said with the way out") {
-  CHECK(explainUringFailure(EPERM, 2).find("sysctl -w kernel.io_uring_disabled=0") !=
-        std::string::npos);
-  CHECK(explainUringFailure(EPERM, 0).find("seccomp") != std::string::npos);
-  CHECK(explainUringFailure(ENOSYS, -1).find("kernel") != std::string::npos);
-  CHECK(explainUringFailure(ENOMEM, -1).find("LimitMEMLOCK") != std::string::npos);
-  CHECK(explainUringFailure(EMFILE, -1).find("ulimit -n") != std::string::npos);
+TEST_CASE("the cause of a missing io_uring is named") {
+  CHECK(explainUringFailure(EPERM, 2).contains("kernel.io_uring_disabled is 2"));
+  CHECK(explainUringFailure(EPERM, 0).contains("seccomp"));
+  CHECK(explainUringFailure(EINVAL, -1).contains("6.1"));
+  CHECK(explainUringFailure(ENOMEM, -1).contains("LimitMEMLOCK"));
 }
