@@ -21,6 +21,7 @@ MAY_INCLUDE = {
     "tools": ("client", "common"),
     "test": ("common", "mds", "osd", "client", "tools", "test"),
     "man": ("common", "client"),
+    "packaging": (),
 }
 
 # The kernel's cache concerns the FUSE edge and MountedViews, the layer behind it. Tools and the
