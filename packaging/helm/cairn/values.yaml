@@ -7,7 +7,7 @@ cluster:
   enabled: true # false: only the driver, for a cluster outside Kubernetes
   copies: 3 # of the first pool; change it later with `cairn pool set`
   createSecrets: true # false: you create the Secrets cairn and cairn-etcd
-  seccompProfile: {type: Unconfined} # the default profiles forbid io_uring
+  seccompProfile: {type: Unconfined} # RuntimeDefault forbids io_uring, which makes small requests slower
 
 mds:
   count: 3 # a group, or 1; an upgrade cannot change it

@@ -28,7 +28,7 @@ spec:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL], add: [DAC_OVERRIDE, FOWNER, IPC_LOCK]}
-            seccompProfile: {type: Unconfined} # the default profiles forbid io_uring
+            seccompProfile: {type: RuntimeDefault}
           resources:
             requests: {cpu: 10m, memory: 128Mi}
           volumeMounts:
