@@ -94,7 +94,7 @@ if SANITIZED:
     skip("only a release build is packed")
 if os.geteuid() != 0 or not os.path.exists("/dev/fuse"):
     skip("needs /dev/fuse and a mount namespace: run as root")
-need("busybox", "jq", "openssl", "rpmbuild")
+need("busybox", "etcd", "etcdctl", "jq", "openssl", "rpmbuild")
 with bare_root():
     made = sh([SOURCE / "packaging/build-portable", "--build", BUILD, "--output", WORK, "--no-compression"])
     packed = {path.suffix: path for path in map(pathlib.Path, made.splitlines())}
@@ -118,6 +118,11 @@ with bare_root():
     inside("cmp /bin/busybox /second/file; umount /second")
     inside("grep -q '^ExecStart=/usr/bin/cairn-mds ' /usr/lib/systemd/system/cairn-mds.service")
     inside("cd /usr/share/doc/cairn-portable; grep -q '^libcurl' libraries.txt; test -s licenses/libc6")
+
+    say("etcd is included, with its sources, but not in the PATH")
+    inside("$(sed -n 's/^ExecStart=//p' /usr/lib/systemd/system/cairn-etcd.service | cut -d ' ' -f 1) --version")
+    inside("/usr/libexec/cairn-etcdctl version; ! ls /usr/bin/*etcd*")
+    inside("cd /usr/share/doc/cairn-portable; grep -q '^golang-.*bbolt ' libraries.txt; test -s licenses/etcd")
 
     say("libcurl finds the authorities of Red Hat and SUSE")
     check_authorities()
