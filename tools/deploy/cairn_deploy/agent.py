@@ -1,7 +1,10 @@
 """Runs on a host, as root: reads one call a line, as JSON, and answers it.
 
 host.py sends this source over ssh, so it imports only Python's own modules. It makes no decisions.
+It must run on Python 3.9.
 """
+from __future__ import annotations
+
 import base64
 import contextlib
 import fcntl

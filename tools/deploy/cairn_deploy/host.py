@@ -19,7 +19,9 @@ NOTES = "/var/lib/cairn-deploy"
 NOTIFY_OPTIONS, NOTIFY_SECRETS = "/etc/default/cairn-notify", "/etc/cairn/notify.d"
 SURVEYED = [KEY, "/etc/cairn/*.conf", "/etc/cairn/etcd/*", f"{UNITS}/*.mount", f"{UNITS}/cairn-*.d/deploy.conf",
             f"{NOTES}/*", "/var/lib/dpkg/info/*cairn*.md5sums", NOTIFY_OPTIONS, f"{NOTIFY_SECRETS}/*"]
-PYTHON = 'python3 -I -c "import json, sys; exec(json.loads(sys.stdin.readline()))"'
+OLD_PYTHON = 39  # an exit code that ssh, sudo and sh do not use
+PYTHON = ('python3 -I -c "import json, sys; '
+          f'exec(json.loads(sys.stdin.readline())) if sys.version_info >= (3, 9) else sys.exit({OLD_PYTHON})"')
 LOGIN = "sh -c " + shlex.quote(f'test "$(id -u)" = 0 || set -- sudo -n; exec "$@" {PYTHON}')
 
 
@@ -73,7 +75,8 @@ class Host:
         line = self.process.stdout.readline()
         if line.endswith(b"\n"):
             return line
-        self.process.wait()
+        if self.process.wait() == OLD_PYTHON:
+            raise Failure(f"{self.name}: its python3 is older than 3.9; install a newer one under that name")
         self.errors.seek(0)
         told = " ".join(self.errors.read().decode(errors="replace").strip().splitlines()[-2:])
         raise Failure(f"{self.name}: {told.rstrip('.') or 'the connection has ended'}; `ssh {self.spec.ssh} python3 -V` "
