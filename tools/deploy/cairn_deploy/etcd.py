@@ -4,6 +4,7 @@ It starts with one member and grows by one at a time. So a first setup, an added
 """
 import ipaddress
 import json
+import secrets
 from collections.abc import Iterator
 from functools import partial
 from typing import Any
@@ -25,7 +26,8 @@ PEER_PORT = 7703
 
 MDS_SETTINGS = {"etcd": URL, "etcd_ca": CA, "etcd_cert": CERTIFICATE, "etcd_key": PRIVATE_KEY}
 NEW_KEY = ("openssl", "genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256")
-NEW_CERTIFICATE = ("openssl", "req", "-x509", "-days", "36500")
+LIFETIME = ("-days", "36500")
+EXTENSIONS = "/run/cairn-deploy.extensions"
 
 
 def peer_url(host: Host) -> str:
@@ -99,15 +101,18 @@ class Etcd:
             host.write(CA, self.anchor.read(CA))
         elif CA not in host.files:
             host.write(CA_KEY, host.run(*NEW_KEY), 0o600)
-            host.write(CA, host.run(*NEW_CERTIFICATE, "-key", CA_KEY, "-subj", "/O=cairn/CN=etcd authority"))
+            host.write(CA, host.run("openssl", "req", "-x509", *LIFETIME, "-key", CA_KEY, "-subj", "/O=cairn/CN=etcd authority"))
         try:
             name = f"IP:{ipaddress.ip_address(host.spec.address)}"
         except ValueError:
             name = f"DNS:{host.spec.address}"
         host.write(PRIVATE_KEY, host.run(*NEW_KEY), 0o640, "cairn")
-        host.write(CERTIFICATE, host.run(*NEW_CERTIFICATE, "-key", PRIVATE_KEY, "-CA", CA, "-CAkey", CA_KEY,
-                                         "-subj", "/O=cairn", "-addext", "basicConstraints=CA:FALSE",
-                                         "-addext", f"subjectAltName=IP:127.0.0.1,{name}"))
+        # Two commands, because `openssl req` has no option -CA before OpenSSL 3.
+        request = host.run("openssl", "req", "-new", "-key", PRIVATE_KEY, "-subj", "/O=cairn")
+        host.write(EXTENSIONS, f"basicConstraints=CA:FALSE\nsubjectAltName=IP:127.0.0.1,{name}\n")
+        host.write(CERTIFICATE, host.run("openssl", "x509", "-req", *LIFETIME, "-CA", CA, "-CAkey", CA_KEY,
+                                         "-set_serial", str(secrets.randbits(128)), "-extfile", EXTENSIONS, given=request))
+        host.call("remove", EXTENSIONS)
 
     def join(self, service: Service) -> None:
         host = service.host
