@@ -145,8 +145,8 @@ def outdated_units() -> list[str]:
 
 @call
 def system() -> dict[str, Any]:
-    return {"hostname": socket.gethostname(),
-            "suitable": os.path.isdir("/run/systemd/system") and shutil.which("apt-get") is not None}
+    return {"hostname": socket.gethostname(), "systemd": os.path.isdir("/run/systemd/system"),
+            "programs": [name for name in ("apt-get", "dpkg", "dnf") if shutil.which(name)]}
 
 
 def serve() -> None:

@@ -11,6 +11,7 @@ from typing import Any
 
 from .cluster import Cluster
 from .host import Done, Host
+from .packages import Packages
 from .service import Service
 from .steps import Failure, Step, wait_while
 
@@ -35,7 +36,9 @@ def peer_url(host: Host) -> str:
 
 
 def control(host: Host, *words: str) -> Done:
-    done = host.attempt("etcdctl", "--endpoints", URL, "--cacert", CA, "--cert", CERTIFICATE, "--key", PRIVATE_KEY,
+    is_portable = "cairn-etcdctl" in (host.call("entries", "/usr/libexec") or [])
+    program = "/usr/libexec/cairn-etcdctl" if is_portable else "etcdctl"
+    done = host.attempt(program, "--endpoints", URL, "--cacert", CA, "--cert", CERTIFICATE, "--key", PRIVATE_KEY,
                         "--dial-timeout=1s", "--command-timeout=2s", *words)
     # Its other lines are a log in JSON.
     return done._replace(errors=f"etcd on {host.name}: " + done.errors.strip().rpartition("\n")[2])
@@ -65,8 +68,8 @@ class Etcd:
     @staticmethod
     def service_on(host: Host) -> Service:
         advertised = f"ETCD_INITIAL_ADVERTISE_PEER_URLS={peer_url(host)}\n"
-        return Service(host, UNIT, files={SETTINGS: f"ETCD_NAME={host.name}\n{advertised}"
-                                                    f"ETCD_LISTEN_PEER_URLS=https://{host.spec.listen(PEER_PORT)}\n"})
+        listened = f"ETCD_LISTEN_PEER_URLS=https://{host.spec.listen(PEER_PORT)}\n"
+        return Service(host, UNIT, "etcd-server", {SETTINGS: f"ETCD_NAME={host.name}\n{advertised}{listened}"})
 
     def members(self) -> dict[str, Any]:
         """By peer URL. A member that has never started has no name. Needs no majority while the anchor runs."""
@@ -140,7 +143,7 @@ class Etcd:
         service.start()
         self.wait_healthy()
 
-    def steps(self) -> Iterator[Step]:
+    def steps(self, packages: Packages) -> Iterator[Step]:
         if not self.services:
             return
         running = [s.host for s in self.services if s.host in self.present and s.runs()]
@@ -162,7 +165,7 @@ class Etcd:
             if service not in members:
                 yield service.step("set up etcd", partial(self.join, service))
         for service in members:
-            if service.host in running and (reason := service.restart_reason([])):
+            if service.host in running and (reason := service.restart_reason(packages.names(service.host))):
                 yield service.step(f"restart etcd ({reason})", partial(self.restart, service))
 
     def retire(self, host: Host) -> None:

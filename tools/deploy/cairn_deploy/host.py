@@ -3,6 +3,7 @@ import base64
 import contextlib
 import json
 import pathlib
+import re
 import shlex
 import subprocess
 import tempfile
@@ -19,6 +20,7 @@ NOTES = "/var/lib/cairn-deploy"
 NOTIFY_OPTIONS, NOTIFY_SECRETS = "/etc/default/cairn-notify", "/etc/cairn/notify.d"
 SURVEYED = [KEY, "/etc/cairn/*.conf", "/etc/cairn/etcd/*", f"{UNITS}/*.mount", f"{UNITS}/cairn-*.d/deploy.conf",
             f"{NOTES}/*", "/var/lib/dpkg/info/*cairn*.md5sums", NOTIFY_OPTIONS, f"{NOTIFY_SECRETS}/*"]
+SUPPORTED = "use Debian, Ubuntu or RHEL, or set the cluster up by hand: see cairn-install(7)"
 OLD_PYTHON = 39  # an exit code that ssh, sudo and sh do not use
 PYTHON = ('python3 -I -c "import json, sys; '
           f'exec(json.loads(sys.stdin.readline())) if sys.version_info >= (3, 9) else sys.exit({OLD_PYTHON})"')
@@ -47,8 +49,14 @@ class Host:
         self.ssh = ssh
         self.connect()
         system = self.call("system")
-        if not system["suitable"]:
-            raise Failure(f"{self.name} does not run systemd, or has no apt-get; use Debian 12")
+        if not system["systemd"]:
+            raise Failure(f"{self.name} does not run systemd; {SUPPORTED}")
+        has_apt, has_dnf = {"apt-get", "dpkg"} <= set(system["programs"]), "dnf" in system["programs"]
+        if not has_apt and not has_dnf:
+            raise Failure(f"{self.name} has neither apt nor dnf; {SUPPORTED}")
+        # Each family of distributions also offers the package manager of the other.
+        like_debian = re.search(r"(?m)^ID(_LIKE)?=.*(debian|ubuntu)", self.read("/etc/os-release"))
+        self.uses_dnf = has_dnf and not (has_apt and like_debian)
         self.hostname: str = system["hostname"]
         self.files: dict[str, str] = {}
 

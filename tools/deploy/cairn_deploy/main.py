@@ -27,7 +27,7 @@ def parse_arguments() -> argparse.Namespace:
         command.add_argument("--ssh-config", metavar="FILE", help="use this file instead of ~/.ssh/config")
         if name == "init":
             command.add_argument("hosts", metavar="[USER@]HOST", nargs="+")
-            command.add_argument("--packages", metavar="DIR", help="the directory with the .deb files")
+            command.add_argument("--packages", metavar="DIR", help="the directory with the .deb or .rpm files")
             command.add_argument("--witness", metavar="[USER@]HOST",
                                  help="a further small host that lets two servers, or two sites, take over from each other")
             continue

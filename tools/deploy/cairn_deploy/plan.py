@@ -55,7 +55,7 @@ class Plan:
             self.check_settings()
         elif any(service.changed_files() for service in self.services):
             steps.append(Step("cluster", "check the settings", self.check_settings))
-        return [*steps, *keys.server_steps(self.cluster, is_new), *self.etcd.steps(), *self.metadata.steps(packages),
-                *self.metadata.removals(), *self.etcd.removals(), *self.storage.steps(packages),
+        return [*steps, *keys.server_steps(self.cluster, is_new), *self.etcd.steps(packages),
+                *self.metadata.steps(packages), *self.metadata.removals(), *self.etcd.removals(), *self.storage.steps(packages),
                 *keys.client_steps(self.cluster), *self.clients.removals(), *self.clients.steps(packages),
                 *self.notify.steps(packages)]
