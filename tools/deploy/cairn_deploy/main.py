@@ -7,9 +7,10 @@ from collections.abc import Callable
 from . import power, spec
 from .cluster import Cluster, NoAnswer
 from .draft import draft
+from .firewall import firewall_warning
 from .plan import Plan
 from .risks import pool_risks, risks
-from .steps import Failure, Step, say
+from .steps import Failure, Step, in_parallel, say
 
 DIFFERS = 3
 
@@ -47,6 +48,10 @@ def show(steps: list[Step]) -> None:
         say(f"{step.where:{width}}  {step.text}")
         for line in step.details:
             say(f"{'':{width}}    {line}")
+
+
+def warn(text: str) -> None:
+    print(f"warning: {text}", file=sys.stderr, flush=True)
 
 
 def confirm() -> None:
@@ -98,7 +103,7 @@ def run(arguments: argparse.Namespace) -> int:
         spec.check_known(f"the hosts of {arguments.file}", arguments.hosts, [host.name for host in wanted.hosts])
     if command in ("plan", "apply"):
         for risk in risks(wanted):
-            print(f"warning: {risk}", file=sys.stderr, flush=True)
+            warn(risk)
     plan = Plan(Cluster(wanted, ssh, locked=command != "plan"), getattr(arguments, "allow_pause", False))
     if command == "reboot":
         steps = power.reboot_steps(plan, arguments.hosts)
@@ -106,6 +111,9 @@ def run(arguments: argparse.Namespace) -> int:
         steps = power.stop_steps(plan) if command == "stop" else plan.steps()
     if steps:
         show(steps)
+        if command in ("plan", "apply"):
+            for warning in filter(None, in_parallel(lambda host: firewall_warning(plan, host), plan.cluster.hosts)):
+                warn(warning)
         if command == "plan":
             return DIFFERS
         if not arguments.yes:
