@@ -22,7 +22,7 @@ bool isPasswordHash(std::string_view stored) {
   static const RE2 form(R"(\$(y|gy|7|5)\$.*\$[./[:alnum:]]{43}|)"
                         R"(\$6\$.*\$[./[:alnum:]]{86}|)"
                         R"(\$2[aby]\$\d\d\$[./[:alnum:]]{53})");
-  return RE2::FullMatch(stored, form);
+  return RE2::FullMatch({stored.data(), stored.size()}, form);
 }
 
 // Empty if libcrypt refuses the arguments.
@@ -36,7 +36,7 @@ std::string hashLike(const std::string& stored, const std::string& password) {
 
 Result<void> checkStoredPassword(std::string_view stored) {
   static const RE2 md5(R"(\$(1|apr1)\$[^$]{0,8}\$[./[:alnum:]]{22})");
-  if (RE2::FullMatch(stored, md5))
+  if (RE2::FullMatch({stored.data(), stored.size()}, md5))
     return fail(Errc::kInvalid, "MD5 hashes are not supported; make one with: openssl passwd -6");
   if (stored.size() < kShortestPassword)
     return fail(Errc::kInvalid,
