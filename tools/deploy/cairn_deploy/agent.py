@@ -10,11 +10,13 @@ import contextlib
 import fcntl
 import glob
 import grp
+import http.client
 import json
 import os
 import pwd
 import shutil
 import socket
+import ssl
 import stat
 import subprocess
 import sys
@@ -129,6 +131,22 @@ def addresses(name: str) -> list[str]:
         return [str(found[4][0]) for found in socket.getaddrinfo(name, None)]
     except (OSError, UnicodeError):
         return []
+
+
+@call
+def post(address: str, path: str, ca: str, certificate: str, key: str) -> tuple[int, str, str]:
+    """Posts an empty JSON object over HTTPS. Answers like run()."""
+    try:
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.load_verify_locations(ca)
+        context.load_cert_chain(certificate, key)
+        with contextlib.closing(http.client.HTTPSConnection(address, timeout=2, context=context)) as connection:
+            connection.request("POST", path, "{}")
+            reply = connection.getresponse()
+            body = reply.read().decode(errors="replace")
+    except (OSError, http.client.HTTPException) as error:
+        return 1, "", str(error)
+    return (0, body, "") if reply.status == 200 else (1, "", body)
 
 
 @call

@@ -22,7 +22,8 @@ CA, CA_KEY = "/etc/cairn/etcd/ca.pem", "/etc/cairn/etcd/ca.key"
 CERTIFICATE, PRIVATE_KEY = "/etc/cairn/etcd/member.pem", "/etc/cairn/etcd/member.key"
 JOIN = "/run/cairn-etcd.join"
 DATA = "/var/lib/cairn/etcd/member"
-URL = "https://127.0.0.1:7702"
+ADDRESS = "127.0.0.1:7702"
+URL = "https://" + ADDRESS
 PEER_PORT = 7703
 
 MDS_SETTINGS = {"etcd": URL, "etcd_ca": CA, "etcd_cert": CERTIFICATE, "etcd_key": PRIVATE_KEY}
@@ -42,6 +43,11 @@ def control(host: Host, *words: str) -> Done:
                         "--dial-timeout=1s", "--command-timeout=2s", *words)
     # Its other lines are a log in JSON.
     return done._replace(errors=f"etcd on {host.name}: " + done.errors.strip().rpartition("\n")[2])
+
+
+def list_members(host: Host) -> Done:
+    """Needs no majority, unlike `etcdctl member list` of etcd 3.5."""
+    return Done(*host.call("post", ADDRESS, "/v3/cluster/member/list", CA, CERTIFICATE, PRIVATE_KEY))
 
 
 def unhealthy(host: Host) -> str:
@@ -73,9 +79,9 @@ class Etcd:
 
     def members(self) -> dict[str, Any]:
         """By peer URL. A member that has never started has no name. Needs no majority while the anchor runs."""
-        done = control(self.anchor, "member", "list", "-wjson")
+        done = list_members(self.anchor)
         if done.code:
-            raise Failure(f"{done.complaint}; if most of its members are lost, see cairn-deploy(8)")
+            raise Failure(f"etcd on {self.anchor.name}: {done.complaint}; if most of its members are lost, see cairn-deploy(8)")
         return {member["peerURLs"][0]: member for member in json.loads(done.output)["members"]}
 
     # etcd refuses a change of its membership until its members have been connected for five seconds.
@@ -86,7 +92,7 @@ class Etcd:
     def remove_member(self, url: str) -> None:
         def refusal() -> str:
             member = self.members().get(url)
-            return control(self.anchor, "member", "remove", f"{member['ID']:x}").complaint if member else ""
+            return control(self.anchor, "member", "remove", f"{int(member['ID']):x}").complaint if member else ""
         wait_while(refusal)
 
     def lost_among(self, members: dict[str, Any]) -> list[str]:
@@ -128,7 +134,7 @@ class Etcd:
             if "name" in self.members().get(peer_url(host), {}):  # it has lost its data, and so its votes
                 self.remove_member(peer_url(host))
             self.add_member(host)
-            names = {url: f"{member['ID']:x}" for url, member in self.members().items()} | names
+            names = {url: f"{int(member['ID']):x}" for url, member in self.members().items()} | names
         host.write(JOIN, f"ETCD_INITIAL_CLUSTER={','.join(f'{name}={url}' for url, name in names.items())}\n"
                          f"ETCD_INITIAL_CLUSTER_STATE={'new' if host is self.anchor else 'existing'}\n")
         service.start(partial(unhealthy, host))
@@ -147,7 +153,7 @@ class Etcd:
         if not self.services:
             return
         running = [s.host for s in self.services if s.host in self.present and s.runs()]
-        answering = [host for host in running if control(host, "member", "list").code == 0]
+        answering = [host for host in running if list_members(host).code == 0]
         self.anchor = answering[0] if answering else self.anchor
         listed = self.members() if answering else {}
         if listed and peer_url(self.anchor) not in listed:
