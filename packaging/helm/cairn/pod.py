@@ -13,6 +13,7 @@ import json
 import os
 import signal
 import socket
+import ssl
 import subprocess
 import sys
 import threading
@@ -183,6 +184,20 @@ def mds_needed() -> str:
     return ""
 
 
+def etcd_members() -> Any:
+    """None if no member answers. Needs no majority, unlike `etcdctl member list` of etcd 3.5."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.load_verify_locations(os.environ["ETCDCTL_CACERT"])
+    context.load_cert_chain(os.environ["ETCDCTL_CERT"], os.environ["ETCDCTL_KEY"])
+    for url in os.environ["ETCDCTL_ENDPOINTS"].split(","):
+        connection = http.client.HTTPSConnection(url.removeprefix("https://"), timeout=2, context=context)
+        with contextlib.suppress(OSError, http.client.HTTPException), contextlib.closing(connection):
+            connection.request("POST", "/v3/cluster/member/list", "{}")
+            if (reply := connection.getresponse()).status == 200:
+                return json.load(reply)["members"]
+    return None
+
+
 def start_etcd() -> None:
     """ADDRESS is the peer URL. A member that has lost its data has forgotten its votes, so it joins as a new one.
 
@@ -195,12 +210,11 @@ def start_etcd() -> None:
 
     state = "new"
     if not (DATA / "member/wal").exists():
-        listed = run("etcdctl", "member", "list", "-wjson", "--command-timeout=2s")
-        if listed.returncode == 0:
+        if members := etcd_members():
             state = "existing"
-            own = next((m for m in json.loads(listed.stdout)["members"] if ADDRESS in m["peerURLs"]), None)
+            own = next((m for m in members if ADDRESS in m["peerURLs"]), None)
             if own and "clientURLs" in own:  # it has run before
-                change("remove", f"{own['ID']:x}")
+                change("remove", f"{int(own['ID']):x}")
                 own = None
             if not own:
                 change("add", os.environ["ETCD_NAME"], "--peer-urls", ADDRESS)
