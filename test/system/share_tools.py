@@ -4,6 +4,7 @@ Each server has a network namespace, and its own /run, /var/lib and /etc/samba. 
 """
 import contextlib
 import ctypes
+import ctypes.util
 import os
 import socket
 import subprocess
@@ -43,7 +44,9 @@ net setlocalsid S-1-5-21-1-2-3
 for user in {" ".join(USERS)}; do printf '%s\\n' {PASSWORD} {PASSWORD} | smbpasswd -s -a $user; done
 smbd --foreground --debug-stdout </dev/null &
 """
+# Ganesha 6 needs that setting where root lacks CAP_SYS_RESOURCE. Ganesha 4 does not know it.
 GANESHA = """
+ganesha.nfsd -v | grep -q V4 || sed -i '/^NFS_CORE_PARAM/a Allow_Set_Io_Flusher_Fail = true;' /etc/samba/ganesha.conf
 rpcbind
 ganesha.nfsd -F -L STDOUT -f /etc/samba/ganesha.conf </dev/null &
 """
@@ -136,7 +139,7 @@ class Ganesha(Server):
 class NfsClient:
     """A client of libnfs. It reconnects when the server restarts, and keeps its file handles. Raises OSError."""
 
-    library = ctypes.CDLL("libnfs.so.13")
+    library = ctypes.CDLL(ctypes.util.find_library("nfs"))
     library.nfs_init_context.restype = ctypes.c_void_p
 
     def __init__(self, server: Ganesha, version: int) -> None:
