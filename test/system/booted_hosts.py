@@ -168,6 +168,10 @@ class BootedHosts:
             return not pids
         eventually(emptied, f"the processes of {host} end")
         self.running.pop(host).wait()
+        # A killed systemd-nspawn 257 leaves this mount, and does not start again while it exists.
+        export = f"/run/systemd/nspawn/unix-export/{self.machines.ns(host)}"
+        libc.umount2(export.encode(), MNT_DETACH)
+        shutil.rmtree(export, ignore_errors=True)
         sh(["find", *self.cgroups(host), "-depth", "-type", "d", "-delete"])
 
     def destroy(self) -> None:
