@@ -6,6 +6,7 @@ there before. The mounts take turns.
 """
 import contextlib
 import ctypes
+import ctypes.util
 import errno
 import fcntl
 import mmap
@@ -324,7 +325,7 @@ def appended_later(a, b, dice):
 
 def append_async(fd, data):
     """One append with io_submit(2). Returns what it has, or has not, written."""
-    aio = ctypes.CDLL("libaio.so.1")
+    aio = ctypes.CDLL(ctypes.util.find_library("aio"))
     context = ctypes.c_void_p()
     buffer = ctypes.create_string_buffer(data, len(data))
     write_command = 1
