@@ -2,6 +2,8 @@
 // connection between requests. perform() blocks. One thread at a time.
 #pragma once
 
+#include <unistd.h>
+
 #include <memory>
 #include <string>
 
@@ -25,8 +27,9 @@ class HttpTransfer {
     set(CURLOPT_URL, url.c_str());
     set(CURLOPT_NOSIGNAL, 1L);
     set(CURLOPT_ERRORBUFFER, reason_);
-    if (caFile.empty()) return;
-    set(CURLOPT_CAINFO, caFile.c_str());
+    const char* authorities = caFile.empty() ? foreignAuthorities() : caFile.c_str();
+    if (authorities == nullptr) return;
+    set(CURLOPT_CAINFO, authorities);
     set(CURLOPT_CAPATH, nullptr);
   }
 
@@ -64,6 +67,16 @@ class HttpTransfer {
   }
 
  private:
+  // The portable build runs Debian's libcurl on distributions that keep their certificate
+  // authorities elsewhere. Null if libcurl's default applies.
+  static const char* foreignAuthorities() {
+    if (::access("/etc/ssl/certs/ca-certificates.crt", F_OK) == 0) return nullptr;
+    for (const char* path : {"/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",  // Red Hat
+                             "/etc/ssl/ca-bundle.pem"})                            // SUSE
+      if (::access(path, F_OK) == 0) return path;
+    return nullptr;
+  }
+
   static size_t append(char* data, size_t, size_t bytes, void* body) {
     return static_cast<std::string*>(body)->append(data, bytes).size() > kMaxCollectedBytes ? 0
                                                                                             : bytes;

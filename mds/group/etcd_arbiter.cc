@@ -4,7 +4,6 @@
 #include <sstream>
 
 #include "common/base/text.h"
-#include "common/crypto/authorities.h"
 #include "common/net/http_transfer.h"
 #include "common/reactor/reactor.h"
 #include "mds/group/arbiter.h"
@@ -68,7 +67,7 @@ class EtcdArbiter final : public Arbiter {
   [[nodiscard]] Result<std::string> post(const std::string& url, const std::string& body) const {
     std::string answer;
     HttpTransfer http;
-    http.prepare(url, authoritiesFile(options_.caFile));
+    http.prepare(url, options_.caFile);
     http.collect(answer);
     http.set(CURLOPT_POSTFIELDS, body.c_str());
     http.set(CURLOPT_HTTP_VERSION, long{CURL_HTTP_VERSION_1_1});

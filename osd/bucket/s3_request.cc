@@ -8,7 +8,6 @@
 #include <cstring>
 
 #include "common/base/text.h"
-#include "common/crypto/authorities.h"
 
 namespace cairn::osd {
 
@@ -91,7 +90,7 @@ void addS3Headers(HttpTransfer& http, Bytes body, const S3Credentials& credentia
 Result<size_t> S3Connection::send(const BucketUrl& bucket, const S3Credentials& credentials,
                                   const S3Request& request, const std::atomic<bool>& canceled) {
   using enum S3Request::Method;
-  http_.prepare(request.url, authoritiesFile(credentials.caFile));
+  http_.prepare(request.url, credentials.caFile);
   addS3Headers(http_, request.method == kPut ? request.data : MutBytes(), credentials);
   const std::string& region = credentials.region.empty() ? bucket.region : credentials.region;
   S3Reply reply{http_, request};

@@ -1,6 +1,5 @@
 #include "tools/gateway/download.h"
 
-#include "common/crypto/authorities.h"
 #include "common/net/http_transfer.h"
 #include "tools/gateway/http_server.h"
 
@@ -21,7 +20,7 @@ std::string hostOfUrl(const std::string& url) {
 }
 
 void prepareTransfer(HttpTransfer& transfer, const std::string& url, const std::string& caFile) {
-  transfer.prepare(url, authoritiesFile(caFile));
+  transfer.prepare(url, caFile);
   transfer.set(CURLOPT_PROTOCOLS_STR, "http,https,file");
   if (isLoopback(hostOfUrl(url))) transfer.set(CURLOPT_PROXY, "");
 }
