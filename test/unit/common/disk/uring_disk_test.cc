@@ -299,7 +299,7 @@ TEST_CASE("reads and writes work with registered memory as without") {
   DiskFixture f;
   BufferPool pool(64 << 20, 4 << 20);
   if (!f.reactor->registerArena(pool.arena())) {
-    MESSAGE("skipped: this process may not lock 4 MiB (ulimit -l)");
+    MESSAGE("skipped: no io_uring, or this process may not lock 4 MiB (ulimit -l)");
     return;
   }
   Buffer part = pool.get(64 * kKiB);
