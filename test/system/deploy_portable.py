@@ -151,7 +151,8 @@ def interrupted_reinstallation(site: Site) -> None:
 
 
 def main() -> None:
-    need("mmdebstrap", "rpmbuild")
+    need("rpmbuild")
+    check(shutil.which("mmdebstrap"), "needs mmdebstrap: apt install mmdebstrap")
     hosts = MixedHosts("deploy_portable", list("abcd"))
     site = Site(hosts, FILE)
     unsuitable_hosts(site)

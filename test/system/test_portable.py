@@ -95,6 +95,8 @@ if SANITIZED:
 if os.geteuid() != 0 or not os.path.exists("/dev/fuse"):
     skip("needs /dev/fuse and a mount namespace: run as root")
 need("busybox", "etcd", "etcdctl", "jq", "openssl", "rpmbuild")
+if "INTERP" in sh(["readelf", "-l", shutil.which("busybox")]):
+    skip("needs a static BusyBox: apt install busybox-static")
 with bare_root():
     made = sh([SOURCE / "packaging/build-portable", "--build", BUILD, "--output", WORK, "--no-compression"])
     packed = {path.suffix: path for path in map(pathlib.Path, made.splitlines())}
