@@ -45,6 +45,14 @@ def control(host: Host, *words: str) -> Done:
     return done._replace(errors=f"etcd on {host.name}: " + done.errors.strip().rpartition("\n")[2])
 
 
+def release_of(host: Host) -> list[int]:
+    """The major and minor version of the installed etcd."""
+    done = control(host, "version")
+    if done.code:
+        raise Failure(done.complaint)
+    return [int(number) for number in done.output.split()[2].split(".")[:2]]
+
+
 def list_members(host: Host) -> Done:
     """Needs no majority, unlike `etcdctl member list` of etcd 3.5."""
     return Done(*host.call("post", ADDRESS, "/v3/cluster/member/list", CA, CERTIFICATE, PRIVATE_KEY))
@@ -125,6 +133,9 @@ class Etcd:
 
     def join(self, service: Service) -> None:
         host = service.host
+        if release_of(host) < release_of(self.anchor):  # it would count as a voter, and never start
+            raise Failure(f"{host.name} has an older etcd than {self.anchor.name}, so it cannot join; "
+                          "use packages from the same Debian release")
         for other in self.services if host is self.anchor else [service]:
             other.stop()
             other.host.run("rm", "-rf", DATA)
