@@ -22,7 +22,7 @@ enum class Follow : uint8_t {
   kNever,        // calls that add or remove the name
 };
 
-// The end of a path.
+// The result of locate(): a path's last component, and the directories that lead to it.
 struct Place {
   // False if the path is "/", or ends in "." or "..".
   [[nodiscard]] bool named() const { return !name.empty() && name != "." && name != ".."; }

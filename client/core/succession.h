@@ -18,8 +18,8 @@ class Succession {
  public:
   // Starts to store all buffered changes. Succeeds if nothing is buffered or in progress. The
   // message of an error names the obstacle. Errors:
-  //   - kBusyTryLater: the obstacle ends by itself if no new operation begins.
-  //   - kBusy: refusing new operations would not help.
+  //   - kBusyTryLater: the obstacle ends by itself if the caller holds back new operations.
+  //   - kBusy: holding them back would not end the obstacle.
   virtual Result<void> settle() = 0;
   // `handles` are the open files that the successor gets. The successor releases all other open
   // files, and their locks.

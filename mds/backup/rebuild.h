@@ -15,9 +15,11 @@ struct RebuildOptions {
   // the newest intact dump is used, together with the changes that follow that dump.
   std::string source;
   // The other options apply to a directory.
-  std::vector<std::string> oldLogs = {};  // of a single MDS; they may hold still later changes
-  WallNs until = INT64_MAX;               // later dumps and changes are left out
-  bool loseData = false;  // succeed even if there are later changes that cannot be reached
+  // The command logs of an MDS that ran without a group. They may be newer than the change files.
+  std::vector<std::string> oldLogs = {};
+  WallNs until = INT64_MAX;  // later dumps and changes are left out
+  // Succeed even if the replay ends too early, for example because a change file is missing.
+  bool loseData = false;
 };
 
 struct Rebuilt {
@@ -52,7 +54,8 @@ class Rebuild {
   RebuildOptions options_;
   bool fromDirectory_ = false;
   std::vector<Dump> dumps_;  // the newest first
-  std::string unreadable_;   // the name of the newest dump up to `until` whose header is unreadable
+  // The name of the newest dump with an unreadable header. Dumps later than `until` do not count.
+  std::string unreadable_;
   Rebuilt result_;
 };
 

@@ -245,7 +245,7 @@ class Server final : public RpcHandler {
   bool mayReclaim(const Credential& key, InodeId ino, uint32_t rights);
   bool mayReclaimWriteLease(const Credential& key, InodeId ino);
   Queries::Shown shownIn(InodeId dir, const Credential& key);
-  // Call after a query has waited: a change that it waited for may have taken a user's right away.
+  // Call after a query has waited, because the user may have lost a permission meanwhile.
   Result<void> recheckUser(schema::MdsRequest::Reader request, RpcPeer& peer);
   // Null unless the map lists `key` as a user key.
   [[nodiscard]] const ClientKey* userKeyOf(const Credential& key) const;
@@ -259,7 +259,8 @@ class Server final : public RpcHandler {
   void writeSpace(schema::MapReply::Builder reply);
   // status_reply.cc
   Health health(const ClusterMap& map);  // for status() and the metrics
-  Health healthWithWarnings();           // adds the alerts that are not problems yet
+  // Like health(), but adds the warnings about disks and pool space.
+  Health healthWithWarnings();
   Answer status();
   bool hasFirstReleasePeers();
   [[nodiscard]] Activity activity() const;
@@ -348,7 +349,7 @@ class Server final : public RpcHandler {
   bool serving_ = false;
   std::set<std::string_view> gauges_;  // the names that the destructor removes from the registry
   Event stopped_;
-  Caller scheduler_;  // for the waits of scheduled snapshots and of expiry
+  Caller scheduler_;  // scheduled snapshots and file expiry wait as this Caller
   // The latest attempts of a snapshot schedule since this server started.
   struct ScheduleRun {
     WallNs takenNs = 0;   // the clock at the last success

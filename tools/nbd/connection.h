@@ -21,8 +21,8 @@ class Connection {
   // `what.size` is ignored; run() gets the size from the volume. run() awaits `beforeServing` just
   // before it sends the last reply of the negotiation. That reply allows the client to send
   // requests. `secured` is null without TLS. With TLS it is the result of Gate::admit(), and
-  // `stream` must be `secured->stream`. `arrivals` is a counter that all connections share. Each
-  // call of `beforeServing` must increase that counter.
+  // `stream` must be `secured->stream`. `arrivals` counts the clients that have reached the end of
+  // the negotiation. All connections share it, and each call of `beforeServing` must increase it.
   Connection(Env& env, Volume& volume, Stream& stream, const Secured* secured, Export what,
              const uint64_t& arrivals, std::function<Task<void>(const Connection&)> beforeServing);
   ~Connection();

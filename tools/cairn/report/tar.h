@@ -11,7 +11,7 @@ struct TarFile {
   std::string path, text;
 };
 
-// Shortens the last name of `path` if the format cannot hold it. Different names stay different.
+// Shortens the last component of `path` to fit the format. Different names stay different.
 std::string fittingTar(const std::string& path);
 
 // All files get the mode 0600, and lie below the directory `top`.

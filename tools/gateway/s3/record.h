@@ -12,7 +12,7 @@
 namespace cairn::s3 {
 
 inline constexpr const char* kRecordXattr = "trusted.cairn.s3";
-// A website answers with a redirect in place of an object that has this header.
+// If an object has this header, a website request for it gets a redirect instead of the object.
 inline constexpr const char* kRedirectHeader = "x-amz-website-redirect-location";
 
 struct Record {
@@ -24,7 +24,8 @@ struct Record {
   std::string version = {};  // the version id, if the upload got one
   Tags tags = {};
   std::string storageClass = {};  // only for an upload in progress: the class that it asked for
-  bool encrypted = false;  // the upload or its bucket asked for encryption, and the cluster had it
+  // True if the upload or its bucket asked for encryption, and the cluster was encrypted then.
+  bool encrypted = false;
 
   [[nodiscard]] std::string encode() const;
   // Fails if `text` is not a record in the current format.
