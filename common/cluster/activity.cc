@@ -9,6 +9,7 @@ namespace cairn {
 Activity Activity::mine(const Env& env) {
   Activity a;
   a.version = CAIRN_VERSION;
+  a.emulatedRing = env.reactor.emulated();
   if (env.diskKeys != nullptr) a.diskKey = env.diskKeys->currentId();
   a.clockMs = static_cast<uint64_t>(env.reactor.now().time_since_epoch() / 1ms);
   return a;
@@ -25,6 +26,11 @@ Activity Activity::read(schema::Activity::Reader r) {
   a.writtenBytes = r.getWrittenBytes();
   for (auto c : r.getCompressed())
     a.compressed[PoolId(c.getPool())] = {c.getOriginalBytes(), c.getStoredBytes()};
+  if (r.hasStored()) {
+    auto& stored = a.stored.emplace();
+    for (auto s : r.getStored()) stored[PoolId(s.getPool())] = s.getBytes();
+  }
+  a.emulatedRing = r.getEmulatedRing();
   return a;
 }
 
@@ -36,6 +42,14 @@ void Activity::write(schema::Activity::Builder b) const {
   b.setOpsUs(opsUs);
   b.setReadBytes(readBytes);
   b.setWrittenBytes(writtenBytes);
+  b.setEmulatedRing(emulatedRing);
+  if (stored) {
+    auto sizes = b.initStored(static_cast<uint32_t>(stored->size()));
+    for (uint32_t i = 0; const auto& [pool, bytes] : *stored) {
+      sizes[i].setPool(pool.value);
+      sizes[i++].setBytes(bytes);
+    }
+  }
   if (compressed.empty()) return;
   auto list = b.initCompressed(static_cast<uint32_t>(compressed.size()));
   for (uint32_t i = 0; const auto& [pool, size] : compressed) {

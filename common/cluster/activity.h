@@ -4,6 +4,8 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
+#include <optional>
 #include <string>
 
 #include "common/base/env.h"
@@ -19,6 +21,9 @@ struct Activity {
   uint64_t ops = 0, opsUs = 0;
   uint64_t readBytes = 0, writtenBytes = 0;
   CompressedSizes compressed;  // of an OSD's whole store
+  // The bytes that each pool takes in an OSD's store. An OSD of an older release reports nothing.
+  std::optional<std::map<PoolId, uint64_t>> stored = {};
+  bool emulatedRing = false;  // true if the sender runs without io_uring
 
   // This program's version, disk key id and clock, with all counters zero.
   static Activity mine(const Env& env);

@@ -119,6 +119,7 @@ ClusterMap ClusterMap::read(schema::ClusterMap::Reader reader) {
     p.failureDomain = r.getFailureDomain();
     p.perDomain = std::max<uint16_t>(r.getPerDomain(), 1);
     p.primaryDomain = r.getPrimaryDomain().cStr();
+    p.ssdCopies = r.getSsdCopies();
     p.stripeUnit = r.getStripeUnit();
     p.minSize = r.getMinSize();
     p.compression = compressionOf(r.getCompression()).value_or(Compression::kNone);
@@ -191,6 +192,7 @@ void ClusterMap::write(schema::ClusterMap::Builder builder) const {
     r.setFailureDomain(p.failureDomain);
     r.setPerDomain(p.perDomain);
     if (!p.primaryDomain.empty()) r.setPrimaryDomain(p.primaryDomain);
+    r.setSsdCopies(p.ssdCopies);
     r.setStripeUnit(p.stripeUnit);
     r.setMinSize(p.minSize);
     r.setCompression(static_cast<uint8_t>(p.compression));

@@ -88,6 +88,8 @@ struct Pool {
   uint16_t perDomain = 1;  // the most members that a group may have in one failure domain
   // The host or rack whose members are preferred as primaries. Empty if there is no preference.
   std::string primaryDomain = {};
+  // If not 0, the pool is *hybrid*: this many copies are on SSDs, and the others on hard disks.
+  uint16_t ssdCopies = 0;
   uint32_t stripeUnit = 0;
   uint16_t minSize = 1;  // a group with fewer in-sync members accepts no mutations
   Compression compression = Compression::kNone;  // of new data

@@ -136,7 +136,7 @@ Result<int> runIn(const DaemonSpec& spec, const CommandLine& line,
   LogLevel level = LogLevel::kInfo;
   parseLogLevel(config->text(spec.section + ".log_level"), level);
   Log log(reactor.clock(), STDERR_FILENO, spec.section, level);
-  const bool emulated = !reactor.whyEmulated().empty();
+  const bool emulated = reactor.emulated();
   if (emulated && !errand)
     log.info("running without io_uring", {{"reason", reactor.whyEmulated()}});
   if (!emulated && !buffers.arena().empty() && !reactor.registerArena(buffers.arena()))

@@ -55,6 +55,8 @@ class Reactor {
  public:
   virtual ~Reactor() = default;
   [[nodiscard]] virtual Clock& clock() = 0;
+  // True if the reactor runs without io_uring, which is slower.
+  [[nodiscard]] virtual bool emulated() const { return false; }
   // Resumes `h` from the loop, in the order of posting, after the running coroutine has suspended.
   virtual void post(std::coroutine_handle<> h) = 0;
   // Runs `work` on a small pool of threads (in simulation: inline, at once). Then the loop calls

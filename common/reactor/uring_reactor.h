@@ -96,6 +96,7 @@ class UringReactor final : public Reactor {
 
   // Empty if the reactor uses io_uring.
   [[nodiscard]] const std::string& whyEmulated() const { return whyEmulated_; }
+  [[nodiscard]] bool emulated() const override { return !whyEmulated_.empty(); }
 
   // ---- Operations of the ring ----
 

@@ -67,6 +67,7 @@ struct MdsRequest {
     disks @62 :UInt32;              # from administrators: 0, or DiskPage.next -> disks
     history @63 :UInt64;            # from administrators: the events after this id -> history
     alerts @64 :Void;               # from administrators -> alerts
+    plan @65 :Plan;                 # from administrators; changes nothing -> plan
   }
   caller @39 :Caller;       # of a change, for the audit trail
   snapshotsFrom @41 :UInt64;  # snapshots: asks for one page, starting at this snapshot number; 0: all in one reply
@@ -262,6 +263,9 @@ struct Activity {
   diskKey @6 :Text;         # the id of its current disk key; empty: none
   compressed @7 :List(Compressed);  # of an OSD: all compressed data in its store, by pool
   struct Compressed { pool @0 :UInt32; originalBytes @1 :UInt64; storedBytes @2 :UInt64; }
+  stored @8 :List(Stored);  # of an OSD: the space that each pool takes in its store. An older release sends no list.
+  struct Stored { pool @0 :UInt32; bytes @1 :UInt64; }
+  emulatedRing @9 :Bool;    # the program runs without io_uring
 }
 
 struct Heartbeat {
@@ -691,6 +695,7 @@ struct PoolCreate {
   compression @11 :UInt8;   # as in PoolInfo. An older MDS ignores it, so the sender checks the map afterwards.
   perDomain @12 :UInt16;    # likewise; 0 = 1. This and the next field exclude autoDomain.
   primaryDomain @13 :Text;  # likewise
+  ssdCopies @14 :UInt16;    # as in PoolInfo; needs anyClass. An older MDS ignores it.
 }
 
 struct PoolSet {
@@ -709,6 +714,18 @@ struct PoolSet {
   perDomain @12 :UInt16;      # 0: unchanged, or 1 with setFailureDomain. An older MDS ignores this and the next fields.
   setPrimaryDomain @13 :Bool; # without it, a change of failureDomain clears primaryDomain
   primaryDomain @14 :Text;
+  setSsdCopies @15 :Bool;     # without it, setClass clears ssdCopies
+  ssdCopies @16 :UInt16;      # a value above 0 implies anyClass
+}
+
+struct Plan {
+  # Changes to try on a copy of the cluster map (mds/ops/plan.h).
+  lost @0 :List(UInt32);      # these OSDs fail for good
+  osds @1 :List(OsdSet);
+  added @2 :List(NewOsd);
+  pools @3 :List(PoolSet);
+  created @4 :List(PoolCreate);
+  struct NewOsd { host @0 :Text; rack @1 :Text; deviceClass @2 :Types.DeviceClass; bytesTotal @3 :UInt64; }
 }
 
 struct StoredChunk {
@@ -783,6 +800,7 @@ struct MdsReply {
     disks @51 :DiskPage;
     history @52 :List(HistoryEvent);  # oldest first; empty after the last page
     alerts @53 :AlertList;
+    plan @54 :Types.ClusterMap;   # the map after all moves
   }
   takesOpens @45 :Bool;       # reclaim: on this connection, the MDS accepts MdsRequest.opened
   shared @47 :Bool;           # lease: the reply grants a shared lease, and Attr.lease is `none`

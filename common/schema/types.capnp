@@ -122,6 +122,7 @@ struct PoolInfo {
   compression @12 :UInt8;     # of new data: 0 none, 1 lz4, 2 zstd. An unknown value counts as none.
   perDomain @13 :UInt16;      # the most members of a group in one failure domain. An older release sends 0, which means 1.
   primaryDomain @14 :Text;    # the host or rack whose members are preferred as primaries; empty: none
+  ssdCopies @15 :UInt16;      # this many copies are on SSDs, and the others on hard disks; 0: no such rule
 
   struct Emptied {
     pg @0 :UInt32;
@@ -151,6 +152,7 @@ enum KeyRole {
   realmReadOnly @5;           # so that a server that cannot confine a key refuses it.
   userMount @6;               # like mount and readOnly, but with the permissions of ClientKey.user
   userReadOnly @7;
+  monitor @8;                 # sees the state of the cluster, but no files. The first four roles include it.
 }
 
 struct KeyUser {

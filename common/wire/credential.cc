@@ -39,6 +39,8 @@ std::string roleName(KeyRole role) {
       return "user-mount";
     case KeyRole::USER_READ_ONLY:
       return "user-read-only";
+    case KeyRole::MONITOR:
+      return "monitor";
   }
   return "unknown";
 }

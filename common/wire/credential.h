@@ -29,8 +29,10 @@ struct Credential {
   // True if `id` is set, and `role` is a role that a client key can have.
   [[nodiscard]] bool isOfClient() const;
   // True if the key reaches only some files: those of one *realm*, or those that one user may use.
-  [[nodiscard]] bool confined() const { return role > KeyRole::READ_ONLY; }
-  [[nodiscard]] bool isOfUser() const { return role >= KeyRole::USER_MOUNT; }
+  [[nodiscard]] bool confined() const {
+    return role > KeyRole::READ_ONLY && role != KeyRole::MONITOR;
+  }
+  [[nodiscard]] bool isOfUser() const { return confined() && role >= KeyRole::USER_MOUNT; }
   // Fails if `role` is weaker than `needed`. The error is kReadOnly if `needed` is KeyRole::MOUNT,
   // and kPermission otherwise.
   [[nodiscard]] Result<void> checkRole(KeyRole needed) const;

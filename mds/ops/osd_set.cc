@@ -10,10 +10,9 @@
 
 namespace cairn::mds::ops {
 
-Result<void> osdSet(OpContext& ctx, schema::OsdSet::Reader args) {
-  ClusterState& cluster = ctx.changeCluster();
-  auto it = cluster.map.osds.find(OsdId(args.getId()));
-  if (it == cluster.map.osds.end())
+Result<bool> changeOsd(ClusterMap& map, schema::OsdSet::Reader args) {
+  auto it = map.osds.find(OsdId(args.getId()));
+  if (it == map.osds.end())
     return fail(Errc::kNotFound, "there is no osd." + std::to_string(args.getId()));
   OsdEntry& osd = it->second;
   const std::string before = encodeOsd(osd);
@@ -25,7 +24,14 @@ Result<void> osdSet(OpContext& ctx, schema::OsdSet::Reader args) {
     osd.fixedWeight = args.getWeight() != 0;
     osd.weight = osd.fixedWeight ? args.getWeight() : weightOf(osd.bytesTotal);
   }
-  if (encodeOsd(osd) != before) newEpoch(ctx, cluster);
+  return encodeOsd(osd) != before;
+}
+
+Result<void> osdSet(OpContext& ctx, schema::OsdSet::Reader args) {
+  ClusterState& cluster = ctx.changeCluster();
+  const auto changed = changeOsd(cluster.map, args);
+  TRY(changed);
+  if (*changed) newEpoch(ctx, cluster);
   return {};
 }
 

@@ -16,6 +16,10 @@ inline uint32_t weightOf(uint64_t bytesTotal) {
       std::clamp<uint64_t>(bytesTotal >> 24, 1, std::numeric_limits<uint32_t>::max()));
 }
 
+// Applies an administrator's settings, but starts no epoch. Returns true if the OSD has changed.
+// Errors: kNotFound.
+Result<bool> changeOsd(ClusterMap& map, schema::OsdSet::Reader args);
+
 // True if `registration` shows that the store of `osd` has lost changes, for example because it was
 // restored from a backup. A store's *progress* is a count of its durable writes
 // (OsdRegister.progress). `recorded` is the latest progress that the MDS has saved for this store.

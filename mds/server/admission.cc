@@ -119,6 +119,30 @@ Result<void> checkPool(schema::PoolCreate::Reader p) {
   return {};
 }
 
+Result<void> checkPoolSet(schema::PoolSet::Reader p) {
+  TRY(checkLabel("a pool's name", p.getName(), kMaxPoolNameBytes));
+  TRY(checkLabel("a primary domain", p.getPrimaryDomain(), 255));
+  if (!isKnownClass(p.getDeviceClass())) return fail(Errc::kInvalid, "unknown device class");
+  return {};
+}
+
+Result<void> checkPlan(schema::Plan::Reader plan) {
+  constexpr size_t kMaxPools = 8;  // each one places all groups again, while other requests wait
+  if (size_t{plan.getLost().size()} + plan.getOsds().size() + plan.getAdded().size() >
+          kMaxOsdsAtOnce ||
+      size_t{plan.getPools().size()} + plan.getCreated().size() > kMaxPools)
+    return fail(Errc::kTooBig, "a plan can change at most " + std::to_string(kMaxOsdsAtOnce) +
+                                   " OSDs and " + std::to_string(kMaxPools) + " pools");
+  for (auto osd : plan.getAdded()) {
+    TRY(checkLabel("an OSD's host", osd.getHost(), 255));
+    TRY(checkLabel("an OSD's rack", osd.getRack(), 255));
+    if (!isKnownClass(osd.getDeviceClass())) return fail(Errc::kInvalid, "unknown device class");
+  }
+  for (auto set : plan.getPools()) TRY(checkPoolSet(set));
+  for (auto create : plan.getCreated()) TRY(checkPool(create));
+  return {};
+}
+
 Result<void> checkAudit(schema::AuditChange::Reader change, Role role) {
   if (change.isWatch()) return only(role, Role::ADMIN, "administrators");
   if (!change.isRead() && !change.isUnlinked()) return onlyLeader();
@@ -240,10 +264,7 @@ Result<void> admitMutation(MdsRequest::Reader request, Role role) {
       break;
     case Mutation::POOL_SET:
       TRY(only(role, Role::ADMIN, "administrators"));
-      TRY(checkLabel("a pool's name", m.getPoolSet().getName(), kMaxPoolNameBytes));
-      TRY(checkLabel("a primary domain", m.getPoolSet().getPrimaryDomain(), 255));
-      if (!isKnownClass(m.getPoolSet().getDeviceClass()))
-        return fail(Errc::kInvalid, "unknown device class");
+      TRY(checkPoolSet(m.getPoolSet()));
       needsSession = false;
       break;
     case Mutation::POOL_REMOVE:
@@ -445,6 +466,9 @@ Result<void> admit(MdsRequest::Reader request, Role role) {
     case MdsRequest::REACH:
       TRY(checkLabel("an OSD's address", request.getReach().getAddr()));
       return only(role, Role::OSD, "OSDs");
+    case MdsRequest::PLAN:
+      TRY(checkPlan(request.getPlan()));
+      return only(role, Role::ADMIN, "administrators");
     case MdsRequest::OWNER_QUOTAS:
       if (request.getOwnerQuotas().hasOnly()) return {};  // a mount asks for one of its users
       [[fallthrough]];

@@ -186,6 +186,8 @@ std::string_view operationName(MdsRequest::Reader request) {
       return "disks";
     case MdsRequest::HISTORY:
       return "history";
+    case MdsRequest::PLAN:
+      return "plan";
     case MdsRequest::ALERTS:
       return "alerts";
     case MdsRequest::EXPIRY_RULES:

@@ -193,6 +193,7 @@ KeyRole roleNeeded(schema::MdsRequest::Reader request) {
     case Kind::QUOTA_RESERVE:
     case Kind::QUOTA_RETURN:
       return KeyRole::MOUNT;
+    case Kind::PLAN:
     case Kind::CHUNK_LIST:
     case Kind::FILES_IN_USE:
     case Kind::REMOVE_LEAKED:

@@ -262,6 +262,7 @@ class Server final : public RpcHandler {
   // Like health(), but adds the warnings about disks and pool space.
   Health healthWithWarnings();
   Answer status();
+  Answer plan(schema::Plan::Reader changes);
   bool hasFirstReleasePeers();
   [[nodiscard]] Activity activity() const;
   // lock_requests.cc

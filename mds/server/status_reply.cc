@@ -2,6 +2,7 @@
 #include "common/cluster/capacity.h"
 #include "common/wire/cluster_key.h"
 #include "mds/audit/auditor.h"
+#include "mds/server/map_size.h"
 #include "mds/server/server.h"
 #include "mds/server/status.h"
 #include "mds/tiering/service.h"
@@ -118,6 +119,16 @@ Health Server::healthWithWarnings() {
   if (backups_.awaitsFirstDump()) all.undecided.emplace_back("metadata-damaged", "");
   if (osds_.mayHoldRebuild()) all.undecided.emplace_back("rebuild-held", "");
   return all;
+}
+
+Result<OutMessage> Server::plan(schema::Plan::Reader changes) {
+  auto map = state_.plan(changes);
+  TRY(map);
+  TRY(checkMapSize(*map));
+  map->keys = {};  // they contain secrets for the OSDs
+  OutMessage out;
+  map->write(out.body<schema::MdsReply>().initPlan());
+  return out;
 }
 
 // Those peers report no version.

@@ -8,6 +8,7 @@
 #include "common/base/snapshot_inodes.h"
 #include "mds/audit/describe.h"
 #include "mds/ops/ops.h"
+#include "mds/ops/plan.h"
 #include "mds/state/keys.h"
 
 namespace cairn::mds {
@@ -181,6 +182,10 @@ Result<std::vector<Applied>> Machine::apply(LogIndex first,
     if (auto written = state_.txn.commit(true); !written) return stop(written.error());
   if (state_.txn.changedBytes() >= batchBytes_) TRY(writeBack());
   return out;
+}
+
+Result<ClusterMap> Machine::plan(schema::Plan::Reader changes) {
+  return ops::plan(state_, changes);
 }
 
 Result<void> Machine::writeBack() {

@@ -52,6 +52,7 @@ class Machine final : public StateMachine {
   Result<void> answers(const VisitAnswer& visit) override;
   [[nodiscard]] const ClusterMap& map() const override { return state_.cluster.map; }
   [[nodiscard]] std::vector<std::pair<PoolId, PgIndex>> groupsOf(OsdId osd) const override;
+  Result<ClusterMap> plan(schema::Plan::Reader changes) override;
   [[nodiscard]] MapEpoch fenceEpoch() const override { return state_.cluster.fenceEpoch; }
   [[nodiscard]] Counts counts() const override { return state_.counters.counts; }
   std::map<PoolId, uint64_t> poolChunks() override {

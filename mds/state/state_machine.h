@@ -55,7 +55,7 @@ class AuditTrail;
 // of an MDS group refuse each other if their versions differ, and apply() refuses a command of a
 // higher version. A new release must not change the result of an existing command, because it
 // replays older releases' commands: after a crash, to catch up with a group, and in a restore.
-inline constexpr uint32_t kCommandRules = 22;
+inline constexpr uint32_t kCommandRules = 23;
 
 struct Dentry {
   std::string name;
@@ -276,6 +276,8 @@ class StateMachine {
   // a former member that may return, or a target that placement has chosen. Scans all groups. The
   // result is constant within an epoch.
   [[nodiscard]] virtual std::vector<std::pair<PoolId, PgIndex>> groupsOf(OsdId osd) const = 0;
+  // The map that would result from these changes (mds/ops/plan.h). Changes nothing.
+  virtual Result<ClusterMap> plan(schema::Plan::Reader changes) = 0;
   // The map epoch in which a session was last fenced; 0 if no session was ever fenced. An OSD whose
   // map is older than this epoch may still serve the fenced session (see MdsReply.barrier).
   [[nodiscard]] virtual MapEpoch fenceEpoch() const = 0;
