@@ -21,6 +21,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -102,6 +103,8 @@ struct Space {
   // of the store or 1 GiB, whichever is more, but at most 25% of the store.
   bool nearlyFull = false;
 };
+
+using PoolBytes = std::map<PoolId, uint64_t>;
 
 // If no member of the group has a valid copy of a block, the block is stored as zeros with this
 // deliberately wrong checksum, so that reads fail. Such a block does not count in DiskDamage.
@@ -332,6 +335,9 @@ class Store {
   virtual Task<Result<void>> dropGroup(GroupId group) = 0;
 
   [[nodiscard]] virtual Space space() const = 0;
+  // The share of each pool in Space::usedBytes, without running mutations. Pools that take no space
+  // are not listed. The numbers are exact only if each clone() stays within one pool.
+  [[nodiscard]] virtual PoolBytes stored() const = 0;
   // Lists the pools that have compressed data here.
   [[nodiscard]] virtual CompressedSizes compressed() const = 0;
   [[nodiscard]] virtual DiskDamage damage() const = 0;

@@ -156,6 +156,7 @@ Activity Service::activity() const {
   }
   a.readBytes = probe_.bytesRead;
   a.writtenBytes = probe_.bytesWritten;
+  a.stored = store_.stored();
   a.compressed = store_.compressed();
   return a;
 }

@@ -278,11 +278,13 @@ Result<void> ChunkMaps::applyPieces(const Record& record, Renamed& renamed) {
       uint32_t n = std::min(piece.count - done, kGroupBlocks - at);
       ExtentGroup& group = chunk.make(index);
       uint32_t before = group.blocks();
-      if (record.clears())
+      if (record.clears()) {
         group.clear(at, n, renamed.lost);
-      else
-        group.assign(at, n, piece.phys + done, withData ? &record.crcs[crcAt] : nullptr,
-                     renamed.lost);
+      } else {
+        const uint32_t* crcs = withData ? &record.crcs[crcAt] : nullptr;
+        const uint32_t placed = group.assign(at, n, piece.phys + done, crcs, renamed.lost);
+        if (!inBlob(piece.phys)) renamed.fresh += placed;
+      }
       chunk.header_.blocks += group.blocks() - before;
       touched.set(index);
       if (withData) crcAt += n;

@@ -117,7 +117,8 @@ class ChunkMaps {
   // references if clones share it; see Store::clone().
   struct Renamed {
     std::vector<PhysRun> lost;    // lost one reference
-    std::vector<PhysRun> gained;  // gained one reference
+    std::vector<PhysRun> gained;  // gained one more reference
+    uint64_t fresh = 0;           // how many got their first reference, not counting blobs
   };
   // Applies `record` to the cache and to the write buffer of Metadata. Appends the physical blocks
   // that lost or gained a reference to `renamed`. Idempotent.

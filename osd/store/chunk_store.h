@@ -7,6 +7,7 @@
 //  - Discarder: tells the device about free blocks.
 //  - SharedPlaces: the reference counts of shared blocks.
 //  - BlobTable: the reference counts of compressed blocks.
+//  - PoolSpace: the space that each pool takes.
 //  - RingLog: makes changes durable.
 //  - DeferredWrites: data that is so far durable only in the log.
 //
@@ -38,6 +39,7 @@
 #include "osd/store/group_sync.h"
 #include "osd/store/history.h"
 #include "osd/store/metadata.h"
+#include "osd/store/pool_space.h"
 #include "osd/store/record.h"
 #include "osd/store/shared_places.h"
 #include "osd/store/superblock.h"
@@ -135,6 +137,7 @@ class ChunkStore final : public Store {
   Result<void> trimRemovals(GroupId group, ChunkVersion upTo) override;
   Task<Result<void>> dropGroup(GroupId group) override;
   Space space() const override;
+  PoolBytes stored() const override { return poolSpace_.bytes(); }
   CompressedSizes compressed() const override { return blobs_.sizes(); }
   DiskDamage damage() const override { return {bad_.count(), bad_.lastNs()}; }
   uint64_t logged() const override { return applied_; }
@@ -257,6 +260,7 @@ class ChunkStore final : public Store {
   BlockGuard guard_;
   SharedPlaces shared_;
   BlobTable blobs_;
+  PoolSpace poolSpace_;
   DeferredWrites deferred_;
   GroupSync dataSync_;
   Semaphore dataWrites_;
@@ -322,6 +326,7 @@ class MapScanner {
   Result<bool> next(size_t groups, const Visit& visit);
   [[nodiscard]] uint64_t chunks() const { return chunks_; }
   [[nodiscard]] uint64_t usedBlocks() const { return usedBlocks_; }
+  [[nodiscard]] const PoolSpace& poolSpace() const { return poolSpace_; }
   // Adds all unreferenced places to the allocator.
   void addFree(Allocator& allocator) const;
   // The places with several references. Call after the scan.
@@ -350,6 +355,7 @@ class MapScanner {
   std::vector<uint64_t> used_;  // one bit per data block
   SharedPlaces shared_;         // places flagged as shared, counting all their references
   BlobTable blobs_;
+  PoolSpace poolSpace_;
   std::optional<std::string> fatal_;
 };
 

@@ -527,8 +527,13 @@ Task<Result<void>> ChunkStore::commit(Record record, Buffer data) {
 // Updates the reference counts after a record was applied, and frees the places without any.
 void ChunkStore::countReferences(const Record& record, const ChunkMaps::Renamed& renamed) {
   const PoolId pool = record.stamp.group.pool;
-  for (const Piece& piece : record.pieces)
-    if (record.isDirect() && inBlob(piece.phys)) blobs_.create(Blob::of(piece.phys), pool);
+  uint64_t takenPlaces = renamed.fresh, freedPlaces = 0;
+  for (const Piece& piece : record.pieces) {
+    if (!record.isDirect() || !inBlob(piece.phys)) continue;
+    const Blob blob = Blob::of(piece.phys);
+    blobs_.create(blob, pool);
+    takenPlaces += blob.places;
+  }
   for (const PhysRun& run : renamed.gained) {
     if (inBlob(run.start))
       blobs_.share(run);
@@ -542,7 +547,11 @@ void ChunkStore::countReferences(const Record& record, const ChunkMaps::Renamed&
     else
       shared_.release(run, freed);
   }
-  for (const PhysRun& run : freed) deferred_.drop(run);
+  for (const PhysRun& run : freed) {
+    deferred_.drop(run);
+    freedPlaces += run.count;
+  }
+  poolSpace_.change(pool, takenPlaces, freedPlaces);
   guard_.retire(freed);
 }
 

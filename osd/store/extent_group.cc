@@ -70,19 +70,22 @@ void ExtentGroup::compress(const Places& places) {
   }
 }
 
-void ExtentGroup::assign(uint32_t first, uint32_t count, PhysBlock phys, const uint32_t* crcs,
-                         std::vector<PhysRun>& freed) {
+uint32_t ExtentGroup::assign(uint32_t first, uint32_t count, PhysBlock phys, const uint32_t* crcs,
+                             std::vector<PhysRun>& freed) {
   CAIRN_ASSERT(
       count > 0 && first + count <= kGroupBlocks && isPossible({phys, count}, kMaxPhysBlocks),
       "a run lies inside its group");
   Places places = expand();
+  uint32_t placed = 0;
   for (uint32_t i = 0; i < count; ++i) {
     Place& p = places[first + i];
+    if (p.phys != phys + i) ++placed;
     if (p.phys != kMaxPhysBlocks && p.phys != phys + i) appendRun(freed, p.phys, 1);
     p = {phys + i, crcs != nullptr, false};
     crcs_[first + i] = crcs ? crcs[i] : 0;
   }
   compress(places);
+  return placed;
 }
 
 void ExtentGroup::share(uint32_t first, uint32_t count, PhysBlock phys, const uint32_t* crcs,

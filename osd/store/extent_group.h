@@ -35,9 +35,10 @@ class ExtentGroup {
 
   // Maps the blocks [first, first+count) to consecutive places, starting at `phys`. If `crcs` is
   // null, the blocks become reserved. Otherwise they become written, with the checksums `crcs`. If
-  // a block had another place before, that place is appended to `freed`.
-  void assign(uint32_t first, uint32_t count, PhysBlock phys, const uint32_t* crcs,
-              std::vector<PhysRun>& freed);
+  // a block had another place before, that place is appended to `freed`. Returns the number of
+  // blocks that did not have their place already.
+  uint32_t assign(uint32_t first, uint32_t count, PhysBlock phys, const uint32_t* crcs,
+                  std::vector<PhysRun>& freed);
   void clear(uint32_t first, uint32_t count, std::vector<PhysRun>& freed);
   // Like assign(), for places that other blocks already reference. Each place that gains a
   // reference is appended to `named`.

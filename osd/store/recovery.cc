@@ -71,6 +71,7 @@ void MapScanner::finishChunk() {
 
 bool MapScanner::usePlaces(PhysRun run, bool shared) {
   bool allowed = true;
+  const uint64_t usedBefore = usedBlocks_;
   for (PhysBlock b = run.start; b < run.start + run.count; ++b) {
     if (!isUsed(b))
       ++usedBlocks_;
@@ -78,6 +79,7 @@ bool MapScanner::usePlaces(PhysRun run, bool shared) {
       allowed = false;
     used_[b / 64] |= uint64_t{1} << b % 64;
   }
+  poolSpace_.change(pool_, usedBlocks_ - usedBefore, 0);
   if (shared) shared_.add(run);
   return allowed;
 }
@@ -277,6 +279,7 @@ Result<void> ChunkStore::scanMaps() {
   scanner.addFree(allocator_);
   shared_ = scanner.takeShared();
   blobs_ = scanner.takeBlobs();
+  poolSpace_ = scanner.poolSpace();
   maps_.setChunks(scanner.chunks());
   CAIRN_ASSERT(allocator_.freeBlocks() + scanner.usedBlocks() == files_.superblock.dataBlocks,
                "a block is either used or free");

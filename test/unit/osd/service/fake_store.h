@@ -71,6 +71,7 @@ class FakeStore final : public Store {
                            Stamp stamp, Charge charge, Packing packing = {}) override;
   Task<Result<void>> fill(ChunkId chunk, uint32_t offset, Buffer data, std::vector<uint32_t> crcs,
                           Stamp stamp, Packing packing = {}) override;
+  PoolBytes stored() const override { return {}; }
   CompressedSizes compressed() const override { return {}; }
   Task<Result<void>> unfill(ChunkId chunk, uint32_t offset, uint32_t length, Stamp stamp) override;
   Task<Result<void>> noteCommitted(GroupId group, ChunkVersion committed) override;

@@ -238,15 +238,20 @@ inline std::vector<uint64_t> range(uint64_t from, size_t n) {
   return v;
 }
 
-// Runs the offline checker, which must find nothing, and reopens the store.
-inline void checkClean(StoreHost& host) {
-  host.stop();
-  host.restart();
+// Runs the offline checker, which must find nothing. Requires: the store is closed.
+inline void checkOffline(StoreHost& host) {
   std::vector<std::string> lines;
   auto result = host.check(&lines);
   std::string text;
   for (const auto& line : lines) text += line + "\n";
   CHECK_MESSAGE(result.clean(), text);
+}
+
+// Closes the store, runs checkOffline(), and reopens the store.
+inline void checkClean(StoreHost& host) {
+  host.stop();
+  host.restart();
+  checkOffline(host);
   host.restart();
   host.mustOpen();
 }

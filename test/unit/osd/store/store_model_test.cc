@@ -8,6 +8,7 @@
 #include <set>
 
 #include "common/reactor/sync.h"
+#include "test/unit/osd/store/pool_recount.h"
 #include "test/unit/osd/store/store_harness.h"
 
 using namespace cairn;
@@ -18,7 +19,7 @@ namespace {
 
 constexpr uint32_t kChunks = 6;
 constexpr uint32_t kModelBlocks = 640;  // used in each chunk
-constexpr uint32_t kGroups = 2;         // placement groups, for even and odd chunks
+constexpr uint32_t kGroups = 2;         // placement groups in two pools: even and odd chunks
 
 struct ModelBlock {
   uint64_t tag = 0;  // 0: reads as zeros
@@ -81,6 +82,7 @@ class StoreModel {
       renewLocks();
       verifyAll();
       work(opsPerSession);
+      recountPools(*host_.store);
       end();
       if (random_.chance(1, 3)) verifyWithChecker();
     }
@@ -90,9 +92,10 @@ class StoreModel {
     renewLocks();
     work(opsPerSession / 2);
     REQUIRE(host_.world.drain(*host_.node));
+    checkPoolSpace(*host_.store);
     for (uint32_t g = 0; g < kGroups; ++g) CHECK(drop(host_, idOf(g)) == Errc::kOk);
     CHECK(host_.store->space().usedBytes == 0);
-    CHECK(host_.store->compressed().empty());
+    CHECK((host_.store->compressed().empty() && host_.store->stored().empty()));
     host_.world.run(1s);
     CHECK(host_.bucket.blocks() == 0);
     host_.stop();
@@ -111,7 +114,6 @@ class StoreModel {
   uint64_t trims = 0;  // surviving trims, counted at every start
   uint64_t drops = 0;
   uint64_t compressedBytes = 0;  // counted at every start
-  bool faults = false;
 
  private:
   void renewLocks() {
@@ -143,11 +145,11 @@ class StoreModel {
       op.count = kModelBlocks;
     }
     if (op.kind == Op::Kind::kClone) {
-      op.source = static_cast<uint32_t>(random_.below(kChunks));
+      op.source = (op.chunk + kGroups * static_cast<uint32_t>(random_.below(kChunks))) % kChunks;
       op.sourceFirst = static_cast<uint32_t>(random_.below(kModelBlocks - op.count + 1));
       if (op.source == op.chunk && op.sourceFirst < op.first + op.count &&
           op.first < op.sourceFirst + op.count)
-        op.source = (op.source + 1) % kChunks;
+        op.source = (op.source + kGroups) % kChunks;
     }
     op.tag = nextTag_;
     if (compresses_ && random_.chance(3, 4)) op.tag |= kCompressible;
@@ -158,7 +160,7 @@ class StoreModel {
   }
 
   static uint32_t groupOf(uint32_t chunk) { return chunk % kGroups; }
-  static GroupId idOf(uint32_t group) { return {PoolId(7), PgIndex(group * 300)}; }
+  static GroupId idOf(uint32_t group) { return {PoolId(7 + group), PgIndex(group * 300)}; }
 
   // Forgets removals up to some number, at any time.
   void trim(uint32_t g) {
@@ -226,7 +228,7 @@ class StoreModel {
     if (op.kind == Op::Kind::kRead) {
       auto data = co_await store.read(id, offset, length, Via::kCache);
       if (data) m.compare(chunk, op, *data);
-      if (!data && !m.faults) CHECK(data.error().code == Errc::kCanceled);
+      if (!data) CHECK(data.error().code == Errc::kCanceled);
       co_return;
     }
     Stamp stamp{idOf(groupOf(op.chunk)), ChunkVersion(++m.nextVersion_), {}};
@@ -275,10 +277,7 @@ class StoreModel {
     }
     if (done) ++acknowledged;
     noteChange(chunk, op, stamp, done.has_value());
-    if (op.kind == Op::Kind::kClone) {
-      noteClone(chunk, op, done.has_value());
-      return;
-    }
+    if (op.kind == Op::Kind::kClone) return noteClone(chunk, op, done.has_value());
     for (uint32_t i = 0; i < op.count; ++i) {
       ModelBlock& block = chunk.blocks[op.first + i];
       if (op.kind == Op::Kind::kAllocate) continue;  // reads as before
@@ -393,7 +392,9 @@ class StoreModel {
     for (uint32_t g = 0; g < kGroups; ++g) verifyGroup(g);
     CHECK(listed->size() == found);
     CHECK(host_.store->space().chunks == found);
-    const CompressedSize size = host_.store->compressed()[idOf(0).pool];
+    checkPoolSpace(*host_.store);
+    CompressedSize size;
+    for (const auto& [pool, ofPool] : host_.store->compressed()) size += ofPool;
     CHECK(host_.store->space().usedBytes ==
           (blocks - written + tags.size()) * kBlockSize - size.originalBytes + size.storedBytes);
     compressedBytes += size.originalBytes;
@@ -520,11 +521,7 @@ class StoreModel {
   }
 
   void verifyWithChecker() {
-    std::vector<std::string> lines;
-    auto result = host_.check(&lines);
-    std::string text;
-    for (const auto& line : lines) text += line + "\n";
-    CHECK_MESSAGE(result.clean(), text);
+    checkOffline(host_);
     // The checker changed nothing that the store would miss; its process ends.
     host_.world.powerOff(kHost);
     host_.restart();
