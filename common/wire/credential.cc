@@ -3,11 +3,15 @@
 namespace cairn {
 
 bool Credential::isOfClient() const {
-  return id && role >= KeyRole::ADMIN && role <= KeyRole::USER_READ_ONLY;
+  return id && role >= KeyRole::ADMIN && role <= KeyRole::MONITOR;
 }
 
 Result<void> Credential::checkRole(KeyRole needed) const {
   if (baseRole(role) <= needed) return {};
+  if (needed == KeyRole::READ_ONLY)
+    return fail(Errc::kPermission,
+                "this key has the role monitor, which gives no access to files; use a key with the "
+                "role read-only or mount, see cairn-keys(7)");
   const std::string other =
       needed == KeyRole::CLUSTER ? "the cluster's key" : "a key with the role " + roleName(needed);
   return fail(needed == KeyRole::MOUNT ? Errc::kReadOnly : Errc::kPermission,
@@ -46,8 +50,9 @@ std::string roleName(KeyRole role) {
 }
 
 std::optional<KeyRole> clientRoleNamed(std::string_view name) {
-  for (KeyRole role : {KeyRole::ADMIN, KeyRole::MOUNT, KeyRole::READ_ONLY, KeyRole::REALM_MOUNT,
-                       KeyRole::REALM_READ_ONLY, KeyRole::USER_MOUNT, KeyRole::USER_READ_ONLY})
+  for (KeyRole role :
+       {KeyRole::ADMIN, KeyRole::MOUNT, KeyRole::READ_ONLY, KeyRole::REALM_MOUNT,
+        KeyRole::REALM_READ_ONLY, KeyRole::USER_MOUNT, KeyRole::USER_READ_ONLY, KeyRole::MONITOR})
     if (name == roleName(role)) return role;
   return std::nullopt;
 }

@@ -11,6 +11,8 @@
 namespace cairn::mds::ops {
 namespace {
 
+constexpr uint16_t kMonitorSinceRules = 23;
+
 KeyId firstRevoked(const ClientKeys& list) {
   const ClientKey* first = nullptr;
   for (const auto& [id, key] : list.all)
@@ -69,8 +71,9 @@ Result<void> keyCreate(OpContext& ctx, schema::KeyCreate::Reader args) {
     if (!key.permitSecret) return fail(Errc::kInvalid, "a confined key needs a secret for permits");
   }
   TRY(ClientKeys::checkName(key.name));
-  if (!Credential{key.id, key.role}.isOfClient())
-    return fail(Errc::kInvalid, "a client key needs an id, and the role admin, mount or read-only");
+  if (!Credential{key.id, key.role}.isOfClient() ||
+      (key.role == KeyRole::MONITOR && ctx.command().getRules() < kMonitorSinceRules))
+    return fail(Errc::kInvalid, "a client key needs an id and a known role; see cairn-keys(7)");
   const ClientKeys& list = ctx.cluster().map.keys;
   if (const ClientKey* same = list.validNamed(key.name)) {
     if (same->id == key.id && same->role == key.role) return {};

@@ -151,6 +151,13 @@ KeyRole roleNeeded(schema::MdsRequest::Reader request) {
       return roleForAccess(request.getLease().getWrite());
     case Kind::RECLAIM:
       return roleForAccess(request.getReclaim().getWrite().size() != 0);
+    case Kind::MAP:
+    case Kind::STATUS:
+    case Kind::CONFIG:
+    case Kind::DISKS:
+    case Kind::HISTORY:
+    case Kind::ALERTS:
+      return KeyRole::MONITOR;
     case Kind::LOOKUP:
     case Kind::RESOLVE:
     case Kind::GETATTR:
@@ -169,8 +176,6 @@ KeyRole roleNeeded(schema::MdsRequest::Reader request) {
     case Kind::KEEPALIVE:
     case Kind::SESSION_CLOSE:
     case Kind::STATFS:
-    case Kind::MAP:
-    case Kind::STATUS:
     case Kind::BLOCKERS:
     case Kind::SNAPSHOTS:
     case Kind::SNAPSHOTS_OF:
@@ -181,10 +186,6 @@ KeyRole roleNeeded(schema::MdsRequest::Reader request) {
     case Kind::OWNER_QUOTAS:
     case Kind::TRASH_LIST:
     case Kind::TRASH_BINS:
-    case Kind::CONFIG:
-    case Kind::DISKS:
-    case Kind::HISTORY:
-    case Kind::ALERTS:
     case Kind::EXPIRY_RULES:
     case Kind::EXPIRY_LIST:
       return KeyRole::READ_ONLY;
@@ -211,7 +212,7 @@ KeyRole roleNeeded(schema::GroupRequest::Reader request) {
   using Kind = schema::GroupRequest::Which;
   switch (request.which()) {
     case Kind::VIEW:
-      return KeyRole::READ_ONLY;
+      return KeyRole::MONITOR;
     case Kind::REMOVE:
       return KeyRole::ADMIN;
     case Kind::JOIN:

@@ -9,6 +9,8 @@ namespace cairn::mds {
 namespace {
 
 constexpr uint8_t kSessionWithKey = 2, kSessionWithInodes = 3;
+// Version of a monitor key. With version 1, an older program would report the role as damage.
+constexpr uint8_t kMonitorKey = 2;
 // Version of a reply that also has the acknowledged ranges above ackedBelow.
 constexpr uint8_t kReplyWithAnswered = 2;
 // Version of the whole database, in the counters record. A reader refuses unknown incompat bits and
@@ -67,7 +69,8 @@ Result<SessionInfo> decodeSession(std::string_view key, std::string_view value) 
 
 std::string encodeClientKey(const ClientKey& k) {
   Encoder out;
-  out.u8(kRecordVersion).bytes(k.name).u8(static_cast<uint8_t>(k.role));
+  out.u8(k.role == KeyRole::MONITOR ? kMonitorKey : kRecordVersion);
+  out.bytes(k.name).u8(static_cast<uint8_t>(k.role));
   out.delta(k.createdNs, 0).delta(k.revokedNs, 0);
   if (k.confined())
     out.varint(k.realm.value)
@@ -88,17 +91,20 @@ Result<ClientKey> decodeClientKey(std::string_view key, std::string_view value) 
   k.role = static_cast<KeyRole>(in.u8());
   k.createdNs = in.delta(0);
   k.revokedNs = in.delta(0);
-  if (k.confined()) {
+  // In a restore, an older program takes a monitor key from the OSDs and stores it like a user key.
+  const bool likeUserKey = k.role == KeyRole::MONITOR && version < kMonitorKey;
+  if (k.confined() || likeUserKey) {
     k.realm = InodeId(in.varint());
     k.takePermitSecret(in.bytes());
   }
-  if (k.isOfUser()) {
+  if (k.isOfUser() || likeUserKey) {
     k.user.uid = in.varint32();
     k.user.groups.resize(std::min<uint64_t>(in.varint(), KeyUser::kMaxGroups));
     for (uint32_t& gid : k.user.groups) gid = in.varint32();
   }
   if (!Credential{k.id, k.role}.isOfClient()) in.fail();
-  if (version != kRecordVersion || !in.done()) return fail(damaged(key, version));
+  if (version == 0 || version > kMonitorKey || !in.done())
+    return fail(damaged(key, version, kMonitorKey));
   return k;
 }
 

@@ -66,6 +66,25 @@ def commands() -> None:
     c.admin("fsck", "--key", key("ops"))
 
 
+def monitor() -> None:
+    create = ("key", "create", "web", key("web"), "--role", "monitor")
+    os.mkdir(f"{c.mount}/red")
+    refused("cannot be confined", *create, "--dir", "/red")
+    refused("cannot be confined", *create, "--user", "nobody")
+    c.admin(*create)
+    c.admin("key", "create", "red", key("red"), "--dir", "/red")
+    for line in ("status", "df", "history", "osd ls", "osd disks", "pool ls", "pool show default", "config show",
+                 "client ls", "key ls", "scrub status"):
+        check("/red" not in c.admin(*line.split(), "--key", key("web")), f"{line} shows no directory")
+        refused("confined", *line.split(), "--key", key("red"))
+    refused("role admin", "osd", "out", "1", "--key", key("web"))
+    point = Path(c.root, "web")
+    point.mkdir()
+    r = subprocess.run([CAIRN, "mount", "-o", f"key={key('web')}", c.status()["mds"][0]["addr"], point],
+                       capture_output=True, text=True, timeout=60, check=False)
+    check(r.returncode and "no access to files" in r.stderr, f"a monitor key cannot mount: {r}")
+
+
 def transfers() -> None:
     def too_weak(*words: str, stream: bytes = b"") -> None:
         r = subprocess.run([CAIRN, *words, key("laptop")], input=stream, capture_output=True, timeout=60, check=False)
@@ -158,6 +177,7 @@ def rotation() -> None:
 
 with Cluster("client_keys", osds=2, replicas=2, osd_size="512MiB") as c:
     commands()
+    monitor()
     transfers()
     with mounted("laptop") as writer, mounted("backup") as reader:
         roles(writer, reader)
@@ -171,5 +191,6 @@ with Cluster("client_keys", osds=2, replicas=2, osd_size="512MiB") as c:
     say("a restore keeps the later revocation")
     c.down()
     c.admin("up", "--mds", "2")
+    check("leader" in c.admin("mds", "ls", "--key", key("web")), "a monitor key sees the group")
     takeover()
     rotation()

@@ -78,7 +78,7 @@ def tenants() -> None:
 
 def night() -> None:
     say("a killed OSD is reported, although the webhook fails at first")
-    c.admin("key", "create", "monitor", f"{c.root}/monitor", "--role", "read-only")
+    c.admin("key", "create", "monitor", f"{c.root}/monitor", "--role", "monitor")
     refusals.append(503)
     start("notify", *webhook, "--delay", "200ms", "--ignore", "pool-degraded:default", "--key", f"{c.root}/monitor")
     followed = start("history", "--follow")

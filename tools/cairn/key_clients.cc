@@ -98,10 +98,10 @@ std::string keyUserText(const KeyUser& user) {
 // Finds the directory of a confined key.
 Task<Result<InodeId>> findRealm(const KeyCommand& c) {
   const std::string path = c.arguments.directory.value_or("/");
-  if (c.arguments.role == "admin")
+  if (c.arguments.role == "admin" || c.arguments.role == "monitor")
     co_return fail(Errc::kInvalid,
-                   "a key with the role admin cannot be confined to a directory or a user; choose "
-                   "another role");
+                   "a key with the role " + c.arguments.role +
+                       " cannot be confined to a directory or a user; choose another role");
   auto reply = co_await c.mds.ask([&](schema::MdsRequest::Builder b) { b.setResolve(path); },
                                   kRecallPatience);
   if (!reply && reply.error().code == Errc::kNotFound)
@@ -142,6 +142,8 @@ Task<Result<void>> createClientKey(const KeyCommand& c) {
   if (!made) {
     ::unlink(a.file.c_str());
     Error why = made.error();
+    if (why.code == Errc::kInvalid && key.role == KeyRole::MONITOR)
+      why = Error(Errc::kNotSupported, "the metadata server does not know the role monitor");
     if (why.code == Errc::kNotSupported) why.message += "; upgrade the servers first";
     if (why.retryable() || why.code == Errc::kIo)
       why.message += "; if `cairn key ls` shows the key, `cairn key export` writes its file";
@@ -242,6 +244,10 @@ Task<Result<void>> listClientKeys(const KeyCommand& c) {
   RealmPaths paths{{InodeId{}, "/"}, {kRootInode, "/"}};
   for (const ClientKey& key : keys) {
     if (paths.contains(key.realm)) continue;
+    if (c.secrets.own().role == KeyRole::MONITOR) {
+      paths[key.realm] = "(hidden)";
+      continue;
+    }
     auto path = co_await pathOfDirectory(c.mds, key.realm);
     if (!path && path.error().code != Errc::kStale && path.error().code != Errc::kNotFound)
       co_return fail(path.error());
@@ -292,7 +298,7 @@ void addClientKeyCommands(CLI::App& key, int& exitCode) {
   for (auto* command : {create, write})
     command->add_option("FILE", a->file, "Where to write the key; it must not exist")->required();
   create->add_option("--role", a->role, "What the key may do (default: mount)")
-      ->check(CLI::IsMember({"read-only", "mount", "admin"}));
+      ->check(CLI::IsMember({"monitor", "read-only", "mount", "admin"}));
   create
       ->add_option("--dir", a->directory,
                    "Confine the key to this directory: a path from the root of the filesystem")

@@ -1,3 +1,4 @@
+#include "mds/state/records.h"
 #include "test/unit/mds/state/fixture.h"
 
 using namespace cairn;
@@ -54,4 +55,23 @@ TEST_CASE("client keys: a full list drops the key that was revoked first") {
   CHECK(mds->map().keys.all.contains(KeyId{7}));
   CHECK_FALSE(mds->map().keys.all.contains(KeyId{8}));
   CHECK_FALSE(mds->map().keys.checkValid(KeyId{8}));
+}
+
+TEST_CASE("client keys: a command of an older release cannot create a monitor key") {
+  Mds mds;
+  mds.rules = 22;
+  CHECK(createKey(mds, "web", 1, KeyRole::MONITOR) == Errc::kInvalid);
+  mds.rules = 23;
+  CHECK(createKey(mds, "web", 1, KeyRole::MONITOR) == Errc::kOk);
+  mds.reopen();
+  CHECK(mds->map().keys.all.at(KeyId{1}).role == KeyRole::MONITOR);
+}
+
+TEST_CASE("client keys: a monitor key that an older release stored like a user key is readable") {
+  std::string value = encodeClientKey({KeyId{1}, "web", KeyRole::USER_READ_ONLY});
+  value[value.find("web") + 3] = static_cast<char>(KeyRole::MONITOR);
+  const auto key = decodeClientKey("Mk12345678", value);
+  REQUIRE(key);
+  CHECK(key->role == KeyRole::MONITOR);
+  CHECK(encodeClientKey(*key)[0] == 2);
 }

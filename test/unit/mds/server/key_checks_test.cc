@@ -19,6 +19,18 @@ TEST_CASE_FIXTURE(KeyedRig, "client keys: a read-only key gets no change and no 
   CHECK(reader.ask([](auto r) { r.initReclaim().initWrite(1); }).code() == Errc::kReadOnly);
 }
 
+TEST_CASE_FIXTURE(KeyedRig, "client keys: a monitor key gets no session, name or chunk") {
+  ClusterKeys* key = keyFor("web", KeyRole::MONITOR);
+  CHECK(askAs({}, key, [](auto r) { r.setStatus(); }) == Errc::kOk);
+  CHECK(askAs({}, key, [](auto r) { r.initLookup(); }) == Errc::kPermission);
+  CHECK(askAs({}, key, [](auto r) { r.initReaddir(); }) == Errc::kPermission);
+  CHECK(askAs({}, key, [](auto r) { r.setResolve("/"); }) == Errc::kPermission);
+  CHECK(askAs({}, key, [](auto r) { r.initChunks(); }) == Errc::kPermission);
+  CHECK(askAs({}, key, [](auto r) { r.initTrashList(); }) == Errc::kPermission);
+  CHECK(askAs({Role::CLIENT, {}, 0}, key, [](auto r) { r.initMutate().initSessionOpen(); }) ==
+        Errc::kPermission);
+}
+
 TEST_CASE_FIXTURE(KeyedRig, "client keys: an admin key is not a server's key") {
   ClusterKeys* key = keyFor("admin", KeyRole::ADMIN);
   const auto status = [](auto r) { r.setStatus(); };

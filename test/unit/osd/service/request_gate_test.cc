@@ -40,6 +40,24 @@ TEST_CASE("client keys: an OSD enforces the role and the revocation, without a s
   }
 }
 
+TEST_CASE("client keys: an OSD gives a monitor key no data") {
+  const Credential key{KeyId{5}, KeyRole::MONITOR};
+  TestKeys keys;
+  TestCluster c(1);
+  REQUIRE(c.waitForActive());
+  c.osd(1).env.keys = keys.ofCluster();
+  c.clientEnv().keys = keys.of(key);
+  c.mds.map.keys.all[key.id] = {key.id, "web", key.role};
+  ++c.mds.map.epoch.value;
+  std::array requests{c.readRequest(42, 0, kB), c.readCopyRequest(42, 0, kB),
+                      c.writeRequest(42, 0, bytesOf(kB, 1))};
+  for (OutMessage& request : requests) {
+    const auto reply = c.ask(1, std::move(request), schema::Hello::Role::ADMIN);
+    REQUIRE_FALSE(reply);
+    CHECK(reply.error().message.contains("role monitor"));
+  }
+}
+
 TEST_CASE("keys: an OSD serves a confined key only with the permit for that chunk") {
   using enum DataAccess;
   KeyRole role = KeyRole::REALM_MOUNT;
