@@ -13,17 +13,9 @@ from typing import Any
 
 from booted_hosts import BootedHosts, make_packages
 from harness import check, eventually, say
-from test_deploy import WRITER, Site
+from test_deploy import SETTINGS, WRITER, Site
 
-FILE = """\
-packages = "packages"
-[mds]
-poll = "0s"
-log_bytes = "16MiB"
-[osd]
-poll = "0s"
-wal_bytes = "16MiB"
-size = "256MiB"
+FILE = SETTINGS + """\
 [hosts.w]
 roles = ["witness"]
 [hosts.a]

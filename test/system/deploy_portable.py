@@ -13,20 +13,12 @@ import subprocess
 
 from booted_hosts import SOURCE, BootedHosts, make_packages, put, stanza
 from harness import BUILD, check, need, say, sh
-from test_deploy import WRITER, Site
+from test_deploy import SETTINGS, WRITER, Site
 
 # RHEL 9 has the Python and rpm of Debian 11, and the dnf, systemd and OpenSSL of Debian 12. Host c is like this machine.
 RELEASES = {"a": "bullseye", "b": "bookworm", "d": "bullseye"}
 LIKE_RHEL = "bd"
-FILE = """\
-packages = "packages"
-[mds]
-poll = "0s"
-log_bytes = "16MiB"
-[osd]
-poll = "0s"
-wal_bytes = "16MiB"
-size = "256MiB"
+FILE = SETTINGS + """\
 [hosts.a]
 roles = ["mds", "tierd"]
 disks = [{ data = "/srv/a" }]

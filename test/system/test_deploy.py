@@ -13,16 +13,17 @@ from booted_hosts import SOURCE, BootedHosts, make_packages
 from harness import BUILD, check, eventually, say, sh, skip
 
 DEPLOY = str(SOURCE / "tools/deploy/cairn-deploy")
-FILE = """\
+SETTINGS = """\
 packages = "packages"
 [mds]
 poll = "0s"
 log_bytes = "16MiB"
-client_lease = "2s"
 [osd]
 poll = "0s"
 wal_bytes = "16MiB"
 size = "256MiB"
+"""
+FILE = SETTINGS.replace("[mds]", '[mds]\nclient_lease = "2s"') + """\
 [hosts.a]
 roles = ["mds", "tierd"]
 disks = ["DEVICE"]
