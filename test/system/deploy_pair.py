@@ -77,6 +77,22 @@ def create(site: Site) -> None:
     check([message["test"] for message in messages(site)[:1]] == [True], "a test message has arrived")
 
 
+def replace_read_only_key(site: Site) -> None:
+    """Begins with the state that an older release has left."""
+    def roles() -> list[str]:
+        return [key["role"] for key in site.ask("key ls") if key["name"].endswith("-w") and not key["revoked"]]
+
+    site.hosts.run("a", "cairn key revoke monitor-w && cairn key create notify-w /srv/key --role read-only")
+    site.hosts.path("w", "srv/key").write_text(site.hosts.path("a", "srv/key").read_text())
+    site.hosts.run("w", "cd /etc/cairn/notify.d && install -m 600 /srv/key key && rm monitor.key && "
+                        "sed -i s/monitor.key/key/ /etc/default/cairn-notify && systemctl restart cairn-notify")
+    site.refuses("SECRET-1", "SECRET-wrong", "404")
+    check("read-only" in roles(), "after a failure, the service keeps its key")
+    site.deploy("apply", "--yes")
+    site.deploy("plan")
+    check(roles() == ["monitor"], "only the monitor key is valid")
+
+
 def change_receiver(site: Site) -> None:
     site.change("SECRET-1", "SECRET-wrong")
     told = site.deploy("apply", "--yes", code=1)
@@ -124,7 +140,7 @@ def end_notifications(site: Site) -> None:
         left = site.hosts.run(host, "systemctl is-active cairn-notify; systemctl is-enabled cairn-notify; "
                                     "ls /etc/cairn/notify.d")
         check(left.split() == ["inactive", "disabled"], f"nothing is left on {host}: {left}")
-    check([bool(key["revoked"]) for key in site.ask("key ls") if "notify" in key["name"]] == [True] * 2, "keys are revoked")
+    check([bool(key["revoked"]) for key in site.ask("key ls") if key["role"] == "monitor"] == [True] * 3, "keys are revoked")
 
 
 def main() -> None:
@@ -136,6 +152,7 @@ def main() -> None:
     hosts.run("w", "install /srv/sendmail /usr/sbin")
     site = Site(hosts, FILE + NOTIFY)
     create(site)
+    replace_read_only_key(site)
     hosts.path("d", "srv/writer").write_text(WRITER)
     writer = subprocess.Popen(hosts.ssh("d", "python3 /srv/writer"), stdout=subprocess.PIPE, text=True)
     atexit.register(writer.kill)

@@ -1,4 +1,4 @@
-"""The service that reports the cluster's problems (cairn-notify(7)), with a read-only key of its own."""
+"""The service that reports the cluster's problems (cairn-notify(7)), with a monitor key of its own."""
 import re
 from collections.abc import Iterator
 from functools import partial
@@ -11,7 +11,9 @@ from .service import Service, is_managed
 from .steps import Failure, Step
 
 UNIT = "cairn-notify.service"
-KEY = f"{NOTIFY_SECRETS}/key"
+KEY = f"{NOTIFY_SECRETS}/monitor.key"
+# An older release has put a read-only key here. It stays valid until the unit runs with the monitor key.
+OLD_KEY = f"{NOTIFY_SECRETS}/key"
 # New secrets lie here during the test message.
 TRIAL = "/run/cairn-deploy.notify"
 # These settings go into files, because all users can see a command line. The values are the options that name a file.
@@ -24,7 +26,7 @@ def quoted(text: str) -> str:
 
 
 def key_name(host: Host) -> str:
-    return f"notify-{host.name}"
+    return f"monitor-{host.name}"
 
 
 class Notify:
@@ -71,19 +73,24 @@ class Notify:
 
     def set_up(self, service: Service) -> None:
         host = service.host
-        host.write(KEY, keys.client_key(self.cluster, key_name(host), "read-only", "revoke it"), 0o600)
+        host.write(KEY, keys.client_key(self.cluster, key_name(host), "monitor", "revoke it"), 0o600)
         self.send_test(host)
         service.start()
         for name in SECRETS.keys() - self.settings.keys():
             host.call("remove", f"{NOTIFY_SECRETS}/{name}")
 
+    def revoke(self, host: Host, name: str, path: str) -> None:
+        """A plan finds the key by its file, so the file is removed last."""
+        if keys.named(self.cluster, name):
+            self.cluster.run("key", "revoke", name)
+        host.call("remove", path)
+
     def retire(self, host: Host) -> None:
         if is_managed(host, NOTIFY_OPTIONS):
             Service(host, UNIT).remove(NOTIFY_OPTIONS)
-        if keys.named(self.cluster, key_name(host)):
-            self.cluster.run("key", "revoke", key_name(host))
-        for path in (*(f"{NOTIFY_SECRETS}/{name}" for name in SECRETS), KEY):
-            host.call("remove", path)
+        for name in SECRETS:
+            host.call("remove", f"{NOTIFY_SECRETS}/{name}")
+        self.revoke(host, key_name(host), KEY)
 
     def steps(self, packages: Packages) -> Iterator[Step]:
         for service in self.services:
@@ -95,3 +102,7 @@ class Notify:
                 yield service.step(f"restart {UNIT} ({reason})", service.start)
         for host in self.retired:
             yield Step(host.name, f"stop {UNIT}, and revoke its key", partial(self.retire, host))
+        for host in self.cluster.hosts:
+            if OLD_KEY in host.files:
+                name = f"notify-{host.name}"
+                yield Step(host.name, f"revoke the read-only key '{name}'", partial(self.revoke, host, name, OLD_KEY))
