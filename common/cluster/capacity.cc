@@ -5,6 +5,7 @@
 #include <map>
 
 #include "common/base/units.h"
+#include "common/cluster/domains.h"
 #include "common/cluster/health.h"
 
 namespace cairn {
@@ -39,6 +40,16 @@ uint64_t fitting(uint64_t room, double share, const Pool& pool) {
   return std::max(least, static_cast<uint64_t>(root * root / share * kChunkSize));
 }
 
+Capacity laneCapacity(const Lane& lane, const Pool& pool) {
+  if (lane.members == 0) return {};
+  uint64_t total = 0, free = 0;
+  for (const OsdEntry* osd : lane.osds) {
+    total += usable(*osd);
+    free += roomOn(*osd);
+  }
+  return {total / lane.members * pool.needed(), free / lane.members * pool.needed()};
+}
+
 // True if no group has enough members to accept writes, even once they are all in sync.
 bool unplaced(const Pool& pool) {
   return std::ranges::all_of(pool.pgs, [&](const PlacementGroup& group) {
@@ -52,6 +63,10 @@ uint64_t dataBytes(uint64_t raw, const Pool& pool) {
   if (pool.replicas != 0) return raw / pool.replicas;
   const uint64_t width = pool.width();
   return width == 0 ? 0 : raw / width * pool.ecData;
+}
+
+uint64_t memberBytes(uint64_t bytes, const Pool& pool) {
+  return bytes / std::max<size_t>(pool.pgs.size() * pool.needed(), 1);
 }
 
 uint64_t roomOn(const OsdEntry& osd) {
@@ -71,14 +86,13 @@ bool hasRoomForMoves(const OsdEntry& osd) {
 }
 
 Capacity capacity(const ClusterMap& map, const Pool& pool) {
-  uint64_t total = 0, free = 0;
-  for (const auto& [id, osd] : map.osds) {
-    if (!serves(osd, pool)) continue;
-    total += usable(osd);
-    free += roomOn(osd);
-  }
-  const uint64_t used = dataBytes(total, pool) - dataBytes(free, pool);
-  free = unplaced(pool) ? 0 : dataBytes(free, pool);
+  std::optional<Capacity> least;
+  for (const Lane& lane : lanesOf(map, pool))
+    if (const Capacity c = laneCapacity(lane, pool); !least || c.bytesFree < least->bytesFree)
+      least = c;
+  if (!least) return {};
+  const uint64_t used = least->bytesTotal - least->bytesFree;
+  uint64_t free = unplaced(pool) ? 0 : least->bytesFree;
   for (const auto& [id, share] : sharesOf(pool)) {
     const OsdEntry* osd = map.osd(id);
     if (osd == nullptr || !osd->up || !serves(*osd, pool) || osd->bytesTotal == 0) continue;

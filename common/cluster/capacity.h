@@ -13,6 +13,9 @@ struct Capacity {
 // bytes of user data in a pool with 3 copies, and 4 bytes in a 4+2 pool.
 uint64_t dataBytes(uint64_t raw, const Pool& pool);
 
+// The mean size of one copy or shard of a group, if the pool holds `bytes` of user data.
+uint64_t memberBytes(uint64_t bytes, const Pool& pool);
+
 // The bytes that are free for new data on the OSD.
 uint64_t roomOn(const OsdEntry& osd);
 // roomOn() as a part of the OSD's usable space, from 0 to 1.
@@ -30,7 +33,8 @@ bool hasRoomForMoves(const OsdEntry& osd);
 // fill up early. `bytesFree` is reduced by a safety margin for this effect. It is 0 if the pool
 // has too few OSDs to accept writes.
 // `bytesTotal` is bytesFree + dataBytes(used). Here `used` is the raw space in use, summed over all
-// OSDs that the pool may use for its data.
+// OSDs that the pool may use for its data. In a hybrid pool, only the class that will be full
+// first counts, with its own number of copies.
 Capacity capacity(const ClusterMap& map, const Pool& pool);
 
 }  // namespace cairn

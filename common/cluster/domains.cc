@@ -5,6 +5,8 @@
 #include <functional>
 #include <numeric>
 
+#include "common/cluster/health.h"
+
 namespace cairn {
 namespace {
 
@@ -48,6 +50,17 @@ bool isUsable(const OsdEntry& osd, const Pool& pool) {
   return osd.in && osd.weight > 0 && pool.acceptsClassOf(osd);
 }
 
+std::vector<Lane> lanesOf(const ClusterMap& map, const Pool& pool) {
+  std::vector<Lane> lanes = {{{}, pool.ssdCopies}, {{}, pool.width() - pool.ssdCopies}};
+  for (const auto& [id, osd] : map.osds)
+    if (serves(osd, pool))
+      lanes[pool.ssdCopies != 0 && osd.deviceClass == schema::DeviceClass::SSD ? 0 : 1]
+          .osds.push_back(&osd);
+  std::erase_if(lanes, [](const Lane& lane) { return lane.osds.empty(); });
+  if (lanes.size() == 1) lanes.front().members = pool.width();
+  return lanes;
+}
+
 size_t possibleWidth(const ClusterMap& map, const Pool& pool) {
   return widthUnderLimit(map, pool, pool.failureDomain, pool.perDomain);
 }
@@ -58,6 +71,32 @@ std::optional<uint16_t> lowestPerDomain(const ClusterMap& map, const Pool& pool,
     if (widthUnderLimit(map, pool, kind, limit) >= pool.width())
       return static_cast<uint16_t>(limit);
   return std::nullopt;
+}
+
+std::string classShortageText(const Pool& pool) {
+  const size_t hdds = pool.width() - pool.ssdCopies;
+  std::string text = "needs " + std::to_string(pool.ssdCopies) +
+                     (pool.ssdCopies == 1 ? " SSD" : " SSDs") + " and " + std::to_string(hdds) +
+                     (hdds == 1 ? " hard disk" : " hard disks");
+  if (pool.failureDomain != schema::FailureDomain::OSD)
+    text += ", with at most " + std::to_string(pool.perDomain) + " of them in each " +
+            domainKindName(pool.failureDomain);
+  return text + ": add OSDs, or change ssd-copies";
+}
+
+std::string wrongClassesText(const ClusterMap& map, const Pool& pool) {
+  if (pool.ssdCopies == 0 || map.rebalancePaused) return {};
+  const auto isSsd = [&](OsdId id) {
+    const OsdEntry* osd = map.osd(id);
+    return osd != nullptr && osd->deviceClass == schema::DeviceClass::SSD;
+  };
+  const bool allWrong = std::ranges::all_of(pool.pgs, [&](const PlacementGroup& group) {
+    return group.osds.size() == pool.width() && group.joining.empty() &&
+           std::ranges::count_if(group.osds, isSsd) != pool.ssdCopies;
+  });
+  if (!allWrong) return {};
+  return "pool " + pool.name + " keeps copies in the wrong class, because it " +
+         classShortageText(pool);
 }
 
 Tolerance toleranceOf(const ClusterMap& map, const Pool& pool, schema::FailureDomain kind) {

@@ -12,6 +12,15 @@ namespace cairn {
 // the pool accepts, and has a weight above 0. It need not be up.
 bool isUsable(const OsdEntry& osd, const Pool& pool);
 
+// OSDs that share some members of each group by weight. A hybrid pool has one *lane* for each
+// class. Any other pool has a single lane.
+struct Lane {
+  std::vector<const OsdEntry*> osds;  // those that are in; they point into the map
+  size_t members = 0;
+};
+// If a hybrid pool has only OSDs of one class, it has a single lane too.
+std::vector<Lane> lanesOf(const ClusterMap& map, const Pool& pool);
+
 // How many members a group could have on usable OSDs, under the pool's limit for each failure
 // domain. A group needs pool.width().
 size_t possibleWidth(const ClusterMap& map, const Pool& pool);
@@ -20,6 +29,12 @@ size_t possibleWidth(const ClusterMap& map, const Pool& pool);
 // nothing if the pool fits only by putting more members into one domain than a group can lose.
 std::optional<uint16_t> lowestPerDomain(const ClusterMap& map, const Pool& pool,
                                         schema::FailureDomain kind);
+
+// For a hybrid pool: "needs 1 SSD and 2 hard disks: add ...".
+std::string classShortageText(const Pool& pool);
+// A warning if one class of a hybrid pool fills in for the other; otherwise empty. It is also empty
+// while data moves.
+std::string wrongClassesText(const ClusterMap& map, const Pool& pool);
 
 // How many domains may fail together, whichever they are.
 struct Tolerance {

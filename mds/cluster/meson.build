@@ -1,1 +1,1 @@
-mds_sources += files('placement.cc', 'scarcity.cc', 'shares.cc', 'spread.cc', 'targets.cc')
+mds_sources += files('placement.cc', 'rebuild_room.cc', 'scarcity.cc', 'seating.cc', 'shares.cc', 'spread.cc', 'targets.cc')

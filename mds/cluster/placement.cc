@@ -89,9 +89,9 @@ size_t groupBytes(const Pool& pool) {
 }
 
 uint32_t choosePgCount(const ClusterMap& map, const Pool& pool) {
-  uint64_t usableOsds = 0;
-  for (const auto& [id, osd] : map.osds) usableOsds += isUsable(osd, pool) ? 1 : 0;
-  const uint64_t wanted = usableOsds * 100 / std::max<size_t>(pool.width(), 1);
+  uint64_t wanted = 0;
+  for (const Lane& lane : lanesOf(map, pool))
+    wanted = std::max(wanted, lane.osds.size() * 100 / std::max<size_t>(lane.members, 1));
   const uint64_t most = std::min<uint64_t>(kMaxPgCount, kMaxPoolBytes / groupBytes(pool));
   return static_cast<uint32_t>(std::clamp<uint64_t>(std::bit_ceil(std::max<uint64_t>(wanted, 1)),
                                                     kMinPgCount, std::bit_floor(most)));
@@ -99,9 +99,11 @@ uint32_t choosePgCount(const ClusterMap& map, const Pool& pool) {
 
 bool hasTooFewGroups(const ClusterMap& map, const Pool& pool) {
   constexpr size_t kLeastPerOsd = 10;
-  const size_t osds = candidates(map, pool).size();
-  if (osds <= pool.width()) return false;  // each OSD is in every group
-  return pool.pgs.size() * pool.width() < kLeastPerOsd * osds &&
+  const auto isSparse = [&](const Lane& lane) {
+    if (lane.osds.size() <= lane.members) return false;  // each OSD is in every group
+    return pool.pgs.size() * lane.members < kLeastPerOsd * lane.osds.size();
+  };
+  return std::ranges::any_of(lanesOf(map, pool), isSparse) &&
          pool.pgs.size() < choosePgCount(map, pool);
 }
 

@@ -25,6 +25,8 @@ std::vector<Candidate> candidates(const ClusterMap& map, const Pool& pool);
 void chooseFailureDomain(const ClusterMap& map, Pool& pool, bool mayShareHosts);
 // The first value of kCommandRules with Pool::perDomain.
 inline constexpr uint16_t kPerDomainSinceRules = 22;
+// The first value of kCommandRules with Pool::ssdCopies.
+inline constexpr uint16_t kHybridSinceRules = 23;
 
 // True if some group of the pool has more in-sync members on one host than lowestPerDomain(). This
 // happens if a pool gets its data before the cluster has enough hosts. Only pools with the failure

@@ -4,11 +4,11 @@
 #include <deque>
 #include <limits>
 #include <numeric>
+#include <optional>
 #include <span>
 #include <utility>
 
-#include "common/cluster/mix64.h"
-#include "mds/cluster/placement.h"
+#include "mds/cluster/seating.h"
 #include "mds/cluster/shares.h"
 
 namespace cairn::mds {
@@ -58,21 +58,19 @@ class Correction {
   [[nodiscard]] Members result() const;
 
  private:
-  struct Osd {
-    OsdId id;
-    uint64_t weight = 0;
-    uint32_t domain = 0, cell = 0;
+  struct Osd : Seating::Osd {
     bool preferred = false;        // as a primary
     uint32_t share = 0;            // number of groups it should be in
     std::vector<uint32_t> groups;  // the groups it is in
     [[nodiscard]] bool hasRoom() const { return groups.size() < share; }
   };
-  // A failure domain or a cell (placement.h).
-  struct Part {
-    std::vector<uint32_t> osds;
-    std::vector<uint32_t> cells;  // of a domain
-    uint32_t seats = 0;           // the most members of one group
-    uint32_t taken = 0;           // by `seated_`
+  // In a hybrid pool: which class may take a place.
+  enum class Classes : uint8_t { kAny, kLacking };
+  // Two groups trade one member.
+  struct Trade {
+    Step step;
+    uint32_t partner = 0;
+    int cost = std::numeric_limits<int>::max();  // the change in the number of copies to make
   };
   // Members with holes (kNobody).
   using Group = std::vector<uint32_t>;
@@ -80,102 +78,94 @@ class Correction {
   [[nodiscard]] uint32_t indexOf(OsdId id) const {
     return id.value < index_.size() ? index_[id.value] : kNobody;
   }
-  [[nodiscard]] uint64_t draw(uint64_t a, uint64_t b) const { return mix64(mix64(seed_ ^ a) ^ b); }
+  [[nodiscard]] uint64_t draw(uint64_t a, uint64_t b) const { return drawLot(pool_, a, b); }
   [[nodiscard]] bool holds(uint32_t osd, uint32_t group) const {
     return group < holders_.size() &&
            std::ranges::find(holders_[group], osds_[osd].id) != holders_[group].end();
   }
-  void setSeats(Part& domain);
-  [[nodiscard]] Claim claimOf(std::span<const uint32_t> osds, uint32_t seats) const;
+  [[nodiscard]] size_t ssdsIn(const Group& members) const;
   void setShares();
-  void shareDomain(const Part& domain, uint32_t total);
   void dropSurplus();
   // Selects the place that fits() tests: the place of `from` in `group`, or a free one.
-  void consider(uint32_t group, uint32_t from);
+  void consider(uint32_t group, uint32_t from, Classes classes = Classes::kAny);
   void seat(uint32_t osd);
   void unseatAll();
   [[nodiscard]] bool fits(uint32_t osd) const;
   [[nodiscard]] uint32_t returning(uint32_t group, uint32_t from) const;
   uint32_t newcomer();
   // Gives the place to an OSD that can take it without an exchange.
-  bool replace(uint32_t group, uint32_t from);
+  bool replace(uint32_t group, uint32_t from, Classes classes);
   void put(const Step& step);
-  void fill();
-  void giveAway(uint32_t osd);
+  void fill(Classes classes);
+  void giveAway(uint32_t from, Classes classes);
   bool exchange(uint32_t from, uint32_t hole);
+  void findTrade(uint32_t rich, uint32_t poor, Trade& best);
+  void evenOutSsds();
+  void placeHybrid();
   size_t putPreferredFirst(Group& group) const;
   void choosePrimaries();
 
   const bool paused_;  // full groups keep their members and their primary
   const Pool& pool_;
   const Members& holders_;
-  const uint64_t seed_;
-  std::vector<Part> domains_, cells_;
+  const Seating seating_;
   std::vector<Osd> osds_;        // the usable ones, by id
   std::vector<uint32_t> index_;  // by OsdId: in osds_
   std::vector<Group> groups_;
-  std::vector<uint32_t> room_;    // OSDs with room, once per place; some are stale
-  std::vector<uint32_t> seated_;  // the members that fits() takes as given
+  std::vector<uint32_t> room_;               // OSDs with room, once per place; some are stale
+  std::vector<uint32_t> seated_;             // the members that fits() takes as given
+  std::vector<uint32_t> inDomain_, inCell_;  // how many of them each part has
+  std::optional<bool> needsSsd_;             // if set, only one class fits
 };
 
 Correction::Correction(const ClusterMap& map, const Pool& pool, const Members& holders)
     : paused_(map.rebalancePaused),
       pool_(pool),
       holders_(holders),
-      seed_(mix64(pool.id.value)),
-      groups_(pool.pgs.size()) {
+      seating_(map, pool),
+      groups_(pool.pgs.size()),
+      inDomain_(seating_.domains.size()),
+      inCell_(seating_.cells.size()) {
   if (!map.osds.empty()) index_.resize(map.osds.rbegin()->first.value + size_t{1}, kNobody);
-  const auto usable = candidates(map, pool);
-  osds_.reserve(usable.size());
-  for (const Candidate& c : usable) {
-    const uint32_t osd = index_[c.id.value] = static_cast<uint32_t>(osds_.size());
-    const bool preferred = !pool.primaryDomain.empty() &&
-                           map.osd(c.id)->domain(pool.failureDomain) == pool.primaryDomain;
-    osds_.push_back({c.id, c.weight, c.domain, c.cell, preferred, 0, {}});
-    if (c.domain == domains_.size()) domains_.emplace_back();
-    if (c.cell == cells_.size()) {
-      cells_.emplace_back();
-      domains_[c.domain].cells.push_back(c.cell);
-    }
-    domains_[c.domain].osds.push_back(osd);
-    cells_[c.cell].osds.push_back(osd);
+  osds_.reserve(seating_.osds.size());
+  for (const Seating::Osd& osd : seating_.osds) {
+    index_[osd.id.value] = static_cast<uint32_t>(osds_.size());
+    const bool inPrimaryDomain = !pool.primaryDomain.empty() &&
+                                 map.osd(osd.id)->domain(pool.failureDomain) == pool.primaryDomain;
+    osds_.push_back({osd, osd.ssd || inPrimaryDomain, 0, {}});
   }
-  for (Part& domain : domains_) setSeats(domain);
 }
 
-// In each round, every cell with another OSD gets one more seat.
-void Correction::setSeats(Part& domain) {
-  domain.seats = std::min<uint32_t>(pool_.perDomain, static_cast<uint32_t>(domain.osds.size()));
-  for (uint32_t seats = 0; seats < domain.seats;)
-    for (uint32_t c : domain.cells)
-      if (cells_[c].seats < cells_[c].osds.size()) {
-        ++cells_[c].seats;
-        ++seats;
-      }
+size_t Correction::ssdsIn(const Group& members) const {
+  return static_cast<size_t>(
+      std::ranges::count_if(members, [&](uint32_t osd) { return osds_[osd].ssd; }));
 }
 
 void Correction::seat(uint32_t osd) {
   seated_.push_back(osd);
-  ++domains_[osds_[osd].domain].taken;
-  ++cells_[osds_[osd].cell].taken;
+  ++inDomain_[osds_[osd].domain];
+  ++inCell_[osds_[osd].cell];
 }
 
 void Correction::unseatAll() {
-  for (uint32_t osd : seated_)
-    domains_[osds_[osd].domain].taken = cells_[osds_[osd].cell].taken = 0;
+  for (uint32_t osd : seated_) inDomain_[osds_[osd].domain] = inCell_[osds_[osd].cell] = 0;
   seated_.clear();
+  needsSsd_.reset();
 }
 
 bool Correction::fits(uint32_t osd) const {
-  const Part &domain = domains_[osds_[osd].domain], &cell = cells_[osds_[osd].cell];
-  return domain.taken < domain.seats && cell.taken < cell.seats &&
-         (cell.taken == 0 || std::ranges::count(seated_, osd) == 0);
+  const Osd& o = osds_[osd];
+  return o.ssd == needsSsd_.value_or(o.ssd) &&
+         inDomain_[o.domain] < seating_.domains[o.domain].seats &&
+         inCell_[o.cell] < seating_.cells[o.cell].seats &&
+         (inCell_[o.cell] == 0 || std::ranges::count(seated_, osd) == 0);
 }
 
-void Correction::consider(uint32_t group, uint32_t from) {
+void Correction::consider(uint32_t group, uint32_t from, Classes classes) {
   unseatAll();
   for (uint32_t osd : groups_[group])
     if (osd != kNobody && osd != from) seat(osd);
+  if (classes == Classes::kLacking) needsSsd_ = ssdsIn(seated_) < pool_.ssdCopies;
 }
 
 // A member leaves a hole if it was removed, is out, or exceeds the seats of its domain or cell.
@@ -199,51 +189,25 @@ void Correction::read(const Members& targets) {
   }
 }
 
-Claim Correction::claimOf(std::span<const uint32_t> osds, uint32_t seats) const {
-  Claim claim{.tie = draw(osds_[osds.front()].id.value, 0), .seats = seats};
-  for (uint32_t osd : osds) {
-    claim.weight += osds_[osd].weight;
-    claim.has += static_cast<uint32_t>(osds_[osd].groups.size());
-  }
-  return claim;
-}
-
 void Correction::setShares() {
-  std::vector<Claim> claims;
-  size_t seats = 0;
-  for (const Part& domain : domains_) {
-    claims.push_back(claimOf(domain.osds, domain.seats));
-    seats += domain.seats;
-  }
-  const auto groups = static_cast<uint32_t>(groups_.size());
-  const auto shares = divide(groups * std::min(pool_.width(), seats), groups, claims);
-  for (size_t d = 0; d < domains_.size(); ++d) shareDomain(domains_[d], shares[d]);
-}
-
-void Correction::shareDomain(const Part& domain, uint32_t total) {
-  const auto groups = static_cast<uint32_t>(groups_.size());
-  std::vector<Claim> claims;
-  claims.reserve(domain.cells.size());
-  for (uint32_t c : domain.cells) claims.push_back(claimOf(cells_[c].osds, cells_[c].seats));
-  const auto ofCells = divide(total, groups, claims);
-  for (size_t c = 0; c < ofCells.size(); ++c) {
-    const std::vector<uint32_t>& osds = cells_[domain.cells[c]].osds;
-    claims.clear();
-    for (const uint32_t& osd : osds) claims.push_back(claimOf({&osd, 1}, 1));
-    const auto shares = divide(ofCells[c], groups, claims);
-    for (size_t i = 0; i < osds.size(); ++i) osds_[osds[i]].share = shares[i];
-  }
+  std::vector<uint32_t> has;
+  has.reserve(osds_.size());
+  for (const Osd& osd : osds_) has.push_back(static_cast<uint32_t>(osd.groups.size()));
+  const auto shares = sharesOf(seating_, pool_, has);
+  for (size_t i = 0; i < osds_.size(); ++i) osds_[i].share = shares[i];
 }
 
 // Shrinks groups when the pool has fewer copies. Drops holes first, then members without the data,
-// then the members with the most groups relative to their share.
+// then those of a class with too many, then those with the most groups relative to their share.
 void Correction::dropSurplus() {
   for (uint32_t g = 0; g < groups_.size(); ++g) {
     Group& group = groups_[g];
     if (group.size() > pool_.width()) std::erase(group, kNobody);
     while (group.size() > pool_.width()) {
+      const bool keepsSsds = ssdsIn(group) <= pool_.ssdCopies;
       auto staysRather = [&](uint32_t a, uint32_t b) {
         if (holds(a, g) != holds(b, g)) return holds(a, g);
+        if (osds_[a].ssd != osds_[b].ssd) return osds_[a].ssd == keepsSsds;
         return osds_[a].groups.size() * osds_[b].share < osds_[b].groups.size() * osds_[a].share;
       };
       const auto it = std::ranges::max_element(group, staysRather);
@@ -283,8 +247,8 @@ uint32_t Correction::newcomer() {
   return kNobody;
 }
 
-bool Correction::replace(uint32_t group, uint32_t from) {
-  consider(group, from);
+bool Correction::replace(uint32_t group, uint32_t from, Classes classes) {
+  consider(group, from, classes);
   uint32_t to = returning(group, from);
   if (to == kNobody) to = newcomer();
   if (to != kNobody) put({group, from, to});
@@ -297,24 +261,26 @@ void Correction::put(const Step& step) {
   osds_[step.to].groups.push_back(step.group);
 }
 
-void Correction::fill() {
+void Correction::fill(Classes classes) {
   std::vector<uint32_t> holes;
   for (uint32_t g = 0; g < groups_.size(); ++g)
     for (uint32_t osd : groups_[g])
       if (osd == kNobody) holes.push_back(g);
   // Prefer OSDs that already have the data.
   std::erase_if(holes, [&](uint32_t g) {
-    consider(g, kNobody);
+    consider(g, kNobody, classes);
     const uint32_t osd = returning(g, kNobody);
     if (osd != kNobody) put({g, kNobody, osd});
     return osd != kNobody;
   });
-  std::erase_if(holes, [&](uint32_t g) { return replace(g, kNobody); });
+  std::erase_if(holes, [&](uint32_t g) { return replace(g, kNobody, classes); });
+  if (classes != Classes::kAny) return;
   for (uint32_t g : holes) exchange(kNobody, g);
 }
 
-void Correction::giveAway(uint32_t from) {
+void Correction::giveAway(uint32_t from, Classes classes) {
   Osd& osd = osds_[from];
+  if (osd.groups.size() <= osd.share) return;
   struct Choice {
     int cost;
     uint64_t tie;
@@ -324,15 +290,18 @@ void Correction::giveAway(uint32_t from) {
   // Give away groups whose data the OSD lacks first; keeping them would force it to copy the data.
   std::vector<Choice> choices;
   for (uint32_t g : osd.groups) {
-    consider(g, from);
-    const int cost = (holds(from, g) ? 2 : 0) + (returning(g, from) != kNobody ? 0 : 1);
+    consider(g, from, classes);
+    const bool mendsClasses = needsSsd_ == !osd.ssd;
+    const int cost =
+        (mendsClasses ? 0 : 4) + (holds(from, g) ? 2 : 0) + (returning(g, from) != kNobody ? 0 : 1);
     choices.push_back({cost, draw(g, osd.id.value), g});
   }
   std::ranges::sort(choices);
   for (const Choice& c : choices) {
     if (osd.groups.size() <= osd.share) return;
-    replace(c.group, from);
+    replace(c.group, from, classes);
   }
+  if (classes != Classes::kAny) return;
   while (osd.groups.size() > osd.share && exchange(from, kNobody)) {
   }
 }
@@ -377,6 +346,64 @@ bool Correction::exchange(uint32_t from, uint32_t hole) {
   return !steps.empty();
 }
 
+// Tries each SSD of the group `rich` against each hard disk of the group `poor`.
+void Correction::findTrade(uint32_t rich, uint32_t poor, Trade& best) {
+  for (uint32_t ssd : groups_[rich])
+    for (uint32_t hdd : groups_[poor]) {
+      if (!osds_[ssd].ssd || osds_[hdd].ssd) continue;
+      const int cost = holds(ssd, rich) + holds(hdd, poor) - holds(hdd, rich) - holds(ssd, poor);
+      if (cost >= best.cost) continue;
+      consider(rich, ssd);
+      if (!fits(hdd)) continue;
+      consider(poor, hdd);
+      if (fits(ssd)) best = {{rich, ssd, hdd}, poor, cost};
+    }
+}
+
+// Lets groups trade members until their numbers of SSDs differ by one at most. A trade keeps all
+// shares.
+// Any two groups of equal size can trade. To see that, pair their members: first equal OSDs, then
+// those in one cell, then those in one domain, then the rest. Each pair can swap without exceeding
+// the seats. If one group has more SSDs, some pair consists of its SSD and the other's hard disk.
+void Correction::evenOutSsds() {
+  constexpr size_t kMostPartners = 64;  // bounds the search for a cheap trade
+  std::vector<std::vector<uint32_t>> bySsds(pool_.width() + 1);
+  for (uint32_t g = 0; g < groups_.size(); ++g) bySsds[ssdsIn(groups_[g])].push_back(g);
+  for (size_t least = 0, most = pool_.width(); least + 1 < most;) {
+    std::vector<uint32_t>&rich = bySsds[most], &poor = bySsds[least];
+    if (rich.empty() || poor.empty()) {
+      most -= rich.empty();
+      least += poor.empty();
+      continue;
+    }
+    Trade trade;
+    for (size_t i = 0; i < std::min(poor.size(), kMostPartners); ++i)
+      findTrade(rich.back(), poor[(rich.size() * kMostPartners + i) % poor.size()], trade);
+    rich.pop_back();
+    if (trade.step.to == kNobody) continue;
+    put(trade.step);
+    put({trade.partner, trade.step.to, trade.step.from});
+    std::erase(poor, trade.partner);
+    bySsds[most - 1].push_back(trade.step.group);
+    bySsds[least + 1].push_back(trade.partner);
+  }
+}
+
+// The passes with kLacking only save moves: evenOutSsds() alone would give the right classes.
+void Correction::placeHybrid() {
+  fill(Classes::kLacking);
+  fill(Classes::kAny);
+  // While a domain is missing, a move would fill an SSD with data that its host already has.
+  if (seating_.seats < pool_.width()) return;
+  for (uint32_t i = 0; i < osds_.size(); ++i) giveAway(i, Classes::kLacking);
+  for (uint32_t i = 0; i < osds_.size(); ++i) {
+    giveAway(i, Classes::kLacking);
+    giveAway(i, Classes::kAny);
+  }
+  for (Group& group : groups_) std::erase(group, kNobody);
+  evenOutSsds();
+}
+
 // Returns how many members, from the first on, may be the primary.
 size_t Correction::putPreferredFirst(Group& group) const {
   auto end = group.begin();
@@ -389,6 +416,7 @@ void Correction::choosePrimaries() {
   // With a preference, a group divides this weight among its eligible members. All numbers from 1
   // to 20 divide it.
   constexpr uint64_t kGroupWeight = 232'792'560;
+  const bool prefers = !pool_.primaryDomain.empty() || pool_.ssdCopies != 0;
   std::vector<std::vector<uint32_t>> led(osds_.size());
   std::vector<std::span<const uint32_t>> eligible(groups_.size());
   std::vector<Claim> claims(osds_.size());
@@ -397,7 +425,7 @@ void Correction::choosePrimaries() {
     if (groups_[g].empty()) continue;
     eligible[g] = std::span(groups_[g]).first(putPreferredFirst(groups_[g]));
     for (uint32_t osd : eligible[g])
-      claims[osd].weight += pool_.primaryDomain.empty() ? 1 : kGroupWeight / eligible[g].size();
+      claims[osd].weight += prefers ? kGroupWeight / eligible[g].size() : 1;
     led[groups_[g].front()].push_back(g);
     ++groups;
   }
@@ -431,9 +459,12 @@ void Correction::run() {
   for (uint32_t i = 0; i < osds_.size(); ++i)
     for (size_t n = osds_[i].groups.size(); n < osds_[i].share; ++n) room_.push_back(i);
   for (size_t i = room_.size(); i > 1; --i) std::swap(room_[i - 1], room_[draw(i, 2) % i]);
-  fill();
-  for (uint32_t i = 0; i < osds_.size(); ++i)
-    if (osds_[i].groups.size() > osds_[i].share) giveAway(i);
+  if (pool_.ssdCopies != 0) {
+    placeHybrid();
+  } else {
+    fill(Classes::kAny);
+    for (uint32_t i = 0; i < osds_.size(); ++i) giveAway(i, Classes::kAny);
+  }
   for (Group& group : groups_) std::erase(group, kNobody);
   if (!paused_) choosePrimaries();
 }

@@ -18,6 +18,9 @@
 //     domains or OSDs share the excess by weight.
 //   - Members in Pool::primaryDomain come first, so one of them is the primary, and another one
 //     succeeds it. Apart from that, each OSD leads about the same fraction of its groups.
+//   - In a hybrid pool, each group has Pool::ssdCopies members on SSDs, and these come first.
+//     Weights count only within a class. If a class has too few seats, the other class fills in.
+//     While there are too few domains, such a pool only replaces missing members.
 //   - Only slightly more data moves than is necessary to reach these shares. A returning OSD gets
 //     back nearly all the groups whose data it still has.
 //   - Each OSD shares groups with OSDs all over the cluster, not with a few fixed partners. So if

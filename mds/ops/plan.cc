@@ -63,7 +63,8 @@ Result<ClusterMap> plan(State& state, schema::Plan::Reader changes) {
   for (auto create : changes.getCreated()) TRY(poolCreate(ctx, create));
 
   std::set<OsdId> lost;
-  for (uint32_t id : changes.getLost()) lost.emplace(id);
+  for (const auto& [id, osd] : cluster.map.osds)
+    if (!osd.up && !osd.in) lost.insert(id);
   for (auto& [id, pool] : cluster.map.pools)
     for (size_t i = 0; i < pool.pgs.size(); ++i)
       finishMoves(pool, cluster.targets.at(id)[i], lost, pool.pgs[i]);

@@ -7,7 +7,7 @@
 namespace cairn::mds::ops {
 
 // Returns the map as it would be once all data has moved. `state` stays unchanged.
-//   - A lost OSD is down and out. A group that cannot be read without the lost OSDs has no members.
+//   - An OSD that is down and out is lost. A group that needs lost OSDs is left without members.
 //   - Any other OSD that is down is expected to return. A pause of rebalancing is expected to end.
 // Errors: those of osdSet, poolSet and poolCreate.
 Result<ClusterMap> plan(State& state, schema::Plan::Reader changes);

@@ -89,6 +89,8 @@ Result<void> poolCreate(OpContext& ctx, schema::PoolCreate::Reader args) {
   if (!isKnownClass(pool.deviceClass) || pool.failureDomain > schema::FailureDomain::RACK)
     return fail(Errc::kInvalid, "unknown device class or failure domain");
   if (knowsPerDomain(ctx)) TRY(setPlacement(map, pool, args));
+  if (ctx.command().getRules() >= kHybridSinceRules) pool.ssdCopies = args.getSsdCopies();
+  TRY(checkSsdCopies(pool));
   if (args.getPgCount() > kMaxPgCount)
     return fail(Errc::kInvalid,
                 "a pool can have at most " + std::to_string(kMaxPgCount) + " placement groups");

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "mds/cluster/placement.h"
+#include "mds/cluster/seating.h"
 #include "mds/ops/limits.h"
 #include "mds/ops/ops.h"
 #include "mds/ops/pools.h"
@@ -35,6 +36,7 @@ Result<void> change(Pool& pool, schema::PoolSet::Reader args) {
     if (!isKnownClass(args.getDeviceClass())) return fail(Errc::kInvalid, "unknown device class");
     pool.deviceClass = args.getDeviceClass();
     pool.anyClass = args.getAnyClass();
+    pool.ssdCopies = 0;
   }
   if (args.getSetFailureDomain()) {
     if (args.getFailureDomain() > schema::FailureDomain::RACK)
@@ -52,10 +54,24 @@ Result<void> changePlacement(const ClusterMap& map, Pool& pool, schema::PoolSet:
   return checkPerDomain(pool);
 }
 
+Result<void> changeSsdCopies(Pool& pool, schema::PoolSet::Reader args) {
+  if (args.getSetSsdCopies()) pool.ssdCopies = args.getSsdCopies();
+  // Fetching a pool from a bucket costs money, so that needs an explicit class.
+  if (pool.ssdCopies != 0 && !args.getSetClass() &&
+      pool.deviceClass != schema::DeviceClass::CLOUD) {
+    pool.anyClass = true;
+    pool.deviceClass = schema::DeviceClass::SSD;
+  }
+  return checkSsdCopies(pool);
+}
+
 Result<void> checkPoolFits(const ClusterMap& map, const Pool& pool) {
-  if (possibleWidth(map, pool) >= pool.width()) return {};
-  return fail(Errc::kNoSpace,
-              "the changed pool " + shortageText(map, pool) + perDomainHint(map, pool));
+  if (possibleWidth(map, pool) < pool.width())
+    return fail(Errc::kNoSpace,
+                "the changed pool " + shortageText(map, pool) + perDomainHint(map, pool));
+  if (!classesFit(map, pool))
+    return fail(Errc::kNoSpace, "the changed pool " + classShortageText(pool));
+  return {};
 }
 
 }  // namespace
@@ -71,6 +87,7 @@ Result<void> poolSet(OpContext& ctx, schema::PoolSet::Reader args) {
   TRY(change(pool, args));
   const bool newRules = knowsPerDomain(ctx);
   if (newRules) TRY(changePlacement(cluster.map, pool, args));
+  if (ctx.command().getRules() >= kHybridSinceRules) TRY(changeSsdCopies(pool, args));
   const bool setsDomains = args.getSetFailureDomain() || (newRules && args.getPerDomain() != 0);
   const bool fixed =
       (setsDomains || !pool.primaryDomain.empty()) && cluster.autoDomain.erase(pool.id) != 0;
@@ -79,7 +96,8 @@ Result<void> poolSet(OpContext& ctx, schema::PoolSet::Reader args) {
 
   // A lower minSize lets a pool serve while a failure domain is missing.
   const bool needsRoom = args.getSetReplicas() || (args.getSetMinSize() && !newRules) ||
-                         args.getSetClass() || setsDomains;
+                         args.getSetClass() || setsDomains ||
+                         (pool.ssdCopies != 0 && args.getSetSsdCopies());
   const bool placed = std::ranges::any_of(pool.pgs, [](const auto& g) { return !g.osds.empty(); });
   if (placed && needsRoom) TRY(checkPoolFits(cluster.map, pool));
   const auto stopped = std::ranges::count_if(pool.pgs, [&](const auto& g) {

@@ -46,6 +46,26 @@ inline Result<void> checkPerDomain(const Pool& pool) {
                                   std::to_string(std::max<size_t>(pool.spare(), 1)));
 }
 
+// Errors: kInvalid if Pool::ssdCopies contradicts another setting.
+inline Result<void> checkSsdCopies(const Pool& pool) {
+  if (pool.ssdCopies == 0) return {};
+  if (pool.erasureCoded())
+    return fail(
+        Errc::kInvalid,
+        "ssd-copies needs a pool with copies; to speed up an erasure code, see cairn-hdd(7)");
+  if (pool.ssdCopies >= pool.replicas)
+    return fail(Errc::kInvalid, "ssd-copies must be below the pool's number of copies, " +
+                                    std::to_string(pool.replicas) +
+                                    "; to keep all copies on SSDs, use the class ssd");
+  if (!pool.anyClass)
+    return fail(Errc::kInvalid,
+                "ssd-copies uses both SSDs and hard disks, so the class must be any");
+  if (!pool.primaryDomain.empty())
+    return fail(Errc::kInvalid,
+                "ssd-copies and primary-domain both choose the primaries: use only one of them");
+  return {};
+}
+
 // An empty `name` ends the preference. Errors: kInvalid, kNotFound (no OSD is in that domain).
 inline Result<void> setPrimaryDomain(const ClusterMap& map, Pool& pool, std::string_view name) {
   if (!name.empty() && pool.failureDomain == schema::FailureDomain::OSD)

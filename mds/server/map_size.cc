@@ -46,6 +46,7 @@ Result<void> checkMapFits(const ClusterMap& map, schema::Mutation::Reader m) {
     pool.ecParity = p.getEcParity();
     pool.deviceClass = p.getDeviceClass();
     pool.anyClass = p.getAnyClass();
+    pool.ssdCopies = p.getSsdCopies();
     more = (p.getPgCount() != 0 ? p.getPgCount() : choosePgCount(map, pool)) * groupBytes(pool);
   } else if (m.isPoolSet()) {
     auto set = m.getPoolSet();

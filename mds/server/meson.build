@@ -20,7 +20,7 @@ mds_sources += files(
   'lock_requests.cc',
   'lock_table.cc',
   'locks.cc',
-  'map_search.cc', 'map_size.cc',
+  'map_search.cc', 'map_size.cc', 'pool_bytes.cc',
   'mds.cc',
   'mutation_targets.cc',
   'mutations.cc',

@@ -8,6 +8,7 @@
 #include "common/reactor/system_clock.h"
 #include "mds/audit/auditor.h"
 #include "mds/server/admission.h"
+#include "mds/server/pool_bytes.h"
 #include "mds/server/status.h"
 #include "mds/tiering/service.h"
 
@@ -563,7 +564,7 @@ void Server::publishHealth() {
     set("mds_osd_in_maintenance", "1 if the OSD is in maintenance", osd.inMaintenance(), labels);
   }
   disks_.publishGauges();
-  const auto used = poolBytes(map, state_.poolChunks());
+  const auto used = poolBytes(map, state_.poolChunks(), osds_.activities());
   for (const auto& [id, pool] : map.pools) {
     const std::string label = metricLabel("pool", pool.name);
     const PgCounts n = countPgs(map, pool);

@@ -22,6 +22,7 @@
 #include "mds/audit/options.h"
 #include "mds/audit/origin.h"
 #include "mds/backup/backups.h"
+#include "mds/cluster/rebuild_room.h"
 #include "mds/disks/service.h"
 #include "mds/expiry/open_files.h"
 #include "mds/expiry/service.h"
@@ -304,6 +305,7 @@ class Server final : public RpcHandler {
   RemovalGate removals_;
   OsdMonitor osds_;
   UnfitOsds unfit_{[this](OsdId id) { return state_.groupsOf(id); }};
+  RebuildRoom rebuildRoom_;
   UnreachedOsds unreached_;
   GroupReports reports_;
   GarbageCollector garbage_;

@@ -238,6 +238,7 @@ std::string creationOptions(const Pool& pool) {
     text += " --stripe-unit " + std::to_string(pool.stripeUnit / kKiB) + "KiB";
   if (pool.minSize != pool.usualMinSize()) text += " --min-size " + std::to_string(pool.minSize);
   if (!pool.anyClass) text += std::string(" --class ") + className(pool.deviceClass);
+  if (pool.ssdCopies != 0) text += " --ssd-copies " + std::to_string(pool.ssdCopies);
   if (pool.failureDomain == schema::FailureDomain::RACK) text += " --failure-domain rack";
   if (pool.perDomain > 1) text += " --per-domain " + std::to_string(pool.perDomain);
   if (!pool.primaryDomain.empty()) text += " --primary-domain " + quotedName(pool.primaryDomain);
@@ -346,6 +347,8 @@ std::vector<std::string> judgeMaintenance(const ClusterMap& map, WallNs now) {
 std::vector<std::string> judgeDomains(const ClusterMap& map) {
   std::vector<std::string> out;
   for (const auto& [id, pool] : map.pools) {
+    if (std::string text = wrongClassesText(map, pool); !text.empty())
+      out.push_back(std::move(text));
     if (!sharesHostsNeedlessly(map, pool)) continue;
     const uint16_t perHost = lowestPerDomain(map, pool, schema::FailureDomain::HOST).value_or(1);
     const std::string limit = std::to_string(perHost);
@@ -369,28 +372,6 @@ std::vector<std::string> judgeGroupCounts(const ClusterMap& map) {
                     " OSDs; to replace it: cairn pool create NEW " + creationOptions(pool) +
                     " --groups " + std::to_string(choosePgCount(map, pool)) +
                     " && cairn pool migrate " + pool.name + " NEW && cairn pool rm " + pool.name);
-  return out;
-}
-
-std::map<PoolId, uint64_t> poolBytes(const ClusterMap& map,
-                                     const std::map<PoolId, uint64_t>& chunks) {
-  uint64_t used = 0, shares = 0;
-  for (const auto& [id, osd] : map.osds) used += osd.bytesUsed;
-  // With an erasure code, a chunk takes width() / needed() times its size.
-  auto share = [&](const Pool& pool) {
-    constexpr uint64_t kParts = 720720;  // every number of data shards divides it
-    auto it = chunks.find(pool.id);
-    return it == chunks.end() ? 0 : it->second * pool.width() * (kParts / pool.needed());
-  };
-  for (const auto& [id, pool] : map.pools) shares += share(pool);
-  std::map<PoolId, uint64_t> out;
-  for (const auto& [id, pool] : map.pools) {
-    const auto raw =
-        shares == 0
-            ? 0
-            : static_cast<uint64_t>(static_cast<unsigned __int128>(used) * share(pool) / shares);
-    out[id] = dataBytes(raw, pool);
-  }
   return out;
 }
 

@@ -37,17 +37,12 @@ std::vector<HistoryEvent> judgePoolSpace(const ClusterMap& map);
 // Returns one sentence for each set of OSDs whose maintenance ends at the same time.
 std::vector<std::string> judgeMaintenance(const ClusterMap& map, WallNs now);
 
-// Returns one sentence for each pool that would be safer with the host as its failure domain.
+// Returns one sentence for each pool that would be safer with the host as its failure domain,
+// and for each hybrid pool that lacks OSDs of one class.
 std::vector<std::string> judgeDomains(const ClusterMap& map);
 
 // Returns one sentence for each pool that has too few groups for its OSDs.
 std::vector<std::string> judgeGroupCounts(const ClusterMap& map);
-
-// Estimates the bytes of data in each pool, without redundancy. An OSD reports only its total of
-// used bytes. This function divides the sum of these totals among the pools, in proportion to each
-// pool's number of chunks and its redundancy.
-std::map<PoolId, uint64_t> poolBytes(const ClusterMap& map,
-                                     const std::map<PoolId, uint64_t>& chunks);
 
 // Why data cannot be stored in the pool yet; empty if it can.
 std::string whyNotPlaced(const ClusterMap& map, const Pool* pool);

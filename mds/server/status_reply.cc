@@ -3,6 +3,7 @@
 #include "common/wire/cluster_key.h"
 #include "mds/audit/auditor.h"
 #include "mds/server/map_size.h"
+#include "mds/server/pool_bytes.h"
 #include "mds/server/server.h"
 #include "mds/server/status.h"
 #include "mds/tiering/service.h"
@@ -116,6 +117,10 @@ Health Server::healthWithWarnings() {
   for (const auto& warnings : {judgeDisks(map, osds_.damagedDisks(), env_.reactor.wallNow()),
                                disks_.alerts(), judgePoolSpace(map)})
     all.alerts.insert(all.alerts.end(), warnings.begin(), warnings.end());
+  const auto room =
+      rebuildRoom_.warning(map, poolBytes(map, state_.poolChunks(), osds_.activities()));
+  if (!room) all.undecided.emplace_back("rebuild-room", "");
+  if (room && !room->empty()) all.alerts.push_back({"rebuild-room", "", *room});
   if (backups_.awaitsFirstDump()) all.undecided.emplace_back("metadata-damaged", "");
   if (osds_.mayHoldRebuild()) all.undecided.emplace_back("rebuild-held", "");
   return all;
@@ -145,6 +150,9 @@ Result<OutMessage> Server::status() {
   const ClusterMap map = osds_.currentMap();
   const Counts counts = state_.counts();
   const Health health = this->health(map);
+  const auto active = osds_.activities();
+  const auto chunks = state_.poolChunks();
+  const auto bytes = poolBytes(map, chunks, active);
   const auto disks = osds_.damagedDisks();
   const ScrubProgress scrub = osds_.scrub();
   OutMessage out;
@@ -161,6 +169,8 @@ Result<OutMessage> Server::status() {
     told.push_back(notice);
   if (const std::string notice = osds_.detours(); !notice.empty()) told.push_back(notice);
   if (const std::string notice = osds_.slowedRecovery(); !notice.empty()) told.push_back(notice);
+  if (const auto notice = rebuildRoom_.warning(map, bytes); notice && !notice->empty())
+    told.push_back(*notice);
   for (const std::string& notice : judgeDomains(map)) told.push_back(notice);
   for (const std::string& notice : judgeGroupCounts(map)) told.push_back(notice);
   for (const std::string& notice : tiering_->notices()) told.push_back(notice);
@@ -189,8 +199,6 @@ Result<OutMessage> Server::status() {
   activity().write(self.initActivity());
   reply.setHost(options_.host);
 
-  const auto chunks = state_.poolChunks();
-  const auto bytes = poolBytes(map, chunks);
   auto pools = reply.initPools(static_cast<uint32_t>(map.pools.size()));
   uint32_t i = 0;
   for (const auto& [id, pool] : map.pools) {
@@ -240,7 +248,6 @@ Result<OutMessage> Server::status() {
     damaged[i].setBadBlocks(disk.badBlocks);
     damaged[i++].setLastBadNs(disk.lastNs);
   }
-  const auto active = osds_.activities();
   auto osds = reply.initOsds(static_cast<uint32_t>(active.size()));
   i = 0;
   for (const auto& [id, said] : active) {

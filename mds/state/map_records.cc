@@ -6,7 +6,7 @@ namespace cairn::mds {
 namespace {
 
 // Record versions that have more fields.
-constexpr uint8_t kEmptiedGroup = 2, kOsdInMaintenance = 2, kPoolWithPlacement = 2;
+constexpr uint8_t kEmptiedGroup = 2, kOsdInMaintenance = 2, kPoolWithPlacement = 2, kHybridPool = 3;
 
 }  // namespace
 
@@ -143,14 +143,17 @@ Result<OsdEntry> decodeOsd(std::string_view key, std::string_view value) {
 std::string encodePool(const PoolRecord& r) {
   const Pool& p = r.pool;
   Encoder out;
-  const bool placement = p.perDomain != 1 || !p.primaryDomain.empty();
-  out.u8(placement ? kPoolWithPlacement : kRecordVersion);
+  uint8_t version = kRecordVersion;
+  if (p.perDomain != 1 || !p.primaryDomain.empty()) version = kPoolWithPlacement;
+  if (p.ssdCopies != 0) version = kHybridPool;
+  out.u8(version);
   out.bytes(p.name).varint(p.replicas).varint(p.ecData).varint(p.ecParity);
   out.u8(static_cast<uint8_t>(p.deviceClass)).u8(static_cast<uint8_t>(p.failureDomain));
   out.u8(static_cast<uint8_t>((p.anyClass ? 1 : 0) | (r.autoDomain ? 2 : 0) |
                               static_cast<uint8_t>(p.compression) << 2));
   out.varint(p.stripeUnit).varint(p.minSize).varint(r.pgCount);
-  if (placement) out.varint(p.perDomain).bytes(p.primaryDomain);
+  if (version >= kPoolWithPlacement) out.varint(p.perDomain).bytes(p.primaryDomain);
+  if (version >= kHybridPool) out.varint(p.ssdCopies);
   return out.take();
 }
 
@@ -173,12 +176,13 @@ Result<PoolRecord> decodePool(std::string_view key, std::string_view value) {
   p.stripeUnit = in.varint32();
   p.minSize = static_cast<uint16_t>(in.varint32());
   r.pgCount = in.varint32();
-  if (version == kPoolWithPlacement) {
+  if (version >= kPoolWithPlacement) {
     p.perDomain = static_cast<uint16_t>(in.varint32());
     p.primaryDomain = in.bytes();
   }
-  if (version < kRecordVersion || version > kPoolWithPlacement || p.perDomain == 0 || !in.done())
-    return fail(damaged(key, version, kPoolWithPlacement));
+  if (version >= kHybridPool) p.ssdCopies = static_cast<uint16_t>(in.varint32());
+  if (version < kRecordVersion || version > kHybridPool || p.perDomain == 0 || !in.done())
+    return fail(damaged(key, version, kHybridPool));
   return r;
 }
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures 2 copies on three loop devices that are as slow as hard disks.
 
-usage: test/bench/hard_disks.py BUILD-DIR [plain|defaults|ssd|overload|DIRECTORY]...
+usage: test/bench/hard_disks.py BUILD-DIR [plain|defaults|ssd|hybrid|overload|DIRECTORY]...
 
 Each device serves 150 reads, 150 writes and 150 MiB a second, wherever the data lies. A DIRECTORY should be a mount of
 a filesystem with the same limits. Needs root, fio, and the blkio controller of cgroup v1. The controller can charge
@@ -21,7 +21,8 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 from devices import device_osd, loop_device  # noqa: E402
 from harness import Cluster, check, sh  # noqa: E402
 
-SETUPS = {"plain": ["memory_cache=0"], "defaults": [], "ssd": ["wal_location=data", "ssd_cache=2GiB"]}
+SETUPS = {"plain": ["memory_cache=0"], "defaults": [], "ssd": ["wal_location=data", "ssd_cache=2GiB"],
+          "hybrid": ["wal_location=data"]}
 LARGE = "--filename=large --size=1536m --direct=1 --fallocate=truncate"
 DEEP = "--ioengine=libaio --iodepth=32"
 JOBS = {
@@ -36,7 +37,7 @@ JOBS = {
 
 @contextmanager
 def cairn(settings: list[str]) -> Iterator[Cluster]:
-    with Cluster("bench_hard_disks", osds=1, replicas=1) as c, ExitStack() as stack:
+    with Cluster("bench_hard_disks", osds=1, replicas=1, osd_size="3GiB") as c, ExitStack() as stack:
         for name in ("a", "b", "c"):
             device = stack.enter_context(loop_device(f"{c.root}/{name}.img", 4 << 30))
             pid = stack.enter_context(device_osd(c, name, device, *settings))
@@ -79,6 +80,8 @@ for setup in sys.argv[2:] or [*SETUPS, "overload"]:
             overload(running.enter_context(cairn([])), running)
         elif setup in SETUPS:
             cluster = running.enter_context(cairn(SETUPS[setup]))
+            if setup == "hybrid":
+                cluster.admin("pool", "set", "hdd", "ssd-copies=1")
             measure(cluster.mount)
             check(cluster.whole(), "an OSD was left out, so the figures mean nothing")
         else:

@@ -28,12 +28,4 @@ int changeCluster(const Target& target, const FillMutation& fill, const std::str
   return code;
 }
 
-int changeAndReport(const Target& target, const FillMutation& fill,
-                    const std::function<Result<void>(const ClusterView&)>& report) {
-  if (const int code = changeCluster(target, fill, ""); code != 0) return code;
-  const auto reported = report(viewAfterChange(target));
-  if (!reported) printError(reported.error());
-  return reported ? 0 : 1;
-}
-
 }  // namespace cairn::tools

@@ -1,5 +1,4 @@
-// Runs a command that consists of one mutation. The functions print errors, and return the exit
-// code.
+// Runs a command that consists of one mutation.
 #pragma once
 
 #include "tools/cairn/cluster_view.h"
@@ -8,11 +7,8 @@ namespace cairn::tools {
 
 using FillMutation = std::function<void(schema::Mutation::Builder)>;
 
-// Sends a mutation to the MDS. On success, prints `done` unless it is empty.
+// Sends a mutation to the MDS. On success, prints `done` unless it is empty. Otherwise prints the
+// error. Returns the exit code.
 int changeCluster(const Target& target, const FillMutation& fill, const std::string& done);
-
-// Like changeCluster(), but `report` prints the outcome, from the state of the cluster afterwards.
-int changeAndReport(const Target& target, const FillMutation& fill,
-                    const std::function<Result<void>(const ClusterView&)>& report);
 
 }  // namespace cairn::tools

@@ -152,6 +152,7 @@ nlohmann::json ClusterView::json() const {
     j["pools"].push_back({{"name", p.name},
                           {"redundancy", p.redundancy},
                           {"class", p.deviceClass},
+                          {"ssd_copies", map.pools.at(p.id).ssdCopies},
                           {"min_size", p.minSize},
                           {"failure_domain", p.failureDomain},
                           {"per_domain", map.pools.at(p.id).perDomain},

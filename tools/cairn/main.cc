@@ -19,6 +19,7 @@
 #include "tools/cairn/limit.h"
 #include "tools/cairn/mirror.h"
 #include "tools/cairn/notify.h"
+#include "tools/cairn/plan.h"
 #include "tools/cairn/proof.h"
 #include "tools/cairn/report.h"
 #include "tools/cairn/speed.h"
@@ -94,6 +95,7 @@ int main(int argc, char** argv) {
   addTopCommand(app, exitCode);
   addWebCommand(app, exitCode);
   addDfCommand(app, exitCode);
+  addPlanCommand(app, exitCode);
   addOsdCommand(app, exitCode);
   addClientCommand(app, exitCode);
   addConfigCommand(app, exitCode);

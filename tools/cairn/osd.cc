@@ -9,6 +9,7 @@
 #include "tools/cairn/daemon_starts.h"
 #include "tools/cairn/embedded.h"
 #include "tools/cairn/embedded_metrics.h"
+#include "tools/cairn/osd_share.h"
 
 namespace cairn::tools {
 
@@ -20,80 +21,11 @@ constexpr Duration kDownPatience = 15s;
 struct OsdOptions {
   Target target;
   uint32_t id = 0;
-  std::string weight;
   bool force = false, loseData = false;
 };
 
 std::string osdName(uint32_t id) {
   return "osd." + std::to_string(id);
-}
-
-// Says whether the data of an OSD that is out can move. The MDS judges that (mds/server/status.cc).
-Result<void> printOut(const ClusterView& v, uint32_t id) {
-  bool moves = true;
-  for (const std::string& problem : v.problems) {
-    if (!problem.starts_with(osdName(id) + " is out, but")) continue;
-    step(problem);
-    moves = false;
-  }
-  if (moves)
-    printMoves(v, osdName(id) + " is out",
-               ": its data moves to other OSDs, and it serves until the move is done; watch "
-               "with: cairn status --watch");
-  return {};
-}
-
-int setIn(const OsdOptions& o, bool in) {
-  return changeAndReport(
-      o.target,
-      [&](schema::Mutation::Builder m) {
-        auto set = m.initOsdSet();
-        set.setId(o.id);
-        set.setSetIn(true);
-        set.setIn(in);
-      },
-      [&](const ClusterView& v) -> Result<void> {
-        if (!in) return printOut(v, o.id);
-        printMoves(v, osdName(o.id) + " is in",
-                   ": its share of the data moves to it; watch with: cairn status --watch");
-        return {};
-      });
-}
-
-// A weight of 1 corresponds to an OSD of 1 TiB.
-Result<uint32_t> parseWeight(const std::string& text) {
-  if (text == "auto") return 0;
-  char* end = nullptr;
-  const double value = std::strtod(text.c_str(), &end);
-  constexpr double kOne = 65536;
-  if (end == text.c_str() || *end != '\0' || !(value * kOne >= 1) || value > kOne - 1)
-    return fail(Errc::kInvalid,
-                "a weight is a number from 0.00002 to 65535, 1 for 1 TiB, or "
-                "'auto' for the size of the OSD: not '" +
-                    text + "'");
-  return static_cast<uint32_t>(value * kOne);
-}
-
-int reweight(const OsdOptions& o) {
-  auto weight = parseWeight(o.weight);
-  if (!weight) {
-    printError(weight.error());
-    return 2;
-  }
-  const std::string done =
-      osdName(o.id) + (*weight == 0 ? " is weighted by its size" : " has weight " + o.weight);
-  return changeAndReport(
-      o.target,
-      [&](schema::Mutation::Builder m) {
-        auto set = m.initOsdSet();
-        set.setId(o.id);
-        set.setSetWeight(true);
-        set.setWeight(*weight);
-      },
-      [&](const ClusterView& v) -> Result<void> {
-        printMoves(v, done, "; data moves accordingly");
-        return {};
-      });
 }
 
 // Finds the embedded daemon of an OSD by its port. Null if the daemon serves a newer OSD: a daemon
@@ -265,19 +197,11 @@ void addRebalanceCommand(CLI::App& osd, int& exitCode) {
 }  // namespace
 
 void addOsdAdminCommands(CLI::App& osd, int& exitCode) {
-  auto command = [&](const char* name, const char* help) {
-    auto* c = osd.add_subcommand(name, help);
-    auto o = std::make_shared<OsdOptions>();
-    addTargetOptions(*c, o->target);
-    c->add_option("ID", o->id, "Number of the OSD, from `cairn osd ls`")->required();
-    return std::pair(c, o);
-  };
-  auto [out, outOptions] =
-      command("out", "Move an OSD's data to other OSDs; it serves until the move is done");
-  out->callback([o = outOptions, &exitCode] { exitCode = setIn(*o, false); });
-  auto [in, inOptions] = command("in", "Give an OSD its share of the data (again)");
-  in->callback([o = inOptions, &exitCode] { exitCode = setIn(*o, true); });
-  auto [rm, rmOptions] = command("rm", "Remove an OSD that is down and holds no needed data");
+  addOsdShareCommands(osd, exitCode);
+  auto* rm = osd.add_subcommand("rm", "Remove an OSD that is down and holds no needed data");
+  auto rmOptions = std::make_shared<OsdOptions>();
+  addTargetOptions(*rm, rmOptions->target);
+  rm->add_option("ID", rmOptions->id, "Number of the OSD, from `cairn osd ls`")->required();
   rm->add_flag(
       "--force", rmOptions->force,
       "Even if groups that are down list the OSD, provided that other OSDs have all the data");
@@ -285,10 +209,6 @@ void addOsdAdminCommands(CLI::App& osd, int& exitCode) {
                "Even if the OSD has data that no other OSD has: the affected files return errors, "
                "and `cairn fsck` lists them");
   rm->callback([o = rmOptions, &exitCode] { exitCode = removeOsd(*o); });
-  auto [weigh, weighOptions] = command("reweight", "Set an OSD's share of the data");
-  weigh->add_option("WEIGHT", weighOptions->weight, "1 for 1 TiB, or auto: by its size")
-      ->required();
-  weigh->callback([o = weighOptions, &exitCode] { exitCode = reweight(*o); });
   addRebalanceCommand(osd, exitCode);
   addRebuildCommand(osd, exitCode);
 }

@@ -130,11 +130,7 @@ void addCommand(CLI::App& parent, bool begins, int& exitCode) {
              : "Treat OSDs as usual again");
   auto o = std::make_shared<Options>();
   addTargetOptions(*c, o->target);
-  auto* ids = c->add_option("ID", o->ids, "Numbers of the OSDs, from `cairn osd ls`");
-  auto* host = c->add_option("--host", o->host, "All OSDs on this host")->type_name("NAME");
-  auto* rack = c->add_option("--rack", o->rack, "All OSDs in this rack")->type_name("NAME");
-  ids->excludes(host, rack);
-  host->excludes(rack);
+  addOsdSelection(*c, *o);
   auto* wait = c->add_flag("--wait", o->wait,
                            begins ? "Wait until the OSDs may be stopped"
                                   : "First wait until the OSDs are up and have caught up");

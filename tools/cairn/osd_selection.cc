@@ -1,8 +1,18 @@
 #include "tools/cairn/osd_selection.h"
 
+#include <CLI/CLI.hpp>
+
 #include "common/base/text.h"
 
 namespace cairn::tools {
+
+void addOsdSelection(CLI::App& command, OsdSelection& to) {
+  auto* ids = command.add_option("ID", to.ids, "Numbers of the OSDs, from `cairn osd ls`");
+  auto* host = command.add_option("--host", to.host, "All OSDs on this host")->type_name("NAME");
+  auto* rack = command.add_option("--rack", to.rack, "All OSDs in this rack")->type_name("NAME");
+  ids->excludes(host, rack);
+  host->excludes(rack);
+}
 
 Result<std::vector<uint32_t>> selectedOsds(const OsdSelection& o, const ClusterMap& map) {
   for (uint32_t id : o.ids)

@@ -15,6 +15,8 @@
 #include "tools/cairn/command.h"
 #include "tools/cairn/erasure_code.h"
 #include "tools/cairn/output.h"
+#include "tools/cairn/plan.h"
+#include "tools/cairn/pool_set.h"
 #include "tools/cairn/pool_show.h"
 #include "tools/cairn/tier.h"
 
@@ -22,7 +24,6 @@ namespace cairn::tools {
 
 void addPoolLs(CLI::App& pool, int& exitCode);
 void addPoolMigrate(CLI::App& pool, int& exitCode);
-void addPoolAdminCommands(CLI::App& pool, int& exitCode);
 
 namespace {
 
@@ -31,7 +32,8 @@ struct PoolOptions {
   std::string name, deviceClass = "any", failureDomain = "auto", compression = "none";
   std::optional<std::string> ec, stripeUnit;
   std::string primaryDomain;
-  unsigned replicas = 3, minSize = 0, groups = 0, perDomain = 0;
+  unsigned replicas = 3, minSize = 0, groups = 0, perDomain = 0, ssdCopies = 0;
+  bool dryRun = false;
 };
 
 struct Redundancy {
@@ -74,6 +76,7 @@ void warnOfIgnoredOptions(const PoolOptions& o, const Pool& made) {
   };
   if (compressionName(made.compression) != o.compression) warn("compression", o.compression);
   if (o.perDomain > made.perDomain) warn("per-domain", std::to_string(o.perDomain));
+  if (o.ssdCopies != made.ssdCopies) warn("ssd-copies", std::to_string(o.ssdCopies));
   if (made.primaryDomain != o.primaryDomain) warn("primary-domain", quotedName(o.primaryDomain));
 }
 
@@ -81,6 +84,8 @@ void warnOfIgnoredOptions(const PoolOptions& o, const Pool& made) {
 void warnAboutPool(const ClusterView& view, const Pool& made) {
   const std::string& pool = made.name;
   warnOfStall(made);
+  if (const std::string text = wrongClassesText(view.map, made); !text.empty())
+    std::cerr << "warning: " << text << "\n";
   std::set<std::string> hosts;
   for (const auto& [id, osd] : view.map.osds)
     if (isUsable(osd, made)) hosts.insert(osd.host);
@@ -97,28 +102,33 @@ void warnAboutPool(const ClusterView& view, const Pool& made) {
                 << pool << "\n";
 }
 
+void writeNewPool(const PoolOptions& o, const Redundancy& redundancy,
+                  schema::PoolCreate::Builder p) {
+  const Compression method = compressionNamed(o.compression).value();
+  p.setName(o.name);
+  p.setReplicas(redundancy.replicas);
+  p.setEcData(redundancy.code.data);
+  p.setEcParity(redundancy.code.parity);
+  p.setStripeUnit(redundancy.stripeUnit);
+  p.setMinSize(static_cast<uint16_t>(o.minSize));
+  p.setPgCount(o.groups);
+  p.setCompression(static_cast<uint8_t>(method));
+  p.setAnyClass(o.deviceClass == "any");
+  p.setDeviceClass(classNamed(o.deviceClass).value_or(schema::DeviceClass::SSD));
+  const bool chosen = o.failureDomain != "auto";
+  const bool impliesHost = !chosen && (o.perDomain != 0 || !o.primaryDomain.empty());
+  p.setAutoDomain(!chosen && !impliesHost);
+  p.setFailureDomain(failureDomainNamed(impliesHost ? "host" : o.failureDomain));
+  p.setPerDomain(static_cast<uint16_t>(o.perDomain));
+  if (!o.primaryDomain.empty()) p.setPrimaryDomain(o.primaryDomain);
+  p.setSsdCopies(static_cast<uint16_t>(o.ssdCopies));
+}
+
 Task<Result<void>> createPool(Env& env, std::vector<Endpoint> servers, const PoolOptions& o,
                               Redundancy redundancy) {
-  const Compression method = compressionNamed(o.compression).value();
   MdsConnection connection(env, std::move(servers));
   auto reply = co_await connection.ask([&](schema::MdsRequest::Builder b) {
-    auto p = b.initMutate().initPoolCreate();
-    p.setName(o.name);
-    p.setReplicas(redundancy.replicas);
-    p.setEcData(redundancy.code.data);
-    p.setEcParity(redundancy.code.parity);
-    p.setStripeUnit(redundancy.stripeUnit);
-    p.setMinSize(static_cast<uint16_t>(o.minSize));
-    p.setPgCount(o.groups);
-    p.setCompression(static_cast<uint8_t>(method));
-    p.setAnyClass(o.deviceClass == "any");
-    p.setDeviceClass(classNamed(o.deviceClass).value_or(schema::DeviceClass::SSD));
-    const bool chosen = o.failureDomain != "auto";
-    const bool impliesHost = !chosen && (o.perDomain != 0 || !o.primaryDomain.empty());
-    p.setAutoDomain(!chosen && !impliesHost);
-    p.setFailureDomain(failureDomainNamed(impliesHost ? "host" : o.failureDomain));
-    p.setPerDomain(static_cast<uint16_t>(o.perDomain));
-    if (!o.primaryDomain.empty()) p.setPrimaryDomain(o.primaryDomain);
+    writeNewPool(o, redundancy, b.initMutate().initPoolCreate());
   });
   ClusterView view;
   if (reply) view = (co_await fetchView(connection)).value_or(ClusterView{});
@@ -438,6 +448,12 @@ void addPoolCommand(CLI::App& app, int& exitCode) {
       ->type_name("CLASS");
   create
       ->add_option(
+          "--ssd-copies", o->ssdCopies,
+          "Keep this many copies on SSDs, which serve all reads, and the others on hard disks")
+      ->check(CLI::Range(0, 6))
+      ->type_name("N");
+  create
+      ->add_option(
           "--failure-domain", o->failureDomain,
           "Keep copies apart by osd, host or rack (default: host if there are enough hosts)")
       ->check(CLI::IsMember({"auto", "osd", "host", "rack"}))
@@ -457,6 +473,7 @@ void addPoolCommand(CLI::App& app, int& exitCode) {
       ->check(CLI::IsMember(
           std::vector<std::string>(kCompressionNames.begin(), kCompressionNames.end())))
       ->type_name("METHOD");
+  addDryRunFlag(*create, o->dryRun);
   create->callback([o, &exitCode] {
     auto servers = o->target.endpoints();
     if (!servers) {
@@ -468,6 +485,13 @@ void addPoolCommand(CLI::App& app, int& exitCode) {
     if (!redundancy) {
       printError(redundancy.error());
       exitCode = 2;
+      return;
+    }
+    if (o->dryRun) {
+      exitCode = showPlan(o->target, [&](const ClusterMap&, schema::Plan::Builder plan) {
+        writeNewPool(*o, *redundancy, plan.initCreated(1)[0]);
+        return Result<void>();
+      });
       return;
     }
     exitCode = runInWorld(

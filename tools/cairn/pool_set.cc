@@ -1,9 +1,11 @@
-// `cairn pool set` and `cairn pool rm`.
+#include "tools/cairn/pool_set.h"
+
 #include <capnp/message.h>
 
 #include <CLI/CLI.hpp>
 
 #include "tools/cairn/cluster_change.h"
+#include "tools/cairn/plan.h"
 #include "tools/cairn/pool_show.h"
 
 namespace cairn::tools {
@@ -11,7 +13,7 @@ namespace {
 
 constexpr const char* kPoolSettings =
     "replicas=N, min-size=N|auto, class=ssd|hdd|cloud|any, failure-domain=osd|host|rack, "
-    "per-domain=N, primary-domain=[NAME] or compression=none|lz4|zstd";
+    "per-domain=N, primary-domain=[NAME], ssd-copies=N or compression=none|lz4|zstd";
 
 // Returns false if `text` is not one of kPoolSettings.
 bool parsePoolSetting(const std::string& text, schema::PoolSet::Builder to) {
@@ -36,6 +38,9 @@ bool parsePoolSetting(const std::string& text, schema::PoolSet::Builder to) {
     to.setFailureDomain(failureDomainNamed(value));
   } else if (key == "per-domain" && number != 0) {
     to.setPerDomain(number);
+  } else if (key == "ssd-copies" && (number != 0 || value == "0")) {
+    to.setSetSsdCopies(true);
+    to.setSsdCopies(number);
   } else if (key == "primary-domain") {
     to.setSetPrimaryDomain(true);
     to.setPrimaryDomain(value);
@@ -56,6 +61,7 @@ const char* ignoredSetting(schema::PoolSet::Reader sent, const Pool& pool) {
   if (sent.getPerDomain() != 0 && sent.getPerDomain() != pool.perDomain) return "per-domain limit";
   if (sent.getSetPrimaryDomain() && pool.primaryDomain != sent.getPrimaryDomain().cStr())
     return "primary domain";
+  if (sent.getSetSsdCopies() && sent.getSsdCopies() != pool.ssdCopies) return "copies on SSDs";
   if (sent.getSetCompression() && compressionOf(sent.getCompression()) != pool.compression)
     return "compression";
   return nullptr;
@@ -71,7 +77,7 @@ Result<void> printPoolSet(const ClusterView& v, schema::PoolSet::Reader sent) {
                       ", and has applied only the other settings: upgrade it, then run this again");
     if (sent.getPerDomain() != 0 || sent.getSetReplicas()) warnOfStall(*pool);
   } else if (sent.getSetFailureDomain() || sent.getPerDomain() != 0 || sent.getSetPrimaryDomain() ||
-             sent.getSetCompression()) {
+             sent.getSetCompression() || sent.getSetSsdCopies()) {
     return fail(Errc::kUnavailable, "cannot confirm the change of pool " + name +
                                         ": check it with `cairn pool show`, or run this again");
   }
@@ -81,29 +87,49 @@ Result<void> printPoolSet(const ClusterView& v, schema::PoolSet::Reader sent) {
   return {};
 }
 
+int changePool(const Target& target, schema::PoolSet::Reader change, bool dryRun) {
+  if (dryRun)
+    return showPlan(target, [&](const ClusterMap&, schema::Plan::Builder plan) {
+      plan.initPools(1).setWithCaveats(0, change);
+      return Result<void>();
+    });
+  if (const int code = changeCluster(target, [&](auto m) { m.setPoolSet(change); }, ""); code != 0)
+    return code;
+  const int code = exitCodeOf(printPoolSet(viewAfterChange(target), change));
+  warnIfMovesDoNotFit(target);
+  return code;
+}
+
 }  // namespace
+
+Result<void> parsePoolSettings(const std::vector<std::string>& settings,
+                               schema::PoolSet::Builder to) {
+  for (const std::string& text : settings)
+    if (!parsePoolSetting(text, to))
+      return fail(Errc::kInvalid, kPoolSettings + (", not '" + text + "'"));
+  return {};
+}
 
 void addPoolAdminCommands(CLI::App& pool, int& exitCode) {
   struct Options {
     Target target;
     std::string name;
     std::vector<std::string> settings;
+    bool dryRun = false;
   };
   auto* set = pool.add_subcommand("set", "Change a pool in use; data moves accordingly");
   auto s = std::make_shared<Options>();
   addTargetOptions(*set, s->target);
   set->add_option("NAME", s->name, "Name of the pool")->required();
   set->add_option("SETTING", s->settings, kPoolSettings)->required();
+  addDryRunFlag(*set, s->dryRun);
   set->callback([s, &exitCode] {
     capnp::MallocMessageBuilder message;
     auto change = message.initRoot<schema::PoolSet>();
     change.setName(s->name);
-    for (const std::string& text : s->settings)
-      if (!parsePoolSetting(text, change))
-        throw CLI::ValidationError("SETTING", kPoolSettings + (", not '" + text + "'"));
-    exitCode = changeAndReport(
-        s->target, [&](schema::Mutation::Builder m) { m.setPoolSet(change); },
-        [&](const ClusterView& v) { return printPoolSet(v, change); });
+    if (const auto parsed = parsePoolSettings(s->settings, change); !parsed)
+      throw CLI::ValidationError("SETTING", parsed.error().message);
+    exitCode = changePool(s->target, change, s->dryRun);
   });
   auto* rm = pool.add_subcommand("rm", "Remove a pool that no file and no directory uses");
   auto r = std::make_shared<Options>();

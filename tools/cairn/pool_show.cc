@@ -71,7 +71,8 @@ std::string spreadAdvice(const ClusterMap& map, const Pool& pool) {
 }
 
 std::vector<std::string> poolAdvice(const ClusterMap& map, const Pool& pool) {
-  std::vector<std::string> advice = {spreadAdvice(map, pool), stallAdvice(pool)};
+  std::vector<std::string> advice = {spreadAdvice(map, pool), stallAdvice(pool),
+                                     wrongClassesText(map, pool)};
   std::set<std::string> racks;
   for (const auto& [id, osd] : map.osds)
     if (isUsable(osd, pool)) racks.insert(osd.rack);
@@ -80,16 +81,6 @@ std::vector<std::string> poolAdvice(const ClusterMap& map, const Pool& pool) {
         "all OSDs without osd.rack count as one more rack, wherever they stand; set it");
   std::erase(advice, "");
   return advice;
-}
-
-// For example "any 2 OSDs, or any 1 host".
-std::string toleranceText(const ClusterMap& map, const Pool& pool, size_t Tolerance::* field) {
-  std::string text;
-  for (auto kind : {FailureDomain::OSD, FailureDomain::HOST, FailureDomain::RACK})
-    if (const size_t n = toleranceOf(map, pool, kind).*field; n != 0)
-      text += (text.empty() ? "any " : ", or any ") + std::to_string(n) + " " +
-              (kind == FailureDomain::OSD ? "OSD" : domainKindName(kind)) + (n == 1 ? "" : "s");
-  return text.empty() ? "nothing" : text;
 }
 
 void printPool(const ClusterMap& map, const Pool& pool) {
@@ -101,6 +92,7 @@ void printPool(const ClusterMap& map, const Pool& pool) {
        pool.redundancy() + ", min-size " + std::to_string(pool.minSize) +
            (lacking == 0 ? ""
                          : "; " + std::to_string(lacking) + " groups lack " + pool.membersName())},
+      {"class", classText(pool)},
       {"placement", placementText(pool)},
       {"free", formatBytes(capacity(map, pool).bytesFree)},
       {"may fail without data loss", toleranceText(map, pool, &Tolerance::withoutLoss)},
@@ -118,25 +110,6 @@ void printPool(const ClusterMap& map, const Pool& pool) {
                     share(use.primaries, pool.pgs.size()), std::to_string(use.mostOfOneGroup)});
   printTable(rows);
   for (const std::string& advice : poolAdvice(map, pool)) std::cout << "notice: " << advice << "\n";
-}
-
-// Adds to the pool's entry in `cairn pool ls --json`.
-void addPoolDetails(const ClusterMap& map, const Pool& pool, nlohmann::json& j) {
-  for (auto kind : {FailureDomain::OSD, FailureDomain::HOST, FailureDomain::RACK}) {
-    const Tolerance tolerance = toleranceOf(map, pool, kind);
-    j["may_fail_without_loss"][domainKindName(kind)] = tolerance.withoutLoss;
-    j["may_fail_without_stall"][domainKindName(kind)] = tolerance.withoutStall;
-  }
-  j["bytes_free"] = capacity(map, pool).bytesFree;
-  j["domains"] = nlohmann::json::array();
-  for (const auto& [name, use] : domainUses(map, pool))
-    j["domains"].push_back({{"name", name},
-                            {"osds", use.osds},
-                            {"bytes_total", use.bytesTotal},
-                            {"members", use.members},
-                            {"primaries", use.primaries},
-                            {"most_of_one_group", use.mostOfOneGroup}});
-  j["notices"] = poolAdvice(map, pool);
 }
 
 Result<void> showPool(const ClusterView& v, const std::string& name, bool asJson) {
@@ -159,6 +132,33 @@ Result<void> showPool(const ClusterView& v, const std::string& name, bool asJson
 
 }  // namespace
 
+std::string toleranceText(const ClusterMap& map, const Pool& pool, size_t Tolerance::* field) {
+  std::string text;
+  for (auto kind : {FailureDomain::OSD, FailureDomain::HOST, FailureDomain::RACK})
+    if (const size_t n = toleranceOf(map, pool, kind).*field; n != 0)
+      text += (text.empty() ? "any " : ", or any ") + std::to_string(n) + " " +
+              (kind == FailureDomain::OSD ? "OSD" : domainKindName(kind)) + (n == 1 ? "" : "s");
+  return text.empty() ? "nothing" : text;
+}
+
+void addPoolDetails(const ClusterMap& map, const Pool& pool, nlohmann::json& j) {
+  for (auto kind : {FailureDomain::OSD, FailureDomain::HOST, FailureDomain::RACK}) {
+    const Tolerance tolerance = toleranceOf(map, pool, kind);
+    j["may_fail_without_loss"][domainKindName(kind)] = tolerance.withoutLoss;
+    j["may_fail_without_stall"][domainKindName(kind)] = tolerance.withoutStall;
+  }
+  j["bytes_free"] = capacity(map, pool).bytesFree;
+  j["domains"] = nlohmann::json::array();
+  for (const auto& [name, use] : domainUses(map, pool))
+    j["domains"].push_back({{"name", name},
+                            {"osds", use.osds},
+                            {"bytes_total", use.bytesTotal},
+                            {"members", use.members},
+                            {"primaries", use.primaries},
+                            {"most_of_one_group", use.mostOfOneGroup}});
+  j["notices"] = poolAdvice(map, pool);
+}
+
 std::string placementText(const Pool& pool) {
   if (pool.failureDomain == FailureDomain::OSD) return "on different OSDs, regardless of hosts";
   const std::string kind = domainKindName(pool.failureDomain);
@@ -167,6 +167,12 @@ std::string placementText(const Pool& pool) {
                               : "at most " + std::to_string(pool.perDomain) + " " +
                                     pool.membersName() + " " + on + "each " + kind) +
          (pool.primaryDomain.empty() ? "" : "; primaries " + on + printable(pool.primaryDomain));
+}
+
+std::string classText(const Pool& pool) {
+  if (pool.ssdCopies == 0) return pool.anyClass ? "any" : className(pool.deviceClass);
+  return std::to_string(pool.ssdCopies) + "ssd+" + std::to_string(pool.width() - pool.ssdCopies) +
+         "hdd";
 }
 
 void warnOfStall(const Pool& pool) {

@@ -14,6 +14,7 @@
 #include "tools/cairn/cluster_view.h"
 #include "tools/cairn/command.h"
 #include "tools/cairn/output.h"
+#include "tools/cairn/pool_show.h"
 
 namespace cairn::tools {
 
@@ -71,7 +72,7 @@ std::vector<std::vector<std::string>> poolTable(const ClusterView& v) {
       {"POOL", "REDUNDANCY", "CLASS", "CHUNKS", "DATA", "MIN-SIZE", "DOMAIN", "PLACEMENT GROUPS"}};
   for (const auto& p : v.pools) {
     const uint16_t perDomain = v.map.pools.at(p.id).perDomain;
-    rows.push_back({p.name, p.redundancy, p.deviceClass, std::to_string(p.chunks),
+    rows.push_back({p.name, p.redundancy, classText(v.map.pools.at(p.id)), std::to_string(p.chunks),
                     formatBytes(p.bytes), std::to_string(p.minSize),
                     (perDomain == 1 ? "" : std::to_string(perDomain) + "/") + p.failureDomain,
                     groups(p.pgs)});
@@ -96,23 +97,42 @@ void printCompression(const ClusterView& v) {
   printTable(rows);
 }
 
+// The names of the daemons that are up, grouped by a field of their reports.
+template <class Field>
+std::map<Field, std::vector<std::string>> daemonsBy(const ClusterView& v, Field Activity::* field) {
+  std::map<Field, std::vector<std::string>> names;
+  for (const auto& m : v.mds)
+    if (!m.host.empty()) names[m.activity.*field].push_back("mds." + std::to_string(m.id));
+  for (const auto& [id, osd] : v.osdActivity)
+    names[osd.*field].push_back("osd." + std::to_string(id.value));
+  return names;
+}
+
+void printFirstNames(const std::string& heading, const std::vector<std::string>& names) {
+  constexpr size_t kMostNames = 8;
+  std::cout << heading;
+  for (size_t i = 0; i < std::min(names.size(), kMostNames); ++i)
+    std::cout << (i == 0 ? ": " : ", ") << names[i];
+  if (names.size() > kMostNames) std::cout << " and " << names.size() - kMostNames << " more";
+  std::cout << "\n";
+}
+
 // One line for each disk key of the daemons that are up. Prints nothing if none of them encrypts.
 void printDiskKeys(const ClusterView& v) {
-  constexpr size_t kMostNames = 8;
-  std::map<std::string, std::vector<std::string>> users;
-  for (const auto& m : v.mds)
-    if (!m.host.empty()) users[m.activity.diskKey].push_back("mds." + std::to_string(m.id));
-  for (const auto& [id, osd] : v.osdActivity)
-    users[osd.diskKey].push_back("osd." + std::to_string(id.value));
+  const auto users = daemonsBy(v, &Activity::diskKey);
   if (users.size() == 1 && users.contains("")) return;
-  for (const auto& [key, names] : users) {
-    std::cout << "disks    "
-              << (key.empty() ? "not encrypted" : "encrypted with key " + printable(key));
-    for (size_t i = 0; i < std::min(names.size(), kMostNames); ++i)
-      std::cout << (i == 0 ? ": " : ", ") << names[i];
-    if (names.size() > kMostNames) std::cout << " and " << names.size() - kMostNames << " more";
-    std::cout << "\n";
-  }
+  for (const auto& [key, names] : users)
+    printFirstNames(
+        "disks    " + (key.empty() ? "not encrypted" : "encrypted with key " + printable(key)),
+        names);
+}
+
+void printEmulatedRings(const ClusterView& v) {
+  std::vector<std::string> names = daemonsBy(v, &Activity::emulatedRing)[true];
+  for (const auto& c : v.clients)
+    if (c.activity.emulatedRing) names.push_back("client " + std::to_string(c.id));
+  if (!names.empty())
+    printFirstNames("speed    lower without io_uring (see cairn-install(7))", names);
 }
 
 // Describes the state of the cluster's key, and the remaining steps to secure the cluster.
@@ -153,6 +173,7 @@ Result<void> showStatus(const ClusterView& v) {
   for (const auto& n : v.notices) std::cout << "notice   " << printable(n) << "\n";
   if (v.connections) std::cout << "key      " << keyText(*v.connections) << "\n";
   printDiskKeys(v);
+  printEmulatedRings(v);
   std::cout << "inodes   " << v.inodes;
   if (v.garbageChunks != 0) std::cout << ", " << v.garbageChunks << " deleted chunks being freed";
   std::cout << "\n";
@@ -212,10 +233,12 @@ Result<void> showDf(const ClusterView& v, bool asJson) {
   const uint64_t total = j["raw_bytes_total"], used = j["raw_bytes_used"];
   std::cout << "raw space  " << formatBytes(used) << " of " << formatBytes(total) << " used ("
             << percent(used, total) << ")\n\n";
-  std::vector<std::vector<std::string>> rows = {{"POOL", "REDUNDANCY", "SIZE", "FREE", "CHUNKS"}};
+  std::vector<std::vector<std::string>> rows = {
+      {"POOL", "REDUNDANCY", "SIZE", "FREE", "CHUNKS", "DATA"}};
   for (const auto& p : j["pools"])
     rows.push_back({p["name"], p["redundancy"], formatBytes(p["bytes_total"]),
-                    formatBytes(p["bytes_free"]), std::to_string(p["chunks"].get<uint64_t>())});
+                    formatBytes(p["bytes_free"]), std::to_string(p["chunks"].get<uint64_t>()),
+                    formatBytes(p["bytes"])});
   printTable(rows);
   printCompression(v);
   return {};

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/cluster/domains.h"
 #include "common/cluster/health.h"
 
 namespace cairn::tiering {
@@ -15,16 +16,19 @@ double fillOf(const OsdEntry& osd) {
   return static_cast<double>(osd.bytesUsed) / usableBytes(osd);
 }
 
-double overhead(const Pool& pool) {
-  return static_cast<double>(pool.width()) / static_cast<double>(pool.needed());
+// The raw bytes that a byte of the pool takes on OSDs like this one.
+double overhead(const ClusterMap& map, const Pool& pool, const OsdEntry* osd) {
+  for (const Lane& lane : lanesOf(map, pool))
+    if (std::ranges::count(lane.osds, osd) != 0)
+      return static_cast<double>(lane.members) / static_cast<double>(pool.needed());
+  return 0;
 }
 
-// The ratio of compression is unknown here, and may outweigh any difference in redundancy.
-bool isDenser(const Pool& pool, const Pool& than) {
-  const bool compresses = pool.compression != Compression::kNone;
-  if (compresses == (than.compression != Compression::kNone))
-    return overhead(pool) < overhead(than);
-  return compresses && overhead(pool) <= overhead(than);
+// The space that the move takes on each OSD of the lane, as a fraction of the OSD's size.
+double growth(const Move& move, const Pool& pool, const Lane& lane) {
+  double total = 1;
+  for (const OsdEntry* osd : lane.osds) total += usableBytes(*osd);
+  return static_cast<double>(bytesPerMember(pool, move.file.bytes()) * lane.members) / total;
 }
 
 }  // namespace
@@ -60,30 +64,32 @@ bool Room::crowded(const Rule& rule) const {
   return false;
 }
 
-double Room::growth(const Move& move) const {
-  const Pool& pool = *map_.pool(move.to.pool);
-  double total = 1;
-  for (const auto& [number, osd] : map_.osds)
-    if (serves(osd, pool)) total += usableBytes(osd);
-  return static_cast<double>(bytesPerMember(pool, move.file.bytes()) * pool.width()) / total;
-}
-
 bool Room::fits(const Move& move, unsigned mark) const {
-  return fullest(move.to.pool) != nullptr && percent(move.to.pool) + 100 * growth(move) <= mark;
+  if (fullest(move.to.pool) == nullptr) return false;
+  const Pool& pool = *map_.pool(move.to.pool);
+  for (const Lane& lane : lanesOf(map_, pool))
+    for (const double part = growth(move, pool, lane); const OsdEntry* osd : lane.osds)
+      if (osd->up && 100 * fillOf(*osd) + 100 * part > mark) return false;
+  return true;
 }
 
 bool Room::relieves(PoolId from, PoolId to) const {
   const OsdEntry* osd = fullest(from);
-  const Pool* target = map_.pool(to);
-  return osd != nullptr && target != nullptr &&
-         (!serves(*osd, *target) || isDenser(*target, *map_.pool(from)));
+  const Pool *source = map_.pool(from), *target = map_.pool(to);
+  if (osd == nullptr || target == nullptr) return false;
+  if (!serves(*osd, *target)) return true;
+  const double before = overhead(map_, *source, osd), after = overhead(map_, *target, osd);
+  // The ratio of compression is unknown here, and may outweigh any difference in redundancy.
+  const bool compresses = target->compression != Compression::kNone;
+  if (compresses == (source->compression != Compression::kNone)) return after < before;
+  return compresses && after <= before;
 }
 
 void Room::apply(const Move& move) {
-  const double part = growth(move);
-  for (auto& [number, osd] : map_.osds)
-    if (serves(osd, *map_.pool(move.to.pool)))
-      osd.bytesUsed += static_cast<uint64_t>(part * usableBytes(osd));
+  const Pool& target = *map_.pool(move.to.pool);
+  for (const Lane& lane : lanesOf(map_, target))
+    for (const double part = growth(move, target, lane); const OsdEntry* osd : lane.osds)
+      map_.osds.at(osd->id).bytesUsed += static_cast<uint64_t>(part * usableBytes(*osd));
   for (const FileChunk& chunk : move.file.chunks) {
     const Pool* pool = map_.pool(chunk.pool);
     if (pool == nullptr) continue;  // made after the map was fetched

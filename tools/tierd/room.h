@@ -25,8 +25,6 @@ class Room {
 
  private:
   [[nodiscard]] const OsdEntry* fullest(PoolId pool) const;
-  // The space that the move takes on each OSD of its target pool, as a fraction of the OSD's size.
-  [[nodiscard]] double growth(const Move& move) const;
 
   ClusterMap map_;
 };

@@ -33,6 +33,12 @@ struct Cluster {
     map.osds[e.id] = e;
     return e.id;
   }
+  OsdId addDisk(bool ssd, uint32_t weight, uint64_t host) {
+    const OsdId id = add(weight, "h" + std::to_string(host), "r" + std::to_string(host / 2));
+    map.osds[id].deviceClass = ssd ? schema::DeviceClass::SSD : schema::DeviceClass::HDD;
+    return id;
+  }
+  bool isSsd(OsdId id) const { return map.osd(id)->deviceClass == schema::DeviceClass::SSD; }
   // Assumes that data moves instantly: every OSD of a target holds the group's data.
   void place() { correct(map, pool, targets, targets); }
   std::map<OsdId, size_t> copies() const {
@@ -203,12 +209,35 @@ void checkLimits(const Cluster& c) {
       REQUIRE(++inDomain[domainOf(id)] <= c.pool.perDomain);
       REQUIRE(++onHost[c.map.osd(id)->host] <= hostLimits.at(id));
     }
-    REQUIRE(std::ranges::is_partitioned(
-        group, [&](OsdId id) { return domainOf(id) == c.pool.primaryDomain; }));
+    REQUIRE(std::ranges::is_partitioned(group, [&](OsdId id) {
+      return c.pool.ssdCopies != 0 ? c.isSsd(id) : domainOf(id) == c.pool.primaryDomain;
+    }));
   }
   Members again = c.targets;
   correct(c.map, c.pool, c.targets, again);
   REQUIRE(again == c.targets);
+}
+
+// The most members of one class that a group can have.
+size_t seatsOfClass(const Cluster& c, bool ssd) {
+  std::map<std::string, size_t> inDomain, onHost;
+  size_t seats = 0;
+  for (const auto& [id, osd] : c.map.osds) {
+    const std::string domain = osd.domain(c.pool.failureDomain);
+    seats += osd.in && c.isSsd(id) == ssd && ++onHost[osd.host] <= hostLimit(c, domain) &&
+             ++inDomain[domain] <= c.pool.perDomain;
+  }
+  return seats;
+}
+
+void checkHybrid(const Cluster& c) {
+  checkLimits(c);
+  const size_t width = c.targets.front().size();
+  if (width < c.pool.width()) return;
+  const size_t due = std::clamp<size_t>(
+      c.pool.ssdCopies, width - std::min(width, seatsOfClass(c, false)), seatsOfClass(c, true));
+  for (const auto& group : c.targets)
+    REQUIRE(std::ranges::count_if(group, [&](OsdId id) { return c.isSsd(id); }) == due);
 }
 
 }  // namespace
@@ -439,5 +468,64 @@ TEST_CASE("targets: two sites share the copies evenly, and one of them the prima
   for (auto [id, n] : c.copies()) {
     CHECK(n == (id.value <= 6 ? 80 : 60));
     CHECK(led[id] == (id.value <= 6 ? 40 : 0));
+  }
+}
+
+TEST_CASE("targets: hybrid groups have the right classes whenever the domains allow it") {
+  size_t moved = 0, must = 0;
+  for (uint64_t seed = 1; seed <= 150; ++seed) {
+    CAPTURE(seed);
+    Cluster c(seed, static_cast<uint16_t>(2 + seed % 3), 64);
+    c.pool.ssdCopies = static_cast<uint16_t>(1 + c.below(c.pool.spare()));
+    c.pool.failureDomain = static_cast<schema::FailureDomain>(1 + c.below(2));
+    c.pool.perDomain = static_cast<uint16_t>(1 + c.below(c.pool.spare()));
+    const uint64_t hosts = 2 + c.below(9);
+    const auto add = [&] {
+      const uint64_t lot = c.below(100'000);
+      c.addDisk(lot % 3 == 0, static_cast<uint32_t>(1000 + lot), c.below(hosts));
+    };
+    for (uint64_t i = 2 + c.below(24); i > 0; --i) add();
+    for (int step = 0; step < 8; ++step) {
+      const Members before = c.targets;
+      auto had = c.copies();
+      if (c.below(2) == 0)
+        add();
+      else
+        c.map.osds[OsdId(static_cast<uint32_t>(1 + c.below(c.last)))].in ^= true;
+      c.place();
+      checkHybrid(c);
+      if (step == 0) continue;
+      moved += newMembers(before, c.targets);
+      for (auto [id, has] : c.copies()) must += has - std::min(has, had[id]);
+    }
+  }
+  CHECK(moved < must * 105 / 100);
+}
+
+TEST_CASE("targets: a hybrid pool on equal hosts is even, and moves little") {
+  for (const uint64_t hosts : {3, 4, 12}) {
+    CAPTURE(hosts);
+    Cluster c(hosts, 3, 1024);
+    c.pool.failureDomain = schema::FailureDomain::HOST;
+    for (uint64_t i = 0; i < hosts * 4; ++i) c.addDisk(false, 8 << 16, i % hosts);
+    c.place();
+    const auto moves = [&] {
+      const Members before = c.targets;
+      c.place();
+      checkHybrid(c);
+      return newMembers(before, c.targets);
+    };
+    for (uint64_t i = 0; i < hosts * 2; ++i) c.addDisk(true, 1 << 16, i % hosts);
+    c.pool.ssdCopies = 1;
+    CHECK(moves() < 1024 * 105 / 100);
+    const size_t share = 512 / hosts;
+    for (auto [id, has] : c.copies()) CHECK((has == share || has == share + 1));
+    for (const uint32_t lost : {1u, c.last}) {
+      c.map.osds[OsdId(lost)].in = false;
+      // On three hosts, a copy that changes its host displaces one of the other class.
+      CHECK(moves() < (hosts == 3 ? share * 2 : share * 3 / 2));
+    }
+    for (auto& [id, osd] : c.map.osds) osd.in &= osd.host != "h1";
+    CHECK((moves() == 0) == (hosts == 3));
   }
 }

@@ -167,3 +167,45 @@ TEST_CASE("perDomain: a host may fail at any moment of overlapping and paused mo
     }
   }
 }
+
+TEST_CASE("plan: gives the map of the real change, and changes nothing") {
+  ThreeHosts c;
+  const Pool before = c.pool();
+  capnp::MallocMessageBuilder message;
+  auto plan = message.initRoot<schema::Plan>();
+  plan.initAdded(1)[0].setBytesTotal(kGiB);
+  plan.setLost({1, 2, 3, 4});
+  const ClusterMap afterLoss = c.mds->plan(plan).value();
+  for (size_t g = 0; g < before.pgs.size(); ++g)
+    CHECK(afterLoss.pool(before.id)->pgs[g].osds.empty() ==
+          (std::ranges::count(before.pgs[g].osds, OsdId(4)) == 1));
+
+  plan = message.initRoot<schema::Plan>();
+  auto out = plan.initOsds(1)[0];
+  out.setId(1);
+  out.setSetIn(true);
+  const ClusterMap planned = c.mds->plan(plan).value();
+  CHECK(c.pool().pgs == before.pgs);
+  CHECK(c.mds->map().osds.size() == 9);
+  REQUIRE(c.mds.osdIn(1, false).ok());
+  c.finishMoves();
+  for (size_t g = 0; g < before.pgs.size(); ++g)
+    CHECK(planned.pool(before.id)->pgs[g].osds == c.pool().pgs[g].osds);
+}
+
+TEST_CASE("ssdCopies: is stored, and ignored in an older command") {
+  ThreeHosts c;
+  for (const uint16_t rules : {kPerDomainSinceRules, kHybridSinceRules}) {
+    const std::string name = std::to_string(rules);
+    const auto create = [&](auto m) {
+      auto p = m.initPoolCreate();
+      p.setName(name);
+      p.setReplicas(3);
+      p.setAnyClass(true);
+      p.setSsdCopies(2);
+    };
+    REQUIRE(c.mds.run(create, {.rules = rules}).ok());
+    c.mds.reopen();
+    CHECK(c.mds->map().poolByName(name)->ssdCopies == (rules == kHybridSinceRules ? 2 : 0));
+  }
+}

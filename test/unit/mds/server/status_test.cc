@@ -4,6 +4,7 @@
 
 #include "common/cluster/capacity.h"
 #include "common/cluster/health.h"
+#include "mds/server/pool_bytes.h"
 
 using namespace cairn;
 using namespace cairn::mds;
@@ -210,17 +211,30 @@ TEST_CASE("used bytes are shared out by the pools' chunks") {
   second.replicas = 1;
   map.pools[second.id] = second;
   // 120 GiB in all: 10 chunks twice and 20 once, so each has half of it.
-  auto bytes = poolBytes(map, {{PoolId{1}, 10}, {PoolId{2}, 20}});
+  auto bytes = poolBytes(map, {{PoolId{1}, 10}, {PoolId{2}, 20}}, {});
   CHECK(bytes[PoolId{1}] == 30 * kGiB);
   CHECK(bytes[PoolId{2}] == 60 * kGiB);
-  CHECK(poolBytes(map, {})[PoolId{1}] == 0);
+  CHECK(poolBytes(map, {}, {})[PoolId{1}] == 0);
   // 10 chunks take as much space with a 2+2 code as with two copies.
   Pool& code = map.pools[PoolId{2}];
   code.replicas = 0;
   code.ecData = code.ecParity = 2;
-  bytes = poolBytes(map, {{PoolId{1}, 10}, {PoolId{2}, 10}});
+  bytes = poolBytes(map, {{PoolId{1}, 10}, {PoolId{2}, 10}}, {});
   CHECK(bytes[PoolId{1}] == 30 * kGiB);
   CHECK(bytes[PoolId{2}] == 30 * kGiB);
+}
+
+TEST_CASE("the size of a pool follows the OSDs' reports, also while some are missing") {
+  ClusterMap map = cluster();
+  const PoolId pool{1};
+  std::map<OsdId, Activity> reports;
+  for (auto [osd, gib] : {std::pair{1u, 12u}, {2u, 5u}, {3u, 7u}, {4u, 99u}})  // osd.4 is no member
+    reports[OsdId(osd)].stored.emplace()[pool] = gib * kGiB;
+  CHECK(poolBytes(map, {}, reports)[pool] == 12 * kGiB);
+  reports[OsdId(2)].stored.reset();
+  reports[OsdId(3)].stored.emplace()[pool] = 11 * kGiB;
+  map.pools[pool].pgs[0].joining = {OsdId(3)};
+  CHECK(poolBytes(map, {}, reports)[pool] == 12 * kGiB);
 }
 
 TEST_CASE("the first OSD that is full ends what users can store, and is named") {

@@ -18,6 +18,7 @@ struct Site {
   Site() {
     for (PoolId id : {kFast, kSlow, kArchive}) {
       OsdEntry& osd = osdOf(id);
+      osd.id = OsdId(id == kFast ? 1 : 2);
       osd.up = osd.in = true;
       osd.deviceClass = id == kFast ? schema::DeviceClass::SSD : schema::DeviceClass::HDD;
       osd.bytesTotal = (id == kFast ? 100 : 1000) * kMiB;
@@ -93,6 +94,19 @@ TEST_CASE_FIXTURE(Site, "on shared OSDs, compression decides whether a move free
   CHECK(relieves());
   map.pools[kArchive].compression = Compression::kNone;
   CHECK_FALSE(relieves());
+}
+
+TEST_CASE_FIXTURE(Site, "a hybrid pool takes only as much as its SSDs hold") {
+  Pool& hybrid = map.pools[kArchive];
+  hybrid.anyClass = true;
+  hybrid.replicas = map.pools[kFast].replicas = 2;
+  hybrid.ssdCopies = 1;
+  CHECK(Room(map).relieves(kFast, kArchive));
+  for (size_t i = 0; i < 5; ++i) {
+    add(kSlow, 40, 30 * kMiB);
+    pins[i] = {kArchive};
+  }
+  CHECK(pass().moves.size() == 3);
 }
 
 TEST_CASE_FIXTURE(Site, "a full target takes nothing, also from a pin") {

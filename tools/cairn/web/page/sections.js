@@ -59,7 +59,7 @@ export function capacity({status, df}) {
         fillBar(share(pool.bytes_total - pool.bytes_free, pool.bytes_total))),
       textColumn('Redundancy', pool =>
         `${pool.redundancy}${pool.per_domain > 1 ? `, ${pool.per_domain} per` : ' by'} ${pool.failure_domain}`),
-      textColumn('Class', pool => pool.class),
+      textColumn('Class', pool => pool.ssd_copies ? `${pool.ssd_copies} on ssd, rest on hdd` : pool.class),
       textColumn('Compression', ({compression: {method, original_bytes, stored_bytes}}) =>
         original_bytes > stored_bytes ? `${method}, saves ${bytes(original_bytes - stored_bytes)}` : method),
       textColumn('Placement groups', groups),

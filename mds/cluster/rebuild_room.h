@@ -1,0 +1,25 @@
+// Warns if the rebuild after a failure would fill an OSD, which would stop writes. That can happen
+// long before a pool is full. For example, with three copies on three hosts of two disks each, one
+// disk must take all data of its neighbour. One thread.
+#pragma once
+
+#include "common/cluster/cluster_map.h"
+
+namespace cairn::mds {
+
+class RebuildRoom {
+ public:
+  // Returns the warning, or an empty text if there is room. `bytes` is the data in each pool.
+  // While groups lack members, or their moves run or are paused, returns the previous result.
+  // Tries the loss of each OSD and of each host; in a large cluster, only of the fullest ones.
+  std::optional<std::string> warning(const ClusterMap& map,
+                                     const std::map<PoolId, uint64_t>& bytes);
+
+ private:
+  // The result is kept until the map changes, or a size changes by 1 % of the smallest OSD.
+  MapEpoch epoch_;
+  std::vector<uint64_t> sizes_;  // each OSD's room, then each pool's data
+  std::optional<std::string> warning_;
+};
+
+}  // namespace cairn::mds
