@@ -9,7 +9,7 @@ install_man('cairn-mds-backup.7', 'cairn-mds-group.7', 'cairn-web.7', 'cairn-nbd
 install_man('cairn-config.7', 'cairn-disks.7', 'cairn-hdd.7', 'cairn-limits.7', 'cairn-placement.7', 'cairn-pools.7')
 install_man('cairn-plan.7')
 install_man('libcairn.3')
-install_man('cairn-csi.8', 'cairn-kubernetes.7', 'cairn-deploy.8', 'cairn-docker.8')
+install_man('cairn-csi.8', 'cairn-kubernetes.7', 'cairn-deploy.8', 'cairn-docker.8', 'cairn-proxmox.7')
 install_man('cairn-install.7', 'cairn-speed.7')
 
 conf_page_generator = executable('generate_conf_page', 'generate.cc', dependencies: dep_common, kwargs: edge_code)

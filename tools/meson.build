@@ -1,6 +1,7 @@
 subdir('csi')
 subdir('deploy')
 subdir('docker')
+subdir('proxmox')
 subdir('tls')
 subdir('gateway')
 subdir('nbd')
