@@ -1,17 +1,22 @@
 #!/usr/bin/env python3
 """The Helm chart without Kubernetes: its pod.py with real daemons, and its templates. Only the rendering needs helm."""
 # mypy: allow-untyped-calls
+import contextlib
+import http.server
 import json
 import os
 import re
 import shutil
 import socket
+import ssl
 import subprocess
 import sys
 import tempfile
+import threading
+from collections.abc import Iterator
 from pathlib import Path
 
-from harness import BUILD, CAIRN, CAIRN_MDS, SETTINGS, check, check_reports, eventually, say, sh
+from harness import BUILD, CAIRN, CAIRN_MDS, SETTINGS, check, check_reports, eventually, need, say, sh
 
 SOURCE = Path(__file__).resolve().parents[2]
 CHART, MANIFESTS = SOURCE / "packaging/helm/cairn", SOURCE / "packaging/kubernetes"
@@ -26,6 +31,29 @@ def free_address() -> str:
     held.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
     held.bind(("127.0.0.1", 0))
     return f"127.0.0.1:{held.getsockname()[1]}"
+
+
+@contextlib.contextmanager
+def https_server(replies: dict[str, object]) -> Iterator[int]:
+    """Answers each path with its JSON, and yields the port. The certificate is ca.crt."""
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def do_GET(self) -> None:
+            self.rfile.read(int(self.headers.get("Content-Length", 0)))
+            self.send_response_only(200)
+            self.end_headers()
+            self.wfile.write(json.dumps(replies[self.path]).encode())
+
+        do_POST = do_GET
+
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(root / "ca.crt", root / "tls.key")
+    with http.server.HTTPServer(("127.0.0.1", 0), Handler) as server:
+        server.socket = context.wrap_socket(server.socket, server_side=True)
+        threading.Thread(target=server.serve_forever, args=[0.01]).start()
+        try:
+            yield server.server_port
+        finally:
+            server.shutdown()
 
 
 class Pod:
@@ -100,6 +128,21 @@ def the_chart_renders() -> None:
         check(done.returncode and re.split("[.=]", wrong)[-2] in done.stderr, f"{wrong}: {done.stderr}")
 
 
+def an_empty_etcd_joins_a_cluster_without_a_majority() -> None:
+    """Stand-ins behave like etcd 3.5 then: etcdctl fails, but a member lists the cluster over HTTP."""
+    (programs := root / "bin").mkdir()
+    for name, script in (("etcd", 'echo "$@"'), ("etcdctl", "exit 1")):
+        (programs / name).write_text(f"#!/bin/sh\n{script}\n")
+        (programs / name).chmod(0o755)
+    peer = f"https://{free_address()}"
+    with https_server({"/v3/cluster/member/list": {"members": [{"ID": "1", "peerURLs": [peer]}]}}) as port:
+        options = sh([sys.executable, CHART / "pod.py", "start-etcd"], env={
+            "PATH": f"{programs}:{os.environ['PATH']}", "ADDRESS": peer, "DATA": root / "etcd",
+            "ETCDCTL_ENDPOINTS": f"https://{free_address()},https://127.0.0.1:{port}",
+            "ETCDCTL_CACERT": root / "ca.crt", "ETCDCTL_CERT": root / "ca.crt", "ETCDCTL_KEY": root / "tls.key"})
+    check("--initial-cluster-state=existing" in options, f"the member starts a new cluster: {options}")
+
+
 def a_filesystem_is_created_when_all_osds_are_empty() -> None:
     for pod in servers + osds[:2]:
         pod.start()
@@ -153,6 +196,7 @@ def lost_metadata_is_restored_and_not_created() -> None:
     check("newest" in sh([CAIRN, "pool", "ls"]), "the last change is lost")
 
 
+need("openssl")
 with tempfile.TemporaryDirectory(prefix="helm.", dir=f"{BUILD}/system") as directory:
     root = Path(directory)
     servers, osds = ([Pod(role, number) for number in range(3)] for role in ("mds", "osd"))
@@ -161,8 +205,11 @@ with tempfile.TemporaryDirectory(prefix="helm.", dir=f"{BUILD}/system") as direc
     (root / "cairn.conf").write_text(SETTINGS)
     (root / "osds").write_text(" ".join(pod.empty for pod in osds))
     sh([CAIRN, "key", "new", str(root / "key")])
+    sh("openssl req -x509 -newkey ed25519 -nodes -subj /CN=test -addext subjectAltName=IP:127.0.0.1 "
+       "-out ca.crt -keyout tls.key", cwd=root)
     try:
         for case in (the_templates_have_the_lines_of_the_manifests, the_chart_renders,
+                     an_empty_etcd_joins_a_cluster_without_a_majority,
                      a_filesystem_is_created_when_all_osds_are_empty, a_daemon_stops_only_when_the_last_one_is_back,
                      an_empty_server_joins_its_group, lost_metadata_is_restored_and_not_created):
             say(case.__name__.replace("_", " "))
