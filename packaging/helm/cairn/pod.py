@@ -5,11 +5,12 @@
   pod.py release-mds|release-osd                      returns when the cluster can do without the daemon
 
 Environment: CAIRN_CLUSTER; ADDRESS, which the daemon advertises; DATA, its directory; METRICS, its address for
-/healthz; EMPTY_PORT, see start_osd(); OSD_LIST, a file with HOST:EMPTY_PORT of all OSDs.
+/healthz; EMPTY_PORT, see start_osd(); OSD_LIST, a file with HOST:EMPTY_PORT of all OSDs; ZONES, see spread_pool().
 """
 import contextlib
 import http.client
 import json
+import math
 import os
 import signal
 import socket
@@ -95,12 +96,29 @@ def start_osd() -> None:
         listener = socket.create_server(("", int(os.environ["EMPTY_PORT"])))
         threading.Thread(target=tell, args=[listener], daemon=True).start()
         wait_while(lambda: complaint(run("cairn", "status")))
-    become_daemon("osd", "--set", "osd.mds=" + os.environ["CAIRN_CLUSTER"])
+    # From zone.py. It also counts after zones are turned off, because pools may still keep their copies apart by rack.
+    zone = DATA.with_suffix(".zone")
+    rack = ["--set", f"osd.rack={zone.read_text()}"] if zone.exists() else []
+    become_daemon("osd", "--set", "osd.mds=" + os.environ["CAIRN_CLUSTER"], *rack)
 
 
 def own_osd(status: Any) -> str:
     """The id of this pod's OSD; empty unless it is up."""
     return next((str(osd["id"]) for osd in status["osds"] if osd["addr"] == ADDRESS and osd["up"]), "")
+
+
+def spread_pool(status: Any) -> str:
+    """If ZONES is set and each OSD names its zone, spreads the first pool over that many zones. Returns the obstacle."""
+    needed = int(os.environ.get("ZONES", 0))
+    zones = {osd["rack"] for osd in status["osds"] if osd["in"]}
+    pool = next((pool for pool in status["pools"] if pool["name"] == "default"), None)
+    if not needed or None in zones or not pool or pool["failure_domain"] == "rack":
+        return ""
+    if len(zones) < needed:
+        return (f"the pool default needs OSDs in {needed} zones, but has them only in {', '.join(sorted(zones))}; "
+                "see ZONES in cairn-kubernetes(7)")
+    width = sum(map(int, pool["redundancy"].removesuffix("x").split("+")))
+    return complaint(run("cairn", "pool", "set", "default", "failure-domain=rack", f"per-domain={math.ceil(width / needed)}"))
 
 
 def probe_osd() -> str:
@@ -109,7 +127,7 @@ def probe_osd() -> str:
         return reason
     if not (status := ask("status")) or not (osd := own_osd(status)):
         return f"no metadata server lists {ADDRESS} as up"
-    return complaint(run("cairn", "osd", "maintenance", "end", osd, "--wait"))
+    return complaint(run("cairn", "osd", "maintenance", "end", osd, "--wait")) or spread_pool(status)
 
 
 def osd_needed() -> str:

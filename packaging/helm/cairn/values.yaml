@@ -9,6 +9,10 @@ cluster:
   createSecrets: true # false: you create the Secrets cairn and cairn-etcd
   seccompProfile: {type: Unconfined} # RuntimeDefault forbids io_uring, which makes small requests slower
 
+zones:
+  enabled: false # true: survive the loss of one of three zones, and read within a zone
+  label: topology.kubernetes.io/zone # of the nodes
+
 mds:
   count: 3 # a group, or 1; an upgrade cannot change it
   size: 40Gi # fixed; dumps and the audit trail may each take a quarter

@@ -16,6 +16,7 @@ data:
 {{- $own := get $.Values $role }}
 {{- $isMds := eq $role "mds" }}
 {{- $inGroup := and $isMds (gt (int $own.count) 1) }}
+{{- $findsZone := and ($.Values.zones).enabled (not $isMds) }}
 {{- $port := $isMds | ternary 7700 7800 }}
 {{- $metricsPort := $isMds | ternary 7701 7900 }}
 {{- $mebibytes := include "cairn.mebibytes" $own.size }}
@@ -57,6 +58,28 @@ spec:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
                 matchLabels: {app: cairn-{{ $role }}}
+        {{- if ($.Values.zones).enabled }}
+          {{- if $isMds }}
+            - topologyKey: {{ quote $.Values.zones.label }}
+              labelSelector:
+                matchLabels: {app: cairn-mds}
+          {{- else }}
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: {{ quote $.Values.zones.label }}
+                labelSelector:
+                  matchLabels: {app: cairn-osd}
+          {{- end }}
+        nodeAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            nodeSelectorTerms:
+              - matchExpressions:
+                  - {key: {{ quote $.Values.zones.label }}, operator: Exists}
+        {{- end }}
+      {{- if $findsZone }}
+      {{- include "cairn.findZone" (list $ $.Values.image "required" "data" "osd.zone") | nindent 6 }}
+      {{- end }}
       {{- if $inGroup }}
       initContainers:
         {{- include "cairn.etcd" $ | nindent 8 }}
@@ -114,7 +137,13 @@ spec:
             - {name: EMPTY_PORT, value: "7801"}
             - {name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
             {{- end }}
+            {{- if $findsZone }}
+            - {name: ZONES, value: "3"}
+            {{- end }}
       volumes:
+        {{- if $findsZone }}
+        {{- include "cairn.findZoneVolume" $ | nindent 8 }}
+        {{- end }}
         - name: chart
           configMap: {name: cairn}
         - name: secrets

@@ -12,6 +12,21 @@
     {{- fail "csi.mountPods: only pods can resolve the names of a cluster inside Kubernetes; set it to true" }}
   {{- end }}
 
+  {{- if (.Values.zones).enabled }}
+    {{- $copies := int .Values.cluster.copies }}
+    {{- if or (lt (int .Values.mds.count) 3) (lt (int .Values.osd.count) 3) (lt $copies 2) }}
+      {{- fail "zones.enabled: a lost zone would stop this cluster; give at least mds.count=3,osd.count=3,cluster.copies=2" }}
+    {{- end }}
+    {{- if hasKey .Values.osd.settings "rack" }}
+      {{- fail "osd.settings.rack: with zones.enabled, the rack is the node's zone; remove it" }}
+    {{- end }}
+    {{- /* Only for a new label: other upgrades must work while a zone is lost. */}}
+    {{- $affinity := lookup "apps/v1" "StatefulSet" .Release.Namespace "mds" | dig "spec" "template" "spec" "affinity" dict }}
+    {{- if not (toJson $affinity.nodeAffinity | contains (quote .Values.zones.label)) }}
+      {{- include "cairn.checkZones" . }}
+    {{- end }}
+  {{- end }}
+
   {{- range $role := list "mds" "osd" }}
     {{- $own := get $.Values $role }}
     {{- $mebibytes := include "cairn.mebibytes" $own.size }}

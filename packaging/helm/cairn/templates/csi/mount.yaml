@@ -2,6 +2,9 @@
 {{- $inside := .Values.cluster.enabled }}
 {{- $secret := .Values.csi.mountSecret | default ($inside | ternary "cairn" "cairn-mount") }}
 {{- $options := prepend .Values.csi.mountOptions "" | join "," }}
+{{- $image := .Values.csi.mountImage | default .Values.image }}
+{{- $near := and (.Values.zones).enabled (not (contains ",read_near=" $options)) }}
+{{- if $near }}{{ $options = print $options "$(sed s/^/,read_near=rack:/ /zone/name)" }}{{ end }}
 # Mounts Cairn on nodes that cannot install cairn-client. All volumes of a node depend on this pod.
 # So it has no probe and no memory limit, and an upgrade does not replace it: drain the node, then delete the pod.
 apiVersion: apps/v1
@@ -27,9 +30,10 @@ spec:
       hostNetwork: true
       hostPID: true # the mount looks up the groups and names of its callers
       terminationGracePeriodSeconds: 120 # to store buffered data
+      {{- if $near }}{{ include "cairn.findZone" (list . $image "optional" "zone" "name") | nindent 6 }}{{ end }}
       containers:
         - name: mount
-          image: {{ .Values.csi.mountImage | default .Values.image }}
+          image: {{ $image }}
           command:
             - sh
             - -ec
@@ -48,7 +52,12 @@ spec:
           volumeMounts:
             - {name: cairn, mountPath: /mnt/cairn-csi, mountPropagation: Bidirectional}
             - {name: key, mountPath: /etc/cairn, readOnly: true}
+            {{- if $near }}{{ "- {name: zone, mountPath: /zone, readOnly: true}" | nindent 12 }}{{ end }}
       volumes:
+        {{- if $near }}
+        {{- "- {name: zone, emptyDir: {}}" | nindent 8 }}
+        {{- include "cairn.findZoneVolume" . | nindent 8 }}
+        {{- end }}
         - name: cairn
           hostPath: {path: /mnt/cairn-csi, type: DirectoryOrCreate}
         - name: key
