@@ -36,6 +36,10 @@ osd:
   tolerations: []
   priorityClassName: system-cluster-critical
 
+notify:
+  secret: "" # has the url of a webhook, and a key with the role monitor; empty: no notifications
+  options: [] # of `cairn notify`, like [--name=lab, --delay=5min]
+
 csi:
   mountPods: true # false: the nodes mount an outside cluster themselves
   mountImage: "" # empty: the same as image

@@ -4,6 +4,14 @@
   {{- fail "image: is not set; build packaging/kubernetes/Containerfile, push it, and add --set image=NAME:TAG" }}
 {{- end }}
 
+{{- with (.Values.notify).secret }}
+  {{- if not $.Values.cluster.enabled }}
+    {{- fail "notify.secret: the chart watches only its own cluster; remove it, and see SETUP in cairn-notify(7)" }}
+  {{- else if has . (list "cairn" "cairn-etcd" $.Values.csi.adminSecret $.Values.csi.mountSecret) }}
+    {{- fail (cat "notify.secret:" . "has a key with more rights than needed; see NOTIFICATIONS in cairn-kubernetes(7)") }}
+  {{- end }}
+{{- end }}
+
 {{- if .Values.cluster.enabled }}
   {{- if lt (int .Values.osd.count) (int .Values.cluster.copies) }}
     {{- fail "osd.count: is below cluster.copies, and each copy needs an OSD; add OSDs, or lower cluster.copies" }}
