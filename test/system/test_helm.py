@@ -122,8 +122,11 @@ def the_chart_renders() -> None:
         check(("cairn-etcd" in text) != ("mds.count=1" in values), "only a group has etcd")
         for role in ("mds", "osd"):
             sh([f"cairn-{role}", "--check-config", *re.findall(rf'--set={role}\.[^"\n]+', text)])
+    for value, word in (("zones.enabled=true", "read_near=rack:"), ("notify.secret=hook", "cairn notify")):
+        check(word in sh([*render, "--set", value]) and word not in text, f"{value} does not decide on '{word}'")
     for wrong in ("image=", "mds.count=2", "osd.count=2", "osd.size=1Gi", "osd.size=10G", "osd.cuont=4",
-                  "osd.storageClass=cairn", "mds.settings.create=true", "csi.mountPods=false"):
+                  "osd.storageClass=cairn", "mds.settings.create=true", "csi.mountPods=false", "notify.secret=cairn",
+                  "zones.label=", "zones.enabled=true,mds.count=1", "zones.enabled=true,osd.settings.rack=a"):
         done = subprocess.run([*render, "--set", wrong], text=True, capture_output=True)
         check(done.returncode and re.split("[.=]", wrong)[-2] in done.stderr, f"{wrong}: {done.stderr}")
 
@@ -141,6 +144,27 @@ def an_empty_etcd_joins_a_cluster_without_a_majority() -> None:
             "ETCDCTL_ENDPOINTS": f"https://{free_address()},https://127.0.0.1:{port}",
             "ETCDCTL_CACERT": root / "ca.crt", "ETCDCTL_CERT": root / "ca.crt", "ETCDCTL_KEY": root / "tls.key"})
     check("--initial-cluster-state=existing" in options, f"the member starts a new cluster: {options}")
+
+
+def a_pod_finds_its_zone_and_remembers_it() -> None:
+    file, labels = root / "zone", {"topology.kubernetes.io/zone": "other"}
+    port: int
+
+    def find(mode: str) -> subprocess.Popen[bytes]:
+        processes.append(subprocess.Popen([sys.executable, CHART / "zone.py", mode, file], stdout=subprocess.PIPE, env={
+            "NODE": "n1", "LABEL": "example.org/room", "ACCOUNT": str(root),
+            "KUBERNETES_SERVICE_HOST": "127.0.0.1", "KUBERNETES_SERVICE_PORT": str(port)}))
+        return processes[-1]
+
+    (root / "token").write_text("token")
+    with https_server({"/api/v1/nodes/n1": {"metadata": {"labels": labels}}}) as port:
+        check(find("optional").wait(20) == 0 and not file.read_text(), "a mount starts without a zone")
+        waiting = find("required")
+        check(waiting.stdout and b"kubectl label node n1" in waiting.stdout.readline(), "an OSD asks for the label")
+        labels["example.org/room"] = "a"
+        check(waiting.wait(20) == 0 and file.read_text() == "a", "an OSD waits for the label")
+    port = int(free_address().partition(":")[2])
+    check(find("required").wait(20) == 0 and file.read_text() == "a", "an OSD starts without the API server")
 
 
 def a_filesystem_is_created_when_all_osds_are_empty() -> None:
@@ -165,6 +189,27 @@ def a_daemon_stops_only_when_the_last_one_is_back() -> None:
         first.start()
         first.await_ready()
         check(waiting.wait(30) == 0, "the second daemon may stop now")
+
+
+def the_pool_spreads_when_all_osds_are_in_three_zones() -> None:
+    def restart(pod: Pod, zone: str) -> None:
+        pod.stop()
+        pod.data.with_suffix(".zone").write_text(zone)
+        pod.start()
+
+    def is_spread() -> bool:
+        return bool(json.loads(sh([CAIRN, "status", "--json"]))["pools"][0]["failure_domain"] == "rack")
+
+    os.environ["ZONES"] = "3"
+    for pod, zone in zip(osds, "ab"):
+        restart(pod, zone)
+        pod.await_ready()
+    restart(last := osds[2], "b")
+    eventually(lambda: not last.is_ready() and "only in a, b;" in last.log.read_text(), "the probe names the zones")
+    check(not is_spread(), "the pool changed too early")
+    restart(last, "c")
+    last.await_ready()
+    check(is_spread(), "the pool ignores the zones")
 
 
 def an_empty_server_joins_its_group() -> None:
@@ -209,8 +254,9 @@ with tempfile.TemporaryDirectory(prefix="helm.", dir=f"{BUILD}/system") as direc
        "-out ca.crt -keyout tls.key", cwd=root)
     try:
         for case in (the_templates_have_the_lines_of_the_manifests, the_chart_renders,
-                     an_empty_etcd_joins_a_cluster_without_a_majority,
+                     an_empty_etcd_joins_a_cluster_without_a_majority, a_pod_finds_its_zone_and_remembers_it,
                      a_filesystem_is_created_when_all_osds_are_empty, a_daemon_stops_only_when_the_last_one_is_back,
+                     the_pool_spreads_when_all_osds_are_in_three_zones,
                      an_empty_server_joins_its_group, lost_metadata_is_restored_and_not_created):
             say(case.__name__.replace("_", " "))
             case()
