@@ -317,7 +317,7 @@ Task<Result<void>> File::commit(bool sizeOnly, uint64_t maxSize) {
       if (!still) {
         // Any pending changes belong to the next session. loseUnflushed() has recorded the error,
         // unless this commit had already taken all pending changes.
-        if (what.size == 0) errors_.record(still.error());
+        if (what.size == 0 && !lossExcused()) errors_.record(still.error());
         state_.committed(what);  // the mtime of lost data must not hide later times
         co_return still;
       }
@@ -355,11 +355,12 @@ Task<Result<void>> File::sync(bool sizeOnly) {
   const uint64_t held = state_.held().seal();
   // Later writes are stored in any order. If the size covered some of them, a crash of this client
   // would leave zeros in the middle of a sequentially written file.
-  const uint64_t sizeAtStart = size();
+  const uint64_t sizeAtStart = size(), covered = unsynced_;
   co_await drain(0, UINT64_MAX);
   // If the mount has ended meanwhile, flushes were canceled without recording an error.
   if (core_.stop.isSet()) co_return fail(Errc::kCanceled, "the mount has ended");
   CO_TRY(co_await commit(sizeOnly, sizeAtStart));
+  synced_ = std::max(synced_, covered);
   if (sizeOnly || !state_.holds()) co_return Result<void>{};
   co_return co_await sendHeld(held);
 }
@@ -404,9 +405,15 @@ Task<Result<void>> File::holdToMap() {
   co_return Result<void>{};
 }
 
+Task<Result<void>> File::catchUp() {
+  CO_TRY(co_await enter(LeaseMode::kRead));
+  co_return Result<void>{};
+}
+
 void File::loseUnflushed(const std::string& why) {
   reservedSize_ = 0;
   if (!pending()) return;
+  const bool excused = lossExcused();
   // Flushes in flight end by themselves, before new writes to the same range are sent.
   dirty_.drop();
   state_.held().remove(UINT64_MAX);
@@ -415,7 +422,7 @@ void File::loseUnflushed(const std::string& why) {
   // Other clients may overwrite the data that was stored but not committed.
   core_.cache.drop(ino_);
   if (opens == 0) kernel_.dropAtOpen();
-  errors_.record(Error(Errc::kIo, why + ": unflushed data is lost"));
+  if (!excused) errors_.record(Error(Errc::kIo, why + ": unflushed data is lost"));
   flushed_.fire();
 }
 

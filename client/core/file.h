@@ -107,7 +107,8 @@ class Handle {
   bool wrote = false;        // see File::noteWriter
   bool filledPages = false;  // the kernel has read into its page cache through this handle
   bool released = false;
-  bool broken = false;  // set once locks taken through this handle are lost, see FileLocks
+  bool broken = false;   // set once locks taken through this handle are lost, see FileLocks
+  uint32_t relocks = 0;  // grows when Relocker clears `broken`
   // Fails if the handle's file locks were lost. Call under a lease. The locks belong to the
   // session, and a valid lease shows that the session is alive. Success then means that no other
   // client has taken over the locks.
@@ -249,6 +250,12 @@ class File : public std::enable_shared_from_this<File> {
   // Drops uncommitted changes and records an error for the handles. If the file is open, the caller
   // must make the kernel drop its pages. After a session loss, LeaseTable::sessionLost() does that.
   void loseUnflushed(const std::string& why);
+  // True if every change that has returned to its caller would survive a crash of this client.
+  [[nodiscard]] bool allDurable() const { return synced_ == unsynced_ && !holds(); }
+  // The end of the current session records no error for this file. Requires: allDurable().
+  void excuseLoss() { excused_ = core_.leases.session() + 1; }
+  // Acquires a lease, so that attr() and foreignWrites() include the changes of all other clients.
+  Task<Result<void>> catchUp();
   KernelState& kernel() { return kernel_; }
   [[nodiscard]] bool mapped() const { return mappable != 0; }
   // Acquires the write lease. While mapped() is true, the kernel's pages may be filled only under
@@ -285,6 +292,9 @@ class File : public std::enable_shared_from_this<File> {
   // Whether an operation failed because it lost its lease, and must call enter() again.
   [[nodiscard]] static bool leaseWent(const Error& e) {
     return e.code == Errc::kLeaseLost || e.code == Errc::kSessionExpired;
+  }
+  [[nodiscard]] bool lossExcused() const {
+    return excused_ != 0 && excused_ == core_.leases.session() && allDurable();
   }
   // Lets a read check whether its lease is being recalled.
   [[nodiscard]] ChunkIo::Recalled recalled() const {
@@ -450,12 +460,15 @@ class File : public std::enable_shared_from_this<File> {
   uint64_t learnedAt_ = 0;       // Core::nameChanges when the state was requested
   uint64_t incapableUnder_ = 0;  // LeaseTable::since() when security.capability was absent
   uint64_t announcedUnder_ = 0;  // LeaseTable::since() at announceChange(); 0 after writeBack()
-  uint64_t datedUnder_ = 0;      // LeaseTable::since() at an mtime's commit; 0 after writeBack()
-  uint64_t reservedSize_ = 0;    // the quota lets the file grow to this size under this write lease
-  uint64_t grantedSize_ = 0;     // the last reservation, under any lease; 0 after returnQuota()
-  bool learnedShared_ = false;   // the lease `learnedUnder_` is or was shared
-  bool sizeUntold_ = false;      // replies under a shared lease may have raised size()
-  bool mayExtend_ = false;       // ServerAttr::mayExtend when that lease began
+  uint64_t unsynced_ = 0;        // counts the changes that returned before they were durable
+  uint64_t synced_ = 0;          // how many of them a sync has covered
+  uint64_t excused_ = 0;  // LeaseTable::session() after the loss that excuseLoss() was called for
+  uint64_t datedUnder_ = 0;     // LeaseTable::since() at an mtime's commit; 0 after writeBack()
+  uint64_t reservedSize_ = 0;   // the quota lets the file grow to this size under this write lease
+  uint64_t grantedSize_ = 0;    // the last reservation, under any lease; 0 after returnQuota()
+  bool learnedShared_ = false;  // the lease `learnedUnder_` is or was shared
+  bool sizeUntold_ = false;     // replies under a shared lease may have raised size()
+  bool mayExtend_ = false;      // ServerAttr::mayExtend when that lease began
   bool wasPending_ = false;
   bool settling_ = false;
   bool readyToMap_ = false;

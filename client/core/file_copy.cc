@@ -135,7 +135,10 @@ Task<Result<bool>> File::cloneFrom(Handle& handle, uint64_t offset, uint64_t len
   changedThrough(done, end);
   if (!done) pagesUntrue();
   CO_TRY(done);
-  if ((handle.flags & (O_DIRECT | O_SYNC | O_DSYNC)) != 0) CO_TRY(co_await commitIn(session, true));
+  if ((handle.flags & (O_DIRECT | O_SYNC | O_DSYNC)) != 0)
+    CO_TRY(co_await commitIn(session, true));
+  else
+    ++unsynced_;
   co_return true;
 }
 

@@ -322,6 +322,33 @@ void FileLocks::sessionLost() {
   }
 }
 
+std::map<InodeId, FileLocks::OfFile> FileLocks::quietFiles() const {
+  std::map<InodeId, OfFile> files;
+  for (const auto& [key, owner] : held_) {
+    OfFile& file = files[key.ino];
+    for (const LockPiece& piece : owner.ranges.all()) {
+      file.locks.push_back({key.ino, key.space, key.owner, piece});
+      file.through.push_back(owner.through);
+    }
+    for (const auto& weak : owner.through)
+      if (auto h = weak.lock()) file.handles.push_back(std::move(h));
+  }
+  for (const Ask* ask : asks_) files.erase(ask->key.ino);
+  for (const auto& [ino, number] : closings_) files.erase(ino);
+  return files;
+}
+
+Task<Result<void>> FileLocks::retake(const OfFile& file) {
+  for (size_t i = 0; i < file.locks.size(); ++i) {
+    const HeldLock& lock = file.locks[i];
+    Ask ask({lock.ino, lock.space, lock.owner}, lock.piece);
+    CO_TRY(co_await runNow(ask));
+    if (const auto it = held_.find(ask.key); it != held_.end())
+      it->second.through = file.through[i];
+  }
+  co_return Result<void>{};
+}
+
 void FileLocks::wake() {
   for (Ask* ask : asks_)
     if (ask->wait) ask->wait->changed_.set();

@@ -70,6 +70,18 @@ class FileLocks {
   // Call after setting `stop`.
   void wake();
 
+  // ---- For Relocker ----
+  struct OfFile {
+    std::vector<HeldLock> locks;
+    std::vector<std::shared_ptr<Handle>> handles;
+    // For each of `locks`: the handles through which its owner has taken locks.
+    std::vector<std::vector<std::weak_ptr<Handle>>> through;
+  };
+  // The locked files on which no request or close is in progress.
+  [[nodiscard]] std::map<InodeId, OfFile> quietFiles() const;
+  // Requests the locks without waiting. After an error, some of them may be held.
+  Task<Result<void>> retake(const OfFile& file);
+
   // For a reload; see succession.h.
   void save(schema::Handover::Core::Builder out, const Handles& handles) const;
   void restore(schema::Handover::Core::Reader in, const Handles& handles);

@@ -125,8 +125,10 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
     if (append && !how.intoPages) protectAppend(handle, offset, data.bytes());
     // Without O_SYNC the size may follow later.
     if (through) co_return co_await commitIn(accepted, true);
+    ++unsynced_;
     co_return Result<void>{};
   }
+  ++unsynced_;
   dirty_.write(offset, data.bytes());
   if (append && !how.intoPages) protectAppend(handle, offset, data.bytes());
   state_.wrote(core_.env.reactor.wallNow());

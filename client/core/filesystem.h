@@ -177,6 +177,7 @@ struct Options {
   // If true, this mount may write a file at the same time as others. If two of them buffer the same
   // bytes, either write can win (cairn-parallel(7)).
   bool parallelWrites = false;
+  bool relocks = false;  // see relocker.h
   Duration connectTimeout = 10s;
   // If true, mount() succeeds even if no MDS answers within connectTimeout. Operations then wait
   // for the MDS.

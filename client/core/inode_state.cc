@@ -14,6 +14,7 @@ void InodeState::learn(const ServerAttr& a) {
 }
 
 void InodeState::learnOwn(const ServerAttr& a) {
+  if (a.mtimeNs == unansweredNs_) unansweredNs_.reset();
   learn(a);
   dataVersion_ = std::max(dataVersion_, a.dataVersion);
   dataCtimeNs_ = std::max(dataCtimeNs_, a.ctimeNs);
@@ -21,8 +22,12 @@ void InodeState::learnOwn(const ServerAttr& a) {
 
 bool InodeState::takeOver(const ServerAttr& a) {
   const bool changed = loaded_ && !knows(a);
+  // The reply to this client's last commit may have been lost.
+  const bool own =
+      std::exchange(unansweredNs_, {}) == a.mtimeNs && a.dataVersion == dataVersion_ + 1;
   // A count of blocks or a move to another pool raises the data version too, but not the ctime.
-  if (loaded_ && a.dataVersion > dataVersion_ && a.ctimeNs != dataCtimeNs_) ++foreignWrites_;
+  if (loaded_ && !own && a.dataVersion > dataVersion_ && a.ctimeNs != dataCtimeNs_)
+    ++foreignWrites_;
   dataCtimeNs_ = a.ctimeNs;
   learn(a);
   doubted_ = false;
@@ -52,6 +57,7 @@ void InodeState::resized() {
 }
 
 InodeState::Commit InodeState::beginCommit(uint64_t maxSize) {
+  if (mtimeNs_ && *mtimeNs_ != server_.mtimeNs) unansweredNs_ = mtimeNs_;
   uncommitted_ = false;
   return {grown(maxSize) ? std::min(storedEnd_, maxSize) : 0, mtimeNs_, writes_};
 }

@@ -98,8 +98,9 @@ class InodeState {
   uint64_t dataVersion_ = 0;
   int64_t dataCtimeNs_ = 0;  // the ctime that came with dataVersion_
   uint64_t foreignWrites_ = 0;
-  uint64_t storedEnd_ = 0;          // end offset of flushed data; may exceed server_.size
-  std::optional<int64_t> mtimeNs_;  // time of the last write, until it is committed
+  uint64_t storedEnd_ = 0;               // end offset of flushed data; may exceed server_.size
+  std::optional<int64_t> mtimeNs_;       // time of the last write, until it is committed
+  std::optional<int64_t> unansweredNs_;  // the mtime in a commit whose outcome is unknown
   uint64_t writes_ = 0;
   bool uncommitted_ = false;
 };

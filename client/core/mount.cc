@@ -38,6 +38,7 @@ Mount::Mount(Env& env, Options options, MountInfo info)
                   [this] {
                     std::vector<InodeId> written = leases_.all(LeaseMode::kWrite);
                     for (InodeId ino : leases_.all(LeaseMode::kShared)) written.push_back(ino);
+                    if (options_.relocks) relocker_.sessionLost();
                     io_.sessionLost();
                     queue_.sessionLost();
                     delegations_.sessionLost();
@@ -291,7 +292,8 @@ void Mount::batchStored(ServerEntry entry) {
 }
 
 Task<void> Mount::closesHeard(InodeId ino) {
-  if (core_.kernel.onHearCloses) co_await core_.kernel.onHearCloses(ino);
+  // The hook waits for the file's reads and writes, and these may be waiting for the relocker.
+  if (core_.kernel.onHearCloses && !relocker_.busy(ino)) co_await core_.kernel.onHearCloses(ino);
   co_await locks_.closesTold(ino);
 }
 

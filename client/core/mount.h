@@ -9,6 +9,7 @@
 #include "client/core/local_changes.h"
 #include "client/core/mount_kernel.h"
 #include "client/core/op_gate.h"
+#include "client/core/relocker.h"
 #include "client/core/succession.h"
 #include "client/core/trash.h"
 #include "client/core/walk_pattern.h"
@@ -176,6 +177,7 @@ class Mount final : public Filesystem, private Succession {
   Delegations delegations_{core_, session_, files_};
   LocalChanges local_{core_, maps_, files_, delegations_};
   FileLocks locks_;
+  Relocker relocker_{core_, locks_, gate_};
   AccessTimes access_;
   WalkPattern walks_;
   std::optional<TimePoint> openedToReadAt_;

@@ -108,7 +108,10 @@ Task<Result<std::vector<Buffer>>> Mount::read(std::shared_ptr<Handle> h, uint64_
                                               uint32_t length, Reading how) {
   OpGate::Pass pass(gate_);
   CO_TRY(pass.admitted());
+  uint32_t relocks = h->relocks;
   auto parts = co_await h->file->read(*h, offset, length, how);
+  while (!parts && !how.intoPages && co_await relocker_.repeats(*h, relocks))
+    parts = co_await h->file->read(*h, offset, length, how);
   if (how.intoPages && h->file->mapped()) leases_.pageShown(h->file->ino());
   if (parts && !how.quiet) access_.read(h->file->attr());
   for (const Buffer& part : parts ? *parts : std::vector<Buffer>()) readBytes_ += part.size();
@@ -120,7 +123,14 @@ Task<Result<void>> Mount::write(std::shared_ptr<Handle> h, uint64_t offset, Buff
   OpGate::Pass pass(gate_);
   CO_TRY(pass.admitted());
   const uint64_t bytes = data.size();
+  // A repeated append could store its data twice.
+  const bool repeatable = options_.relocks && !how.intoPages && !how.fromMapping &&
+                          (how.flags.value_or(h->flags) & O_APPEND) == 0;
+  const Buffer kept = repeatable ? data.slice(0, bytes) : Buffer();
+  uint32_t relocks = h->relocks;
   auto written = co_await h->file->write(*h, offset, std::move(data), how);
+  while (!written && repeatable && co_await relocker_.repeats(*h, relocks))
+    written = co_await h->file->write(*h, offset, kept.slice(0, bytes), how);
   if (written) writtenBytes_ += bytes;
   leases_.changed(h->file->ino());
   if (how.intoPages && h->file->shared()) co_await h->file->dropWritten(offset, offset + bytes);
@@ -128,7 +138,10 @@ Task<Result<void>> Mount::write(std::shared_ptr<Handle> h, uint64_t offset, Buff
 }
 
 Task<Result<void>> Mount::syncHandle(std::shared_ptr<Handle> h, bool sizeOnly) {
+  uint32_t relocks = h->relocks;
   auto synced = co_await h->file->sync(sizeOnly);
+  while (!synced && co_await relocker_.repeats(*h, relocks))
+    synced = co_await h->file->sync(sizeOnly);
   if (auto e = h->file->errors().atSync(h->seen)) co_return fail(std::move(*e));
   CO_TRY(synced);
   co_return co_await queue_.flush();
@@ -193,6 +206,7 @@ Task<Result<void>> Mount::sync() {
 Task<void> Mount::release(std::shared_ptr<Handle> h) {
   OpGate::Pass pass(gate_);
   if (!pass.admitted()) co_return;  // the end of the session releases everything
+  if (relocker_.busy(h->file->ino())) co_await relocker_.settled(h->file->ino());
   co_await locks_.released(h);
   files_.release(*h);
 }
@@ -207,12 +221,18 @@ Task<Result<void>> Mount::lock(std::shared_ptr<Handle> h, LockRequest what,
       co_return fail(Errc::kCanceled, "the calling process was killed");
   }
   if (locks_.tookThroughAnother(*h, what)) co_await closesHeard(h->file->ino());
+  if (relocker_.busy(h->file->ino())) {
+    co_await relocker_.settled(h->file->ino());
+    if (what.piece.type != LockType::kNone && (h->released || co_await unwanted()))
+      co_return fail(Errc::kCanceled, "the calling process was killed");
+  }
   co_return co_await locks_.lock(std::move(h), what, std::move(wait));
 }
 
 Task<Result<LockPiece>> Mount::testLock(std::shared_ptr<Handle> h, LockRequest what) {
   OpGate::Pass pass(gate_);
   CO_TRY(pass.admitted());
+  if (relocker_.busy(h->file->ino())) co_await relocker_.settled(h->file->ino());
   auto held = co_await mds_.testLock({h->file->ino(), what.space, what.owner, what.piece});
   CO_TRY(h->usable());
   co_return held;
@@ -221,6 +241,7 @@ Task<Result<LockPiece>> Mount::testLock(std::shared_ptr<Handle> h, LockRequest w
 Task<void> Mount::unlockRanges(std::shared_ptr<Handle> h, uint64_t owner) {
   OpGate::Pass pass(gate_);
   if (!pass.admitted()) co_return;
+  if (relocker_.busy(h->file->ino())) co_await relocker_.settled(h->file->ino());
   co_await locks_.unlockRanges(h->file->ino(), owner);
 }
 
@@ -229,7 +250,10 @@ Task<Result<void>> Mount::fallocate(std::shared_ptr<Handle> h, int mode, uint64_
   OpGate::Pass pass(gate_);
   CO_TRY(pass.admitted());
   h->file->noteWriter(*h);
+  uint32_t relocks = h->relocks;
   auto done = co_await h->file->fallocate(*h, mode, offset, length, clearSuid);
+  while (!done && co_await relocker_.repeats(*h, relocks))
+    done = co_await h->file->fallocate(*h, mode, offset, length, clearSuid);
   leases_.changed(h->file->ino());
   co_return done;
 }

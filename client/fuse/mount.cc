@@ -197,6 +197,7 @@ Options filesystemOptions(const MountOptions& options) {
   o.makesSnapshots = given.makesSnapshots;
   o.batches = given.batches;
   o.parallelWrites = given.parallelWrites;
+  o.relocks = given.relocks;
   o.localUser = given.localUser.value_or(LocalUser{::geteuid(), ::getegid()});
   o.connectsLater = given.background;
   o.resumes = options.predecessor.has_value();

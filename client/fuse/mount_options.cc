@@ -115,6 +115,12 @@ Result<void> applyOption(const MountOption& row, const std::string& word, GivenO
     case kParallel:
       given.parallelWrites = true;
       break;
+    case kRelock:
+      given.relocks = true;
+      break;
+    case kNoRelock:
+      given.relocks = false;
+      break;
     case kNoMkSnap:
       given.makesSnapshots = false;
       break;

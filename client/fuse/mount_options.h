@@ -19,7 +19,7 @@ struct GivenOptions {
   std::optional<Duration> retry;
   std::optional<LocalUser> localUser;
   bool background = false, syncClose = false, views = true, makesSnapshots = true;
-  bool ignoresCase = false, batches = false, parallelWrites = false;
+  bool ignoresCase = false, batches = false, parallelWrites = false, relocks = false;
 };
 
 // Each string in `lists` has the form "a,b,..."; a comma inside double quotes does not end an

@@ -25,6 +25,8 @@ struct MountOption {
     kSyncClose,
     kBatch,
     kParallel,
+    kRelock,
+    kNoRelock,
     kNoViews,
     kNoMkSnap,
     kNoCase,
@@ -65,6 +67,10 @@ inline constexpr MountOption kRows[] = {
     {"parallel", kParallel, 0, 0,
      "Write a file at the same time as other mounts, instead of taking turns. For programs that "
      "write separate parts of one file, as with MPI-IO. See cairn-parallel(7)."},
+    {"relock", kRelock, 0, 0,
+     "After this mount was cut off for long, take lost file locks again if the file is unchanged. "
+     "Virtual machines with direct I/O then continue without an error. See cairn-posix(7)."},
+    {"norelock", kNoRelock, 0, 0, "Cancel an earlier relock."},
     {"noviews", kNoViews, 0, 0, "Show the data of views as it is stored, for backup and rescue."},
     {"nomksnap", kNoMkSnap, 0, 0,
      "Refuse mkdir(2) in .snap, even for root. Snapshots do not count for quotas, so use this "

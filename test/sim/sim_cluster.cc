@@ -347,6 +347,7 @@ void SimCluster::mount(size_t i) {
   o.requestTimeout = options_.requestTimeout;
   o.batches = i < options_.batching;
   o.parallelWrites = i < options_.parallel;
+  o.relocks = options_.relocks;
   o.closeWaits = i % 2 != 0 && !o.batches;
   o.readaheadBytes = kMiB;
   if ((world.seed() + i) % 2 != 0) o.readNear = {.host = "host" + std::to_string(i)};

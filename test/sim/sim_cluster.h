@@ -53,6 +53,7 @@ struct ClusterOptions {
   bool compresses = true;  // if true, the pool has compression in half of the runs
   size_t batching = 0;     // the first `batching` mounts have Options::batches
   size_t parallel = 0;     // likewise, for Options::parallelWrites
+  bool relocks = false;    // for all mounts
 };
 
 class SimCluster {
