@@ -60,6 +60,11 @@ def files(n: Nodes) -> None:
     n.call("a", "update_volume_attribute", volume, "protected", 1)
     n.refuses("b", calling("vdisk_free", volume), "protected")
     n.run("b", f"pvesm free {STORAGE}:iso/a.iso && test ! -e {ROOT}/template/iso/a.iso")
+    damaged = "900/vm-900-cloudinit.qcow2"
+    n.run("a", f"cd {ROOT}/images && mkdir 900 && echo x >{damaged}")
+    check(damaged in n.run("b", f"pvesm list {STORAGE}"), "a damaged image is listed")
+    check(n.call("b", "volume_has_feature", "copy", f"{STORAGE}:{damaged}", "one"), "cloud-init allows a clone of a snapshot")
+    n.call("b", "vdisk_free", f"{STORAGE}:{damaged}")
 
 
 def disks(n: Nodes) -> None:
@@ -162,8 +167,10 @@ def outages(n: Nodes) -> None:
         guest.check_writes()
     outage(lambda: n.run("a", "systemctl stop cairn-mds"), lambda: n.run("a", "systemctl start cairn-mds"))
     outage(lambda: n.run("b", f"kill -STOP {MOUNT_PID}"), lambda: n.run("b", f"kill -CONT {MOUNT_PID}"))
-    # The status on the other node must not end the session of the node that is cut off.
-    outage(lambda: n.machines.cut_one_way("b", "a"), lambda: (status(n, "a"), n.machines.heal_one_way("b", "a")))
+    # A look at the disk ends the session of the node that is cut off, so the guest needs the mount's `relock`.
+    outage(lambda: n.machines.cut_one_way("b", "a"),
+           lambda: (status(n, "a"), n.run("a", f"stat {path}"), n.machines.heal_one_way("b", "a")))
+    check(guest.ask("query-blockstats")[0]["stats"]["failed_wr_operations"] == 0, "the guest saw no error")
     n.run("b", f"kill -KILL {MOUNT_PID}")
     check(status(n, "b")["active"], "a dead mount is replaced")
     guest.quit()

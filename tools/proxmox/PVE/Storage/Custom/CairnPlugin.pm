@@ -55,6 +55,7 @@ sub check_config ($class, $storage, $config, $is_whole, @rest) {
         $config->{path} //= "/mnt/pve/$storage";
         $config->{shared} = 1;
     }
+    delete $config->{subdir} if ($config->{subdir} // '') eq '/';
     for my $option (grep { defined $config->{$_} } qw(path subdir)) {
         $config->{$option} =~ s{/+\z}{};
         die "the $option '$config->{$option}' must be an absolute path of letters, digits, '_', '.' and '-'\n"
@@ -199,7 +200,10 @@ sub list_images ($class, $storage, $config, $only_guest = undef, $only_ids = und
             my $id = "$storage:$guest/$name";
             next if $only_ids && !any { $_ eq $id } @$only_ids;
             my %disk = (volid => $id, vmid => $guest);
-            @disk{qw(size format used parent ctime)} = $class->volume_size_info($config, $storage, "$guest/$name");
+
+            # A damaged image is still listed, so that it can be removed and its name stays taken.
+            my $facts = eval { [$class->volume_size_info($config, $storage, "$guest/$name")] };
+            @disk{qw(size format used parent ctime)} = $facts ? @$facts : (0, $name =~ /(\w+)\z/);
             push @disks, \%disk if defined $disk{size};
         }
     }
@@ -256,6 +260,7 @@ sub volume_import ($class, @arguments) {
 sub volume_has_feature ($class, $config, $feature, $storage, $volume, $snapshot = undef, @) {
     my $parts = $class->_parse($volume);
     return $feature eq 'copy' ? 1 : 0 if $parts->{content} ne 'images';
+    return 1 if $feature eq 'copy' && $volume =~ /-cloudinit[.]/;    # a clone generates its own
     return 0 if $parts->{format} ne 'raw' && ($snapshot || $feature eq 'snapshot');
     my @features =
         $snapshot         ? qw(clone copy snapshot)
