@@ -12,13 +12,17 @@ from harness import SETTINGS, Cluster, check, need, sh
 
 
 @contextmanager
-def paused_mount() -> Iterator[None]:
-    pid = next(client["pid"] for client in c.status()["clients"] if client["mount"] == host)
-    os.kill(pid, signal.SIGSTOP)
+def lost_session() -> Iterator[None]:
+    """Pauses the mount, which must lose its session meanwhile."""
+    begin("write -P 1 0 64k")  # for a lease that others have to wait for
+    expect("wrote")
+    client = next(client for client in c.status()["clients"] if client["mount"] == host)
+    os.kill(client["pid"], signal.SIGSTOP)
     try:
         yield
+        check(all(other["id"] != client["id"] for other in c.status()["clients"]), "the session has ended")
     finally:
-        os.kill(pid, signal.SIGCONT)
+        os.kill(client["pid"], signal.SIGCONT)
 
 
 def begin(command: str) -> None:
@@ -46,19 +50,15 @@ def locked() -> bool:
 
 
 def outlive_session() -> None:
-    begin("write -P 1 0 64k")
-    expect("wrote")
-    sessions = {client["id"] for client in c.status()["clients"]}
-    with paused_mount():
+    with lost_session():
         begin("write -P 2 100M 64k")
         os.stat(disk)
     expect("wrote")
-    check({client["id"] for client in c.status()["clients"]} != sessions, "the session is a new one")
     check(locked(), "the disk is locked again")
 
 
 def lose_disk() -> None:
-    with paused_mount():
+    with lost_session():
         begin("write -P 3 0 64k")
         check("wrote" in elsewhere("write -P 4 1M 64k"), "another machine takes the disk")
     expect("Input/output error")
