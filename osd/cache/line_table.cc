@@ -4,6 +4,10 @@
 
 namespace cairn::osd {
 
+namespace {
+constexpr int kUsedShift = 16, kLineShift = 17;
+}  // namespace
+
 LineTable::LineTable(uint64_t slots) : capacity_(slots) {
   // Growing a table with millions of lines would stall the reactor.
   entries_.reserve(slots);
@@ -41,6 +45,23 @@ std::optional<LineTable::Slot> LineTable::claim(Line line, LineBlocks valid) {
 void LineTable::invalidate(Line line, LineBlocks blocks) {
   if (const auto found = slots_.find(line); found != slots_.end())
     entries_[found->second].valid &= static_cast<LineBlocks>(~blocks);
+}
+
+uint64_t LineTable::encode(Slot slot) const {
+  const Entry& entry = entries_[slot];
+  return entry.line << kLineShift | uint64_t{entry.used} << kUsedShift | entry.valid;
+}
+
+void LineTable::append(uint64_t state) {
+  slots_.emplace(state >> kLineShift, static_cast<Slot>(entries_.size()));
+  entries_.push_back({.line = state >> kLineShift,
+                      .valid = static_cast<LineBlocks>(state),
+                      .used = (state >> kUsedShift & 1) != 0});
+}
+
+void LineTable::clear() {
+  entries_.clear();
+  slots_.clear();
 }
 
 }  // namespace cairn::osd

@@ -38,6 +38,15 @@ class LineTable {
     return entries_.size() < capacity_ || slots_.contains(line);
   }
   [[nodiscard]] uint64_t capacity() const { return capacity_; }
+  // The slots below this number have a line.
+  [[nodiscard]] uint64_t size() const { return entries_.size(); }
+  [[nodiscard]] Line lineOf(Slot slot) const { return entries_[slot].line; }
+
+  // The state of a slot, as the index stores it (osd/FORMAT.md).
+  [[nodiscard]] uint64_t encode(Slot slot) const;
+  // Gives the next free slot a state from encode(). Requires: size() < capacity().
+  void append(uint64_t state);
+  void clear();
 
  private:
   struct Entry {

@@ -2,7 +2,7 @@
 // See README.md. One reactor thread.
 //
 // Only reads through reader() use the cache. Such a read returns the data of the last completed
-// write. It must not overlap a write in flight. The cache has no checksums: the caller must verify
+// write. It must not overlap a write in flight. The cache can miss damage: the caller must verify
 // the data, and use read() after any failure.
 #pragma once
 
@@ -19,6 +19,7 @@ class ReadCache final : public File {
  public:
   ReadCache(Env& env, std::unique_ptr<File> disk, uint64_t memoryBytes);
   void addSsd(std::unique_ptr<File> file) { ssd_.emplace(env_, std::move(file)); }
+  SsdLines* ssd() { return ssd_ ? &*ssd_ : nullptr; }
   // Call this after the last read.
   Task<void> close();
 

@@ -3,6 +3,7 @@
 #include <xxhash.h>
 
 #include <algorithm>
+#include <cstring>
 #include <utility>
 
 #include "common/logging/log.h"
@@ -13,12 +14,22 @@ namespace cairn::osd {
 namespace {
 // If the SSD cannot keep up, further lines are not stored.
 constexpr size_t kMostLineWrites = 256;
+// A slower save covers only the first slots, so that it does not hold up the stop.
+constexpr Duration kLongestSave = 5s;
+
+struct SlotEntry {
+  uint64_t state, hash;
+};
+static_assert(sizeof(SlotEntry) == 16);
+constexpr uint64_t kEntriesPerPiece = kMiB / sizeof(SlotEntry);
 }  // namespace
 
 SsdLines::SsdLines(Env& env, std::unique_ptr<File> file)
     : env_(env),
       file_(std::move(file)),
-      table_(file_->size() / kLineBytes),
+      table_(file_->size() / (kLineBytes + sizeof(SlotEntry))),
+      hashes_(table_.capacity()),
+      unverified_(table_.capacity()),
       missed_(table_.capacity() / 2 + 1),
       writtenBytes_(
           env.metrics.counter("osd_ssd_cache_written_bytes", "Data written to the SSD cache.")),
@@ -35,10 +46,19 @@ Task<Result<void>> SsdLines::read(LineTable::Slot slot, uint64_t offsetInLine, B
 }
 
 Task<Result<void>> SsdLines::readPinned(LineTable::Slot slot, uint64_t offsetInLine, Buffer into) {
-  auto done = co_await file_->read(std::move(into), slot * kLineBytes + offsetInLine);
+  const bool verifies = unverified_[slot];
+  const Buffer data = verifies ? env_.buffers.get(kLineBytes) : into;
+  auto done = co_await file_->read(data, slot * kLineBytes + (verifies ? 0 : offsetInLine));
   table_.unpin(slot);
   if (!done) giveUp(done.error());
-  co_return done;
+  if (!done || !verifies) co_return done;
+  if (XXH3_64bits(data.data(), kLineBytes) != hashes_[slot]) {
+    table_.invalidate(table_.lineOf(slot), kWholeLine);
+    co_return fail(Errc::kCorrupt, "a slot of the SSD cache does not match its index");
+  }
+  unverified_[slot] = false;
+  std::memcpy(into.data(), data.data() + offsetInLine, into.size());
+  co_return {};
 }
 
 bool SsdLines::missedAgain(Line line) {
@@ -61,7 +81,11 @@ void SsdLines::offer(Line line, LineBlocks valid, Bytes data) {
   if (!slot) return;
   table_.pin(*slot);
   writing_.insert(*slot);
-  writes_.spawn(writePinned(*slot, env_.buffers.copyOf(data)));
+  Buffer whole = env_.buffers.zeroed(kLineBytes);  // the disk's last line may be shorter
+  std::memcpy(whole.data(), data.data(), data.size());
+  hashes_[*slot] = XXH3_64bits(whole.data(), kLineBytes);
+  unverified_[*slot] = false;
+  writes_.spawn(writePinned(*slot, std::move(whole)));
 }
 
 Task<void> SsdLines::writePinned(LineTable::Slot slot, Buffer data) {
@@ -71,6 +95,65 @@ Task<void> SsdLines::writePinned(LineTable::Slot slot, Buffer data) {
   writing_.erase(slot);
   table_.unpin(slot);
   if (!done) giveUp(done.error());
+}
+
+Task<SsdLines::Index> SsdLines::save() {
+  co_await writes_.join();
+  if (failed_) co_return {};
+  const auto index = co_await writeIndex();
+  if (!index) giveUp(index.error());
+  co_return index.value_or(Index{});
+}
+
+Task<Result<void>> SsdLines::restore(Index index) {
+  auto done = co_await readIndex(index);
+  if (!done) table_.clear();
+  co_return done;
+}
+
+uint64_t SsdLines::offsetOfEntry(uint64_t slot) const {
+  return table_.capacity() * kLineBytes + slot * sizeof(SlotEntry);
+}
+
+Task<Result<SsdLines::Index>> SsdLines::writeIndex() {
+  const TimePoint deadline = env_.reactor.now() + kLongestSave;
+  Index index;
+  while (index.entries < table_.size() && env_.reactor.now() < deadline) {
+    const uint64_t count = std::min(kEntriesPerPiece, table_.size() - index.entries);
+    Buffer piece = env_.buffers.zeroed(roundUp(count * sizeof(SlotEntry), kBlockSize));
+    for (uint64_t i = 0; i < count; ++i) {
+      const auto slot = static_cast<LineTable::Slot>(index.entries + i);
+      const SlotEntry entry{table_.encode(slot), hashes_[slot]};
+      std::memcpy(piece.data() + i * sizeof entry, &entry, sizeof entry);
+    }
+    index.digest = XXH3_64bits_withSeed(piece.data(), piece.size(), index.digest);
+    std::vector<Buffer> parts(1, piece);
+    CO_TRY(co_await file_->write(std::move(parts), offsetOfEntry(index.entries), false));
+    index.entries += count;
+  }
+  CO_TRY(co_await file_->sync());
+  co_return index;
+}
+
+Task<Result<void>> SsdLines::readIndex(Index index) {
+  if (index.entries > table_.capacity()) co_return fail(Errc::kStale, "its size has changed");
+  uint64_t digest = 0;
+  while (table_.size() < index.entries) {
+    const uint64_t count = std::min(kEntriesPerPiece, index.entries - table_.size());
+    const Buffer piece = env_.buffers.get(roundUp(count * sizeof(SlotEntry), kBlockSize));
+    CO_TRY(co_await file_->read(piece, offsetOfEntry(table_.size())));
+    digest = XXH3_64bits_withSeed(piece.data(), piece.size(), digest);
+    for (uint64_t i = 0; i < count; ++i) {
+      SlotEntry entry;
+      std::memcpy(&entry, piece.data() + i * sizeof entry, sizeof entry);
+      hashes_[table_.size()] = entry.hash;
+      unverified_[table_.size()] = true;
+      table_.append(entry.state);
+    }
+  }
+  if (digest != index.digest)
+    co_return fail(Errc::kCorrupt, "its file is new, replaced or damaged");
+  co_return {};
 }
 
 void SsdLines::giveUp(const Error& why) {

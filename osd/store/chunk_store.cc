@@ -60,6 +60,7 @@ Task<void> ChunkStore::close() {
   if (!stopped_) {
     if (auto done = co_await checkpoint(); !done) (void)stop(done.error(), "checkpoint");
   }
+  if (!stopped_) co_await saveCache();
   co_await closeFiles();
 }
 

@@ -236,6 +236,11 @@ class ChunkStore final : public Store {
   // Does nothing if the last point is current.
   Task<Result<void>> savePoint();
 
+  // ---- The SSD cache (chunk_store_cache.cc) ----
+  // Both require that all deferred data is in its place, and that no operation is in flight.
+  Task<void> saveCache();
+  Task<void> restoreCache();
+
   // ---- Background ----
   Task<void> closeFiles();
   // True if small writes must slow down. Otherwise they would fill the log, and then all mutations

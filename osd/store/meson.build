@@ -6,6 +6,7 @@ osd_sources += files(
   'check.cc',
   'chunk_maps.cc',
   'chunk_store.cc',
+  'chunk_store_cache.cc',
   'chunk_store_compress.cc',
   'chunk_store_point.cc',
   'chunk_store_read.cc',

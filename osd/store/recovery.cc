@@ -228,6 +228,7 @@ Task<Result<void>> ChunkStore::finishRecovery() {
     CO_TRY(co_await checkpoint());
     CO_TRY(co_await log_->checkpoint());
   }
+  co_await restoreCache();
   // Only the checkpoint has made the last records of a killed process durable.
   if (options_.discardPause) startDiscarder();
   co_return {};

@@ -22,6 +22,12 @@ uint64_t ballastBytes(const Superblock& layout) {
                  kBlockSize);
 }
 
+// The space that optional files leave free. A start that follows the removal of the ballast must
+// not take that space.
+uint64_t bytesToSpare(const Superblock& layout) {
+  return ballastBytes(layout) + kMetadataRoom;
+}
+
 KvOptions kvOptions(Env& env, bool writable) {
   KvOptions o;
   o.log = &env.log;
@@ -211,11 +217,32 @@ void attachCache(Env& env, const StoreOptions& options, StoreFiles& files) {
   files.file = std::move(cache);
 }
 
-Task<Result<void>> addSsdCache(Env& env, const StoreOptions& options, StoreFiles& files) {
+uint64_t cacheFileBytes(const StoreOptions& options, const Superblock& layout) {
+  return roundUp(
+      std::clamp(options.ssdCacheBytes, SsdLines::kLeastBytes, layout.dataBlocks * kBlockSize),
+      kLineBytes);
+}
+
+// Opens the cache's file of an earlier run. If the file does not suit the options, or its space is
+// needed, removes it and returns null.
+Task<std::unique_ptr<File>> openOldCache(Env& env, const StoreOptions& options,
+                                         const Superblock& layout) {
+  if (options.ssdCacheBytes != 0) {
+    const uint64_t forLog = options.logInDirectory && !layout.logMoved ? layout.walBytes : 0;
+    const auto free = co_await env.disk.freeBytes(options.directory);
+    auto file = co_await env.disk.open(cachePath(options), {});
+    if (file && (*file)->size() == cacheFileBytes(options, layout) &&
+        free.value_or(0) >= bytesToSpare(layout) + forLog)
+      co_return std::move(*file);
+  }
+  (void)co_await env.disk.remove(cachePath(options));
+  co_return nullptr;
+}
+
+Task<Result<void>> createSsdCache(Env& env, const StoreOptions& options, StoreFiles& files) {
   if (!files.record)
     co_return fail(Errc::kInvalid, "the data of this store is not on a device (osd.device)");
-  const uint64_t bytes = roundUp(
-      std::min(options.ssdCacheBytes, files.superblock.dataBlocks * kBlockSize), kLineBytes);
+  const uint64_t bytes = cacheFileBytes(options, files.superblock);
   auto file =
       co_await createOptionalFile(env, options, files.superblock, cachePath(options), bytes);
   CO_TRY(file);
@@ -295,17 +322,20 @@ Task<Result<void>> makeStore(Env& env, const StoreOptions& options, Uuid cluster
 // than the ballast has, so it never takes back what an operator freed by removing the ballast.
 // It ends at the first failure, because the later files matter less.
 Result<void> reserveFiles(const StoreOptions& options, const Superblock& layout,
-                          uint64_t blockFileBytes) {
-  const uint64_t spareBytes = ballastBytes(layout) + kMetadataRoom;
+                          uint64_t blockFileBytes, const File* oldCache) {
+  const uint64_t spareBytes = bytesToSpare(layout);
   if (layout.ownLogFile()) TRY(options.reserveAgain(logPath(options), layout.walBytes, spareBytes));
   if (layout.walOffset == 0)
     TRY(options.reserveAgain(blockPath(options), blockFileBytes, spareBytes));
-  return options.reserveAgain(ballastPath(options), ballastBytes(layout), spareBytes);
+  TRY(options.reserveAgain(ballastPath(options), ballastBytes(layout), spareBytes));
+  if (oldCache) TRY(options.reserveAgain(cachePath(options), oldCache->size(), spareBytes));
+  return {};
 }
 
 // The steps of opening a store that change its files.
 Task<Result<void>> updateFiles(Env& env, const StoreOptions& options, StoreFiles& files,
-                               const std::optional<Secret>& secret, uint64_t blockFileBytes) {
+                               const std::optional<Secret>& secret, uint64_t blockFileBytes,
+                               std::unique_ptr<File> oldCache) {
   const Superblock& layout = files.superblock;
   const bool movesLog = layout.walOffset != 0 && layout.logMoved != options.logInDirectory;
   // Rewrite the damaged copy. If that fails, the good copy is still enough.
@@ -319,14 +349,23 @@ Task<Result<void>> updateFiles(Env& env, const StoreOptions& options, StoreFiles
   if (!layout.ownLogFile()) (void)co_await env.disk.remove(logPath(options));
   if (options.reserveAgain) {
     Result<void> reserved;
-    co_await offloaded(env.reactor,
-                       [&] { reserved = reserveFiles(options, layout, blockFileBytes); });
+    const auto reserve = [&] {
+      reserved = reserveFiles(options, layout, blockFileBytes, oldCache.get());
+    };
+    co_await offloaded(env.reactor, reserve);
+    if (!reserved && oldCache) {
+      oldCache.reset();
+      (void)co_await env.disk.remove(cachePath(options));
+      co_await offloaded(env.reactor, reserve);
+    }
     if (!reserved)
       env.log.warning("the store's space is not fully reserved: free some space, then restart",
                       {{"reason", reserved.error().message}});
   }
-  if (options.ssdCacheBytes != 0)
-    if (auto added = co_await addSsdCache(env, options, files); !added)
+  if (oldCache)
+    files.cache->addSsd(std::move(oldCache));
+  else if (options.ssdCacheBytes != 0)
+    if (auto added = co_await createSsdCache(env, options, files); !added)
       env.log.warning("the OSD starts without its SSD cache: check osd.ssd_cache",
                       {{"reason", added.error().message}});
   co_return {};
@@ -345,8 +384,7 @@ Task<Result<std::unique_ptr<File>>> createOptionalFile(Env& env, const StoreOpti
   (void)co_await env.disk.remove(path);
   const auto free = co_await env.disk.freeBytes(options.directory);
   CO_TRY(free);
-  // A start that follows the removal of the ballast must not take that space.
-  const uint64_t needed = bytes + ballastBytes(layout) + kMetadataRoom;
+  const uint64_t needed = bytes + bytesToSpare(layout);
   if (*free < needed)
     co_return fail(Errc::kNoSpace, path + " and the metadata need " +
                                        std::to_string(needed / kMiB) + " MiB, but only " +
@@ -430,8 +468,9 @@ Task<Result<StoreFiles>> openStoreFiles(Env& env, StoreOptions options, bool wri
   auto secret = unlock(env, options, out, writable);
   CO_TRY(secret);
 
-  // The old cache goes first, so that LevelDB finds room on a full file system.
-  if (writable && out.record) (void)co_await env.disk.remove(cachePath(options));
+  // This comes first, so that LevelDB finds room on a full file system.
+  std::unique_ptr<File> oldCache;
+  if (writable && out.record) oldCache = co_await openOldCache(env, options, out.superblock);
   auto kv = env.kv.open(env.reactor, metaPath(options), kvOptions(env, writable));
   if (!kv && kv.error().code == Errc::kNotFound)
     co_return fail(Errc::kCorrupt, "the metadata of the store is gone: " + kv.error().message +
@@ -480,7 +519,8 @@ Task<Result<StoreFiles>> openStoreFiles(Env& env, StoreOptions options, bool wri
   if (writable) attachCache(env, options, out);
   if (*secret) encryptFiles(env, out, **secret);  // so a bucket and a cache get only ciphertext
   if (out.superblock.logMoved) CO_TRY(co_await checkProgress(env, options, out));
-  if (writable) CO_TRY(co_await updateFiles(env, options, out, *secret, localBytes));
+  if (writable)
+    CO_TRY(co_await updateFiles(env, options, out, *secret, localBytes, std::move(oldCache)));
   co_return out;
 }
 

@@ -3,6 +3,7 @@
 # mypy: allow-untyped-calls
 import contextlib
 import os
+import signal
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
@@ -14,15 +15,21 @@ MIB = 1 << 20
 SECRET = b"not for the SSD "
 LARGE = b"".join(SECRET + os.urandom(4080) for _ in range(1024))
 POOLS = {"copies": ("--replicas", "2"), "coded": ("--ec", "2+1")}
+WITH_SSD = ("wal_location=data", "ssd_cache=16MiB", "memory_cache=0")
 
 
 @contextlib.contextmanager
-def running(*settings: str) -> Iterator[None]:
+def running(*settings: str, clean_stop: bool = False) -> Iterator[None]:
     with contextlib.ExitStack() as osds:
-        for name, device in devices.items():
-            osds.enter_context(device_osd(c, name, device, f"disk_key={key}", *settings))
+        pids = [osds.enter_context(device_osd(c, name, device, f"disk_key={key}", *settings))
+                for name, device in devices.items()]
         eventually(c.whole, "the OSDs are in sync")
         yield
+        if clean_stop:
+            for pid in pids:
+                os.kill(pid, signal.SIGTERM)
+            for pid in pids:
+                os.waitid(os.P_PID, pid, os.WEXITED | os.WNOWAIT)
 
 
 def store(name: str, data: bytes) -> None:
@@ -60,8 +67,11 @@ with Cluster("hard_disks", osds=1, replicas=1) as c, contextlib.ExitStack() as s
         check(verify() == 0, "the second read comes from memory")
         store("only in the old log", SECRET)
 
-    with running("wal_location=data", "ssd_cache=16MiB", "memory_cache=0"):
+    with running(*WITH_SSD, clean_stop=True):
         eventually(lambda: verify() == 0, "reads come from the SSD")
+
+    with running(*WITH_SSD):
+        check(verify() == 0, "the cache survives a restart")
         store("only in the new log", SECRET)
         for name in devices:
             for part in ("log", "cache"):

@@ -1,6 +1,8 @@
 // The cache alone, so that no checksum hides a stale block.
 #include "osd/cache/read_cache.h"
 
+#include <xxhash.h>
+
 #include "common/disk/watched_disk.h"
 #include "test/unit/osd/store/store_harness.h"
 
@@ -10,7 +12,7 @@ namespace {
 struct CacheRig {
   CacheRig(uint64_t memoryLines, uint64_t ssdLines, uint64_t diskBytes = kGiB)
       : cache(env, open(watched, kDevice, diskBytes), memoryLines * kLineBytes) {
-    if (ssdLines != 0) cache.addSsd(open(env.disk, "/cache", ssdLines * kLineBytes));
+    if (ssdLines != 0) cache.addSsd(open(env.disk, "/cache", (ssdLines + 1) * kLineBytes));
   }
   ~CacheRig() { CHECK(world.await(node, cache.close())); }
 
@@ -90,6 +92,29 @@ TEST_CASE("read cache: a loop over more data than the SSD holds keeps its hits")
     for (int round = 0; round < 4; ++round) rig.misses(0, lines);
     CHECK(lines - rig.misses(0, lines) > 90);
   }
+}
+
+TEST_CASE("read cache: a large index is restored, and a slow SSD saves only its start") {
+  constexpr uint64_t kPiece = 65'536, kSlots = 2 * kPiece;
+  CacheRig rig(0, kSlots + 31, kSlots * kLineBytes);
+  sim::SimDiskStore& disk = rig.node.machine().disk;
+  const uint64_t hashOfZeros = XXH3_64bits(rig.env.buffers.zeroed(kLineBytes).data(), kLineBytes);
+  SsdLines::Index index;
+  for (; index.entries < kSlots; index.entries += kPiece) {  // as osd/FORMAT.md describes it
+    Buffer piece = rig.env.buffers.get(kMiB);
+    for (uint64_t i = 0; i < kPiece; ++i) {
+      const uint64_t entry[] = {(index.entries + i) << 17 | i % 2 << 16 | kWholeLine, hashOfZeros};
+      std::memcpy(piece.data() + i * sizeof entry, entry, sizeof entry);
+    }
+    index.digest = XXH3_64bits_withSeed(piece.data(), kMiB, index.digest);
+    disk.find("/cache")->write(kSlots * kLineBytes + index.entries * 16, piece.bytes(), true);
+  }
+  SsdLines& ssd = *rig.cache.ssd();
+  REQUIRE(rig.world.await(rig.node, ssd.restore(index)).value());
+  CHECK(rig.world.await(rig.node, ssd.save()).value().digest == index.digest);
+  CHECK(rig.misses(0, 2) + rig.misses(kSlots - 2, 2) == 0);
+  disk.options = {.slowFile = "/cache", .slowWrite = 6s};
+  CHECK(rig.world.await(rig.node, ssd.save()).value().entries == kPiece);
 }
 
 }  // namespace

@@ -55,6 +55,7 @@ TEST_CASE("hard disk: the cache hides no damage from a scrub") {
 TEST_CASE("hard disk: a bad sector does not fail the reads of its neighbours") {
   HardDiskHost host;
   host.warm();
+  host.options.ssdCacheBytes *= 2;  // empties the cache
   host.reopen();
   host.disk.faults.bad.push_back({kDevice, HardDiskHost::kDataOffset, kBlockSize});
   CHECK(host.tags(1, 1, 3) == range(11, 3));
@@ -65,6 +66,7 @@ TEST_CASE("hard disk: the store opens without room for its log and its cache") {
   HardDiskHost host;
   host.warm();
   host.options.logInDirectory = true;
+  host.options.ssdCacheBytes *= 2;
   host.disk.faults.capacityBytes = 0;
   host.reopen();
   CHECK_FALSE(host.disk.find("/osd/cache"));

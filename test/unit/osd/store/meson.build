@@ -1,1 +1,1 @@
-osd_tests += files('clone_test.cc', 'compression_test.cc', 'discarder_test.cc', 'fill_test.cc', 'hard_disk_test.cc', 'history_damage_test.cc', 'history_test.cc', 'parts_test.cc', 'store_damage_test.cc', 'store_model_test.cc', 'store_test.cc', 'store_uring_test.cc')
+osd_tests += files('chunk_store_cache_test.cc', 'clone_test.cc', 'compression_test.cc', 'discarder_test.cc', 'fill_test.cc', 'hard_disk_test.cc', 'history_damage_test.cc', 'history_test.cc', 'parts_test.cc', 'store_damage_test.cc', 'store_model_test.cc', 'store_test.cc', 'store_uring_test.cc')
