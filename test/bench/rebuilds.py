@@ -50,7 +50,7 @@ def create(directory: str, count: int) -> None:
 def describe(told: str, direction: str) -> str:
     result = json.loads(told[told.index("{"):])["jobs"][0][direction]
     mean, slowest = result["lat_ns"]["mean"], result["lat_ns"]["max"]
-    return f"{result['iops']:.0f} {direction}s/s, mean {mean / 1e6:.0f} ms, slowest {slowest / 1e9:.1f} s"
+    return f"{result['iops']:.0f} {direction}s/s, mean {mean / 1e6:.0f} ms, slowest {slowest / 1e9:.2f} s"
 
 
 class Bench:
@@ -126,28 +126,32 @@ class Bench:
         with self.timed("absence"):
             self.await_redundancy()
 
-    def rebuild(self, title: str) -> None:
+    def lose(self) -> Any:
         name = max(self.running)
         lost = self.entry(name)
         self.stop(name)
         eventually(lambda: not self.entry(name)["up"], "the OSD is marked down")
+        return lost
+
+    def rebuild(self, title: str, lost: Any) -> None:
         with self.timed(title):
             self.c.admin("osd", "out", str(lost["id"]))
             self.await_redundancy()
         print(f"  the OSD held {lost['bytes_used'] >> 20} MiB")
 
     def idle(self) -> None:
-        self.rebuild("idle")
+        self.rebuild("idle", self.lose())
 
     def busy(self) -> None:
         os.mkdir(directory := f"{self.c.mount}/light")
         for n in range(64):
             write(f"{directory}/{n}", os.urandom(64 << 10))
         light = [*FIO, "--name=light", f"--opendir={directory}", "--rw=randrw", "--thinktime=10ms"]
+        lost = self.lose()  # first, so that the latencies do not include the change of primaries
         alone = sh([*light, "--runtime=5"])
         with subprocess.Popen([*light, "--runtime=1h"], stdout=subprocess.PIPE, text=True) as client:
             try:
-                self.rebuild("busy")
+                self.rebuild("busy", lost)
             finally:
                 client.send_signal(signal.SIGINT)
             for title, told in (("alone", alone), ("meanwhile", client.communicate()[0])):
