@@ -111,4 +111,15 @@ std::optional<std::string> RebuildRoom::warning(const ClusterMap& map,
   return warning_;
 }
 
+std::optional<std::string> RebuildRoom::lastingWarning(const ClusterMap& map,
+                                                       const std::map<PoolId, uint64_t>& bytes,
+                                                       TimePoint now) {
+  if (warning(map, bytes).value_or("").empty()) {
+    warnedSince_.reset();
+    return warning_;
+  }
+  if (!warnedSince_) warnedSince_ = now;
+  return now - *warnedSince_ >= 1min ? warning_ : std::nullopt;
+}
+
 }  // namespace cairn::mds

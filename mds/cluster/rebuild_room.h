@@ -3,6 +3,7 @@
 // disk must take all data of its neighbour. One thread.
 #pragma once
 
+#include "common/base/units.h"
 #include "common/cluster/cluster_map.h"
 
 namespace cairn::mds {
@@ -14,12 +15,17 @@ class RebuildRoom {
   // Tries the loss of each OSD and of each host; in a large cluster, only of the fullest ones.
   std::optional<std::string> warning(const ClusterMap& map,
                                      const std::map<PoolId, uint64_t>& bytes);
+  // Like warning(), but returns nullopt during the first minute of a warning. OSDs keep old
+  // copies for a while after a move, which can cause a short false warning.
+  std::optional<std::string> lastingWarning(const ClusterMap& map,
+                                            const std::map<PoolId, uint64_t>& bytes, TimePoint now);
 
  private:
   // The result is kept until the map changes, or a size changes by 1 % of the smallest OSD.
   MapEpoch epoch_;
   std::vector<uint64_t> sizes_;  // each OSD's room, then each pool's data
   std::optional<std::string> warning_;
+  std::optional<TimePoint> warnedSince_;
 };
 
 }  // namespace cairn::mds

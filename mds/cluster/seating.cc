@@ -1,7 +1,8 @@
 #include "mds/cluster/seating.h"
 
 #include <algorithm>
-#include <optional>
+#include <array>
+#include <utility>
 
 #include "common/cluster/mix64.h"
 #include "mds/cluster/placement.h"
@@ -72,47 +73,64 @@ int64_t ssdSurplus(const Seating& seating, const Pool& pool, const std::vector<u
   return sum - std::ssize(pool.pgs) * pool.ssdCopies;
 }
 
-// Moves one unit of share from a heavily loaded OSD of one class to the least loaded OSD of the
-// other. Returns false if the seats allow no such move.
-bool shiftShare(const Seating& seating, uint32_t groups, bool toSsd,
-                std::vector<uint32_t>& shares) {
-  struct Tally {
-    uint32_t total = 0;
-    std::optional<uint32_t> giver = {};
-  };
-  const auto lighter = [&](uint32_t a, uint32_t b, uint32_t more) {
-    return (shares[a] + more) * seating.osds[b].weight <
-           (shares[b] + more) * seating.osds[a].weight;
-  };
-  Tally all;
-  std::vector<Tally> domains(seating.domains.size()), cells(seating.cells.size());
-  for (uint32_t i = 0; i < shares.size(); ++i) {
-    const Seating::Osd& osd = seating.osds[i];
-    for (Tally* tally : {&all, &domains[osd.domain], &cells[osd.cell]}) {
-      tally->total += shares[i];
-      if (osd.ssd != toSsd && shares[i] > 0 && (!tally->giver || lighter(*tally->giver, i, 0)))
-        tally->giver = i;
+// Moves shares from the most loaded OSDs of one class to the least loaded OSDs of the other.
+class ShareShift {
+ public:
+  ShareShift(const Seating& seating, uint32_t groups, bool toSsd, std::vector<uint32_t>& shares)
+      : seating_(seating), groups_(groups), toSsd_(toSsd), shares_(shares) {
+    for (const auto& domain : seating.domains) domains_.push_back({groups * domain.seats});
+    for (const auto& cell : seating.cells) cells_.push_back({groups * cell.seats});
+    for (uint32_t osd = 0; osd < shares.size(); ++osd) setShare(osd, std::exchange(shares[osd], 0));
+  }
+
+  // Returns false if the seats allow no further move.
+  bool moveOne() {
+    while (!takers_.empty()) {
+      const uint32_t to = takers_.extract(takers_.begin()).value().second;
+      // If all seats of a cell or domain are in use, the unit must come from inside it.
+      const Part* source = &all_;
+      for (const Part* part : partsOf(to))
+        if (part->free == 0) source = part;
+      if (source->givers.empty()) continue;
+      const uint32_t from = source->givers.rbegin()->second;
+      setShare(from, shares_[from] - 1);
+      setShare(to, shares_[to] + 1);
+      return true;
     }
+    return false;
   }
-  std::optional<uint32_t> from, to;
-  for (uint32_t i = 0; i < shares.size(); ++i) {
-    const Seating::Osd& osd = seating.osds[i];
-    if (osd.ssd != toSsd || shares[i] == groups || (to && !lighter(i, *to, 1))) continue;
-    // If all seats of a domain or cell are in use, the unit must come from inside it.
-    std::optional<uint32_t> giver = all.giver;
-    if (domains[osd.domain].total == groups * seating.domains[osd.domain].seats)
-      giver = domains[osd.domain].giver;
-    if (cells[osd.cell].total == groups * seating.cells[osd.cell].seats)
-      giver = cells[osd.cell].giver;
-    if (!giver) continue;
-    from = giver;
-    to = i;
+
+ private:
+  using ByLoad = std::set<std::pair<uint64_t, uint32_t>>;  // share / weight, and the OSD
+  struct Part {
+    uint32_t free = UINT32_MAX;
+    ByLoad givers = {};
+  };
+  std::array<Part*, 3> partsOf(uint32_t osd) {
+    return {&all_, &domains_[seating_.osds[osd].domain], &cells_[seating_.osds[osd].cell]};
   }
-  if (!from || !to) return false;
-  --shares[*from];
-  ++shares[*to];
-  return true;
-}
+  void setShare(uint32_t osd, uint32_t share) {
+    const auto load = [&](uint64_t units) {
+      return std::pair((units << 48) / seating_.osds[osd].weight, osd);
+    };
+    const bool takes = seating_.osds[osd].ssd == toSsd_;
+    for (Part* part : partsOf(osd)) {
+      part->free = part->free + shares_[osd] - share;
+      part->givers.erase(load(shares_[osd]));
+      if (!takes && share > 0) part->givers.insert(load(share));
+    }
+    if (takes && share < groups_) takers_.insert(load(share + 1));
+    shares_[osd] = share;
+  }
+
+  const Seating& seating_;
+  const uint32_t groups_;
+  const bool toSsd_;
+  std::vector<uint32_t>& shares_;
+  std::vector<Part> cells_, domains_;
+  Part all_;
+  ByLoad takers_;
+};
 
 }  // namespace
 
@@ -144,8 +162,8 @@ std::vector<uint32_t> sharesOf(const Seating& seating, const Pool& pool,
   // that. If the shifted shares fed back through `has`, each correction could change them again.
   std::vector<uint32_t> shares = sharesByWeight(seating, pool, {});
   const int64_t surplus = ssdSurplus(seating, pool, shares);
-  for (int64_t left = std::abs(surplus); left > 0; --left)
-    if (!shiftShare(seating, static_cast<uint32_t>(pool.pgs.size()), surplus < 0, shares)) break;
+  ShareShift shift(seating, static_cast<uint32_t>(pool.pgs.size()), surplus < 0, shares);
+  for (int64_t left = std::abs(surplus); left > 0 && shift.moveOne();) --left;
   return shares;
 }
 

@@ -117,8 +117,8 @@ Health Server::healthWithWarnings() {
   for (const auto& warnings : {judgeDisks(map, osds_.damagedDisks(), env_.reactor.wallNow()),
                                disks_.alerts(), judgePoolSpace(map)})
     all.alerts.insert(all.alerts.end(), warnings.begin(), warnings.end());
-  const auto room =
-      rebuildRoom_.warning(map, poolBytes(map, state_.poolChunks(), osds_.activities()));
+  const auto room = rebuildRoom_.lastingWarning(
+      map, poolBytes(map, state_.poolChunks(), osds_.activities()), env_.reactor.now());
   if (!room) all.undecided.emplace_back("rebuild-room", "");
   if (room && !room->empty()) all.alerts.push_back({"rebuild-room", "", *room});
   if (backups_.awaitsFirstDump()) all.undecided.emplace_back("metadata-damaged", "");

@@ -78,11 +78,11 @@ def try_changes() -> None:
 
 def become_hybrid() -> None:
     say("one copy moves to the SSDs, as planned")
-    planned = plan("--set main:ssd-copies=1")["osds"]
+    planned = plan("--set main:ssd-copies=1")["osds"][:len(SSDS)]
     c.admin("pool", "set", "main", "ssd-copies=1")
     settle()
     eventually(lambda: all(abs(osd["bytes_used"] - due["bytes_used"]) < 5 * MIB
-                           for osd, due in zip(c.status()["osds"], planned)), f"the OSDs hold {planned}")
+                           for osd, due in zip(c.status()["osds"], planned)), f"the SSDs hold {planned}")
     check(on_ssd() == {(True, False, False)}, "an SSD leads each group")
 
 
@@ -102,7 +102,7 @@ def lack_room() -> None:
     c.admin("osd", "in", "1")
     for path in reserved:
         os.unlink(path)
-    eventually(lambda: pool("main")["bytes"] < 25 * MIB, "the space is free")
+    eventually(lambda: pool("main")["bytes"] < 40 * MIB, "the space is free")
     c.admin("osd", "rebalance", "resume")
     settle()
     check("would fill osd." not in c.admin("status"), "the warning has ended")

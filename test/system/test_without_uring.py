@@ -50,6 +50,7 @@ with Cluster("without-uring", osds=2, replicas=2, osd_size="512MiB") as c:
     say("the daemons and the mount give the reason")
     for log in Path(c.data, "log").glob("*.log"):
         check("running without io_uring" in log.read_text(), log)
+    check("(see cairn-install(7)): mds.1" in c.admin("status"), "the status names them")
     refused("1", "requires io_uring")
     refused("no", "set it to 0")
 

@@ -62,3 +62,17 @@ TEST_CASE("rebuild room: the result stays while groups lack members") {
   c.room = {};
   CHECK(c.warningAt(60) == "unknown");
 }
+
+TEST_CASE("rebuild room: a short warning is no alert") {
+  FillingCluster c(3, 2);
+  const auto alerts = [&](uint64_t percent, Duration at) {
+    c.warningAt(percent);
+    return !c.room.lastingWarning(c.map, {{c.pool.id, 2 * percent * kGiB}}, TimePoint(at))
+                .value_or("")
+                .empty();
+  };
+  CHECK_FALSE(alerts(60, 0s));
+  CHECK_FALSE(alerts(40, 20s));
+  CHECK_FALSE(alerts(60, 70s));
+  CHECK(alerts(60, 130s));
+}
