@@ -24,8 +24,9 @@ Task<void> ChunkStore::restoreCache() {
   Decoder fields(saved);
   const auto savedAt = fields.get<Lsn>();
   const SsdLines::Index index{.entries = fields.get<uint64_t>(), .digest = fields.get<uint64_t>()};
-  Result<void> restored = fail(Errc::kStale, "it was not saved after the store's last change");
-  if (fields.finished() && savedAt == applied_) restored = co_await ssd->restore(index);
+  Result<void> restored = fail(Errc::kStale, "nothing was saved after the store's last change");
+  if (fields.finished() && savedAt == applied_ && index.entries != 0)
+    restored = co_await ssd->restore(index);
   if (restored)
     env_.log.info("the SSD cache is restored", {{"bytes", index.entries * kLineBytes}});
   else

@@ -261,6 +261,7 @@ Task<Result<void>> makeStore(Env& env, const StoreOptions& options, Uuid cluster
     CO_TRY(co_await prepareDevice(env, options, files));
   else
     CO_TRY(co_await makeFiles(env, options, files, undo));
+  (void)co_await env.disk.remove(cachePath(options));  // an earlier store may have left plaintext
   Superblock& layout = files.superblock;
   layout.store = {env.random.next(), env.random.next()};
   layout.cluster = cluster;
