@@ -47,8 +47,8 @@ struct DiskReport {
   std::vector<DiskDevice> devices = {};
   // The mean latencies of about the last minute; 0: no such operation.
   uint64_t readUs = 0, writeUs = 0;
-  // The *service time* of that minute: how long the disk was busy for each operation or MiB. Unlike
-  // latency, it does not grow with the queue. 0: too few operations to tell.
+  // The *service time* of that minute: the disk's busy time / (operations + MiB transferred).
+  // Unlike latency, it does not grow with the queue. 0: too few operations to tell.
   uint64_t serviceUs = 0;
   uint64_t ioErrors = 0;  // since the OSD started
   bool muted = false;     // osd.disk_warnings is false

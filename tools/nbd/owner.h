@@ -19,13 +19,14 @@ inline constexpr uint64_t kMappingEnd = uint64_t{1} << 62;
 uint64_t mappingEnd(unsigned loopNumber);
 // "/dev/loopN" if a lock with this first and last byte is that of a mapping; otherwise empty.
 std::string mappedDevice(uint64_t start, uint64_t end);
-// True if the lock of a mapping with this last byte belongs to this machine.
+// True if a mapping belongs to this machine. `end` is the last byte of the mapping's lock.
 bool isMappedHere(uint64_t end);
 // If only mappings hold the lock, the error message of own() begins with this text.
 inline constexpr std::string_view kMapped = "mapped ";
 
-// This extended attribute of a volume names the last machine that exported it for writing:
-// "MACHINE-ID HOST", or kNoMachine followed by the reason why no guest may resume.
+// This extended attribute of a volume decides where a guest (a VM that uses the volume) may resume.
+// Normally it is "MACHINE-ID HOST", and names the last machine that exported the volume for
+// writing. If no guest may resume, it is kNoMachine followed by the reason.
 inline constexpr const char* kAttachedBy = "trusted.cairn.attached";
 inline constexpr std::string_view kNoMachine = " ";
 

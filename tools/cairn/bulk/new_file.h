@@ -34,7 +34,8 @@ class NewFile {
   NewFile(Place place, mode_t mode);
   ~NewFile();
 
-  // Names the file, and closes it. Requires: the data is durable if the place is taken.
+  // Names the file, and closes it. Requires: if the file replaces an entry (Place::taken), the
+  // caller has already made the file's data durable.
   Result<void> publish();
 
  private:
