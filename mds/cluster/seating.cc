@@ -28,7 +28,8 @@ void weighByClass(std::vector<Seating::Osd>& osds, const Pool& pool) {
   for (const Seating::Osd& osd : osds) (osd.ssd ? ofSsds : ofHdds) += osd.weight;
   for (Seating::Osd& osd : osds) {
     const uint64_t copies = osd.ssd ? pool.ssdCopies : pool.width() - pool.ssdCopies;
-    osd.weight = copies * std::max<uint64_t>((osd.weight << 32) / (osd.ssd ? ofSsds : ofHdds), 1);
+    const uint64_t total = std::max<uint64_t>(osd.ssd ? ofSsds : ofHdds, 1);
+    osd.weight = copies * std::max<uint64_t>((osd.weight << 32) / total, 1);
   }
 }
 

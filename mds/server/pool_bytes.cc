@@ -44,7 +44,7 @@ std::optional<uint64_t> bytesByReports(const Pool& pool, const std::map<OsdId, A
         bytes += it->second;
     }
     // A small sample would be further off than one with joining OSDs.
-    if (members >= (withJoining ? 1 : pool.pgs.size() / 2 + 1))
+    if (members != 0 && (withJoining || members > pool.pgs.size() / 2))
       return static_cast<uint64_t>(bytes * pool.pgs.size() * pool.needed() / members);
   }
   return std::nullopt;

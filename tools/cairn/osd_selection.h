@@ -1,11 +1,7 @@
 // The OSDs that a command line names.
 #pragma once
 
-#include "common/cluster/cluster_map.h"
-
-namespace CLI {
-class App;
-}
+#include "tools/cairn/command.h"
 
 namespace cairn::tools {
 
