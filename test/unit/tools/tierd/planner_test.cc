@@ -101,9 +101,10 @@ TEST_CASE_FIXTURE(Site, "a hybrid pool takes only as much as its SSDs hold") {
   hybrid.anyClass = true;
   hybrid.replicas = map.pools[kFast].replicas = 2;
   hybrid.ssdCopies = 1;
+  hybrid.pgs[0].osds = {OsdId(1), OsdId(2)};
   CHECK(Room(map).relieves(kFast, kArchive));
   for (size_t i = 0; i < 5; ++i) {
-    add(kSlow, 40, 30 * kMiB);
+    add(kSlow, 40, 28 * kMiB);
     pins[i] = {kArchive};
   }
   CHECK(pass().moves.size() == 3);
