@@ -46,7 +46,7 @@ def find_zone(last: str, required: bool) -> str:
             print(told := reason, flush=True)
         if last or (is_final and not required):
             return last
-        time.sleep(1)
+        time.sleep(1)  # polling interval; the API server may be unreachable, and the pod may not watch nodes
 
 
 def update(path: Path, required: bool) -> None:
