@@ -11,19 +11,12 @@ from typing import Any
 
 from booted_hosts import SOURCE, BootedHosts, make_packages, put
 from harness import check, eventually, sh
+from test_deploy import SETTINGS
 
 HELPERS = SOURCE / "test/system/proxmox_node"
 # The storage code loads these modules of other repositories, but needs them only for other types of storage.
 UNUSED = ("PVE/APIClient/LWP", "PVE/DataCenterConfig", "PVE/RADOS", "PVE/RRD", "PVE/SSHInfo")
-CLUSTER = """\
-packages = "packages"
-[mds]
-poll = "0s"
-log_bytes = "32MiB"
-[osd]
-poll = "0s"
-wal_bytes = "32MiB"
-size = "512MiB"
+CLUSTER = SETTINGS + """\
 [hosts.a]
 mount = "/mnt/cairn"
 roles = ["mds"]
