@@ -27,6 +27,17 @@ struct KeyUser {
   void write(schema::KeyUser::Builder out) const;
 };
 
+// When and from where a key may be used. types.capnp describes the fields.
+struct KeyTerms {
+  int64_t expiresNs = 0;
+  std::vector<std::string> networks = {};
+  int64_t changedNs = 0;
+  bool operator==(const KeyTerms&) const = default;
+
+  static KeyTerms read(schema::KeyTerms::Reader in);
+  void write(schema::KeyTerms::Builder out) const;
+};
+
 // kWrite includes kRead.
 enum class DataAccess : uint8_t { kNone, kRead, kWrite };
 
@@ -42,6 +53,7 @@ struct ClientKey {
   InodeId realm = {};
   std::optional<Secret> permitSecret = {};
   KeyUser user = {};  // only if isOfUser()
+  KeyTerms terms = {};
   bool operator==(const ClientKey&) const = default;
 
   [[nodiscard]] bool revoked() const { return revokedNs != 0; }

@@ -68,6 +68,7 @@ struct MdsRequest {
     history @63 :UInt64;            # from administrators: the events after this id -> history
     alerts @64 :Void;               # from administrators -> alerts
     plan @65 :Plan;                 # from administrators; changes nothing -> plan
+    load @66 :AnyPointer;           # from administrators: LoadRequest (load.capnp) -> load
   }
   caller @39 :Caller;       # of a change, for the audit trail
   snapshotsFrom @41 :UInt64;  # snapshots: asks for one page, starting at this snapshot number; 0: all in one reply
@@ -144,6 +145,7 @@ struct Reclaim {
   snapshots @7 :Bool;       # as in SessionOpen, for an MDS that has restarted
   protection @8 :Bool;      # likewise
   shared @9 :List(UInt64);  # those of `write` whose lease is shared
+  lapses @10 :Bool;         # the client drops all its read leases when its map lease runs out
 }
 
 # Leases: see LEASES.md.
@@ -266,6 +268,7 @@ struct Activity {
   stored @8 :List(Stored);  # of an OSD: the space that each pool takes in its store. An older release sends no list.
   struct Stored { pool @0 :UInt32; bytes @1 :UInt64; }
   emulatedRing @9 :Bool;    # the program runs without io_uring
+  load @10 :AnyPointer;     # of a mount, if MapReply.wantsLoad: LoadReport (load.capnp)
 }
 
 struct Heartbeat {
@@ -388,6 +391,7 @@ struct Mutation {
     configUnset @64 :ConfigChange;  # from administrators, and from the leader
     osdDevices @65 :OsdDevices;     # from the leader: what a heartbeat has reported
     historyAdd @66 :HistoryAdd;     # from the leader
+    keySet @67 :KeySet;             # like keyCreate
   }
 }
 
@@ -398,6 +402,12 @@ struct KeyCreate {
   realm @3 :UInt64;
   permitSecret @4 :Data;
   user @5 :Types.KeyUser;
+  terms @6 :Types.KeyTerms;
+}
+
+struct KeySet {
+  id @0 :UInt64;
+  terms @1 :Types.KeyTerms; # replaces the key's terms. `changedNs` must be that of the terms to replace.
 }
 
 struct Make {
@@ -801,6 +811,7 @@ struct MdsReply {
     history @52 :List(HistoryEvent);  # oldest first; empty after the last page
     alerts @53 :AlertList;
     plan @54 :Types.ClusterMap;   # the map after all moves
+    load @55 :AnyPointer;         # LoadPage (load.capnp)
   }
   takesOpens @45 :Bool;       # reclaim: on this connection, the MDS accepts MdsRequest.opened
   shared @47 :Bool;           # lease: the reply grants a shared lease, and Attr.lease is `none`
@@ -944,6 +955,7 @@ struct MapReply {
   keptLeases @9 :UInt32;      # to clients: keep unused leases only up to this number of leases in all
   settings @10 :List(Setting);  # heartbeat: all stored values that apply to this OSD. Absent: no news.
   struct Setting { name @0 :Text; value @1 :Text; }
+  wantsLoad @11 :Bool;        # to clients: an administrator is watching, so send Activity.load
 }
 
 struct MdsPush {

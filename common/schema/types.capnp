@@ -44,6 +44,7 @@ struct Attr {
   realmTop @27 :Bool;         # the directory is the top of a realm
   pass @28 :UInt64;           # for a user key, except for directories: see MdsRequest.pass
   protection @29 :UInt8;      # Protect.flags
+  expiredWriter @30 :UInt64;  # the last session that expired with the write lease on this file; 0: none is known
 }
 
 enum Lease {
@@ -160,6 +161,13 @@ struct KeyUser {
   groups @1 :List(UInt32);    # the first is the primary group
 }
 
+struct KeyTerms {
+  # When and from where a key may be used.
+  expiresNs @0 :Int64;        # the leader revokes the key at this time; 0: never
+  networks @1 :List(Text);    # such as 10.0.0.0/24; empty: any address
+  changedNs @2 :Int64;        # grows with each change, so that a merge of two maps keeps the newer terms
+}
+
 struct ClientKey {
   # Does not contain the key's secret: servers derive that from the cluster's key (common/wire/PROTOCOL.md).
   id @0 :UInt64;              # random, not 0
@@ -170,6 +178,7 @@ struct ClientKey {
   realm @5 :UInt64;           # of a confined key: the inode of its directory
   permitSecret @6 :Data;      # of a confined key: 32 random bytes; sent only to OSDs
   user @7 :KeyUser;           # of a user key
+  terms @8 :KeyTerms;
 }
 
 struct Fence {

@@ -148,6 +148,8 @@ Result<void> dispatch(OpContext& ctx) {
       return trashExpire(ctx, m.getTrashExpire());
     case Kind::KEY_CREATE:
       return keyCreate(ctx, m.getKeyCreate());
+    case Kind::KEY_SET:
+      break;
     case Kind::KEY_REVOKE:
       return keyRevoke(ctx, m.getKeyRevoke());
     case Kind::AUDIT:

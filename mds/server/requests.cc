@@ -141,6 +141,8 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
       co_return disks_.list(OsdId(request.getDisks()));
     case MdsRequest::HISTORY:
       co_return history_.page(request.getHistory());
+    case MdsRequest::LOAD:
+      break;
     case MdsRequest::PLAN:
       co_return plan(request.getPlan());
     case MdsRequest::ALERTS:

@@ -102,6 +102,7 @@ KeyRole roleForMutation(schema::Mutation::Reader m) {
     case Kind::EXPIRY_UNSET:
     case Kind::KEY_REVOKE:
       return KeyRole::ADMIN;
+    case Kind::KEY_SET:
     case Kind::KEY_CREATE:
     case Kind::SNAPSHOT_UNLOCK:
     case Kind::OSD_REGISTER:
@@ -194,6 +195,7 @@ KeyRole roleNeeded(schema::MdsRequest::Reader request) {
     case Kind::QUOTA_RESERVE:
     case Kind::QUOTA_RETURN:
       return KeyRole::MOUNT;
+    case Kind::LOAD:
     case Kind::PLAN:
     case Kind::CHUNK_LIST:
     case Kind::FILES_IN_USE:
