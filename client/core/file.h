@@ -163,6 +163,7 @@ class File : public std::enable_shared_from_this<File> {
   }
   void forgetVersions() { state_.forgetVersions(); }
   [[nodiscard]] uint64_t foreignWrites() const { return state_.foreignWrites(); }
+  [[nodiscard]] SessionId expiredWriter() const { return state_.server().expiredWriter; }
   // Whether attr() is up to date with the MDS.
   [[nodiscard]] bool current() const;
   // Whether current() is true and a lease of `mode` is held. Both stay true until the caller

@@ -76,6 +76,7 @@ ServerAttr readAttr(schema::Attr::Reader a) {
   out.sparse = a.getSparse();
   if (a.getBlocks() != 0) out.blocks = a.getBlocks() - 1;
   if (a.getDataFence() != 0) out.dataFence = MapEpoch{a.getDataFence() - 1};
+  out.expiredWriter = SessionId{a.getExpiredWriter()};
   out.blocks512 = blocksOf(out);
   return out;
 }
@@ -108,6 +109,7 @@ void writeAttr(const ServerAttr& a, schema::Attr::Builder out) {
   out.setSparse(a.sparse);
   if (a.blocks) out.setBlocks(*a.blocks + 1);
   if (a.dataFence) out.setDataFence(a.dataFence->value + 1);
+  out.setExpiredWriter(a.expiredWriter.value);
 }
 
 Attr readTimes(InodeId ino, uint32_t type, schema::Times::Reader times) {

@@ -37,7 +37,8 @@ void Relocker::sessionLost() {
     File& file = *held.handles.front()->file;
     file.excuseLoss();
     files_.insert(ino);
-    core_.scope.spawn(relock(ino, {std::move(held), file.foreignWrites(), core_.timeline}));
+    core_.scope.spawn(relock(ino, {std::move(held), file.foreignWrites(), core_.timeline,
+                                   core_.io.session(), file.expiredWriter()}));
   }
 }
 
@@ -46,7 +47,10 @@ Task<Result<void>> Relocker::checkUnchanged(const Lost& lost) {
   CO_TRY(co_await file.catchUp());
   if (core_.timeline != lost.timeline) co_return fail(Errc::kStale, "the metadata was restored");
   if (file.attr().nlink == 0) co_return fail(Errc::kStale, "the file was removed");
-  if (file.foreignWrites() != lost.foreignWrites)
+  // A client that dies before its first commit changes no version.
+  const SessionId died = file.expiredWriter();
+  if (file.foreignWrites() != lost.foreignWrites ||
+      (died && died != lost.session && died != lost.expiredWriter))
     co_return fail(Errc::kStale, "another client may have written the file");
   co_return Result<void>{};
 }

@@ -33,6 +33,7 @@ class Relocker {
   struct Lost {
     FileLocks::OfFile held;
     uint64_t foreignWrites = 0, timeline = 0;
+    SessionId session, expiredWriter;
   };
   Task<void> relock(InodeId ino, Lost lost);
   Task<Result<void>> retake(const Lost& lost);

@@ -17,11 +17,16 @@ class DataFences {
   // newest cluster map (Server::dataFence).
   [[nodiscard]] MapEpoch of(InodeId ino) const {
     const auto it = files_.find(liveOf(ino));
-    return it == files_.end() ? others_ : it->second;
+    return it == files_.end() ? others_ : it->second.fence;
+  }
+  // The last such session, if it is known.
+  [[nodiscard]] SessionId writerOf(InodeId ino) const {
+    const auto it = files_.find(ino);
+    return it == files_.end() ? SessionId{} : it->second.writer;
   }
   // In raise() and raiseAll(), `fence` is the epoch of the newest fence.
-  void raise(InodeId ino, MapEpoch fence) {
-    files_[ino] = fence;
+  void raise(InodeId ino, MapEpoch fence, SessionId writer) {
+    files_[ino] = {fence, writer};
     if (files_.size() > kMaxFiles) raiseAll(fence);
   }
   void raiseAll(MapEpoch fence) {
@@ -31,7 +36,11 @@ class DataFences {
 
  private:
   static constexpr size_t kMaxFiles = 1'000'000;
-  std::unordered_map<InodeId, MapEpoch> files_;
+  struct Expiry {
+    MapEpoch fence;
+    SessionId writer;
+  };
+  std::unordered_map<InodeId, Expiry> files_;
   MapEpoch others_;
 };
 

@@ -276,6 +276,7 @@ Sharing Leases::Grants::share(const Inode& file) {
 void Leases::describe(SessionId session, const Inode& inode, schema::Attr::Builder attr) const {
   inode.write(attr);
   attr.setDataFence(dataFences_.of(inode.ino).value + 1);
+  attr.setExpiredWriter(dataFences_.writerOf(inode.ino).value);
   attr.setWatched(watched && watched(inode));
   if (addQuotas) addQuotas(inode, attr);
   if (table_.held(session, inode.ino) == LeaseMode::kWrite)
@@ -376,7 +377,7 @@ std::vector<Recall> Leases::reclaimed(SessionId session, uint64_t serial) {
 void Leases::fenced(SessionId session, MapEpoch fence) {
   if (sessions_.isUnreclaimed(session)) return fencedUnknown(fence);
   for (InodeId ino : table_.written())
-    if (table_.held(session, ino) == LeaseMode::kWrite) dataFences_.raise(ino, fence);
+    if (table_.held(session, ino) == LeaseMode::kWrite) dataFences_.raise(ino, fence, session);
 }
 
 void Leases::drop(SessionId session) {
