@@ -112,7 +112,7 @@ void LeaseTable::recalled(InodeId ino, uint64_t serial, bool toRead) {
 }
 
 void LeaseTable::renewed(TimePoint sentAt, Duration lease) {
-  if (!valid()) loseSoft();
+  if (!valid()) loseReads();
   lease_ = lease;
   validUntil_ = std::max(validUntil_, sentAt + lease);
   if (!lapsed_ || !valid()) return;

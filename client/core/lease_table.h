@@ -14,7 +14,8 @@
 // requests of this mount are waiting at the MDS.
 //
 // A lease that has been unused for two lease periods is returned, or becomes *soft*. The mount
-// loses its soft leases when it loses contact with the MDS (lease_table_soft.cc).
+// loses its soft leases when it reconnects, and all read leases when they lapse
+// (lease_table_soft.cc).
 #pragma once
 
 #include <functional>
@@ -84,8 +85,8 @@ class LeaseTable {
     // without a reply, the table calls `lapsed` a second time.
     std::function<bool()> lapsesEarly;
     // Called when the leases lapse: the MDS has not replied for a whole lease period. Nothing
-    // cached may be served until the leases are valid again. The MDS's next reply makes the leases
-    // valid, unless the session has expired.
+    // cached may be served until the leases are valid again. The MDS's next reply makes the write
+    // leases valid, unless the session has expired.
     // The kernel's attributes and names time out by themselves, but mapped pages never time out. So
     // the hook must start dropping the mapped pages, and must return without waiting. The kernel
     // then writes the dirty pages into this mount's write buffer (Urgency::kFromMapping).
@@ -116,7 +117,7 @@ class LeaseTable {
     }
     ~Use() { end(); }
     explicit operator bool() const { return table_ != nullptr; }
-    // True if the lease has ended during this Use: with its session, or because it was soft.
+    // True if the lease has ended during this Use: with its session, or by a loss of contact.
     [[nodiscard]] bool lost() const { return table_->since(ino_) != since_; }
 
    private:
@@ -245,7 +246,7 @@ class LeaseTable {
   void retire(InodeId ino, Entry& entry);
   void trimIdle();
   [[nodiscard]] std::vector<InodeId> softReads() const;
-  void loseSoft();
+  void loseReads();
   [[nodiscard]] bool admits(const Entry& entry, LeaseMode mode, Urgency urgency) const;
   Task<void> giveUp(InodeId ino);
   Task<void> unused(const Entry& entry);

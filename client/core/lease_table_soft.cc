@@ -78,8 +78,8 @@ std::vector<InodeId> LeaseTable::softReads() const {
 }
 
 // After a lapse, the MDS may or may not have revoked these leases.
-void LeaseTable::loseSoft() {
-  for (InodeId ino : softReads()) {
+void LeaseTable::loseReads() {
+  for (InodeId ino : all(LeaseMode::kRead)) {
     give({ino, entries_.at(ino).serial});
     lose(ino);
   }
@@ -89,7 +89,7 @@ void LeaseTable::loseSoft() {
 // unlisted leases. The list must include the soft leases that the kernel may still rely on.
 // reclaimed() gives up these soft leases afterwards.
 void LeaseTable::reconnecting() {
-  for (InodeId ino : softReads())
+  for (InodeId ino : valid() ? softReads() : all(LeaseMode::kRead))
     if (!valid() || isIdle(ino, entries_.at(ino))) lose(ino);
 }
 

@@ -112,6 +112,7 @@ Task<Result<void>> Session::reclaim(RpcClient& client) {
     reclaim.setLeases(true);
     reclaim.setSnapshots(true);
     reclaim.setProtection(true);
+    reclaim.setLapses(true);
     reclaim.setSerial(held.serial);
     auto reply = co_await client.callNow(std::move(message), kReclaimTimeout);
     CO_TRY(reply);
@@ -143,7 +144,7 @@ Task<Result<InMessage>> Session::attempt(const Fill& fill, SessionId session, ui
     auto barrier = decode(*reply, [](const InMessage& m) -> Result<uint64_t> {
       return m.body<schema::MdsReply>().getBarrier();
     });
-    hooks_.onAnswered(sentAt);  // may end soft leases, whose data the barrier then puts in doubt
+    hooks_.onAnswered(sentAt);  // may end read leases, whose data the barrier then puts in doubt
     if (barrier && *barrier != 0) hooks_.onBarrier(MapEpoch{*barrier});
   }
   co_return reply;

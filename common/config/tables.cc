@@ -121,8 +121,20 @@ constexpr Setting kMds[] = {
                  Unit::kDuration, "10min", 0, 30 * 24 * kHour}),
     {"mds.session_timeout",
      "The session of a client that is silent for this long expires: its open files are released "
-     "and its unflushed data is lost.",
+     "and its unflushed data is lost. See also mds.outage_timeout.",
      Unit::kDuration, "60s", 5 * kSecond, kHour},
+    liveSetting({"mds.outage_timeout",
+                 "How long a client that is cut off or paused keeps its session, if no other "
+                 "client needs its "
+                 "files or locks. If only mds.session_timeout is set, that value applies. See "
+                 "cairn-outages(7).",
+                 Unit::kDuration, "10min", 0, 7 * 24 * kHour}),
+    liveSetting({"mds.outage_grace",
+                 "How long a client that is cut off or paused keeps its session, even if other "
+                 "clients wait for "
+                 "its files or locks. They always wait for 1.25 times mds.client_lease. See "
+                 "cairn-outages(7).",
+                 Unit::kDuration, "0s", 0, kHour}),
     {"mds.group",
      "Makes this server a member of a group that survives the loss of a server; see "
      "cairn-mds-group(7). A name for the group's record in etcd, the same on all members. Members "

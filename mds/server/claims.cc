@@ -87,6 +87,12 @@ void Claims::forEachAdmitted(InodeId ino, const std::function<void(Entry&)>& f) 
     if (e->admitted) f(*e);
 }
 
+void Claims::forEach(InodeId ino, const std::function<void(Entry&)>& f) const {
+  auto it = queues_.find(ino);
+  for (Entry* e = it == queues_.end() ? nullptr : it->second.first; e != nullptr; e = e->next)
+    f(*e);
+}
+
 bool Claims::foreign(InodeId ino, SessionId session) const {
   auto it = queues_.find(ino);
   if (it == queues_.end()) return false;

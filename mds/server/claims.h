@@ -42,6 +42,7 @@ class Claims {
   void add(Entry& entry);
   // Calls `admit` for each claim that the removal unblocks.
   void remove(Entry& entry, const std::function<void(Entry&)>& admit);
+  void forEach(InodeId ino, const std::function<void(Entry&)>& f) const;
   void forEachAdmitted(InodeId ino, const std::function<void(Entry&)>& f) const;
   // True if a session other than `session` has an admitted or waiting claim on the inode.
   [[nodiscard]] bool foreign(InodeId ino, SessionId session) const;

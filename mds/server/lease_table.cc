@@ -153,6 +153,12 @@ void LeaseTable::soften(SessionId session, InodeId ino, uint64_t serial) {
   lease->session->soft.push_back(ino);
 }
 
+void LeaseTable::softenAll(SessionId session) {
+  if (const auto it = sessions_.find(session); it != sessions_.end())
+    for (const auto& [ino, lease] : it->second.leases)
+      if (!lease.soft) soften(session, ino, lease.serial);
+}
+
 void LeaseTable::harden(Lease& lease) {
   if (!std::exchange(lease.soft, false)) return;
   std::vector<InodeId>& soft = lease.session->soft;

@@ -98,6 +98,8 @@ class LeaseTable {
   std::vector<InodeId> dropOlder(SessionId session, uint64_t serial, bool alsoSoft = false);
   // Makes a read lease soft, until its next grant. `serial` is checked as in giveBack().
   void soften(SessionId session, InodeId ino, uint64_t serial);
+  // Makes all read leases of the session soft.
+  void softenAll(SessionId session);
   // Drops soft leases of the session whose serial is below `serial`, and returns their inodes.
   // Takes all that are recalled, and up to `limit` others.
   std::vector<InodeId> dropSoft(SessionId session, uint64_t serial, size_t limit);

@@ -88,7 +88,7 @@ bool Leases::Claim::ready() {
 }
 
 Task<Result<void>> Leases::Claim::wait() {
-  while (!ready()) {
+  while (!ready() && !makesDo()) {
     CO_TRY(caller_.mayWait());
     const bool unsettled = leases_.sessions_.awaitsOthers(session_) || frozen();
     std::list<Claim*>::iterator at;
@@ -349,6 +349,9 @@ uint64_t Leases::reclaim(SessionId session, schema::Reclaim::Reader reclaim, uin
       return;
     }
     const bool writes = mode == LeaseMode::kWrite;
+    // The lease may have been revoked while the client's clock stood still.
+    if (!writes && !isNew && sessions_.find(session)->lapses)
+      return push_({session, ino, serial, LeaseMode::kNone});
     const bool shares = writes && shared.contains(id);
     const bool free = !table_.othersHoldMore(ino, shares ? kSharers : session,
                                              isNew ? LeaseMode::kRead : besides(mode)) &&
@@ -387,28 +390,6 @@ void Leases::drop(SessionId session) {
 
 void Leases::dropInode(InodeId ino) {
   if (table_.dropInode(ino)) wake(ino);
-}
-
-std::vector<SessionId> Leases::overdue(TimePoint now, Duration silence, Duration patience,
-                                       TimePoint ableSince) const {
-  std::vector<SessionId> out;
-  auto judge = [&](SessionId id, TimePoint since) {
-    const auto* session = sessions_.find(id);
-    if (session != nullptr &&
-        (now - session->heard > silence || now - std::max(since, ableSince) > patience))
-      out.push_back(id);
-  };
-  for (const auto& debtor : table_.debtors()) judge(debtor.session, debtor.since);
-  for (SessionId id : sessions_.unreclaimedSessions())
-    if (!freezes_.empty() || std::any_of(unsettled_.begin(), unsettled_.end(),
-                                         [&](const Claim* claim) { return claim->session_ != id; }))
-      judge(id, started_);
-  return out;
-}
-
-void Leases::forgive(Duration gap) {
-  started_ += gap;
-  table_.forgive(gap);
 }
 
 }  // namespace cairn::mds

@@ -74,6 +74,8 @@ class Leases {
     [[nodiscard]] bool ready();
     // Waits until ready(). Errors: kUnavailable, kBusyTryLater (see Caller).
     Task<Result<void>> wait();
+    // For a stat(2) of a regular file: wait() also ends once mayAnswerStale() is true.
+    void acceptStale() { acceptsStale_ = true; }
     // True if this claim asks for a lease on `ino`, and that lease can be granted without conflict.
     [[nodiscard]] bool acquired(InodeId ino) const;
 
@@ -82,6 +84,9 @@ class Leases {
     // True if the claim must wait for the end of a Freeze.
     [[nodiscard]] bool frozen() const {
       return kind_ == ClaimKind::kAcquireWrite && leases_.closedFor(entries_[0].ino);
+    }
+    [[nodiscard]] bool makesDo() const {
+      return acceptsStale_ && leases_.mayAnswerStale(session_, entries_[0].ino);
     }
     [[nodiscard]] LeaseMode othersKeep() const {
       return kind_ == ClaimKind::kAcquireRead ? LeaseMode::kRead : LeaseMode::kNone;
@@ -92,6 +97,7 @@ class Leases {
     const ClaimKind kind_;
     std::array<Claims::Entry, kMaxInodes> entries_;
     size_t count_ = 0;
+    bool acceptsStale_ = false;
     Wait wait_;
   };
 
@@ -161,13 +167,17 @@ class Leases {
     for (Freeze* freeze : freezes_) freeze->wait_.wake();
   }
   // Recalls all leases on the inode. Does not wait.
-  void recall(InodeId ino) { push(table_.recall(ino, {}, LeaseMode::kNone, reactor_.now())); }
+  void recall(InodeId ino) { demand(ino, LeaseMode::kNone); }
   // Reduces the write lease on the file, if there is one, to a read lease. Does not wait.
-  void recallWriter(InodeId ino) { push(table_.recall(ino, {}, LeaseMode::kRead, reactor_.now())); }
+  void recallWriter(InodeId ino) { demand(ino, LeaseMode::kRead); }
 
   // True if a session other than `session` may hold the write lease. The MDS's attributes of the
   // inode may then be stale.
   [[nodiscard]] bool behind(SessionId session, const Inode& inode) const;
+  // Like behind(), but false if a stat(2) may be answered with the last committed attributes.
+  [[nodiscard]] bool statWaits(SessionId session, const Inode& inode) const {
+    return behind(session, inode) && !(inode.isRegular() && mayAnswerStale(session, inode.ino));
+  }
   // Like behind(), for the entries of a directory.
   [[nodiscard]] bool namesBehind(SessionId session, InodeId dir) const;
   // True if a session other than `session` holds the file's write lease, or waits for it.
@@ -281,12 +291,19 @@ class Leases {
   // The inode is gone.
   void dropInode(InodeId ino);
 
+  // Call when the session is marked as away. Makes its read leases soft.
+  void wentAway(SessionId session) { table_.softenAll(session); }
+  // Call periodically, before overdue(). Lets each stat(2) go on that waits only for sessions that
+  // are away.
+  void passAbsent(TimePoint now);
   // Returns the sessions to expire. A session is a candidate if it has an unanswered recall, or if
   // other sessions are waiting for its reclaim. A candidate is returned if one of these holds:
   //   - It has been silent for more than `silence`.
   //   - It has had more than `patience` to answer. The time counts from the recall, or from start()
   //     for a missing reclaim. Time before `ableSince` does not count, because until then the OSDs
   //     may have been unable to accept the session's writes.
+  // A session that is away has another rule: it is returned if one of its write leases is needed,
+  // unless it is spared (Sessions::spared).
   [[nodiscard]] std::vector<SessionId> overdue(TimePoint now, Duration silence, Duration patience,
                                                TimePoint ableSince) const;
   // Restarts the session's `patience` if the session has an unanswered recall on `ino`.
@@ -309,6 +326,11 @@ class Leases {
 
  private:
   [[nodiscard]] bool closedFor(InodeId ino) const;
+  // True if all writers of the file are away, and `session` does not have the file open.
+  [[nodiscard]] bool mayAnswerStale(SessionId session, InodeId file) const;
+  // True if the recalled lease blocks work of the MDS, or of a client that is in contact.
+  [[nodiscard]] bool needed(const Recall& recall, TimePoint now) const;
+  void demand(InodeId ino, LeaseMode keep);
   [[nodiscard]] bool anyClosed() const;
   void wake(InodeId ino);
   void wake(const std::vector<InodeId>& inodes) {
@@ -325,6 +347,7 @@ class Leases {
   LeaseTable table_;
   DataFences dataFences_;
   Claims claims_;
+  std::set<InodeId> demanded_;  // inodes whose write lease was recalled without a Claim
   // Claims that wait for other sessions to reclaim, or for the end of a freeze.
   std::list<Claim*> unsettled_;
   std::list<Freeze*> freezes_;

@@ -297,7 +297,8 @@ std::vector<FileLock> LockTable::locksOf(SessionId session) const {
   return out;
 }
 
-bool LockTable::blocksOthers(SessionId session) const {
+bool LockTable::blocksOthers(SessionId session,
+                             const std::function<bool(SessionId)>& ignored) const {
   auto it = sessions_.find(session);
   if (it == sessions_.end()) return false;
   return std::ranges::any_of(it->second.holds, [&](const auto& at) {
@@ -306,7 +307,9 @@ bool LockTable::blocksOthers(SessionId session) const {
     const LockRanges& ranges = file.held.at(owner);
     return std::ranges::any_of(file.waits, [&](const Wait& w) {
       const LockPiece& p = w.lock.piece;
-      return w.lock.owner.session != session && ranges.excluding(p.start, p.end, p.type);
+      const SessionId waiter = w.lock.owner.session;
+      return waiter != session && !(ignored && ignored(waiter)) &&
+             ranges.excluding(p.start, p.end, p.type);
     });
   });
 }

@@ -13,6 +13,7 @@
 // session or an inode takes time proportional to the number of its locks.
 #pragma once
 
+#include <functional>
 #include <list>
 #include <map>
 #include <optional>
@@ -91,8 +92,10 @@ class LockTable {
     TimePoint since;
   };
   [[nodiscard]] std::vector<Blocker> blockers(InodeId ino) const;
-  // True if another session waits for a lock that `session` holds.
-  [[nodiscard]] bool blocksOthers(SessionId session) const;
+  // True if another session waits for a lock that `session` holds. Leaves out the waiting
+  // sessions for which `ignored` returns true.
+  [[nodiscard]] bool blocksOthers(SessionId session,
+                                  const std::function<bool(SessionId)>& ignored = {}) const;
   [[nodiscard]] bool anyOn(InodeId ino) const;
   [[nodiscard]] size_t size() const { return size_; }  // number of locked ranges
   [[nodiscard]] size_t waiting() const { return waiting_; }

@@ -128,10 +128,12 @@ void Locks::pushGrants() {
 std::vector<SessionId> Locks::overdue(TimePoint now, Duration silence) {
   std::vector<SessionId> out;
   const auto refusedFor = std::exchange(refusedFor_, {});
+  const auto fading = [&](SessionId id) { return sessions_.fading(id, now); };
   for (SessionId id : sessions_.silent(now, silence)) {
+    if (sessions_.spared(id, now)) continue;
     const bool awaited = sessions_.isUnreclaimed(id) && now - started_ > silence &&
                          std::ranges::any_of(unsettled_, [id](auto& u) { return u.session != id; });
-    if (awaited || refusedFor.contains(id) || table_.blocksOthers(id) || probes_.awaits(id))
+    if (awaited || refusedFor.contains(id) || table_.blocksOthers(id, fading) || probes_.awaits(id))
       out.push_back(id);
   }
   probes_.giveUp(now - silence, out);

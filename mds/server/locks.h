@@ -71,7 +71,7 @@ class Locks {
   void dropInode(InodeId ino);
 
   // Returns the sessions to expire: those that have been silent for `silence` and block another
-  // session. Session A blocks session B if:
+  // session, unless they are spared (Sessions::spared). Session A blocks session B if:
   //   - B waits for A to release a lock, to reclaim, or to answer a probe; or
   //   - A's lock has just caused a request of B to be refused.
   // The call also times out each probe that has been unanswered for longer than `silence`, so that

@@ -208,10 +208,11 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
 // ---- queries ----
 
 // Waits until no other session has the write lease, so that our attributes are current.
-Task<Result<void>> Server::settle(SessionId session, InodeId ino, RpcPeer& peer,
-                                  MaybeClaim& claim) {
+Task<Result<void>> Server::settle(SessionId session, InodeId ino, RpcPeer& peer, MaybeClaim& claim,
+                                  bool acceptsStale) {
   claim.emplace(leases_, callerOf(peer), session, ClaimKind::kAcquireRead,
                 std::initializer_list<InodeId>{ino});
+  if (acceptsStale) claim->acceptStale();
   co_return co_await claim->wait();
 }
 
@@ -227,8 +228,8 @@ Task<Result<OutMessage>> Server::lookup(MdsRequest::Reader request, RpcPeer& pee
     CO_TRY(recheckUser(request, peer));
   }
   auto found = state_.lookup(parent, name);
-  while (found && leases_.behind(session, *found)) {
-    CO_TRY(co_await settle(session, found->ino, peer, claim));
+  while (found && leases_.statWaits(session, *found)) {
+    CO_TRY(co_await settle(session, found->ino, peer, claim, found->isRegular()));
     CO_TRY(recheckUser(request, peer));
     found = state_.lookup(parent, name);  // may be a different inode
   }
@@ -262,8 +263,8 @@ Task<Result<OutMessage>> Server::queryInode(MdsRequest::Reader request, InodeId 
   const SessionId session{request.getSession()};
   MaybeClaim claim;
   auto inode = state_.inode(ino);
-  if (inode && leases_.behind(session, *inode)) {
-    CO_TRY(co_await settle(session, ino, peer, claim));
+  if (inode && leases_.statWaits(session, *inode)) {
+    CO_TRY(co_await settle(session, ino, peer, claim, inode->isRegular()));
     CO_TRY(recheckUser(request, peer));
     inode = state_.inode(ino);
   }
@@ -429,6 +430,7 @@ Result<OutMessage> Server::reclaim(SessionId session, schema::Reclaim::Reader re
   // The permissions of a user key are checked at each open.
   out.body<schema::MdsReply>().setTakesOpens(!peer.identity().key.isOfUser());
   if (reclaim.getLast()) {
+    sessions_.setLapses(session, reclaim.getLapses());
     sessions_.reclaim(session, {}, leases, true);
     scope_.spawn(leases_.revokeAllSoft(session, serial));
     scope_.spawn(resend(session, leases_.reclaimed(session, std::exchange(serial, 0))));

@@ -5,7 +5,6 @@
 #include "common/cluster/capacity.h"
 #include "common/cluster/health.h"
 #include "common/logging/log.h"
-#include "common/reactor/system_clock.h"
 #include "mds/audit/auditor.h"
 #include "mds/server/admission.h"
 #include "mds/server/pool_bytes.h"
@@ -51,7 +50,7 @@ Server::Server(Env& env, StateMachine& state, ServerOptions options)
       proposer_(
           env, state, [this](schema::Command::Reader c, const Applied& r) { applied(c, r); },
           [this] { afterGroup(); }),
-      sessions_(options_.sessionTimeout),
+      sessions_(options_.sessionTimeout, options_.clientLease + options_.clientLease / 4),
       leases_(env, sessions_, [this](const Recall& r) { pushRecall(r); }),
       locks_(
           env.reactor, sessions_, [this](const LockGrant& g) { pushGrant(g); },
@@ -366,6 +365,11 @@ void Server::applied(schema::Command::Reader command, const Applied& result) {
 void Server::useSettings(const Config& config) {
   options_.keptLeases = static_cast<uint64_t>(config.integer("mds.kept_leases"));
   osds_.setOutAfter(config.duration("mds.osd_out_after"));
+  sessions_.patience.grace = config.duration("mds.outage_grace");
+  const bool oneTimeout = config.source("mds.outage_timeout") == "default" &&
+                          config.source("mds.session_timeout") != "default";
+  sessions_.patience.outage =
+      config.duration(oneTimeout ? "mds.session_timeout" : "mds.outage_timeout");
 }
 
 void Server::afterGroup() {
@@ -385,71 +389,6 @@ void Server::afterGroup() {
     push.body<schema::MdsPush>().setMapChanged(map.epoch.value);
     peer->push(std::move(push));
   }
-}
-
-// Periodically times out silent OSDs and sessions.
-Task<void> Server::tick() {
-  const Duration interval =
-      std::clamp<Duration>(std::min(options_.osdLease, options_.sessionTimeout) / 15, 20ms, 1s);
-  TimePoint last = env_.reactor.now();
-  while (!co_await stopped_.waitFor(interval)) {
-    const TimePoint now = env_.reactor.now();
-    const Duration suspended = suspendedTime(env_.reactor.clock());
-    // While the leader of a group may not answer, its peers cannot report.
-    Duration gap = log_->takeMutedTime();
-    // If this process was stopped or starved, messages may still be queued in the sockets. One
-    // interval still counts, so that a server that is always late detects failures eventually.
-    if (now - last > 2 * interval) gap = std::max(gap, now - last - interval);
-    if (gap > 0s) {
-      osds_.forgive(gap, now);
-      sessions_.forgive(gap, now);
-      leases_.forgive(gap);
-      locks_.forgive(gap);
-      reports_.forgive(gap);
-    }
-    // Decide at one moment, before any suspension.
-    const auto expired = toExpire();
-    leases_.look();
-    if (!search_.lasts()) {
-      co_await osds_.check();
-      co_await reports_.decide();
-    }
-    for (SessionId id : expired) {
-      if (!sessions_.alive(id)) continue;  // it closed itself meanwhile
-      env_.log.warning("session expired", {{"session", id.value}});
-      if (!co_await endSession(id, true)) break;  // the log is closed
-    }
-    waiters_.wake();
-    // Time spent on commands is not a pause, unless the machine was suspended meanwhile.
-    last = env_.reactor.now();
-    last -= suspendedTime(env_.reactor.clock()) - suspended;
-  }
-}
-
-// Refuses sessions that were silent for too long (much sooner if others wait for them), and live
-// sessions that do not answer recalls. Refusal keeps them from renewing while the log commits their
-// end. Returns only those whose clients have stopped trusting their leases, because ending a
-// session lets others change the data that it has cached. Sessions of revoked keys are returned at
-// once: their caches may go stale, but other mounts must not wait for them.
-std::vector<SessionId> Server::toExpire() {
-  const TimePoint now = env_.reactor.now();
-  const Duration silence = options_.clientLease + options_.clientLease / 4;
-  auto refuse = [this](const std::vector<SessionId>& sessions) {
-    for (SessionId id : sessions) sessions_.refuse(id);
-  };
-  // A soft lease is no reason to expire a session. A client whose clock stood still has not seen
-  // the lapse, so close its connection: a reconnect ends soft leases too.
-  for (SessionId id : sessions_.silent(now, silence)) {
-    if (!leases_.revokeSoft(id, 1)) continue;  // takes all recalled ones, for overdue() below
-    if (peerOf_.contains(id)) peerOf_.at(id)->disconnect();
-    scope_.spawn(leases_.revokeAllSoft(id, leases_.nextSerial()));
-  }
-  refuse(sessions_.expired(now));
-  refuse(leases_.overdue(now, silence, options_.recallTimeout, osds_.writableSince()));
-  refuse(locks_.overdue(now, silence));
-  std::vector<SessionId> over = sessions_.refused(now, silence);
-  for (SessionId id : revokedSessions()) over.push_back(id);
-  return over;
 }
 
 Task<void> Server::watchSpace() {

@@ -196,7 +196,8 @@ class Server final : public RpcHandler {
   Task<Answer> resolve(schema::MdsRequest::Reader request, RpcPeer& peer);
   Task<Answer> open(schema::MdsRequest::Reader request, RpcPeer& peer);
   Task<Answer> lease(schema::MdsRequest::Reader request, RpcPeer& peer);
-  Task<Result<void>> settle(SessionId session, InodeId ino, RpcPeer& peer, MaybeClaim& claim);
+  Task<Result<void>> settle(SessionId session, InodeId ino, RpcPeer& peer, MaybeClaim& claim,
+                            bool acceptsStale = false);
   Result<void> noteOpens(SessionId session, capnp::List<uint64_t>::Reader inodes);
   Answer release(SessionId session, capnp::List<uint64_t>::Reader inodes);
   Answer leaseReturn(SessionId session, capnp::List<schema::LeaseReturn>::Reader leases);
@@ -276,6 +277,7 @@ class Server final : public RpcHandler {
   void pushRecall(const Recall& recall);
   void forgetSession(RpcPeer& peer);
   Caller& callerOf(RpcPeer& peer) { return peerAt_.at(&peer)->caller; }
+  void passSilent(TimePoint now);
   std::vector<SessionId> toExpire();
   void applied(schema::Command::Reader command, const Applied& result);
   void afterGroup();

@@ -28,16 +28,32 @@ namespace cairn::mds {
 
 class Sessions {
  public:
+  // A session is *away* from the moment at which its client cannot trust its leases any more, until
+  // the session is heard again (common/schema/OUTAGES.md).
+  struct Absence {
+    bool cutOff = false;         // the connection was still open, so the process may be alive
+    TimePoint sparedUntil = {};  // see spared()
+  };
+  // Each of these times counts from a session's last request.
+  struct Patience {
+    Duration silence = {};  // then the client has stopped trusting its leases
+    Duration grace = {};    // the setting mds.outage_grace
+    Duration outage = {};   // the setting mds.outage_timeout
+  };
   struct State {
     TimePoint heard;
     bool leases = false;                    // the client answers recalls, so it may hold leases
     bool snapshots = false;                 // the client never overwrites a frozen chunk
     bool protection = false;                // the client's writes respect Attr.protection
+    bool lapses = false;                    // the client drops its read leases after a silence
     bool refused = false;                   // see refuse()
     std::optional<Activity> activity = {};  // nullopt: no report since this MDS started
+    std::optional<Absence> away = {};
   };
 
-  explicit Sessions(Duration timeout) : timeout_(timeout) {}
+  explicit Sessions(Duration timeout, Duration silence = {})
+      : patience{.silence = silence}, timeout_(timeout) {}
+  Patience patience;
 
   // Adds a session from before the restart. `batches`: see SessionInfo::batches().
   void addKnown(SessionId id, TimePoint now, bool batches = false) {
@@ -80,10 +96,22 @@ class Sessions {
   void refuse(SessionId id);
   // Refused sessions that have been silent for more than `longerThan`.
   [[nodiscard]] std::vector<SessionId> refused(TimePoint now, Duration longerThan) const;
-  // Sessions that have been silent for the session timeout.
-  [[nodiscard]] std::vector<SessionId> expired(TimePoint now) const {
-    return silent(now, timeout_);
+  // Sessions that have been silent for too long, even if no other session waits for them.
+  [[nodiscard]] std::vector<SessionId> expired(TimePoint now) const;
+
+  void setLapses(SessionId id, bool lapses) {
+    if (auto it = sessions_.find(id); it != sessions_.end()) it->second.lapses = lapses;
   }
+  // Marks a silent session as away. False if it is away already, or if its client is too old.
+  bool markAway(SessionId id, bool cutOff);
+  [[nodiscard]] bool away(SessionId id) const {
+    const State* s = find(id);
+    return s != nullptr && s->away;
+  }
+  // True if the session is away, and other sessions must still wait for its files and locks.
+  [[nodiscard]] bool spared(SessionId id, TimePoint now) const;
+  // True if the session has missed keepalives, so that it may be in an outage too.
+  [[nodiscard]] bool fading(SessionId id, TimePoint now) const;
   // Sessions that have been silent for more than `longerThan`.
   [[nodiscard]] std::vector<SessionId> silent(TimePoint now, Duration longerThan) const;
   // Call when this server was paused for the last `gap`. That time does not count as silence.
