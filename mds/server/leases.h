@@ -291,10 +291,10 @@ class Leases {
   // The inode is gone.
   void dropInode(InodeId ino);
 
-  // Call when the session is marked as away. Makes its read leases soft.
-  void wentAway(SessionId session) { table_.softenAll(session); }
+  // Call when the session is marked as absent. Makes its read leases soft.
+  void becameAbsent(SessionId session) { table_.softenAll(session); }
   // Call periodically, before overdue(). Lets each stat(2) go on that waits only for sessions that
-  // are away.
+  // are absent.
   void passAbsent(TimePoint now);
   // Returns the sessions to expire. A session is a candidate if it has an unanswered recall, or if
   // other sessions are waiting for its reclaim. A candidate is returned if one of these holds:
@@ -302,7 +302,7 @@ class Leases {
   //   - It has had more than `patience` to answer. The time counts from the recall, or from start()
   //     for a missing reclaim. Time before `ableSince` does not count, because until then the OSDs
   //     may have been unable to accept the session's writes.
-  // A session that is away has another rule: it is returned if one of its write leases is needed,
+  // A session that is absent has another rule: it is returned if one of its write leases is needed,
   // unless it is spared (Sessions::spared).
   [[nodiscard]] std::vector<SessionId> overdue(TimePoint now, Duration silence, Duration patience,
                                                TimePoint ableSince) const;
@@ -326,7 +326,7 @@ class Leases {
 
  private:
   [[nodiscard]] bool closedFor(InodeId ino) const;
-  // True if all writers of the file are away, and `session` does not have the file open.
+  // True if all writers of the file are absent, and `session` does not have the file open.
   [[nodiscard]] bool mayAnswerStale(SessionId session, InodeId file) const;
   // True if the recalled lease blocks work of the MDS, or of a client that is in contact.
   [[nodiscard]] bool needed(const Recall& recall, TimePoint now) const;

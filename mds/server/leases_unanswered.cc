@@ -1,5 +1,5 @@
 // Recalls that get no answer: which requests go on, and which sessions expire
-// (common/schema/OUTAGES.md).
+// (common/schema/LEASES.md).
 #include <algorithm>
 
 #include "mds/server/leases.h"
@@ -12,7 +12,7 @@ bool Leases::mayAnswerStale(SessionId session, InodeId file) const {
   return sessions_.takesLeases(session) && sessions_.surelyNotHolding(session, file) &&
          !sessions_.awaitsOthers(session) && table_.written().contains(file) &&
          std::ranges::all_of(table_.holders(file),
-                             [this](SessionId id) { return sessions_.away(id); });
+                             [this](SessionId id) { return sessions_.absent(id); });
 }
 
 void Leases::demand(InodeId ino, LeaseMode keep) {
@@ -31,9 +31,9 @@ bool Leases::needed(const Recall& recall, TimePoint now) const {
 void Leases::passAbsent(TimePoint now) {
   std::erase_if(demanded_, [this](InodeId ino) { return table_.debtors(ino).empty(); });
   for (const auto& debtor : table_.debtors()) {
-    if (!sessions_.away(debtor.session)) continue;
+    if (!sessions_.absent(debtor.session)) continue;
     for (const Recall& owed : table_.owedBy(debtor.session)) {
-      // A request that was still running may have granted a read lease after wentAway().
+      // A request that was still running may have granted a read lease after becameAbsent().
       table_.soften(owed.session, owed.ino, owed.serial);
       // The time to answer begins when the session is back.
       table_.progressed(owed.session, owed.ino, now);
@@ -55,7 +55,7 @@ std::vector<SessionId> Leases::overdue(TimePoint now, Duration silence, Duration
   };
   for (const auto& debtor : table_.debtors()) {
     const SessionId id = debtor.session;
-    if (!sessions_.away(id))
+    if (!sessions_.absent(id))
       judge(id, debtor.since);
     else if (!sessions_.spared(id, now) &&
              std::ranges::any_of(table_.owedBy(id),

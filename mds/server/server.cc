@@ -50,7 +50,7 @@ Server::Server(Env& env, StateMachine& state, ServerOptions options)
       proposer_(
           env, state, [this](schema::Command::Reader c, const Applied& r) { applied(c, r); },
           [this] { afterGroup(); }),
-      sessions_(options_.sessionTimeout, options_.clientLease + options_.clientLease / 4),
+      sessions_(options_.sessionTimeout),
       leases_(env, sessions_, [this](const Recall& r) { pushRecall(r); }),
       locks_(
           env.reactor, sessions_, [this](const LockGrant& g) { pushGrant(g); },
@@ -69,6 +69,8 @@ Server::Server(Env& env, StateMachine& state, ServerOptions options)
       search_(env, state, proposer_),
       stopped_(env.reactor),
       scope_(env.reactor) {
+  sessions_.patience = {options_.clientLease + options_.clientLease / 4, options_.outageGrace,
+                        options_.outageTimeout};
   proposer_.continueFrom(options_.lastCommandNs);
   proposer_.onFatal = [this](const Error& error) {
     env_.log.error("fatal error: the metadata cannot be changed any more",

@@ -64,6 +64,7 @@ struct ServerOptions {
   uint64_t keptTotals = 1'000'000;  // the setting mds.kept_totals
   Duration osdOutAfter = 10min;
   Duration sessionTimeout = 60s;
+  Duration outageGrace = 0s, outageTimeout = 10min;
   Duration recallTimeout = 60s;  // time limit for a live session to answer a recall
   Duration gcInterval = 1s;
   std::string directory;          // holds the metadata; empty: free space is not watched

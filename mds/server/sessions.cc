@@ -17,25 +17,25 @@ Result<void> Sessions::touch(SessionId id, TimePoint now) {
   if (it == sessions_.end() || it->second.refused)
     return fail(Errc::kSessionExpired, "session " + std::to_string(id.value) + " was ended");
   const TimePoint before = std::exchange(it->second.heard, now);
-  if (!std::exchange(it->second.away, {})) return {};
+  if (!std::exchange(it->second.absent, {})) return {};
   // Sessions that fell silent together probably share an outage, which has just ended.
   for (auto& [other, s] : sessions_)
-    if (s.away && std::chrono::abs(s.heard - before) < patience.silence)
-      s.away->sparedUntil = now + 2 * patience.silence;
+    if (s.absent && std::chrono::abs(s.heard - before) < patience.silence)
+      s.absent->sparedUntil = now + 2 * patience.silence;
   return {};
 }
 
-bool Sessions::markAway(SessionId id, bool cutOff) {
+bool Sessions::markAbsent(SessionId id, bool cutOff) {
   State& s = sessions_.at(id);
-  if (s.away || !s.lapses || isUnreclaimed(id)) return false;
-  s.away = Absence{.cutOff = cutOff};
+  if (s.absent || !s.lapses || isUnreclaimed(id)) return false;
+  s.absent = Absence{.cutOff = cutOff};
   return true;
 }
 
 bool Sessions::spared(SessionId id, TimePoint now) const {
   const State* s = find(id);
-  return s != nullptr && s->away && s->away->cutOff &&
-         now < std::max(s->heard + patience.grace, s->away->sparedUntil);
+  return s != nullptr && s->absent && s->absent->cutOff &&
+         now < std::max(s->heard + patience.grace, s->absent->sparedUntil);
 }
 
 bool Sessions::fading(SessionId id, TimePoint now) const {
@@ -47,7 +47,8 @@ std::vector<SessionId> Sessions::expired(TimePoint now) const {
   std::vector<SessionId> out = silent(now, timeout_);
   std::erase_if(out, [&](SessionId id) {
     const State& s = sessions_.at(id);
-    return s.away && s.away->cutOff && now - s.heard <= std::max(patience.outage, patience.grace);
+    return s.absent && s.absent->cutOff &&
+           now - s.heard <= std::max(patience.outage, patience.grace);
   });
   return out;
 }

@@ -28,8 +28,8 @@ namespace cairn::mds {
 
 class Sessions {
  public:
-  // A session is *away* from the moment at which its client cannot trust its leases any more, until
-  // the session is heard again (common/schema/OUTAGES.md).
+  // A session is *absent* from the moment at which its client cannot trust its leases, until
+  // the session is heard again (common/schema/LEASES.md).
   struct Absence {
     bool cutOff = false;         // the connection was still open, so the process may be alive
     TimePoint sparedUntil = {};  // see spared()
@@ -48,11 +48,10 @@ class Sessions {
     bool lapses = false;                    // the client drops its read leases after a silence
     bool refused = false;                   // see refuse()
     std::optional<Activity> activity = {};  // nullopt: no report since this MDS started
-    std::optional<Absence> away = {};
+    std::optional<Absence> absent = {};
   };
 
-  explicit Sessions(Duration timeout, Duration silence = {})
-      : patience{.silence = silence}, timeout_(timeout) {}
+  explicit Sessions(Duration timeout) : timeout_(timeout) {}
   Patience patience;
 
   // Adds a session from before the restart. `batches`: see SessionInfo::batches().
@@ -102,13 +101,13 @@ class Sessions {
   void setLapses(SessionId id, bool lapses) {
     if (auto it = sessions_.find(id); it != sessions_.end()) it->second.lapses = lapses;
   }
-  // Marks a silent session as away. False if it is away already, or if its client is too old.
-  bool markAway(SessionId id, bool cutOff);
-  [[nodiscard]] bool away(SessionId id) const {
+  // Marks a silent session as absent. False if it is absent already, or if its client is too old.
+  bool markAbsent(SessionId id, bool cutOff);
+  [[nodiscard]] bool absent(SessionId id) const {
     const State* s = find(id);
-    return s != nullptr && s->away;
+    return s != nullptr && s->absent;
   }
-  // True if the session is away, and other sessions must still wait for its files and locks.
+  // True if the session is absent, and other sessions must still wait for its files and locks.
   [[nodiscard]] bool spared(SessionId id, TimePoint now) const;
   // True if the session has missed keepalives, so that it may be in an outage too.
   [[nodiscard]] bool fading(SessionId id, TimePoint now) const;

@@ -1,4 +1,4 @@
-// The leader's timer for silent OSDs and silent clients (common/schema/OUTAGES.md).
+// The leader's timer for silent OSDs and silent clients (common/schema/LEASES.md).
 #include <algorithm>
 
 #include "common/logging/log.h"
@@ -54,9 +54,9 @@ void Server::passSilent(TimePoint now) {
   };
   const std::vector<SessionId> silent = sessions_.silent(now, sessions_.patience.silence);
   for (SessionId id : silent) {
-    if (!sessions_.markAway(id, peerOf_.contains(id))) continue;
+    if (!sessions_.markAbsent(id, peerOf_.contains(id))) continue;
     env_.log.info("a client is silent", {{"session", id.value}});
-    leases_.wentAway(id);
+    leases_.becameAbsent(id);
     disconnect(id);  // also ends its waiting requests
   }
   leases_.passAbsent(now);

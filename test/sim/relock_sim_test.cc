@@ -47,10 +47,10 @@ class GuestRun : public BatchRun {
       co_return fail(Errc::kCorrupt, "wrong sector " + std::to_string(sector));
     co_return Result<void>{};
   }
-  // Cuts mount 0 off. A stat(2) on another mount then ends its session.
+  // Cuts mount 0 off. An open(2) on another mount then ends its session.
   void cutOff() {
     cluster.world.network().partition({SimCluster::clientHost(0)}, cluster.daemonHosts());
-    value(1, cluster.fs(1).getattr(file));
+    cluster.world.await(cluster.clientNode(1), cluster.fs(1).release(open(1, O_RDONLY)));
   }
   void heal() { cluster.world.network().healAll(); }
 
@@ -133,6 +133,17 @@ TEST_CASE("relock: a guest stops if its disk was not left alone") {
     other = run.open(1, O_RDWR);
     REQUIRE(run.result(1, run.write(1, other, 0, fill = 7)));
   }
+  SUBCASE("another mount has written, and died before its commit") {
+    run.cutOff();
+    {
+      run.cluster.fs(2).onSessionLost = nullptr;
+      const auto doomed = run.open(2, O_WRONLY);
+      REQUIRE(run.result(2, run.write(2, doomed, 0, fill = 7)));
+      run.cluster.world.network().cut(SimCluster::clientHost(2), SimCluster::mdsHost());
+      run.cluster.world.run(10s);
+    }
+    other = run.open(1);
+  }
   SUBCASE("another guest has started, but not yet written") {
     run.cutOff();
     REQUIRE(run.lock(1, other = run.open(1), LockType::kRead));
@@ -164,7 +175,7 @@ TEST_CASE("relock: a reader goes on beside other readers, but not beside a write
   REQUIRE(run.lock(0, run.guest, LockType::kRead, 100));
   for (const uint64_t last : {100, 101}) {
     run.cutOff();
-    run.cluster.world.run(2min);
+    run.cluster.world.run(11min);
     REQUIRE(run.lock(1, run.open(1), LockType::kRead, last));
     run.heal();
     CHECK(run.result(0, run.expect(0, run.guest, 0, 0)).has_value() == (last == 100));

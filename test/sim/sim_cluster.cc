@@ -96,6 +96,7 @@ mds::MdsOptions SimCluster::mdsOptions() const {
   // Longer than any disturbance that mounts are to survive without losing their session.
   o.server.clientLease = 10s;
   o.server.sessionTimeout = 60s;
+  o.server.outageGrace = options_.outageGrace;
   o.server.gcInterval = 200ms;
   return o;
 }

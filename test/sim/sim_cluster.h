@@ -54,6 +54,7 @@ struct ClusterOptions {
   size_t batching = 0;     // the first `batching` mounts have Options::batches
   size_t parallel = 0;     // likewise, for Options::parallelWrites
   bool relocks = false;    // for all mounts
+  Duration outageGrace{};
 };
 
 class SimCluster {

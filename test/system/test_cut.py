@@ -321,7 +321,7 @@ def kept(cut):
 
 
 def kept_unseen(cut):
-    """The same, with nothing stored after the cut was longer than the lease."""
+    """The same, with nothing stored after the lease has run out. The other mount lists and changes the directory."""
     far, near, size = f"{cut.b}/unseen", f"{cut.a}/unseen", 64 * PAGE
     write(near, OLD + (b"." * (PAGE - 3) + OLD) * (size // PAGE - 1) + b"." * (PAGE - 3))
     writer = Process(store, far)
@@ -331,10 +331,12 @@ def kept_unseen(cut):
     cut.cut()
     writer.go()
     check(writer.answer() == "two", "stored while the lease lasts")
-    time.sleep(2 * LEASE)
+    check(os.stat(near).st_size == size, "a stat waits only for the lease")
+    write(near + ".made", NEW)
     cut.heal()
     os.statvfs(cut.b)  # waits for the MDS; before that, the MDS would have to take the mount for gone
     check(stored(near, size) == {b"two"}, "all of it is seen on the other mount")
+    check(read(far + ".made") == NEW, "the new file is seen")
     writer.end()
     check(stored(far, size) == {b"two"}, "and here")
 

@@ -52,7 +52,7 @@ def locked() -> bool:
 def outlive_session() -> None:
     with lost_session():
         begin("write -P 2 100M 64k")
-        os.stat(disk)
+        os.close(os.open(disk, os.O_RDONLY))
     expect("wrote")
     check(locked(), "the disk is locked again")
 
