@@ -203,7 +203,9 @@ struct Options {
   // The local account that stands for the user of a user key (user_map.h). A program that needs the
   // rights of root leaves this empty; mount() then refuses a user key.
   std::optional<LocalUser> localUser = {};
-  RateLimits limits = {};  // at the start; Filesystem::throttle() changes them
+  RateLimits limits = {};      // at the start; Filesystem::throttle() changes them
+  uint64_t metadataLimit = 0;  // requests a second; 0: no limit
+  bool obeysClusterLimits = false;
   // If set, the data of reads comes from the copy that is nearest to this location.
   std::optional<Location> readNear = {};
 };

@@ -29,6 +29,9 @@ Result<void> MapCache::take(const InMessage& reply, bool keepalive) {
       return fail(Errc::kBadMessage, "unexpected reply to a request for the cluster map");
     auto answer = keepalive ? body.getKeepalive() : body.getMap();
     if (answer.getLeaseMs() != 0) lease_ = answer.getLeaseMs() * Duration(1ms);
+    ClusterLimits limits;
+    for (auto s : answer.getSettings()) limits.take(s.getName().cStr(), s.getValue());
+    if (onLimits) onLimits(limits);
     nearlyFull_.clear();
     for (uint32_t pool : answer.getNearlyFull()) nearlyFull_.insert(PoolId{pool});
     freeing_ = answer.getFreeing();

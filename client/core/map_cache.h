@@ -59,6 +59,8 @@ class MapCache {
   // Called before each keepalive. Returns the statistics of this mount, which the keepalive
   // carries. Must be set before keepAlive() is called.
   std::function<Activity()> activity;
+  // Called with each latest reply. May be empty.
+  std::function<void(const ClusterLimits&)> onLimits;
   // Sends keepalives until `stop` is set.
   Task<void> keepAlive();
 

@@ -209,7 +209,20 @@ Task<Result<void>> Mount::connect() {
   co_return fail(Errc::kUnavailable, opened.error().message);
 }
 
+void Mount::obey(const ClusterLimits& limits) {
+  if (ending_ || stop_.isSet() || limits == throttle_.moreStats().ofCluster) return;
+  throttle_.obey(limits);
+  env_.log.info("the cluster has changed this mount's rate limits",
+                {{"read", limits.data.readBytesPerSec},
+                 {"write", limits.data.writeBytesPerSec},
+                 {"iops", limits.data.requestsPerSec},
+                 {"metadata", limits.metadataPerSec}});
+}
+
 Task<Result<void>> Mount::start() {
+  session_.limitBy(throttle_);
+  throttle_.setMetadataLimit(options_.metadataLimit);
+  if (options_.obeysClusterLimits) maps_.onLimits = [this](const auto& limits) { obey(limits); };
   Result<void> ready = throttle_.set(options_.limits);
   if (ready && !options_.resumes) ready = co_await connect();
   if (!ready) {

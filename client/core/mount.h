@@ -107,6 +107,7 @@ class Mount final : public Filesystem, private Succession {
   Task<Result<void>> openDiskCache();
   Task<void> reopenDiskCache();
   Task<Result<void>> connect();
+  void obey(const ClusterLimits& limits);
   Task<void> shutDown();
   [[nodiscard]] Result<void> unflushed() const;
   [[nodiscard]] Activity activity() const;

@@ -17,6 +17,17 @@ Result<void> checkByteRate(const std::string& name, uint64_t rate) {
 }
 }  // namespace
 
+void ClusterLimits::take(std::string_view name, const std::string& value) {
+  const auto setting = settingNamed(name);
+  Config parsed;
+  if (!setting || !parsed.replace(**setting, value)) return;
+  const auto count = [&] { return static_cast<uint64_t>(parsed.integer(name)); };
+  if (name == "client.read_limit") data.readBytesPerSec = parsed.bytes(name);
+  if (name == "client.write_limit") data.writeBytesPerSec = parsed.bytes(name);
+  if (name == "client.iops_limit") data.requestsPerSec = count();
+  if (name == "client.metadata_limit") metadataPerSec = count();
+}
+
 Result<void> checkLimits(const RateLimits& limits) {
   TRY(checkByteRate("read", limits.readBytesPerSec));
   TRY(checkByteRate("write", limits.writeBytesPerSec));

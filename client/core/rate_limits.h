@@ -1,4 +1,4 @@
-// The limits on a client's traffic to the OSDs, and their counters (cairn-limits(7)). The structs
+// The limits on a client's traffic, and their counters (cairn-limits(7)). The structs
 // are also arguments of ioctls (client/fuse/control.h), so their layout must not change.
 #pragma once
 
@@ -31,5 +31,22 @@ struct ThrottleStats {
   LimitStats read, write, requests;
 };
 static_assert(sizeof(ThrottleStats) == 144);
+
+// The limits that the cluster stores for a mount (cairn-config(7)).
+struct ClusterLimits {
+  RateLimits data = {};
+  uint64_t metadataPerSec = 0;
+  bool operator==(const ClusterLimits&) const = default;
+
+  // Takes one stored setting. Ignores a name or a value that this release does not know.
+  void take(std::string_view name, const std::string& value);
+};
+
+// An addition to ThrottleStats, which cannot grow.
+struct MoreThrottleStats {
+  LimitStats metadata;
+  ClusterLimits ofCluster;
+};
+static_assert(sizeof(MoreThrottleStats) == 80);
 
 }  // namespace cairn::client

@@ -4,6 +4,7 @@
 
 #include "client/core/decode.h"
 #include "client/core/mds_codec.h"
+#include "client/core/throttle.h"
 #include "common/logging/log.h"
 
 namespace cairn::client {
@@ -34,6 +35,19 @@ bool worthRepeating(const Error& error, int& garbled) {
 bool refused(const Error& error) {
   return error.code == Errc::kNotLeader || error.code == Errc::kBusyTryLater ||
          error.code == Errc::kSessionExpired;
+}
+
+// How much a request counts for the limit on metadata. The requests that store data, or that keep
+// the session, leases and locks in order, are free.
+uint64_t weightOf(schema::MdsRequest::Reader r) {
+  if (r.getOnlyIfDone()) return 0;
+  if (r.isBatch()) return r.getBatch().size();
+  if (!r.isMutate())
+    return r.isLookup() || r.isGetattr() || r.isReaddir() || r.isReadlink() || r.isOpen() ||
+           r.isGetxattr() || r.isListxattr();
+  const auto m = r.getMutate();
+  return m.isMake() || m.isLink() || m.isRemove() || m.isRename() || m.isSetxattr() ||
+         m.isRemovexattr() || (m.isSetattr() && m.getSetattr().getHeldNs() == 0);
 }
 }  // namespace
 
@@ -138,6 +152,11 @@ Task<Result<InMessage>> Session::attempt(const Fill& fill, SessionId session, ui
   acknowledge(request);
   fill(request);
   passes_.addTo(request);
+  if (throttle_ != nullptr && throttle_->limitsMetadata()) {
+    const auto passed = co_await throttle_->passToMds(weightOf(request));
+    // A killed caller's query is sent at once, because query() would repeat it.
+    if (seq != 0) CO_TRY(passed);
+  }
   const TimePoint sentAt = env_.reactor.now();
   auto reply = co_await mds_.call(std::move(message), timeout);
   if (reply && session && session == id_) {

@@ -36,6 +36,8 @@
 
 namespace cairn::client {
 
+class Throttle;
+
 // Whether a mutation with an unknown outcome may be repeated in another session.
 enum class Repeat : uint8_t { kNever, kHarmless };
 
@@ -93,6 +95,8 @@ class Session {
 
   // Opens the first session within `patience` (0 = wait for ever).
   Task<Result<void>> open(Duration patience);
+  // Applies the throttle's limit for metadata. The throttle must outlive all requests.
+  void limitBy(Throttle& throttle) { throttle_ = &throttle; }
   Task<Result<InMessage>> query(Fill fill);
   // Like query(fill), but stops retrying once `givenUp` returns true, and then returns the last
   // attempt's error. If that attempt got no reply, its connection is closed. Any further request
@@ -158,6 +162,7 @@ class Session {
   Event& stop_;
   const Hooks hooks_;
   MdsClients mds_;
+  Throttle* throttle_ = nullptr;
   SessionId id_;  // 0: none open
   Uuid cluster_;
   uint64_t timeline_ = 0;

@@ -15,6 +15,8 @@ constexpr Duration kFileExemptAfter = 5s;
 // kernel's queue of background requests. So all requests are exempt while a recall is older than
 // this, even during an outage. Otherwise the limit could use up the time that is left after it.
 constexpr Duration kAllExemptAfter = 20s;
+// A recall can wait for a batch, or for a change of attributes.
+constexpr Duration kMetadataExemptAfter = 1s;
 
 // The buffer holds at least one window that is being filled, and one that is being flushed.
 constexpr uint64_t kLeastBufferedBytes = 2 * kMiB;
@@ -33,17 +35,50 @@ Throttle::Throttle(Reactor& reactor, LeaseTable& leases, DirtyBudget& budget,
       onProgress_(std::move(onProgress)),
       read_(reactor),
       write_(reactor),
-      requests_(reactor) {
+      requests_(reactor),
+      metadata_(reactor) {
   budget_.onFreed = [this] { writers_.wakeFirst(); };
 }
 
 Result<void> Throttle::set(const RateLimits& limits) {
   TRY(checkLimits(limits));
-  read_.setRate(limits.readBytesPerSec);
-  write_.setRate(limits.writeBytesPerSec);
-  requests_.setRate(limits.requestsPerSec);
-  writers_.wakeFirst();
+  own_ = limits;
+  apply();
   return {};
+}
+
+void Throttle::setMetadataLimit(uint64_t perSec) {
+  ownMetadata_ = perSec;
+  apply();
+}
+
+void Throttle::obey(const ClusterLimits& limits) {
+  ofCluster_ = limits;
+  apply();
+}
+
+void Throttle::lift() {
+  own_ = {};
+  ownMetadata_ = 0;
+  obey({});
+}
+
+void Throttle::apply() {
+  const auto lower = [](uint64_t a, uint64_t b) {
+    return a == 0 || b == 0 ? a + b : std::min(a, b);
+  };
+  read_.setRate(lower(own_.readBytesPerSec, ofCluster_.data.readBytesPerSec));
+  write_.setRate(lower(own_.writeBytesPerSec, ofCluster_.data.writeBytesPerSec));
+  requests_.setRate(lower(own_.requestsPerSec, ofCluster_.data.requestsPerSec));
+  metadata_.setRate(lower(ownMetadata_, ofCluster_.metadataPerSec));
+  writers_.wakeFirst();
+}
+
+// Programs have seen the changes of a batch succeed, so a batch costs at most a second.
+Task<Result<void>> Throttle::passToMds(uint64_t count) {
+  return metadata_.take(std::min(count, metadata_.rate()), {}, [this] {
+    return leases_.anyRecalledBy(reactor_.now() - kMetadataExemptAfter);
+  });
 }
 
 bool Throttle::exempt(InodeId file) const {

@@ -32,16 +32,24 @@ class Throttle {
 
   // Applies at once, also to waiting requests. Errors: see checkLimits().
   Result<void> set(const RateLimits& limits);
+  void setMetadataLimit(uint64_t perSec);
+  // Where the client and the cluster both have a limit, the lower one applies.
+  void obey(const ClusterLimits& limits);
   // Removes all limits.
-  void lift() { (void)set({}); }
-  [[nodiscard]] RateLimits limits() const {
-    return {read_.rate(), write_.rate(), requests_.rate()};
-  }
+  void lift();
+  // The client's own limits. stats() has the limits that apply.
+  [[nodiscard]] RateLimits limits() const { return own_; }
+  [[nodiscard]] MoreThrottleStats moreStats() const { return {metadata_.stats(), ofCluster_}; }
   [[nodiscard]] ThrottleStats stats() const {
     return {read_.stats(), write_.stats(), requests_.stats()};
   }
   // If this is false, callers may skip pass() and roomToBuffer().
-  [[nodiscard]] bool active() const { return limits() != RateLimits{}; }
+  [[nodiscard]] bool active() const {
+    return own_ != RateLimits{} || ofCluster_.data != RateLimits{};
+  }
+  [[nodiscard]] bool limitsMetadata() const { return metadata_.rate() != 0; }
+  // Waits until a message with `count` requests may be sent to the MDS. Errors: see TokenBucket.
+  Task<Result<void>> passToMds(uint64_t count);
 
   // Waits until one request may be sent, or until the session is lost.
   // Errors: kCanceled if the request moves data, and the task's cancellation flag is set (task.h).
@@ -54,12 +62,16 @@ class Throttle {
 
  private:
   [[nodiscard]] bool exempt(InodeId file) const;
+  void apply();
 
   Reactor& reactor_;
   LeaseTable& leases_;
   DirtyBudget& budget_;
   const std::function<void()> onProgress_;
-  TokenBucket read_, write_, requests_;
+  RateLimits own_;
+  uint64_t ownMetadata_ = 0;
+  ClusterLimits ofCluster_;
+  TokenBucket read_, write_, requests_, metadata_;
   WaitLine writers_;  // in roomToBuffer()
 };
 

@@ -38,6 +38,8 @@ constexpr unsigned kOpenTrace = _IOR(0xCA, 5, TracePipe);
 
 // An ioctl(2) on any file or directory: Throttle::stats(). Errors: ENOTTY as above.
 constexpr unsigned kThrottleStats = _IOR(0xCA, 6, ThrottleStats);
+// Likewise, Throttle::moreStats().
+constexpr unsigned kMoreThrottleStats = _IOR(0xCA, 10, MoreThrottleStats);
 
 // An ioctl(2) on any file or directory: Throttle::set(). A limit that is kKeepLimit stays as it is.
 // Errors: EPERM unless the caller is root or the user of the mount's process; EINVAL if a limit is

@@ -80,8 +80,9 @@ Task<Result<void>> openTrace(fuse_req_t request) {
   co_return Result<void>{};
 }
 
-Task<Result<void>> tellThrottleStats(fuse_req_t request) {
-  const ThrottleStats stats = FuseEdge::of(request).fs.throttle().stats();
+template <class Stats>
+Task<Result<void>> tellThrottleStats(fuse_req_t request, Stats (Throttle::*get)() const) {
+  const Stats stats = (FuseEdge::of(request).fs.throttle().*get)();
   fuse_reply_ioctl(request, 0, &stats, sizeof stats);
   co_return Result<void>{};
 }
@@ -132,7 +133,9 @@ void ioctl(fuse_req_t r, fuse_ino_t ino, unsigned command, void*, fuse_file_info
   if (command == kOwnerUsage)
     return e.run(r, "quota", tellOwnerUsage(r, argumentOf<QuotaUsage>(bytes)));
   if (command == kOpenTrace) return e.run(r, "trace", openTrace(r));
-  if (command == kThrottleStats) return e.run(r, "limit", tellThrottleStats(r));
+  if (command == kThrottleStats) return e.run(r, "limit", tellThrottleStats(r, &Throttle::stats));
+  if (command == kMoreThrottleStats)
+    return e.run(r, "limit", tellThrottleStats(r, &Throttle::moreStats));
   if (command == kSetLimits) return e.run(r, "limit", setLimits(r, argumentOf<RateLimits>(bytes)));
   if (command == kAwaitDiskCache) return e.run(r, "cache_wait", awaitDiskCache(r));
   if (command == kReload) return e.run(r, "reload", reload(r, e.taking()));

@@ -14,7 +14,8 @@ Result<void> checkLiveRules(const Setting& setting, const std::string& text) {
   TRY(parsed.replace(setting, text));
   const std::string_view name = setting.name;
   if (name == "osd.scrub_hours") TRY(DailyHours::parse(text));
-  if (name == "osd.recovery_limit" && parsed.bytes(name) != 0 && parsed.bytes(name) < 64 * kKiB)
+  const bool byteRate = name.ends_with("_limit") && setting.unit == Unit::kBytes;
+  if (byteRate && parsed.bytes(name) != 0 && parsed.bytes(name) < 64 * kKiB)
     return fail(Errc::kInvalid, "give at least 64KiB, or 0 for no limit");
   return {};
 }

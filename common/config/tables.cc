@@ -227,9 +227,13 @@ constexpr Setting kClient[] = {
      "16MiB, a waiting reader also fetches from later chunks; see cairn-speed(7).",
      Unit::kBytes, "16MiB", 0, 1 * kGi},
     readNearSetting("client.read_near"),
-    readLimitSetting("client.read_limit"),
-    writeLimitSetting("client.write_limit"),
-    iopsLimitSetting("client.iops_limit"),
+    liveSetting(readLimitSetting("client.read_limit")),
+    liveSetting(writeLimitSetting("client.write_limit")),
+    liveSetting(iopsLimitSetting("client.iops_limit")),
+    liveSetting({"client.metadata_limit",
+                 "Lookups, listings, opens and changes a second that may be sent to the metadata "
+                 "server. 0: no limit.",
+                 Unit::kCount, "0", 0, 1'000'000'000}),
     {"client.request_timeout",
      "How long an operation waits for unreachable servers before it fails with an error. 0: no "
      "limit.",

@@ -31,7 +31,7 @@ Result<void> checkScopeExists(const ClusterMap& map, const SettingScope& scope) 
 Result<void> configSet(OpContext& ctx, schema::ConfigChange::Reader args) {
   StoredSetting next{args.getName(), args.getValue(), SettingScope::read(args)};
   if (args.getForSec() != 0) next.endsNs = ctx.timeNs() + args.getForSec() * (1s / 1ns);
-  TRY(checkScopeExists(ctx.cluster().map, next.scope));
+  if (!next.name.starts_with("client.")) TRY(checkScopeExists(ctx.cluster().map, next.scope));
   auto all = loadSettings(ctx.state().txn);
   TRY(all);
   if (const auto old = findStored(*all, args); old != all->end()) all->erase(old);

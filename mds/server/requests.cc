@@ -172,6 +172,7 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
       auto reply = out.body<schema::MdsReply>().initMap();
       writeMap(MapEpoch{request.getMap()}, options_.clientLease, reply);
       writeSpace(reply);
+      settings_.tellClient(session, reply);
       co_return out;
     }
     case MdsRequest::KEEPALIVE: {
@@ -181,6 +182,7 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
       auto reply = out.body<schema::MdsReply>().initKeepalive();
       writeMap(MapEpoch{request.getKeepalive().getMapEpoch()}, options_.clientLease, reply);
       writeSpace(reply);
+      settings_.tellClient(session, reply);
       co_return out;
     }
     case MdsRequest::HEARTBEAT:

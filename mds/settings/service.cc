@@ -24,6 +24,14 @@ struct DaemonSettings {
   }
 };
 
+void writeSettingValues(const SettingValues& values, schema::MapReply::Builder reply) {
+  auto list = reply.initSettings(static_cast<uint32_t>(values.size()));
+  for (uint32_t i = 0; const auto& [name, value] : values) {
+    list[i].setName(name);
+    list[i++].setValue(value);
+  }
+}
+
 }  // namespace
 
 Result<void> checkConfigSet(schema::ConfigChange::Reader change) {
@@ -32,7 +40,9 @@ Result<void> checkConfigSet(schema::ConfigChange::Reader change) {
   const SettingScope scope = SettingScope::read(change);
   const int scopes = (scope.osd ? 1 : 0) + !scope.host.empty() + !scope.deviceClass.empty();
   if (scopes > 1) return fail(Errc::kInvalid, "give only one of --osd, --host and --class");
-  if (scopes != 0 && !name.starts_with("osd."))
+  if (name.starts_with("client.") && scopes != 0 && scope.host.empty())
+    return fail(Errc::kInvalid, name + ": applies to mounts; choose them with --host");
+  if (scopes != 0 && name.starts_with("mds."))
     return fail(Errc::kInvalid,
                 name + ": applies to all metadata servers; omit --osd, --host and --class");
   if (!scope.deviceClass.empty() && !classNamed(scope.deviceClass))
@@ -67,13 +77,12 @@ void SettingsService::heartbeat(schema::Heartbeat::Reader beat, schema::MapReply
   const OsdEntry* osd = state_.map().osd(OsdId(beat.getOsd()));
   if (osd == nullptr) return;
   heard_[osd->id] = readUsedSettings(beat.getSettings());
-  if (!beat.hasSettings()) return;
-  const SettingValues values = valuesForOsd(stored_, *osd);
-  auto list = reply.initSettings(static_cast<uint32_t>(values.size()));
-  for (uint32_t i = 0; const auto& [name, value] : values) {
-    list[i].setName(name);
-    list[i++].setValue(value);
-  }
+  if (beat.hasSettings()) writeSettingValues(valuesForOsd(stored_, *osd), reply);
+}
+
+void SettingsService::tellClient(SessionId session, schema::MapReply::Builder reply) const {
+  if (const SessionInfo* client = stored_.empty() ? nullptr : state_.session(session))
+    writeSettingValues(valuesForMount(stored_, client->host), reply);
 }
 
 void SettingsService::writeStored(schema::ConfigReport::Builder reply) const {

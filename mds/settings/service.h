@@ -1,4 +1,4 @@
-// The leader's part of `cairn config`: hands the stored values to this server and to the OSDs,
+// The leader's part of `cairn config`: hands the stored values to this server, OSDs and mounts,
 // collects the values that the daemons use, and removes lapsed values. One reactor thread.
 //
 // Each heartbeat and each reply carries the whole list. So neither end has to notice that the other
@@ -28,6 +28,8 @@ class SettingsService {
   // Call about once a second.
   Task<void> removeLapsed();
   void heartbeat(schema::Heartbeat::Reader beat, schema::MapReply::Builder reply);
+  // Adds the client's rate limits to the reply. If there are none, the list may be absent.
+  void tellClient(SessionId session, schema::MapReply::Builder reply) const;
   // One page of the answer to MdsRequest.config. `self` is this server's id in `group`.
   [[nodiscard]] OutMessage report(OsdId from, uint32_t self, const GroupStatus& group) const;
 

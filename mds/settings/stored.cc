@@ -1,5 +1,7 @@
 #include "mds/settings/stored.h"
 
+#include <fnmatch.h>
+
 #include "common/cluster/device_class.h"
 #include "mds/state/record_version.h"
 #include "mds/state/txn.h"
@@ -48,6 +50,21 @@ SettingValues valuesForOsd(const StoredSettings& all, const OsdEntry& osd) {
     if (!s.name.starts_with("osd.") || !s.scope.includes(osd)) continue;
     if (s.scope.rank() < ranks[s.name]) continue;
     ranks[s.name] = s.scope.rank();
+    values[s.name] = s.value;
+  }
+  return values;
+}
+
+SettingValues valuesForMount(const StoredSettings& all, const std::string& host) {
+  SettingValues values;
+  std::map<std::string_view, size_t> ranks;
+  for (const StoredSetting& s : all) {
+    const std::string& pattern = s.scope.host;
+    if (!s.name.starts_with("client.")) continue;
+    if (!pattern.empty() && ::fnmatch(pattern.c_str(), host.c_str(), 0) != 0) continue;
+    const size_t rank = pattern == host ? SIZE_MAX : pattern.size();
+    if (rank < ranks[s.name]) continue;
+    ranks[s.name] = rank;
     values[s.name] = s.value;
   }
   return values;

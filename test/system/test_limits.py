@@ -68,6 +68,27 @@ def check_rates(cluster: Cluster, top: str) -> None:
     check("8 MiB/s" in cluster.cairn("limit", top, "--iops", "0"), "the table shows the limits")
 
 
+def check_cluster_limits(cluster: Cluster, top: str) -> None:
+    host = cluster.status()["clients"][0]["host"]
+    stored = [("client.write_limit", "16MiB"), ("client.write_limit", "1MiB", "--host", "elsewhere"),
+              ("client.metadata_limit", "50", "--host", host[0] + "*"), ("client.metadata_limit", "5")]
+    for words in stored:
+        cluster.admin("config", "set", *words)
+    eventually(lambda: all(limits(m)["metadata"]["per_second"] == 50 for m in (top, cluster.mount)), "the pattern wins")
+    check([rates(top)[1], rates(cluster.mount, "--write", "0")[1]] == [8 * MIB, 16 * MIB], "the lower limit applies")
+    check("the cluster sets" in cluster.cairn("limit", top), "the table names the source")
+    with no_faster(len(DATA), 16 * MIB, "a write under the cluster's limit"):
+        write(f"{cluster.mount}/capped", DATA)
+    with no_faster(25, 50, "new directories"):
+        for n in range(25):
+            os.mkdir(f"{top}/{n}")
+    refused(["config", "set", "client.read_limit", "10", "--data", cluster.data], "at least 64KiB")
+    refused(["config", "set", "client.read_limit", "1MiB", "--osd", "1", "--data", cluster.data], "with --host")
+    for name, _, *scope in stored:
+        cluster.admin("config", "unset", name, *scope)
+    eventually(lambda: limits(top)["metadata"]["per_second"] == 0, "the limits end")
+
+
 def check_refusals(cluster: Cluster, top: str) -> None:
     refused(["limit", top, "--write", "10"], "give 64KiB to 1TiB")
     refused(["limit", top, "--read", "fast"], "not a size")
@@ -141,6 +162,7 @@ with Cluster("limits", osds=1, replicas=1) as c:
         try:
             check(mount.stdout and mount.stdout.readline() == b"ready\n", "the limited mount is ready")
             check_rates(c, limited)
+            check_cluster_limits(c, limited)
             check_refusals(c, limited)
             check_waits_end(c, limited, local)
             sh(["umount", limited], timeout=60)

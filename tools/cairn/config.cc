@@ -1,5 +1,7 @@
 // `cairn config`: the settings of the running cluster. The MDS checks names and values, so this
 // command also works with the settings of a later release.
+#include <fnmatch.h>
+
 #include <CLI/CLI.hpp>
 #include <iostream>
 
@@ -84,6 +86,20 @@ std::string timeLeft(uint32_t seconds) {
   return formatDuration(left >= 3min ? std::chrono::round<std::chrono::minutes>(left) : left);
 }
 
+bool isOfMounts(const std::string& key) {
+  return key.starts_with("client.");
+}
+
+// The host may mount later, so this is no error.
+Task<void> warnOfUnknownHost(MdsConnection& mds, const std::string& pattern) {
+  const auto view = co_await fetchView(mds);
+  if (!view) co_return;
+  for (const auto& client : view->clients)
+    if (::fnmatch(pattern.c_str(), client.host.c_str(), 0) == 0) co_return;
+  std::cerr << "warning: `cairn client ls` shows no host that matches " << quotedName(pattern)
+            << "\n";
+}
+
 Task<Result<void>> setValue(MdsConnection& mds, const Options& o) {
   const auto before = co_await fetchReport(mds);
   CO_TRY(before);
@@ -98,6 +114,7 @@ Task<Result<void>> setValue(MdsConnection& mds, const Options& o) {
       std::cerr << "warning: this replaces the stored value " << shownValue(old.value)
                 << ", which does not return afterwards\n";
   }
+  if (isOfMounts(o.key) && !o.host.empty()) co_await warnOfUnknownHost(mds, o.host);
   for (const Reporter& d : before->daemons)
     if (d.state == "too old" && d.hasSectionOf(o.key) && (o.osd == 0 || o.scope() == d.name))
       std::cerr << "warning: " << d.name << " is too old for stored settings; upgrade it\n";
@@ -149,6 +166,10 @@ Result<void> narrow(std::vector<Reporter>& daemons, const Options& o) {
     std::erase_if(d.settings, [&](const UsedSetting& s) { return s.name != o.key; });
   if (std::ranges::all_of(daemons, [](const Reporter& d) { return d.settings.empty(); }))
     TRY(liveSettingNamed(o.key));
+  if (isOfMounts(o.key))
+    return fail(Errc::kInvalid, o.key +
+                                    ": mounts do not report their values; use `cairn config ls`, "
+                                    "or `cairn limit MOUNT` on that machine");
   std::erase_if(daemons, [&](const Reporter& d) { return !d.hasSectionOf(o.key); });
   if (daemons.empty() && o.osd != 0)
     return fail(Errc::kInvalid, o.key + ": is not a setting of OSDs; omit --osd");
@@ -215,9 +236,11 @@ Result<std::string> parseScopeName(const std::string& text) {
 }
 
 void addKeyAndScope(CLI::App& c, Options& o) {
-  c.add_option("KEY", o.key, "A setting that `cairn config show` lists")->required();
+  c.add_option("KEY", o.key, "A setting that `cairn config show` lists, or a rate limit of mounts")
+      ->required();
   auto* osd = addOsdOption(c, o);
-  auto* host = addParsed(c, "--host", "NAME", o.host, parseScopeName, "Only the OSDs on this host");
+  auto* host = addParsed(c, "--host", "NAME", o.host, parseScopeName,
+                         "Only the OSDs or mounts on this host");
   host->excludes(osd);
   addParsed(c, "--class", "CLASS", o.deviceClass, parseScopeName, "Only the OSDs of this class")
       ->excludes(osd, host);

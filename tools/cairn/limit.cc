@@ -32,15 +32,36 @@ struct LimitCommand {
 struct NamedLimit {
   std::string name;
   client::LimitStats stats;
-  [[nodiscard]] bool countsBytes() const { return name != "iops"; }
+  uint64_t ofCluster = 0;
+  [[nodiscard]] bool setByCluster() const { return ofCluster != 0 && ofCluster == stats.perSec; }
+  [[nodiscard]] std::string remedy() const {
+    if (setByCluster()) return "the cluster sets this limit; see: cairn config ls";
+    return name == "metadata" ? "the mount's setting metadata_limit changes it"
+                              : "cairn limit changes it";
+  }
+  [[nodiscard]] bool countsBytes() const { return name == "read" || name == "write"; }
   [[nodiscard]] std::string rateText() const {
     if (stats.perSec == 0) return "none";
     return (countsBytes() ? formatBytes(stats.perSec) : std::to_string(stats.perSec)) + "/s";
   }
 };
 
-std::array<NamedLimit, 3> namedLimits(const client::ThrottleStats& s) {
-  return {{{"read", s.read}, {"write", s.write}, {"iops", s.requests}}};
+struct AllLimitStats {
+  client::ThrottleStats data;
+  client::MoreThrottleStats more;
+
+  // An older mount has none of these, so they stay zero after an error.
+  void askForMore(const std::string& point) {
+    (void)controlMount(point.c_str(), client::kMoreThrottleStats, &more);
+  }
+};
+
+std::array<NamedLimit, 4> namedLimits(const AllLimitStats& s) {
+  const client::ClusterLimits& cluster = s.more.ofCluster;
+  return {{{"read", s.data.read, cluster.data.readBytesPerSec},
+           {"write", s.data.write, cluster.data.writeBytesPerSec},
+           {"iops", s.data.requests, cluster.data.requestsPerSec},
+           {"metadata", s.more.metadata, cluster.metadataPerSec}}};
 }
 
 Result<uint64_t> parseByteRate(const std::string& name, const std::string& text) {
@@ -76,8 +97,8 @@ std::string waitText(uint64_t us) {
   return text;
 }
 
-void printLimits(const client::ThrottleStats& stats) {
-  constexpr const char* kRow = "%-6s %12s %8s %10s %13s %13s %9s\n";
+void printLimits(const AllLimitStats& stats) {
+  constexpr const char* kRow = "%-8s %12s %8s %10s %13s %13s %9s\n";
   std::printf(kRow, "", "LIMIT", "WAITING", "DELAYED", "MEAN WAIT", "LONGEST WAIT", "EXEMPTED");
   for (const NamedLimit& limit : namedLimits(stats)) {
     const client::LimitStats& s = limit.stats;
@@ -87,13 +108,17 @@ void printLimits(const client::ThrottleStats& stats) {
                 s.delayed == 0 ? "-" : waitText(s.longestUs).c_str(),
                 std::to_string(s.exempted).c_str());
   }
+  for (const NamedLimit& limit : namedLimits(stats))
+    if (limit.setByCluster()) std::printf("%s: %s\n", limit.name.c_str(), limit.remedy().c_str());
 }
 
-nlohmann::json limitsJson(const client::ThrottleStats& stats) {
+nlohmann::json limitsJson(const AllLimitStats& stats) {
   nlohmann::json out;
-  for (const auto& [name, s] : namedLimits(stats))
-    out[name] = {{"per_second", s.perSec},  {"waiting", s.waiting},      {"delayed", s.delayed},
-                 {"waited_us", s.waitedUs}, {"longest_us", s.longestUs}, {"exempted", s.exempted}};
+  for (const auto& [name, s, ofCluster] : namedLimits(stats))
+    out[name] = {{"per_second", s.perSec},         {"waiting", s.waiting},
+                 {"delayed", s.delayed},           {"waited_us", s.waitedUs},
+                 {"longest_us", s.longestUs},      {"exempted", s.exempted},
+                 {"cluster_per_second", ofCluster}};
   return out;
 }
 
@@ -103,8 +128,9 @@ Result<void> runLimit(const LimitCommand& o) {
   auto found = locatePath(o.path);
   TRY(found);
   if (o.flags.any()) TRY(controlLimits(found->mount, client::kSetLimits, &*wanted));
-  client::ThrottleStats stats;
-  TRY(controlLimits(found->mount, client::kThrottleStats, &stats));
+  AllLimitStats stats;
+  TRY(controlLimits(found->mount, client::kThrottleStats, &stats.data));
+  stats.askForMore(found->mount);
   if (o.json)
     printJson(limitsJson(stats));
   else
@@ -113,17 +139,17 @@ Result<void> runLimit(const LimitCommand& o) {
 }
 
 // A child process asks, because a call into a mount that hangs may not even end with SIGKILL.
-std::optional<client::ThrottleStats> throttleStatsWithin(const std::string& point,
-                                                         Duration patience) {
+std::optional<AllLimitStats> throttleStatsWithin(const std::string& point, Duration patience) {
   int ends[2];
   if (::pipe2(ends, O_CLOEXEC) != 0) return std::nullopt;
-  client::ThrottleStats stats;
+  AllLimitStats stats;
   const pid_t pid = ::fork();
   if (pid == 0) {
     // The reader of this command's output must not wait for the child.
     ::dup2(ends[1], STDIN_FILENO);
     ::closefrom(STDOUT_FILENO);
-    if (controlMount(point.c_str(), client::kThrottleStats, &stats) == 0)
+    stats.askForMore(point);
+    if (controlMount(point.c_str(), client::kThrottleStats, &stats.data) == 0)
       (void)!::write(STDIN_FILENO, &stats, sizeof stats);
     ::_exit(0);
   }
@@ -167,13 +193,12 @@ void addLimitFlags(CLI::App& command, LimitFlags& flags, const std::string& suff
 std::vector<LimitWait> limitWaitsOf(const std::string& point, Duration patience) {
   std::vector<LimitWait> waits;
   const auto stats = throttleStatsWithin(point, patience);
-  for (const NamedLimit& limit : namedLimits(stats.value_or(client::ThrottleStats{})))
+  for (const NamedLimit& limit : namedLimits(stats.value_or(AllLimitStats{})))
     if (const uint64_t n = limit.stats.waiting; n != 0)
       waits.push_back({limit.name, limit.stats.perSec, n,
                        "the mount " + quotedName(point) + " is at its " + limit.name +
                            " limit of " + limit.rateText() + ", with " + std::to_string(n) +
-                           (n == 1 ? " request" : " requests") +
-                           " waiting; cairn limit changes it"});
+                           (n == 1 ? " request" : " requests") + " waiting; " + limit.remedy()});
   return waits;
 }
 

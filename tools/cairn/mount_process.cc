@@ -128,6 +128,8 @@ Result<Serving> applyConfig(const MountRecipe& a, client::MountOptions& o) {
   o.filesystem.limits = {config->bytes("client.read_limit"), config->bytes("client.write_limit"),
                          static_cast<uint64_t>(config->integer("client.iops_limit"))};
   TRY(client::checkLimits(o.filesystem.limits));
+  o.filesystem.metadataLimit = static_cast<uint64_t>(config->integer("client.metadata_limit"));
+  o.filesystem.obeysClusterLimits = true;
   auto near = client::parseLocation(config->text("client.read_near"), Daemon::hostName());
   TRY(near);
   o.filesystem.readNear = *near;
