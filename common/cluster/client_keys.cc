@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cstring>
 
+#include "common/cluster/key_terms.h"
+
 namespace cairn {
 
 bool KeyUser::inGroup(uint32_t gid) const {
@@ -29,6 +31,20 @@ KeyUser KeyUser::read(schema::KeyUser::Reader in) {
 void KeyUser::write(schema::KeyUser::Builder out) const {
   out.setUid(uid);
   out.setGroups(kj::arrayPtr(groups.data(), groups.size()));
+}
+
+KeyTerms KeyTerms::read(schema::KeyTerms::Reader in) {
+  KeyTerms terms{in.getExpiresNs(), {}, in.getChangedNs()};
+  for (auto network : in.getNetworks()) terms.networks.emplace_back(network.cStr());
+  return terms;
+}
+
+void KeyTerms::write(schema::KeyTerms::Builder out) const {
+  out.setExpiresNs(expiresNs);
+  out.setChangedNs(changedNs);
+  if (networks.empty()) return;
+  auto list = out.initNetworks(static_cast<uint32_t>(networks.size()));
+  for (uint32_t i = 0; i < list.size(); ++i) list.set(i, networks[i].c_str());
 }
 
 uint64_t ClientKey::sign(std::initializer_list<uint64_t> words) const {
@@ -74,14 +90,22 @@ Result<void> ClientKeys::checkValid(KeyId id) const {
   if (key != nullptr && key->confined() && !(key->realm && key->permitSecret)) key = nullptr;
   if (key != nullptr && key->isOfUser() && key->user.groups.empty()) key = nullptr;
   if (!id || (key != nullptr && !key->revoked())) return {};
+  if (key != nullptr && isExpired(*key))
+    return fail(Errc::kAccess, "the key " + key->name + " expired at " + expiryText(key->terms) +
+                                   "; ask an administrator to extend it (cairn key set " +
+                                   key->name + " --expires TIME)");
   const std::string why = key != nullptr ? "the key " + key->name + " was revoked"
                                          : "this cluster does not list the client key";
   return fail(Errc::kAccess, why + "; ask an administrator for a new one (cairn key create)");
 }
 
 void ClientKeys::merge(const ClientKeys& other) {
+  const auto progress = [](const ClientKey& key) {
+    return std::tuple(isRevokedForGood(key), key.terms.changedNs, key.revoked());
+  };
   for (const auto& [id, key] : other.all)
-    if (key.revoked() || !all.contains(id)) all[id] = key;
+    if (isRevokedForGood(key) || !all.contains(id) || progress(key) > progress(all[id]))
+      all[id] = key;
 }
 
 Result<void> ClientKeys::checkName(std::string_view name) {
@@ -111,6 +135,7 @@ ClientKeys ClientKeys::read(schema::ClusterMap::Reader map) {
     const auto secret = k.getPermitSecret().asChars();
     keys.all[id].takePermitSecret({secret.begin(), secret.size()});
     keys.all[id].user = KeyUser::read(k.getUser());
+    keys.all[id].terms = KeyTerms::read(k.getTerms());
   }
   return keys;
 }
@@ -128,6 +153,7 @@ void ClientKeys::write(schema::ClusterMap::Builder map) const {
     k.setRealm(key.realm.value);
     if (key.permitSecret) k.setPermitSecret({key.permitSecret->data(), kSecretBytes});
     if (key.isOfUser()) key.user.write(k.initUser());
+    if (key.terms != KeyTerms{}) key.terms.write(k.initTerms());
   }
 }
 

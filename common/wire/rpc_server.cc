@@ -6,6 +6,7 @@
 #include "common/wire/frame.h"
 #include "common/wire/protocol.h"
 #include "common/wire/rpc.h"
+#include "common/wire/screening_handler.h"
 
 namespace cairn {
 
@@ -37,9 +38,12 @@ struct RpcServer::Conn final : RpcPeer {
   bool encrypted = false;              // and is inside TLS
   std::optional<Handshake> challenge;  // the fields that the peer's proof must cover
   Credential key;
+  ScreeningHandler* screener = nullptr;  // set only for a client key
+  ScreenMemo screenMemo;
 
   [[nodiscard]] const Identity& identity() const override { return self; }
   [[nodiscard]] std::string address() const override { return stream->peer(); }
+  Result<void> screen() { return screener ? screener->screen(*this, screenMemo) : Result<void>{}; }
   void push(OutMessage message) override {
     if (dead.isSet()) return;
     message.header().setKind(schema::RpcHeader::Kind::PUSH);
@@ -238,6 +242,8 @@ Task<Result<bool>> RpcServer::welcome(std::shared_ptr<Conn> conn, const InMessag
   if (peer.key.id && claimsToBeDaemon(peer))
     co_return fail(Errc::kPermission, "this is a client key; a server needs the cluster's key");
   conn->self = peer;
+  if (peer.key.id) conn->screener = dynamic_cast<ScreeningHandler*>(&handler_);
+  CO_TRY(conn->screen());
   conn->claimed = true;
   conn->guest.leave();
   if (peer.peer != 0) {
@@ -404,7 +410,10 @@ Task<void> RpcServer::handleOne(std::shared_ptr<Conn> conn, InMessage request) {
   Result<OutMessage> answer = fail(Errc::kBadMessage, "the request is not readable");
   bool readable = true;
   try {
-    answer = co_await handler_.handle(request, *conn);
+    if (auto allowed = conn->screen(); !allowed)
+      answer = fail(allowed.error());
+    else
+      answer = co_await handler_.handle(request, *conn);
   } catch (const kj::Exception&) {
     readable = false;
   }

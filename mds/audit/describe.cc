@@ -4,6 +4,7 @@
 
 #include <cstdio>
 
+#include "common/cluster/key_terms.h"
 #include "mds/audit/fields.h"
 #include "mds/audit/trail.h"
 #include "mds/ops/acl.h"
@@ -91,6 +92,11 @@ class Describer {
         r_.op = "osd-state";
         for (auto osd : m.getOsdState())
           say("osd." + std::to_string(osd.getId()) + (osd.getUp() ? " up" : " down"));
+        return {};
+      case Kind::KEY_SET:
+        r_.op = r_.address.empty() ? "key-expire" : "key-set";
+        if (const ClientKey* key = state_.cluster.map.keys.find(KeyId{m.getKeySet().getId()}))
+          say(keyTermsText(key->name, KeyTerms::read(m.getKeySet().getTerms())));
         return {};
       case Kind::OSDS_LOST:
       case Kind::OSD_MAINTENANCE:

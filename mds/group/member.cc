@@ -149,6 +149,11 @@ Identity Member::identity() {
   return {schema::Hello::Role::MDS, replica_.record().cluster, self != nullptr ? self->id : 0};
 }
 
+// A member that does not serve gives a client key only the view of the group.
+Result<void> Member::screen(const RpcPeer& peer, ScreenMemo& memo) {
+  return serving_ ? server_->screen(peer, memo) : Result<void>{};
+}
+
 Task<Result<void>> Member::onHello(const Identity& peer) {
   if (!isServed(peer)) co_return Result<void>{};
   if (answers()) co_return co_await server_->onHello(peer);

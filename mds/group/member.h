@@ -7,6 +7,7 @@
 // ends.
 #pragma once
 
+#include "common/wire/screening_handler.h"
 #include "mds/group/follower.h"
 #include "mds/group/leader.h"
 
@@ -17,7 +18,7 @@ inline constexpr const char* kReplaceMember =
     "check that another member is in sync (cairn mds ls), move this data directory away, and start "
     "again; without such a member, restore a backup";
 
-class Member final : private RpcHandler {
+class Member final : private ScreeningHandler {
  public:
   // Opens a data directory that has a MemberFile, and listens. Does not wait for the arbiter or for
   // other members. A failure leaves nothing running. The references must outlive the member.
@@ -53,6 +54,7 @@ class Member final : private RpcHandler {
   OutMessage view();
 
   Identity identity() override;
+  Result<void> screen(const RpcPeer& peer, ScreenMemo& memo) override;
   Task<Result<void>> onHello(const Identity& peer) override;
   Task<Result<OutMessage>> handle(const InMessage& request, RpcPeer& peer) override;
   bool maySend(const RpcPeer& peer) override;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/cluster/key_terms.h"
 #include "mds/audit/fields.h"
 #include "mds/state/state_machine.h"
 
@@ -79,6 +80,14 @@ std::optional<HistoryEvent> commandEvent(schema::Mutation::Reader m, const Clust
         return osdEvent(event.kind, *osd, event.text);
       event.host = change.getHost();
       return event;
+    }
+    case Kind::KEY_SET: {
+      const ClientKey* key = map.keys.find(KeyId{m.getKeySet().getId()});
+      if (key == nullptr) return std::nullopt;
+      const KeyTerms terms = KeyTerms::read(m.getKeySet().getTerms());
+      if (isExpired(*key) && key->terms == terms)
+        return HistoryEvent{.kind = "key-expire", .text = "the key " + key->name + " expired"};
+      return HistoryEvent{.kind = "key-set", .text = keyTermsText(key->name, terms)};
     }
     case Kind::REBALANCE_PAUSE:
       return HistoryEvent{.kind = "rebalance",

@@ -149,7 +149,7 @@ Result<void> dispatch(OpContext& ctx) {
     case Kind::KEY_CREATE:
       return keyCreate(ctx, m.getKeyCreate());
     case Kind::KEY_SET:
-      break;
+      return keySet(ctx, m.getKeySet());
     case Kind::KEY_REVOKE:
       return keyRevoke(ctx, m.getKeyRevoke());
     case Kind::AUDIT:

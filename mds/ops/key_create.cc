@@ -1,17 +1,18 @@
 // Adds a client key to the cluster map, in a new epoch. Repeating the command changes nothing. If
 // the list is full, the key that was revoked first leaves it; an unlisted key is refused too.
 // The first key that is confined to a directory makes that directory a realm, unless it is a user
-// key.
+// key. An expired key with the same name is revoked for good.
 //
 // Errors: kInvalid, kExists (the name or the id), kNoSpace (too many valid keys), kNotEmpty,
 // and those of a directory (make.cc).
 #include "common/base/snapshot_inodes.h"
+#include "common/cluster/key_terms.h"
 #include "mds/ops/ops.h"
 
 namespace cairn::mds::ops {
 namespace {
 
-constexpr uint16_t kMonitorSinceRules = 23;
+constexpr uint16_t kMonitorSinceRules = 23, kKeyTermsSinceRules = 24;
 
 KeyId firstRevoked(const ClientKeys& list) {
   const ClientKey* first = nullptr;
@@ -39,7 +40,7 @@ Result<void> makeRealm(OpContext& ctx, InodeId ino) {
                 "and move the files there afterwards");
   // A restore keeps later keys, and can give the number of their directory to another one.
   for (const auto& [id, key] : ctx.cluster().map.keys.all)
-    if (key.realm == ino && !key.revoked() && !key.isOfUser())
+    if (key.realm == ino && !isRevokedForGood(key) && !key.isOfUser())
       return fail(Errc::kExists,
                   "the key " + key.name +
                       " lost its directory in a restore, and would get this one; revoke it first");
@@ -82,6 +83,8 @@ Result<void> keyCreate(OpContext& ctx, schema::KeyCreate::Reader args) {
         "the key " + key.name + " exists already; choose another name, or revoke that key first");
   }
   if (list.all.contains(key.id)) return fail(Errc::kExists, "another key has this id; try again");
+  if (ctx.command().getRules() >= kKeyTermsSinceRules)
+    TRY(setKeyTerms(ctx, key, KeyTerms::read(args.getTerms())));
   const bool full = list.all.size() >= ClientKeys::kMaxKeys;
   const KeyId dropped = full ? firstRevoked(list) : KeyId{};
   if (full && !dropped)
@@ -92,6 +95,8 @@ Result<void> keyCreate(OpContext& ctx, schema::KeyCreate::Reader args) {
                        : makeRealm(ctx, key.realm));
   ClusterMap& map = ctx.changeCluster().map;
   map.keys.all.erase(dropped);
+  for (auto& [id, other] : map.keys.all)
+    if (other.name == key.name) revokeForGood(other, ctx.timeNs());
   map.keys.all[key.id] = key;
   ++map.epoch.value;  // no group has reason to change
   return {};

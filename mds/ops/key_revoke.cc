@@ -4,6 +4,7 @@
 // Errors: kNotFound.
 #include <algorithm>
 
+#include "common/cluster/key_terms.h"
 #include "mds/ops/ops.h"
 
 namespace cairn::mds::ops {
@@ -13,10 +14,10 @@ Result<void> keyRevoke(OpContext& ctx, capnp::Text::Reader text) {
   const ClientKeys& list = ctx.cluster().map.keys;
   if (std::ranges::none_of(list.all, [&](const auto& key) { return key.second.name == name; }))
     return fail(Errc::kNotFound, "there is no key " + name + "; see: cairn key ls");
-  if (list.validNamed(name) == nullptr) return {};
+  if (validOrExpiredKey(list, name) == nullptr) return {};
   ClusterMap& map = ctx.changeCluster().map;
   for (auto& [id, key] : map.keys.all)
-    if (key.name == name && !key.revoked()) key.revokedNs = std::max<int64_t>(ctx.timeNs(), 1);
+    if (key.name == name) revokeForGood(key, ctx.timeNs());
   ++map.epoch.value;  // no group has reason to change
   return {};
 }

@@ -68,6 +68,8 @@ Result<void> trashExpire(OpContext& ctx, capnp::List<schema::TrashRef>::Reader a
 Result<void> quotaSet(OpContext& ctx, schema::QuotaSet::Reader args);
 Result<void> quotaRemove(OpContext& ctx, schema::QuotaRemove::Reader args);
 Result<void> keyCreate(OpContext& ctx, schema::KeyCreate::Reader args);
+Result<void> keySet(OpContext& ctx, schema::KeySet::Reader args);
+Result<void> setKeyTerms(OpContext& ctx, ClientKey& key, KeyTerms terms);  // changes only `key`
 Result<void> keyRevoke(OpContext& ctx, capnp::Text::Reader text);
 Result<void> bootstrap(OpContext& ctx, schema::Bootstrap::Reader args);
 

@@ -6,6 +6,7 @@
 #include "common/base/batch_limits.h"
 #include "common/base/units.h"
 #include "common/cluster/client_keys.h"
+#include "common/cluster/key_terms.h"
 #include "common/locks/lock_ranges.h"
 #include "common/net/network.h"
 #include "mds/audit/origin.h"
@@ -302,9 +303,17 @@ Result<void> admitMutation(MdsRequest::Reader request, Role role) {
       const auto name = m.isKeyCreate() ? m.getKeyCreate().getName() : m.getKeyRevoke();
       TRY(ClientKeys::checkName({name.begin(), name.size()}));
       if (m.isKeyCreate()) (void)m.getKeyCreate().getPermitSecret();
+      if (m.isKeyCreate()) TRY(checkKeyTerms(KeyTerms::read(m.getKeyCreate().getTerms())));
       needsSession = false;
       break;
     }
+    case Mutation::KEY_SET:
+      TRY(only(role, Role::ADMIN, "administrators"));
+      // `cairn key create` asks with id 0 whether this server knows terms.
+      if (m.getKeySet().getId() == 0) return fail(Errc::kNotFound, "there is no key with id 0");
+      TRY(checkKeyTerms(KeyTerms::read(m.getKeySet().getTerms())));
+      needsSession = false;
+      break;
     case Mutation::TRASH_SET:
       TRY(only(role, Role::ADMIN, "administrators"));
       (void)m.getTrashSet().getDir();

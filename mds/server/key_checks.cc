@@ -2,6 +2,7 @@
 // revocation.
 #include <unistd.h>
 
+#include "common/cluster/key_terms.h"
 #include "mds/server/realm_guard.h"
 #include "mds/server/server.h"
 #include "mds/users/guard.h"
@@ -23,6 +24,18 @@ void writePermits(const ClientKey& key, DataAccess access, Holder holder) {
 }
 
 }  // namespace
+
+Result<void> Server::screen(const RpcPeer& peer, ScreenMemo& memo) {
+  const Identity& who = peer.identity();
+  const ClientKey* key = state_.map().keys.find(who.key.id);
+  if (key == nullptr || search_.lasts()) return {};  // checkKey() refuses it
+  auto allowed = checkKeyAddress(*key, peer, memo);
+  if (allowed)
+    keyExpiry_.noteUse(*key);
+  else if (who.role == schema::Hello::Role::CLIENT && who.peer != 0)
+    allowed.error().code = Errc::kSessionExpired;  // as in checkKey()
+  return allowed;
+}
 
 Result<void> Server::checkKey(KeyId key, SessionId session) const {
   if (!key) return {};
@@ -119,6 +132,20 @@ std::vector<SessionId> Server::revokedSessions() const {
 // That map must also have their fence: only the fence stops a write that waits inside an OSD.
 Task<Result<void>> Server::awaitRevocation(Caller& caller) {
   CO_TRY(co_await waiters_.until(caller, [this] { return revokedSessions().empty(); }));
+  co_return co_await awaitMapAtOsds(caller);
+}
+
+// Ends the key's sessions that are connected from outside of its networks, so that other mounts do
+// not wait for them. A session that this misses cannot renew itself, and times out.
+Task<Result<void>> Server::enforceNetworks(KeyId id, Caller& caller) {
+  std::vector<SessionId> outside;
+  if (const ClientKey* key = state_.map().keys.find(id))
+    for (const auto& [session, owner] : keyOf_)
+      if (owner == id && peerOf_.contains(session) &&
+          !allowsAddress(key->terms, peerOf_.at(session)->address()))
+        outside.push_back(session);
+  for (SessionId session : outside)
+    if (sessions_.alive(session)) CO_TRY(co_await endSession(session, true));
   co_return co_await awaitMapAtOsds(caller);
 }
 

@@ -14,6 +14,12 @@ size_t clientKeyBytes(size_t nameBytes, size_t groups) {
   return 128 + nameBytes + groups * sizeof(uint32_t);
 }
 
+size_t keyTermsBytes(const KeyTerms& terms) {
+  size_t bytes = terms == KeyTerms{} ? 0 : 32;
+  for (const std::string& network : terms.networks) bytes += 16 + network.size();
+  return bytes;
+}
+
 size_t mapBytes(const ClusterMap& map) {
   constexpr size_t kOsdBytes = 144, kPoolBytes = 64;
   size_t bytes = 0;
@@ -23,7 +29,7 @@ size_t mapBytes(const ClusterMap& map) {
     bytes += kPoolBytes + pool.name.size() + pool.primaryDomain.size() +
              pool.pgs.size() * groupBytes(pool);
   for (const auto& [id, key] : map.keys.all)
-    bytes += clientKeyBytes(key.name.size(), key.user.groups.size());
+    bytes += clientKeyBytes(key.name.size(), key.user.groups.size()) + keyTermsBytes(key.terms);
   return bytes;
 }
 
@@ -63,7 +69,12 @@ Result<void> checkMapFits(const ClusterMap& map, schema::Mutation::Reader m) {
     if (!known) more = 256;
   } else if (m.isKeyCreate()) {
     const auto key = m.getKeyCreate();
-    more = clientKeyBytes(key.getName().size(), key.getUser().getGroups().size());
+    more = clientKeyBytes(key.getName().size(), key.getUser().getGroups().size()) +
+           keyTermsBytes(KeyTerms::read(key.getTerms()));
+  } else if (m.isKeySet()) {
+    const size_t after = keyTermsBytes(KeyTerms::read(m.getKeySet().getTerms()));
+    if (const ClientKey* key = map.keys.find(KeyId{m.getKeySet().getId()}))
+      more = after - std::min(after, keyTermsBytes(key->terms));
   }
   return more == 0 ? Result<void>() : checkMapSize(map, more);
 }

@@ -14,6 +14,7 @@ mds_sources += files(
   'key_checks.cc',
   'lease_table.cc',
   'inspect.cc',
+  'key_expiry.cc',
   'leaks.cc',
   'leases.cc',
   'leases_unanswered.cc',

@@ -60,7 +60,7 @@ bool isOutsideSessions(Mutation::Which which) {
          which == Mutation::CLIENT_EVICT || which == Mutation::SNAPSHOT_LOCK ||
          which == Mutation::SNAPSHOT_UNLOCK || which == Mutation::EXPIRY_SET ||
          which == Mutation::EXPIRY_UNSET || which == Mutation::CONFIG_SET ||
-         which == Mutation::CONFIG_UNSET;
+         which == Mutation::CONFIG_UNSET || which == Mutation::KEY_SET;
 }
 
 // One store under two addresses: a copy runs beside the original, and writes could go to either.
@@ -100,6 +100,7 @@ bool isOfOsds(Mutation::Reader m) {
     case Mutation::POOL_REMOVE:
     case Mutation::REBALANCE_PAUSE:
     case Mutation::KEY_CREATE:
+    case Mutation::KEY_SET:
     case Mutation::KEY_REVOKE:
       return true;
     default:
@@ -343,6 +344,7 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
   if (victim) forgetIfGone(victim);
   if (m.isSnapshotRemove()) (void)co_await removedSnapshots_.journal();
   if (m.isKeyCreate()) CO_TRY(co_await awaitMapAtOsds(callerOf(peer)));
+  if (m.isKeySet()) CO_TRY(co_await enforceNetworks(KeyId{m.getKeySet().getId()}, callerOf(peer)));
   if (m.isKeyRevoke()) CO_TRY(co_await awaitRevocation(callerOf(peer)));
   if (m.isClientEvict()) co_return co_await evict(SessionId{m.getClientEvict()}, callerOf(peer));
   if (m.isQuotaSet() || m.isQuotaRemove()) CO_TRY(co_await quotas_.announce(m, callerOf(peer)));

@@ -99,6 +99,8 @@ std::string_view mutationName(Mutation::Which which) {
       return "trash_purge";
     case Mutation::KEY_CREATE:
       return "key_create";
+    case Mutation::KEY_SET:
+      return "key_set";
     case Mutation::KEY_REVOKE:
       return "key_revoke";
     default:

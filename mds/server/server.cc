@@ -403,6 +403,7 @@ Task<void> Server::eachSecond() {
   while (!co_await stopped_.waitFor(1s)) {
     co_await osds_.recordProgress();
     co_await settings_.removeLapsed();
+    co_await keyExpiry_.expireDue();
     co_await disks_.check();
     history_.look();
     co_await history_.flush();
@@ -455,6 +456,8 @@ void Server::addGauges() {
       [](S s) { return static_cast<double>(s.state_.counts().garbage); });
   add("mds_quotas_exceeded", "Quotas that are above a soft limit or have reached a hard limit",
       [](S s) { return static_cast<double>(s.quotas_.exceeded() + s.quotas_.exceededOwners()); });
+  add("mds_keys_expiring", "Client keys in use that expire soon or have just expired",
+      [](S s) { return static_cast<double>(s.keyExpiry_.endangered().size()); });
   add("mds_trash_entries", "Removed names that the trash keeps",
       [](S s) { return static_cast<double>(s.trash_.total(&TrashBin::entries)); });
   add("mds_trash_bytes", "Size of the files that the trash keeps",

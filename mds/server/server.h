@@ -18,7 +18,7 @@
 
 #include "common/base/env.h"
 #include "common/metrics/metrics.h"
-#include "common/wire/rpc.h"
+#include "common/wire/screening_handler.h"
 #include "mds/audit/options.h"
 #include "mds/audit/origin.h"
 #include "mds/backup/backups.h"
@@ -32,6 +32,7 @@
 #include "mds/server/checkpointer.h"
 #include "mds/server/garbage_collector.h"
 #include "mds/server/group_reports.h"
+#include "mds/server/key_expiry.h"
 #include "mds/server/leaks.h"
 #include "mds/server/leases.h"
 #include "mds/server/locks.h"
@@ -87,7 +88,7 @@ struct ServerOptions {
   [[nodiscard]] BackupOptions dumps() const;
 };
 
-class Server final : public RpcHandler {
+class Server final : public ScreeningHandler {
  public:
   // `env` and `state` must outlive this object.
   Server(Env& env, StateMachine& state, ServerOptions options);
@@ -110,6 +111,7 @@ class Server final : public RpcHandler {
   Task<void> close();
 
   Identity identity() override;
+  Result<void> screen(const RpcPeer& peer, ScreenMemo& memo) override;
   Task<Result<void>> onHello(const Identity& peer) override;
   Task<Result<OutMessage>> handle(const InMessage& request, RpcPeer& peer) override;
   void onConnected(RpcPeer& peer) override;
@@ -169,6 +171,7 @@ class Server final : public RpcHandler {
   // key_checks.cc
   [[nodiscard]] std::vector<SessionId> revokedSessions() const;
   Task<Result<void>> awaitRevocation(Caller& caller);
+  Task<Result<void>> enforceNetworks(KeyId id, Caller& caller);
   Task<Result<void>> awaitMapAtOsds(Caller& caller);
   // clients.cc
   Answer filesInUse(schema::FilesInUseList::Reader args);
@@ -323,6 +326,7 @@ class Server final : public RpcHandler {
   TotalsService totals_{env_, state_, options_.keptTotals};
   SettingsService settings_{env_, state_, proposer_, options_.live,
                             [this](const Config& config) { useSettings(config); }};
+  KeyExpiry keyExpiry_{env_, state_, proposer_};
   DiskService disks_{env_, state_, proposer_};
   HistoryService history_{env_, state_, proposer_, [this] { return healthWithWarnings(); }};
   TrashExpiry trash_{env_, state_, proposer_, osds_};

@@ -115,7 +115,7 @@ Health Server::healthWithWarnings() {
   const ClusterMap map = osds_.currentMap();
   Health all = health(map);
   for (const auto& warnings : {judgeDisks(map, osds_.damagedDisks(), env_.reactor.wallNow()),
-                               disks_.alerts(), judgePoolSpace(map)})
+                               disks_.alerts(), judgePoolSpace(map), keyExpiry_.alerts()})
     all.alerts.insert(all.alerts.end(), warnings.begin(), warnings.end());
   const auto room = rebuildRoom_.lastingWarning(
       map, poolBytes(map, state_.poolChunks(), osds_.activities()), env_.reactor.now());
@@ -175,6 +175,7 @@ Result<OutMessage> Server::status() {
   for (const std::string& notice : judgeGroupCounts(map)) told.push_back(notice);
   for (const std::string& notice : tiering_->notices()) told.push_back(notice);
   for (const std::string& notice : auditor_->notices()) told.push_back(notice);
+  for (const HistoryEvent& alert : keyExpiry_.alerts()) told.push_back(alert.text);
   if (const size_t n = quotas_.exceeded(); n != 0)
     told.push_back(std::to_string(n) + (n == 1 ? " quota is" : " quotas are") +
                    " at or over a limit; see: cairn quota ls");
@@ -220,7 +221,8 @@ Result<OutMessage> Server::status() {
   for (const SessionInfo& s : sessions) {
     auto c = clients[i++];
     c.setId(s.id.value);
-    c.setAddr(s.addr);
+    // A client may have moved, and `cairn key set` needs its present address.
+    c.setAddr(s.key && peerOf_.contains(s.id) ? peerOf_.at(s.id)->address() : s.addr);
     c.setMount(s.mount);
     c.setHost(s.host);
     c.setPid(s.pid);

@@ -11,6 +11,8 @@ namespace {
 constexpr uint8_t kSessionWithKey = 2, kSessionWithInodes = 3;
 // Version of a monitor key. With version 1, an older program would report the role as damage.
 constexpr uint8_t kMonitorKey = 2;
+// Version of a key with terms, which an older program would not enforce.
+constexpr uint8_t kKeyWithTerms = 3;
 // Version of a reply that also has the acknowledged ranges above ackedBelow.
 constexpr uint8_t kReplyWithAnswered = 2;
 // Version of the whole database, in the counters record. A reader refuses unknown incompat bits and
@@ -69,7 +71,8 @@ Result<SessionInfo> decodeSession(std::string_view key, std::string_view value) 
 
 std::string encodeClientKey(const ClientKey& k) {
   Encoder out;
-  out.u8(k.role == KeyRole::MONITOR ? kMonitorKey : kRecordVersion);
+  const bool hasTerms = k.terms != KeyTerms{};
+  out.u8(hasTerms ? kKeyWithTerms : k.role == KeyRole::MONITOR ? kMonitorKey : kRecordVersion);
   out.bytes(k.name).u8(static_cast<uint8_t>(k.role));
   out.delta(k.createdNs, 0).delta(k.revokedNs, 0);
   if (k.confined())
@@ -78,6 +81,10 @@ std::string encodeClientKey(const ClientKey& k) {
   if (k.isOfUser()) {
     out.varint(k.user.uid).varint(k.user.groups.size());
     for (uint32_t gid : k.user.groups) out.varint(gid);
+  }
+  if (hasTerms) {
+    out.delta(k.terms.expiresNs, 0).delta(k.terms.changedNs, 0).varint(k.terms.networks.size());
+    for (const std::string& network : k.terms.networks) out.bytes(network);
   }
   return out.take();
 }
@@ -102,9 +109,15 @@ Result<ClientKey> decodeClientKey(std::string_view key, std::string_view value) 
     k.user.groups.resize(std::min<uint64_t>(in.varint(), KeyUser::kMaxGroups));
     for (uint32_t& gid : k.user.groups) gid = in.varint32();
   }
+  if (version == kKeyWithTerms) {
+    k.terms.expiresNs = in.delta(0);
+    k.terms.changedNs = in.delta(0);
+    k.terms.networks.resize(std::min<uint64_t>(in.varint(), value.size()));
+    for (std::string& network : k.terms.networks) network = in.bytes();
+  }
   if (!Credential{k.id, k.role}.isOfClient()) in.fail();
-  if (version == 0 || version > kMonitorKey || !in.done())
-    return fail(damaged(key, version, kMonitorKey));
+  if (version == 0 || version > kKeyWithTerms || !in.done())
+    return fail(damaged(key, version, kKeyWithTerms));
   return k;
 }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/cluster/key_terms.h"
 #include "common/crc/crc32c.h"
 #include "osd/service/erasure/shard_ids.h"
 #include "osd/service/request_checks.h"
@@ -82,15 +83,18 @@ bool hasPermits(const ClientKey& key, schema::OsdRequest::Reader r) {
 
 }  // namespace
 
-Task<Result<void>> RequestGate::admitKey(Credential key, schema::OsdRequest::Reader request) {
+Task<Result<void>> RequestGate::admitKey(const RpcPeer& peer, schema::OsdRequest::Reader request) {
+  const Credential key = peer.identity().key;
   CO_TRY(key.checkRole(roleNeeded(request)));
   const auto listed = [&] { return map_.map() && map_.map()->keys.all.contains(key.id); };
-  if (!listed()) (void)co_await source_.refresh(MapEpoch{map_.epoch().value + 1});
+  const bool screened = listed();  // by Service::screen()
+  if (!screened) (void)co_await source_.refresh(MapEpoch{map_.epoch().value + 1});
   if (!listed())
     co_return fail(Errc::kUnavailable, "osd." + std::to_string(map_.self().value) +
                                            ": its map does not list this client key; try again");
   const ClientKeys& keys = map_.map()->keys;
   CO_TRY(keys.checkValid(key.id));
+  if (ScreenMemo none; !screened) CO_TRY(checkKeyAddress(keys.all.at(key.id), peer, none));
   if (key.confined() && !hasPermits(keys.all.at(key.id), request))
     co_return fail(
         Errc::kAccess,

@@ -55,9 +55,9 @@ class RequestGate {
         dropping_(std::move(dropping)) {}
 
   // Checks that a client key is valid, and that its role allows the request. If our map lacks the
-  // key, refreshes the map first. Errors: kAccess (revoked), kUnavailable (still unknown), and
-  // those of Credential::checkRole().
-  Task<Result<void>> admitKey(Credential key, schema::OsdRequest::Reader request);
+  // key, refreshes the map first, and also checks the peer's address. Errors: kAccess,
+  // kUnavailable (still unknown), and those of Credential::checkRole().
+  Task<Result<void>> admitKey(const RpcPeer& peer, schema::OsdRequest::Reader request);
 
   // Checks map, lease and fence. If `chunk` is given, also checks that it belongs to the group. The
   // call may wait before the checks:

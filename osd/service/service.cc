@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/cluster/key_terms.h"
 #include "osd/service/erasure/shard_ids.h"
 #include "osd/service/request_checks.h"
 
@@ -207,6 +208,17 @@ Identity Service::identity() {
   return {schema::Hello::Role::OSD, store_.cluster(), map_.self().value};
 }
 
+// If our map lacks the key, RequestGate::admitKey() fetches the key and checks the address.
+Result<void> Service::screen(const RpcPeer& peer, ScreenMemo& memo) {
+  const ClientKey* key = map_.map() ? map_.map()->keys.find(peer.identity().key.id) : nullptr;
+  if (key == nullptr) return {};
+  auto allowed =
+      isExpired(*key) ? map_.map()->keys.checkValid(key->id) : checkKeyAddress(*key, peer, memo);
+  // Without a lease we may have missed a change of the terms, so the client must try again.
+  if (!allowed && !map_.leased()) allowed.error().code = Errc::kUnavailable;
+  return allowed;
+}
+
 // Peers may learn of a new OSD from the MDS before the OSD learns its own id.
 Task<Result<void>> Service::onHello(const Identity& peer) {
   // The MDS tests our address before it assigns an id.
@@ -287,8 +299,7 @@ Task<Result<OutMessage>> Service::dispatch(const InMessage& request, RpcPeer& pe
       SessionId{body.getSession()},
       MapEpoch{body.getMapEpoch()},
       body.getWritten()};
-  if (const Credential& key = peer.identity().key; key.id)
-    CO_TRY(co_await gate_.admitKey(key, body));
+  if (peer.identity().key.id) CO_TRY(co_await gate_.admitKey(peer, body));
   // The pool's kind decides how data is stored, so a new pool must be known before it is chosen.
   if (gate_.isBehind(ctx) && groups_.pool({ctx.target.pool, ctx.target.pg}) == nullptr)
     CO_TRY(co_await gate_.catchUp(ctx));

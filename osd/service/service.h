@@ -37,7 +37,7 @@
 #include <span>
 
 #include "common/base/env.h"
-#include "common/wire/rpc.h"
+#include "common/wire/screening_handler.h"
 #include "osd/service/chunk_table.h"
 #include "osd/service/erasure/erasure_pool.h"
 #include "osd/service/group_table.h"
@@ -69,7 +69,7 @@ struct ServiceOptions {
   ThrottleOptions throttle = {};
 };
 
-class Service final : public RpcHandler {
+class Service final : public ScreeningHandler {
  public:
   // The references must outlive this object. `onStoreError` is called when the store has become
   // unable to accept changes or to serve reads.
@@ -87,6 +87,7 @@ class Service final : public RpcHandler {
   void setThrottleOptions(ThrottleOptions options) { throttle_.setOptions(options); }
 
   Identity identity() override;
+  Result<void> screen(const RpcPeer& peer, ScreenMemo& memo) override;
   Task<Result<void>> onHello(const Identity& peer) override;
   Task<Result<OutMessage>> handle(const InMessage& request, RpcPeer& peer) override;
 

@@ -8,6 +8,7 @@ mds_tests += files(
   'fixture.cc',
   'group_reports_test.cc',
   'key_checks_test.cc',
+  'key_expiry_test.cc',
   'realm_guard_test.cc',
   'leaks_test.cc',
   'lease_client.cc',

@@ -40,6 +40,31 @@ TEST_CASE("client keys: an OSD enforces the role and the revocation, without a s
   }
 }
 
+TEST_CASE("client keys: an OSD enforces the networks, also on an open connection") {
+  const Credential key{KeyId{5}, KeyRole::MOUNT};
+  TestKeys keys;
+  TestCluster c(1);
+  REQUIRE(c.waitForActive());
+  c.osd(1).env.keys = keys.ofCluster();
+  c.clientEnv().keys = keys.of(key);
+  const auto set = [&](const KeyTerms& terms) {
+    c.mds.map.keys.all[key.id] = {.id = key.id, .name = "lab", .role = key.role, .terms = terms};
+    ++c.mds.map.epoch.value;
+  };
+  const auto read = [&] {
+    const auto reply = c.ask(1, c.readRequest(42, 0, kB), schema::Hello::Role::ADMIN);
+    return reply ? Errc::kOk : reply.error().code;
+  };
+  set({0, {"10.0.0.0/8"}, 1});
+  CHECK(read() == Errc::kAccess);  // the OSD learns of the key during this request
+  set({0, {}, 2});
+  c.waitForMap();
+  CHECK(read() == Errc::kOk);
+  set({0, {"10.0.0.0/8"}, 3});
+  c.waitForMap();
+  CHECK(read() == Errc::kAccess);
+}
+
 TEST_CASE("client keys: an OSD gives a monitor key no data") {
   const Credential key{KeyId{5}, KeyRole::MONITOR};
   TestKeys keys;
