@@ -314,6 +314,14 @@ groups:
           summary: The OSD {{ $labels.instance }} has no recent recovery point in its bucket.
           action: Run `journalctl -u 'cairn-osd@*'` for the reason. If it has none, check the speed of the link to the bucket.
 
+      - alert: CairnKeyExpires
+        expr: max by (cluster) (cairn_mds_keys_expiring) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Client keys in use that expire soon or have just expired: {{ $value }}."
+          action: Run `cairn status`, which names them. Extend each with `cairn key set NAME --expires TIME`, or revoke it.
+
       # For example, a snapshot schedule fails, or a client cannot reach an OSD.
       - alert: CairnOtherProblem
         expr: |
