@@ -17,7 +17,7 @@ cairn_sources = files(
   'cairn/osd.cc', 'cairn/scrub.cc', 'cairn/snapshot.cc', 'cairn/osd_calls.cc', 'cairn/path_walk.cc', 'cairn/why.cc',
   'cairn/chunk_findings.cc', 'cairn/stored_chunks.cc', 'cairn/erasure_code.cc', 'cairn/fsck_repair.cc',
   'cairn/snapshot_diff.cc', 'cairn/tree_diff.cc',
-  'cairn/key_clients.cc', 'cairn/whole_file.cc',
+  'cairn/key_clients.cc', 'cairn/key_options.cc', 'cairn/whole_file.cc',
   'cairn/second_look.cc', 'cairn/snapshot_list.cc', 'cairn/fsck.cc', 'cairn/key.cc', 'cairn/mds.cc', 'cairn/view.cc')
 cairn_sources += files('cairn/quota.cc', 'cairn/quota_owners.cc', 'cairn/quota_report.cc')
 cairn_sources += files('cairn/volume.cc', 'cairn/volume_export.cc', 'cairn/volume_use.cc')

@@ -153,6 +153,29 @@ def revocation(laptop: Path, backup: Path) -> None:
     c.admin("audit", "verify", "--key", key("ops"))
 
 
+def terms() -> None:
+    for option, bad in (("--expires", "30"), ("--expires", "0d"), ("--from", ""), ("--from", "any,::1")):
+        refused("write it like", "key", "create", "x", key("x"), option, bad)
+    c.admin("key", "create", "guest", key("guest"), "--expires", "30d", "--from", "127.0.0.1,fd00::/8")
+    check(listed()["guest"]["expires"] and listed()["guest"]["from"] == ["127.0.0.1/32", "fd00::/8"], "the list has the terms")
+    change = ("key", "set", "guest")
+    refused("needs the cluster's key", *change, "--expires", "never", "--key", key("ops"))
+    with mounted("guest") as guest:
+        write(guest / "visit", DATA)
+        refused("--force", *change, "--from", "192.0.2.0/24")
+        c.admin(*change, "--from", "192.0.2.0/24", "--force")
+        check(error_of((guest / "new").mkdir) == errno.EACCES, "a mount outside of the networks is shut out")
+        refused("may not be used from 127.0.0.1", "key", "ls", "--key", key("guest"))
+        c.admin(*change, "--from", "any", "--expires", "2s")
+        eventually(lambda: listed()["guest"]["expired"], "the key expires")
+        check(error_of((guest / "new").mkdir) == errno.EACCES, "a mount with an expired key is shut out")
+        refused("expired at", "key", "ls", "--key", key("guest"))
+        c.admin(*change, "--expires", "never", "--from", "127.0.0.0/8")
+        eventually(lambda: not error_of(lambda: write(guest / "visit", DATA)), "the mount continues")
+    check("name=guest" in c.admin("audit", "search", "--op", "key-expire"), "the audit trail has the expiry")
+    eventually(lambda: "the key guest expired" in c.admin("history"), "the history has the expiry")
+
+
 def takeover() -> None:
     with mounted("later") as later:
         write(later / "before", DATA)
@@ -184,13 +207,17 @@ with Cluster("client_keys", osds=2, replicas=2, osd_size="512MiB") as c:
         c.admin("mds", "dump", f"{c.root}/dump")
         c.admin("key", "create", "later", key("later"))
         revocation(writer, reader)
+    terms()
     c.down()
     c.admin("mds", "restore", f"{c.root}/dump")
     c.up()
     refused("was revoked", "key", "ls", "--key", key("laptop"))
     say("a restore keeps the later revocation")
+    check(listed()["guest"]["from"] == ["127.0.0.0/8"] and not listed()["guest"]["revoked"], "and the later terms")
     c.down()
     c.admin("up", "--mds", "2")
     check("leader" in c.admin("mds", "ls", "--key", key("web")), "a monitor key sees the group")
     takeover()
+    c.admin("key", "set", "guest", "--from", "192.0.2.0/24")
+    refused("may not be used from", "key", "ls", "--key", key("guest"))
     rotation()

@@ -11,10 +11,12 @@
 #include <iostream>
 
 #include "common/base/text.h"
+#include "common/cluster/key_terms.h"
 #include "common/crypto/key_file.h"
 #include "common/wire/cluster_key.h"
 #include "tools/cairn/cluster_view.h"
 #include "tools/cairn/command.h"
+#include "tools/cairn/key_options.h"
 #include "tools/cairn/output.h"
 #include "tools/cairn/path_walk.h"
 #include "tools/cairn/quota_owners.h"
@@ -27,7 +29,8 @@ struct ClientKeyArguments {
   std::string name, file, role = "mount";
   std::optional<std::string> directory, user;
   std::vector<std::string> groups;
-  bool json = false;
+  KeyTermOptions terms;
+  bool json = false, force = false;
 };
 
 // What each of the commands starts with.
@@ -37,6 +40,7 @@ struct KeyCommand {
   MdsConnection& mds;
   schema::StatusReply::Reader status;
   ClientKeys keys;
+  WallNs now;
 };
 using KeyAction = Task<Result<void>> (*)(const KeyCommand&);
 
@@ -118,6 +122,10 @@ Task<Result<InodeId>> findRealm(const KeyCommand& c) {
 Task<Result<void>> createClientKey(const KeyCommand& c) {
   const ClientKeyArguments& a = c.arguments;
   CO_TRY(ClientKeys::checkName(a.name));
+  const auto terms = a.terms.appliedTo({}, c.now);
+  CO_TRY(terms);
+  const bool limited = *terms != KeyTerms{};
+  if (limited) CO_TRY(co_await checkServerKnowsTerms(c.mds));
   Credential key{KeyId{systemRandom64() | 1}, clientRoleNamed(a.role).value()};
   Result<InodeId> realm;
   const auto user = a.user ? findKeyUser(a) : KeyUser{};
@@ -137,12 +145,13 @@ Task<Result<void>> createClientKey(const KeyCommand& c) {
     create.setRealm(realm->value);
     if (key.confined()) create.setPermitSecret({permits.data(), permits.size()});
     if (key.isOfUser()) user->write(create.initUser());
+    if (limited) terms->write(create.initTerms());
   };
   auto made = co_await c.mds.ask(fill, kRecallPatience);
   if (!made) {
     ::unlink(a.file.c_str());
     Error why = made.error();
-    if (why.code == Errc::kInvalid && key.role == KeyRole::MONITOR)
+    if (why.code == Errc::kInvalid && key.role == KeyRole::MONITOR && !limited)
       why = Error(Errc::kNotSupported, "the metadata server does not know the role monitor");
     if (why.code == Errc::kNotSupported) why.message += "; upgrade the servers first";
     if (why.retryable() || why.code == Errc::kIo)
@@ -152,9 +161,35 @@ Task<Result<void>> createClientKey(const KeyCommand& c) {
   std::cout << "Created the key " << a.name << " with the role " << a.role
             << (a.directory ? " for " + shownName(*a.directory) : "")
             << (a.user ? " as " + keyUserText(*user) : "") << " in " << shownName(a.file)
+            << (limited ? ".\nIt " + describeKeyTerms(*terms) : "")
             << ".\nMove the file to its machine. Mounts and commands find it there as "
             << shownName(c.status.getConnections().getKeyFile().cStr())
             << ", or with -o key=FILE and --key FILE.\n";
+  co_return Result<void>{};
+}
+
+Task<Result<void>> setClientKey(const KeyCommand& c) {
+  const ClientKeyArguments& a = c.arguments;
+  if (!a.terms.given())
+    co_return fail(Errc::kInvalid, "nothing to change; give --expires or --from");
+  const ClientKey* key = validOrExpiredKey(c.keys, a.name);
+  if (key == nullptr)
+    co_return fail(Errc::kNotFound,
+                   "there is no valid or expired key " + a.name + "; see: cairn key ls");
+  const auto terms = a.terms.appliedTo(key->terms, c.now);
+  CO_TRY(terms);
+  if (isExpired(*key) && terms->expiresNs == key->terms.expiresNs)
+    co_return fail(Errc::kInvalid,
+                   "the key " + a.name + " has expired; give a new time with --expires");
+  CO_TRY(co_await checkServerKnowsTerms(c.mds));
+  if (!a.force) CO_TRY(checkNoClientCutOff(c.status, *key, *terms));
+  const auto fill = [&](schema::MdsRequest::Builder request) {
+    auto set = request.initMutate().initKeySet();
+    set.setId(key->id.value);
+    terms->write(set.initTerms());
+  };
+  CO_TRY(co_await c.mds.ask(fill, kRecallPatience));
+  std::cout << "The key " << a.name << " " << describeKeyTerms(*terms) << ".\n";
   co_return Result<void>{};
 }
 
@@ -209,6 +244,9 @@ void printKeysAsJson(const std::vector<ClientKey>& keys, const RealmPaths& paths
                     {"groups", key.user.groups},
                     {"created", time(key.createdNs)},
                     {"revoked", time(key.revokedNs)},
+                    {"expires", time(key.terms.expiresNs)},
+                    {"expired", isExpired(key)},
+                    {"from", key.terms.networks},
                     {"clients", clientsWithKey(status, key.id)}});
     setName(list.back(), "dir", paths.at(key.realm));
   }
@@ -219,11 +257,12 @@ void printKeysAsTable(const std::vector<ClientKey>& keys, const RealmPaths& path
                       schema::StatusReply::Reader status) {
   const auto time = [](int64_t ns) { return ns != 0 ? timeText(ns) : "-"; };
   std::vector<std::vector<std::string>> rows{
-      {"NAME", "ROLE", "DIR", "USER", "CREATED", "REVOKED", "CLIENTS"}};
+      {"NAME", "ROLE", "DIR", "USER", "CREATED", "REVOKED", "EXPIRES", "FROM", "CLIENTS"}};
   for (const ClientKey& key : keys) {
     rows.push_back({key.name, roleName(baseRole(key.role)), shownName(paths.at(key.realm)),
                     key.isOfUser() ? keyUserText(key.user) : "-", time(key.createdNs),
-                    time(key.revokedNs), "-"});
+                    isExpired(key) ? "(expired)" : time(key.revokedNs), time(key.terms.expiresNs),
+                    key.terms.networks.empty() ? "-" : networksText(key.terms), "-"});
     for (bool first = true; auto client : status.getClients()) {
       if (client.getKey() != key.id.value) continue;
       if (!std::exchange(first, false)) rows.emplace_back(rows.front().size());
@@ -268,7 +307,8 @@ Task<Result<void>> runKeyAction(Env& env, const ClientKeyArguments& a, KeyAction
   Result<void> done = fail(reply ? unreadableAnswer() : reply.error());
   if (reply && reply->body<schema::MdsReply>().isStatus()) {
     const auto status = reply->body<schema::MdsReply>().getStatus();
-    const KeyCommand command{a, *env.keys, mds, status, ClientKeys::read(status.getMap())};
+    const KeyCommand command{
+        a, *env.keys, mds, status, ClientKeys::read(status.getMap()), env.reactor.wallNow()};
     done = co_await action(command);
   }
   co_await mds.close();
@@ -291,9 +331,10 @@ void addClientKeyCommands(CLI::App& key, int& exitCode) {
   auto* create =
       add("create", "Create a key for a client machine; see cairn-keys(7)", createClientKey);
   auto* list = add("ls", "List the client keys, and the clients that use each", listClientKeys);
+  auto* set = add("set", "Change when and from where a client key works", setClientKey);
   auto* revoke = add("revoke", "Shut out a client key at once, and for good", revokeClientKey);
   auto* write = add("export", "Write the file of a client key again", exportClientKey);
-  for (auto* command : {create, revoke, write})
+  for (auto* command : {create, set, revoke, write})
     command->add_option("NAME", a->name, "The key's name, such as that of its machine")->required();
   for (auto* command : {create, write})
     command->add_option("FILE", a->file, "Where to write the key; it must not exist")->required();
@@ -315,6 +356,8 @@ void addClientKeyCommands(CLI::App& key, int& exitCode) {
       ->delimiter(',')
       ->allow_extra_args(false)
       ->needs(user);
+  for (auto* command : {create, set}) a->terms.addTo(*command);
+  set->add_flag("--force", a->force, "Also if that cuts off a connected client");
   list->add_flag("--json", a->json, "Print JSON");
 }
 
