@@ -70,8 +70,10 @@ void File::learn(const ServerAttr& a) {
   if (since == 0 || since == learnedUnder_) {
     state_.learn(a);
   } else {
-    learnedUnder_ = since;
+    const bool hadLease = std::exchange(learnedUnder_, since) != 0;
     learnedAt_ = 0;
+    // The barrier may have risen while this client still trusted a lease that the MDS had ended.
+    if (a.expiredWriter && hadLease && a.dataFence != dataFence_) state_.doubtData();
     dataFence_ = a.dataFence.value_or(core_.io.barrier());
     if (state_.takeOver(a))
       foreignChange();

@@ -178,6 +178,8 @@ class Leases {
   [[nodiscard]] bool statWaits(SessionId session, const Inode& inode) const {
     return behind(session, inode) && !(inode.isRegular() && mayAnswerStale(session, inode.ino));
   }
+  // True if the inode has a write lease, and all its holders are absent.
+  [[nodiscard]] bool writersAbsent(InodeId ino) const;
   // Like behind(), for the entries of a directory.
   [[nodiscard]] bool namesBehind(SessionId session, InodeId dir) const;
   // True if a session other than `session` holds the file's write lease, or waits for it.
@@ -326,6 +328,7 @@ class Leases {
 
  private:
   [[nodiscard]] bool closedFor(InodeId ino) const;
+  [[nodiscard]] bool takesStale(SessionId session, InodeId file) const;
   // True if all writers of the file are absent, and `session` does not have the file open.
   [[nodiscard]] bool mayAnswerStale(SessionId session, InodeId file) const;
   // True if the recalled lease blocks work of the MDS, or of a client that is in contact.

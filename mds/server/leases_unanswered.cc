@@ -6,13 +6,20 @@
 
 namespace cairn::mds {
 
+bool Leases::writersAbsent(InodeId ino) const {
+  return table_.written().contains(ino) &&
+         std::ranges::all_of(table_.holders(ino),
+                             [this](SessionId id) { return sessions_.absent(id); });
+}
+
 // Expiring the writers would give the same answer, and lose their data too. But the size of an open
 // file decides where a program reads and writes, so that size must not change later.
+bool Leases::takesStale(SessionId session, InodeId file) const {
+  return sessions_.takesLeases(session) && sessions_.surelyNotHolding(session, file);
+}
+
 bool Leases::mayAnswerStale(SessionId session, InodeId file) const {
-  return sessions_.takesLeases(session) && sessions_.surelyNotHolding(session, file) &&
-         !sessions_.awaitsOthers(session) && table_.written().contains(file) &&
-         std::ranges::all_of(table_.holders(file),
-                             [this](SessionId id) { return sessions_.absent(id); });
+  return takesStale(session, file) && !sessions_.awaitsOthers(session) && writersAbsent(file);
 }
 
 void Leases::demand(InodeId ino, LeaseMode keep) {
@@ -23,7 +30,8 @@ void Leases::demand(InodeId ino, LeaseMode keep) {
 bool Leases::needed(const Recall& recall, TimePoint now) const {
   bool found = demanded_.contains(recall.ino);
   claims_.forEach(recall.ino, [&](Claims::Entry& e) {
-    found = found || (!claimOf(e).makesDo() && !sessions_.fading(e.session, now));
+    const bool onlyStats = claimOf(e).acceptsStale_ && takesStale(e.session, e.ino);
+    found = found || (!onlyStats && !sessions_.fading(e.session, now));
   });
   return found;
 }

@@ -182,6 +182,11 @@ bool LockTable::cancel(SessionId session, uint64_t wait) {
   return true;
 }
 
+void LockTable::cancelAll(SessionId session) {
+  while (sessions_.contains(session) && !sessions_.at(session).waits.empty())
+    cancel(session, sessions_.at(session).waits.begin()->first);
+}
+
 void LockTable::wake(const Key& key) {
   auto it = files_.find(key);
   if (it == files_.end()) return;

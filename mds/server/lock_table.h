@@ -68,6 +68,7 @@ class LockTable {
   [[nodiscard]] std::set<SessionId> inTheWay(const FileLock& lock) const;
   // Removes the waiting request with the id `wait`. True if there was one.
   bool cancel(SessionId session, uint64_t wait);
+  void cancelAll(SessionId session);
   [[nodiscard]] bool waits(SessionId session, uint64_t wait) const;
 
   // Replaces all locks of the session with `locks`, and cancels its waiting requests. An entry of

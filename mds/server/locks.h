@@ -56,6 +56,7 @@ class Locks {
   void abandon(const FileLock& lock);
   Task<Result<std::optional<FileLock>>> test(Caller& caller, FileLock lock);
   void cancel(SessionId session, uint64_t wait) { table_.cancel(session, wait); }
+  void cancelAll(SessionId session) { table_.cancelAll(session); }
   // Handles the reply to a probe. A close(2) releases locks, but the MDS may learn of these unlocks
   // late. So a probed session first reports the unlocks, and then replies to the probe. The reports
   // cover every close(2) of the inode that finished before the probe was sent.

@@ -319,9 +319,14 @@ Task<Result<OutMessage>> Server::open(MdsRequest::Reader request, RpcPeer& peer)
   MaybeClaim claim;
   auto inode = state_.inode(ino);
   if (inode && leases_.behind(session, *inode)) {
+    const bool sawStale = leases_.writersAbsent(ino);
+    const std::tuple rights{inode->mode, inode->uid, inode->gid};
     CO_TRY(co_await settle(session, ino, peer, claim));
     co_await removals_.passed(ino);
     inode = state_.inode(ino);
+    // The writer is back with a chmod. After this error, the kernel checks the permissions again.
+    if (sawStale && inode && rights != std::tie(inode->mode, inode->uid, inode->gid))
+      co_return fail(Errc::kStale, "the file's permissions have changed; open it again");
   }
   if (!sessions_.alive(session)) co_return fail(Errc::kSessionExpired);
   CO_TRY(inode);

@@ -282,6 +282,8 @@ class Server final : public ScreeningHandler {
   void forgetSession(RpcPeer& peer);
   Caller& callerOf(RpcPeer& peer) { return peerAt_.at(&peer)->caller; }
   void passSilent(TimePoint now);
+  // Errors: kBusy if a client that writes below `dir` is in an outage.
+  Result<void> checkWritersInContact(InodeId dir);
   std::vector<SessionId> toExpire();
   void applied(schema::Command::Reader command, const Applied& result);
   void afterGroup();

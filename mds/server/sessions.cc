@@ -16,12 +16,13 @@ Result<void> Sessions::touch(SessionId id, TimePoint now) {
   auto it = sessions_.find(id);
   if (it == sessions_.end() || it->second.refused)
     return fail(Errc::kSessionExpired, "session " + std::to_string(id.value) + " was ended");
-  const TimePoint before = std::exchange(it->second.heard, now);
-  if (!std::exchange(it->second.absent, {})) return {};
-  // Sessions that fell silent together probably share an outage, which has just ended.
-  for (auto& [other, s] : sessions_)
-    if (s.absent && std::chrono::abs(s.heard - before) < patience.silence)
-      s.absent->sparedUntil = now + 2 * patience.silence;
+  State& s = it->second;
+  if (s.absent || (s.lapses && now - s.heard > patience.silence / 2)) {
+    while (!returns_.empty() && returns_.begin()->second < now) returns_.erase(returns_.begin());
+    returns_[s.heard] = now + 2 * patience.silence;
+  }
+  s.heard = now;
+  s.absent.reset();
   return {};
 }
 
@@ -34,8 +35,13 @@ bool Sessions::markAbsent(SessionId id, bool cutOff) {
 
 bool Sessions::spared(SessionId id, TimePoint now) const {
   const State* s = find(id);
-  return s != nullptr && s->absent && s->absent->cutOff &&
-         now < std::max(s->heard + patience.grace, s->absent->sparedUntil);
+  if (s == nullptr || !s->absent || !s->absent->cutOff) return false;
+  // Sessions that fell silent together probably share an outage, and so its end.
+  return now < s->heard + patience.grace ||
+         std::any_of(
+             returns_.lower_bound(s->heard - patience.silence / 2),
+             returns_.upper_bound(s->heard + patience.silence / 2),
+             [now](const auto& other) { return now < other.second; });
 }
 
 bool Sessions::fading(SessionId id, TimePoint now) const {
@@ -47,8 +53,7 @@ std::vector<SessionId> Sessions::expired(TimePoint now) const {
   std::vector<SessionId> out = silent(now, timeout_);
   std::erase_if(out, [&](SessionId id) {
     const State& s = sessions_.at(id);
-    return s.absent && s.absent->cutOff &&
-           now - s.heard <= std::max(patience.outage, patience.grace);
+    return s.absent && s.absent->cutOff && (now - s.heard <= patience.outage || spared(id, now));
   });
   return out;
 }

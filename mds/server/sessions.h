@@ -31,8 +31,7 @@ class Sessions {
   // A session is *absent* from the moment at which its client cannot trust its leases, until
   // the session is heard again (common/schema/LEASES.md).
   struct Absence {
-    bool cutOff = false;         // the connection was still open, so the process may be alive
-    TimePoint sparedUntil = {};  // see spared()
+    bool cutOff = false;  // the connection was still open, so the process may be alive
   };
   // Each of these times counts from a session's last request.
   struct Patience {
@@ -159,6 +158,8 @@ class Sessions {
  private:
   const Duration timeout_;
   std::map<SessionId, State> sessions_;
+  // For each recent outage of a session: when it began, and until when it spares other sessions.
+  std::map<TimePoint, TimePoint> returns_;
   std::set<SessionId> unreclaimed_;          // a subset of `sessions_`
   std::set<SessionId> unreclaimedBatchers_;  // a subset of `unreclaimed_`
   // See noteMade(); emptied as sessions acknowledge their replies.

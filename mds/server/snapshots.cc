@@ -398,6 +398,7 @@ Task<Result<void>> Server::keepSchedule(InodeId dir) {
     CO_TRY(co_await proposer_.propose(std::move(draft)));
     co_return Result<void>{};
   }
+  CO_TRY(checkWritersInContact(dir));
   const auto taken = co_await takeSnapshot({dir, {}, true}, scheduler_);
   // Also after a failure: removing snapshots may be what frees the space for the next one.
   if (!stopped_.isSet()) CO_TRY(co_await pruneSnapshots(dir));

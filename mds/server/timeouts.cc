@@ -57,7 +57,8 @@ void Server::passSilent(TimePoint now) {
     if (!sessions_.markAbsent(id, peerOf_.contains(id))) continue;
     env_.log.info("a client is silent", {{"session", id.value}});
     leases_.becameAbsent(id);
-    disconnect(id);  // also ends its waiting requests
+    locks_.cancelAll(id);  // its reclaim would end these waits anyway
+    disconnect(id);        // also ends its waiting requests
   }
   leases_.passAbsent(now);
   for (SessionId id : silent) {
@@ -65,6 +66,25 @@ void Server::passSilent(TimePoint now) {
     disconnect(id);
     scope_.spawn(leases_.revokeAllSoft(id, leases_.nextSerial()));
   }
+}
+
+// A snapshot would expire such a writer. The limit keeps a long mds.outage_timeout from stopping a
+// schedule.
+Result<void> Server::checkWritersInContact(InodeId dir) {
+  constexpr Duration kLongestDelay = 10min;
+  const TimePoint now = env_.reactor.now();
+  for (InodeId ino : leases_.table().written())
+    for (SessionId id : leases_.table().holders(ino)) {
+      if (!sessions_.fading(id, now)) continue;
+      const Sessions::State& writer = *sessions_.find(id);
+      const bool mayReturn = writer.absent ? writer.absent->cutOff : peerOf_.contains(id);
+      if (mayReturn && now - writer.heard < kLongestDelay &&
+          state_.maybeBelow(ino, dir).value_or(true))
+        return fail(Errc::kBusy,
+                    "client " + std::to_string(id.value) +
+                        " writes there and is cut off; wait for it, or see: cairn client evict");
+    }
+  return {};
 }
 
 // Refuses sessions that were silent for too long (much sooner if others wait for them), and live

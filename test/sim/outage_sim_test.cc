@@ -137,6 +137,37 @@ TEST_CASE("outage: a snapshot does not pass an absent writer") {
   CHECK_FALSE(run.survives());
 }
 
+TEST_CASE("outage: a schedule of snapshots waits for an absent writer") {
+  OutageRun run(1);
+  run.cutOff(0);
+  run.cluster.world.run(run.kSilence);
+  run.cluster.administer([&](schema::Mutation::Builder m) {
+    auto schedule = m.initSnapshotSchedule();
+    schedule.setDir(run.top.value);
+    schedule.setEverySec(60);
+    schedule.setKeep("24h");
+  });
+  run.cluster.world.run(130s);
+  CHECK(run.cluster.metadata().snapshots().empty());
+  CHECK(run.survives());
+  run.cluster.world.run(70s);
+  CHECK_FALSE(run.cluster.metadata().snapshots().empty());
+}
+
+TEST_CASE("outage: an absent waiter is granted no lock") {
+  OutageRun run(1);
+  run.cluster.clientNode(1).spawn(run.awaitLock(1, run.open(1, run.file, O_WRONLY)));
+  run.cluster.world.run(1s);
+  run.cutOff(1);
+  run.cluster.world.run(run.kSilence + 1s);
+  run.close(0, run.log);
+  REQUIRE(run.result(0, run.lock(0, run.log = run.open(0, run.file, O_WRONLY))));
+  run.close(0, run.log);
+  run.cluster.world.network().healAll();
+  CHECK(run.cluster.world.runUntil([&] { return run.granted; }, 30s));
+  CHECK(run.lostSessions == 0);
+}
+
 TEST_CASE("outage: a killed mount gets no grace") {
   OutageRun run(1, 5min);
   run.log.reset();
