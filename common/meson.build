@@ -51,3 +51,4 @@ dep_common = declare_dependency(link_with: common_lib, include_directories: root
   dependencies: [dep_schema, dep_uring, dep_isal, dep_jerasure, dep_openssl, dep_leveldb, dep_threads])
 
 subdir('audit')
+subdir('load')
