@@ -16,7 +16,7 @@ subdir('history')
 subdir('users')
 subdir('backup')
 mds_lib = static_library('cairn_mds', mds_sources, kwargs: core_code, include_directories: root_inc,
-  dependencies: [dep_audit, dep_xxhash, dep_zstd])
+  dependencies: [dep_audit, dep_xxhash, dep_zstd, dep_load])
 dep_mds = declare_dependency(link_with: mds_lib, dependencies: dep_audit)
 subdir('group')
 cairn_mds = executable('cairn-mds', 'main.cc', dependencies: [dep_mds_group, dep_cli11], include_directories: root_inc,

@@ -487,6 +487,7 @@ Result<void> admit(MdsRequest::Reader request, Role role) {
     case MdsRequest::DISKS:
     case MdsRequest::HISTORY:
     case MdsRequest::ALERTS:
+    case MdsRequest::LOAD:
     case MdsRequest::EXPIRY_RULES:
     case MdsRequest::EXPIRY_LIST:
     case MdsRequest::TRASH_BINS:

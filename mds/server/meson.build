@@ -18,6 +18,8 @@ mds_sources += files(
   'leaks.cc',
   'leases.cc',
   'leases_unanswered.cc',
+  'load_paths.cc',
+  'load_watch.cc',
   'lock_probes.cc',
   'lock_requests.cc',
   'lock_table.cc',

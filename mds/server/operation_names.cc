@@ -188,6 +188,8 @@ std::string_view operationName(MdsRequest::Reader request) {
       return "disks";
     case MdsRequest::HISTORY:
       return "history";
+    case MdsRequest::LOAD:
+      return "load";
     case MdsRequest::PLAN:
       return "plan";
     case MdsRequest::ALERTS:

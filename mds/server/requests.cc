@@ -142,7 +142,7 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
     case MdsRequest::HISTORY:
       co_return history_.page(request.getHistory());
     case MdsRequest::LOAD:
-      break;
+      co_return load_.answer(request.getLoad());
     case MdsRequest::PLAN:
       co_return plan(request.getPlan());
     case MdsRequest::ALERTS:
@@ -177,9 +177,10 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
     }
     case MdsRequest::KEEPALIVE: {
       if (session) unreached_.heard(session, request.getKeepalive().getUnreached());
-      sessions_.noteActivity(session, Activity::read(request.getKeepalive().getActivity()));
       OutMessage out;
       auto reply = out.body<schema::MdsReply>().initKeepalive();
+      reply.setWantsLoad(load_.heard(session, request.getKeepalive().getActivity()));
+      sessions_.noteActivity(session, Activity::read(request.getKeepalive().getActivity()));
       writeMap(MapEpoch{request.getKeepalive().getMapEpoch()}, options_.clientLease, reply);
       writeSpace(reply);
       settings_.tellClient(session, reply);

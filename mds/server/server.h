@@ -35,6 +35,7 @@
 #include "mds/server/key_expiry.h"
 #include "mds/server/leaks.h"
 #include "mds/server/leases.h"
+#include "mds/server/load_watch.h"
 #include "mds/server/locks.h"
 #include "mds/server/map_search.h"
 #include "mds/server/orphan_keeper.h"
@@ -329,6 +330,7 @@ class Server final : public ScreeningHandler {
   SettingsService settings_{env_, state_, proposer_, options_.live,
                             [this](const Config& config) { useSettings(config); }};
   KeyExpiry keyExpiry_{env_, state_, proposer_};
+  LoadWatch load_{env_, state_, sessions_, options_.clientLease};
   DiskService disks_{env_, state_, proposer_};
   HistoryService history_{env_, state_, proposer_, [this] { return healthWithWarnings(); }};
   TrashExpiry trash_{env_, state_, proposer_, osds_};

@@ -18,7 +18,7 @@ subdir('history')
 subdir('server')
 subdir('tiering')
 subdir('users')
-cases = static_library('mds_cases', mds_tests, dependencies: dep_mds, kwargs: test_code)
+cases = static_library('mds_cases', mds_tests, dependencies: [dep_mds, dep_load], kwargs: test_code)
 test('mds', executable('test_mds', link_whole: [common_lib, mds_lib, cases, doctest_main], dependencies: dep_mds),
   timeout: 600)
 

@@ -16,6 +16,7 @@ mds_tests += files(
   'lease_race_test.cc',
   'lease_table_test.cc',
   'leases_test.cc',
+  'load_watch_test.cc',
   'lock_table_test.cc',
   'locks_test.cc',
   'osds_test.cc',
