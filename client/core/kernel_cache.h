@@ -20,6 +20,8 @@
 
 namespace cairn::client {
 
+class LoadSource;
+
 // The size of the kernel's pages. On arm64, a page can be larger than a block.
 inline uint64_t pageBytes() {
   return static_cast<uint64_t>(::getpagesize());
@@ -120,6 +122,9 @@ class KernelFiles {
   // until Filesystem::release() has been called for each close(2) of the file that has already
   // returned. The hook must not wait for a file lock, not even indirectly.
   std::function<Task<void>(InodeId)> onHearCloses;
+
+  // Counts the kernel's requests for `cairn top --by`. May be null.
+  LoadSource* load = nullptr;
 
  protected:
   ~KernelFiles() = default;

@@ -38,6 +38,7 @@ Result<void> MapCache::take(const InMessage& reply, bool keepalive) {
     keptLeases_ = answer.getKeptLeases();
     clockNs_ = answer.getClockNs();
     clockAt_ = reactor_.now();
+    if (keepalive && load() != nullptr) load()->want(answer.getWantsLoad());
     if (!answer.hasMap()) return std::shared_ptr<const ClusterMap>();
     return std::make_shared<const ClusterMap>(ClusterMap::read(answer.getMap()));
   });
@@ -92,7 +93,11 @@ Task<void> MapCache::keepAlive() {
                         ? kShortestBeat
                         : std::clamp<Duration>(lease_ / 4, kShortestBeat, kLongestBeat);
     if (co_await stop_.waitFor(beat)) co_return;
-    auto reply = co_await session_.query([this](schema::MdsRequest::Builder request) {
+    // A report resets the counts, and query() may call its function several times.
+    capnp::MallocMessageBuilder message;
+    auto report = message.initRoot<schema::Activity>();
+    if (LoadSource* source = load()) source->report(report);
+    auto reply = co_await session_.query([this, &report](schema::MdsRequest::Builder request) {
       auto alive = request.initKeepalive();
       alive.setMapEpoch(map_->epoch.value);
       const auto osds = unreached ? unreached() : std::map<OsdId, std::string>();
@@ -102,7 +107,8 @@ Task<void> MapCache::keepAlive() {
         list[i].setOsd(id.value);
         list[i++].setReason(reason);
       }
-      activity().write(alive.initActivity());
+      alive.setActivity(report.asReader());
+      activity().write(alive.getActivity());
     });
     if (reply) (void)take(*reply, true);  // an unreadable reply is ignored
   }

@@ -9,6 +9,7 @@
 #include <set>
 #include <string>
 
+#include "client/core/load_source.h"
 #include "client/core/session.h"
 #include "common/cluster/activity.h"
 #include "common/cluster/cluster_map.h"
@@ -61,6 +62,8 @@ class MapCache {
   std::function<Activity()> activity;
   // Called with each latest reply. May be empty.
   std::function<void(const ClusterLimits&)> onLimits;
+  // Returns the source of load reports, or null. Must be set before keepAlive() is called.
+  std::function<LoadSource*()> load;
   // Sends keepalives until `stop` is set.
   Task<void> keepAlive();
 

@@ -232,6 +232,7 @@ Task<Result<void>> Mount::start() {
   if (options_.parallelWrites) locks_.beforeUnlock = [this] { return files_.flushShared(); };
   maps_.unreached = [this] { return links_.unreached(); };
   maps_.activity = [this] { return activity(); };
+  maps_.load = [this] { return kernelCache().files().load; };
   scope_.spawn(maps_.keepAlive());
   scope_.spawn(files_.flushAging());
   scope_.spawn(reports_.run());

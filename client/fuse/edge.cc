@@ -182,8 +182,12 @@ FuseEdge::FuseEdge(Env& e, UringReactor& r, Filesystem& f, InodeId top)
             return dropPages(ino, std::move(walk));
           }),
       names_(r, scope_, gone_),
-      tracers_(r, scope_, gone_, [this](uint64_t node) { return inodeOf(node).value; }) {
+      tracers_(r, scope_, gone_, [this](uint64_t node) { return inodeOf(node).value; }),
+      load_(
+          r, [this](uint64_t node) { return inodeOf(node).value; },
+          [this](Task<void> task) { start(std::move(task)); }) {
   serving_.set();
+  files_.load = &load_;
   fs.describeCaller = [this](Caller said) { return processes.describe(std::move(said)); };
   cache.hasInode = [this](InodeId ino) { return known_.contains(ino); };
   cache.onForget = [this](InodeId ino, KernelCache::Cached what) { return forget(ino, what); };
@@ -225,6 +229,7 @@ FuseEdge::~FuseEdge() {
   files_.onLateWrite = {};
   files_.onSharedWrite = {};
   files_.onHearCloses = {};
+  files_.load = nullptr;
   if (ready_ >= 0) ::close(ready_);
   if (quit_ >= 0) ::close(quit_);
   if (session_ == nullptr) return;
@@ -376,6 +381,7 @@ void FuseEdge::dispatch(std::span<uint8_t> request) {
   callers_.asked(request, reactor.now());
   underWay_.asked(request);
   tracers_.asked(request, longSetxattr_);
+  load_.asked(request, longSetxattr_);
   if (followsLookup(header->opcode)) names_.asked(header->pid);
   if (takeNewer(*this, request)) return;
   taking_ = header->unique;

@@ -71,6 +71,7 @@
 #include "client/fuse/callers.h"
 #include "client/fuse/failed_writes.h"
 #include "client/fuse/kernel_names.h"
+#include "client/fuse/load_meter.h"
 #include "client/fuse/page_drops.h"
 #include "client/fuse/processes.h"
 #include "client/fuse/successor_hooks.h"
@@ -152,6 +153,7 @@ class FuseEdge {
   void answering(uint64_t unique, std::span<const iovec> reply) {
     underWay_.answered(unique);
     tracers_.answered(unique, reply);
+    load_.answered(unique, reply);
   }
   Result<TracePipe> addTracer() { return tracers_.add(); }
 
@@ -388,6 +390,7 @@ class FuseEdge {
   PageDrops drops_;
   KernelNames names_;
   Tracers tracers_;
+  LoadMeter load_;
 };
 
 inline OpenFile& openFileOf(fuse_req_t request, const fuse_file_info* info) {

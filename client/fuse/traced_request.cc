@@ -63,8 +63,16 @@ void takeArguments(TracedRequest& t, std::string_view body, bool longSetxattr,
     case FUSE_READ:
     case FUSE_WRITE: {  // fuse_write_in begins with the same fields
       const auto in = takeStruct<fuse_read_in>(body);
+      t.handle = in.fh;
+      t.writesBack = r.opcode == FUSE_WRITE && (in.read_flags & FUSE_WRITE_CACHE) != 0;
       return range(in.offset, in.size);
     }
+    case FUSE_FLUSH:
+    case FUSE_FSYNC:
+    case FUSE_RELEASE:
+    case FUSE_RELEASEDIR:
+      t.handle = takeStruct<uint64_t>(body);
+      return;
     case FUSE_FALLOCATE: {
       const auto in = takeStruct<fuse_fallocate_in>(body);
       return range(in.offset, in.length);
@@ -96,17 +104,15 @@ void takeArguments(TracedRequest& t, std::string_view body, bool longSetxattr,
   }
 }
 
-std::string listedNames(uint64_t dir, std::string_view listing, const InodeOfNode& inodeOf) {
-  std::string out;
+void forEachListed(std::string_view listing, const InodeOfNode& inodeOf, const OnListed& listed) {
   while (listing.size() >= FUSE_NAME_OFFSET_DIRENTPLUS) {
     fuse_direntplus entry;
     std::memcpy(&entry, listing.data(), FUSE_NAME_OFFSET_DIRENTPLUS);
     if (const uint64_t node = entry.entry_out.nodeid; node != 0)
-      appendTraceRecord(out, {.kind = TraceRecord::Kind::kName, .ino = inodeOf(node), .dir = dir},
-                        listing.substr(FUSE_NAME_OFFSET_DIRENTPLUS, entry.dirent.namelen));
+      listed(inodeOf(node), entry.entry_out.attr.mode,
+             listing.substr(FUSE_NAME_OFFSET_DIRENTPLUS, entry.dirent.namelen));
     listing.remove_prefix(std::min<size_t>(FUSE_DIRENTPLUS_SIZE(&entry), listing.size()));
   }
-  return out;
 }
 
 }  // namespace
@@ -161,7 +167,8 @@ std::optional<TracedRequest> TracedRequest::of(std::span<const uint8_t> request,
   return t;
 }
 
-std::string TracedRequest::takeReply(std::span<const iovec> reply, const InodeOfNode& inodeOf) {
+void TracedRequest::takeReply(std::span<const iovec> reply, const InodeOfNode& inodeOf,
+                              const OnListed& listed) {
   auto part = [&](size_t i) {
     return i < reply.size()
                ? std::string_view(static_cast<const char*>(reply[i].iov_base), reply[i].iov_len)
@@ -171,15 +178,21 @@ std::string TracedRequest::takeReply(std::span<const iovec> reply, const InodeOf
   std::string_view head = part(0), body = part(1);
   const auto header = takeStruct<fuse_out_header>(head);
   record.error = -header.error;
-  if (record.error != 0) return {};
-  if (record.opcode == FUSE_READDIRPLUS) return listedNames(record.ino, body, inodeOf);
-  if (record.opcode == FUSE_READ)
+  if (record.error != 0) return;
+  if (record.opcode == FUSE_READDIRPLUS) {
+    forEachListed(body, inodeOf, listed);
+  } else if (record.opcode == FUSE_READ) {
     record.doneBytes = header.len - sizeof header;
-  else if (record.opcode == FUSE_WRITE || record.opcode == FUSE_COPY_FILE_RANGE)
+  } else if (record.opcode == FUSE_WRITE || record.opcode == FUSE_COPY_FILE_RANGE) {
     record.doneBytes = takeStruct<fuse_write_out>(body).size;
-  else if (record.dir != 0 && !body.empty())
-    record.ino = inodeOf(takeStruct<fuse_entry_out>(body).nodeid);
-  return {};
+  } else if (record.opcode == FUSE_OPEN || record.opcode == FUSE_OPENDIR) {
+    handle = takeStruct<fuse_open_out>(body).fh;
+  } else if (record.dir != 0 && !body.empty()) {
+    const auto entry = takeStruct<fuse_entry_out>(body);
+    record.ino = inodeOf(entry.nodeid);
+    mode = entry.attr.mode;
+    handle = takeStruct<fuse_open_out>(body).fh;  // present only if a new file was opened
+  }
 }
 
 void appendTraceRecord(std::string& out, TraceRecord record, std::string_view name,

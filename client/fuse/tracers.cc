@@ -82,7 +82,11 @@ void Tracers::end(uint64_t unique, std::span<const iovec> reply) {
   TracedRequest& traced = found.mapped();
   traced.record.latencyNs = (reactor_.now() - traced.arrival).count();
   traced.record.atNs = reactor_.clock().wallNow();
-  const std::string names = traced.takeReply(reply, inodeOf_);
+  std::string names;
+  traced.takeReply(reply, inodeOf_, [&](uint64_t ino, uint32_t, std::string_view name) {
+    appendTraceRecord(
+        names, {.kind = TraceRecord::Kind::kName, .ino = ino, .dir = traced.record.ino}, name);
+  });
   for (Tracer& tracer : tracers_) {
     if (!tracer.hasRoom()) {
       tracer.dropped += tracer.attached ? 1 : 0;

@@ -1,5 +1,6 @@
 client_tests += files(
   'failed_writes_test.cc',
+  'jobs_test.cc',
   'kernel_names_test.cc',
   'page_drops_test.cc',
 )
