@@ -7,7 +7,7 @@ install_man('cairn-documents.7', 'cairn-expiry.7', 'cairn-kv.7', 'cairn-quota.7'
 install_man('cairn-totals.7')
 install_man('cairn-mds-backup.7', 'cairn-mds-group.7', 'cairn-web.7', 'cairn-nbd.8', 'cairn-gateway.8', 'cairn-tierd.8')
 install_man('cairn-outages.7')
-install_man('cairn-config.7', 'cairn-disks.7', 'cairn-hdd.7', 'cairn-limits.7', 'cairn-placement.7', 'cairn-pools.7')
+install_man('cairn-config.7', 'cairn-disks.7', 'cairn-hdd.7', 'cairn-limits.7', 'cairn-placement.7', 'cairn-pools.7', 'cairn-top.7')
 install_man('cairn-plan.7')
 install_man('libcairn.3')
 install_man('cairn-csi.8', 'cairn-kubernetes.7', 'cairn-deploy.8', 'cairn-docker.8', 'cairn-proxmox.7')

@@ -73,6 +73,8 @@ work_sources += files('cairn/watch/arrivals.cc', 'cairn/watch/closes.cc', 'cairn
 
 cairn_sources += files('cairn/backup_directory.cc', 'cairn/mds_backup.cc')
 
+work_sources += files('cairn/top_by.cc', 'cairn/top_rows.cc')
+
 cairn_sources += files('cairn/history.cc')
 cairn_sources += files('cairn/notify.cc')
 work_sources += files('cairn/notify/message.cc', 'cairn/notify/receivers.cc', 'cairn/notify/run.cc', 'cairn/notify/tracker.cc')
@@ -90,7 +92,7 @@ work_sources += files('cairn/report/archive.cc', 'cairn/report/parts.cc', 'cairn
 cairn_sources += files('cairn/cache.cc', 'cairn/daemon_starts.cc', 'cairn/embedded_metrics.cc', 'cairn/mds_group.cc', 'cairn/osd_add.cc',
   'cairn/osd_doubts.cc', 'cairn/osd_selection.cc', 'cairn/sync.cc')
 work_lib = static_library('cairn_work', work_sources, include_directories: root_inc, link_with: walk_lib,
-  dependencies: [dep_audit, dep_client_fuse, dep_client_views, dep_curl, dep_http, dep_json, dep_nbd, dep_tierd, dep_xxhash],
+  dependencies: [dep_audit, dep_client_fuse, dep_client_views, dep_curl, dep_http, dep_json, dep_nbd, dep_tierd, dep_xxhash, dep_load],
   kwargs: command_code)
 cairn = executable('cairn', cairn_sources, include_directories: root_inc, link_with: [web_page_lib, work_lib],
   dependencies: [dep_audit, dep_client_fuse, dep_client_views, dep_http, dep_nbd, dep_proof, dep_tierd, dep_cli11, dep_json, dep_libmount, dep_xxhash], install: true,

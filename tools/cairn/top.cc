@@ -15,18 +15,13 @@
 #include "tools/cairn/command.h"
 #include "tools/cairn/looks.h"
 #include "tools/cairn/output.h"
+#include "tools/cairn/top_by.h"
 
 namespace cairn::tools {
 
 namespace {
 
 constexpr size_t kMostMounts = 20;  // on a terminal
-
-struct TopOptions {
-  Target target;
-  bool json = false;
-  unsigned interval = 2, count = 0;
-};
 
 nlohmann::json loadJson(const Load& l) {
   if (!l.known) return nullptr;
@@ -88,6 +83,7 @@ void printLoad(const ClusterView& v, const AllLooks& looks, size_t mostMounts) {
 int top(const TopOptions& o) {
   const bool terminal = ::isatty(STDOUT_FILENO) == 1 && !o.json;
   const unsigned count = o.count != 0 ? o.count : terminal ? 0 : 1;
+  if (!o.by.empty()) return topBy(o, terminal, count);
   AllLooks looks;
   for (unsigned update = 0;; ++update) {
     const int code = withClusterView(o.target, [&](const ClusterView& v) -> Result<void> {
@@ -154,6 +150,12 @@ void addTopCommand(CLI::App& app, int& exitCode) {
                 "not a terminal)")
       ->check(CLI::Range(1, 1'000'000))
       ->type_name("N");
+  auto* by = c->add_option("--by", o->by, "Show who or what causes the load, over all mounts")
+                 ->check(CLI::IsMember(kTopGroupings));
+  c->add_option("--sort", o->sort, "The column that orders the rows of --by (default: requests)")
+      ->check(CLI::IsMember(
+          std::vector<std::string>{"requests", "metadata", "read", "written", "latency"}))
+      ->needs(by);
   c->callback([o, &exitCode] { exitCode = top(*o); });
 }
 

@@ -3,9 +3,10 @@ test('tools', executable('test_tools', 'chunk_findings_test.cc', 'erasure_code_t
   meson.project_source_root() / 'tools/cairn/chunk_findings.cc',
   meson.project_source_root() / 'tools/cairn/erasure_code.cc',
   'trace_paths_test.cc', meson.project_source_root() / 'tools/cairn/speed/trace_paths.cc',
+  'top_rows_test.cc', meson.project_source_root() / 'tools/cairn/top_rows.cc',
   'notify_test.cc', meson.project_source_root() / 'tools/cairn/notify/tracker.cc',
   'watch_test.cc', meson.project_source_root() / 'tools/cairn/watch/translate.cc',
-  'stream_test.cc', meson.project_source_root() / 'tools/cairn/transfer/stream.cc', dependencies: [dep_nbd, dep_proof, dep_xxhash],
+  'stream_test.cc', meson.project_source_root() / 'tools/cairn/transfer/stream.cc', dependencies: [dep_nbd, dep_proof, dep_xxhash, dep_load],
   kwargs: test_program))
 subdir('gateway')
 subdir('tierd')
