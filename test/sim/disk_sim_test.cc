@@ -10,7 +10,9 @@ namespace cairn::sim::test {
 
 TEST_CASE("disks: one of them lies, and nobody sees a wrong byte") {
   uint64_t mended = 0;
-  forSeeds(6, [&](uint64_t seed) {
+  forSeeds(40, [&](uint64_t seed) {
+    // Few runs leave damage for the scrub, so go on until one has.
+    if (seed > 6 && mended != 0 && !numberOf("CAIRN_SEEDS")) return;
     Run run(seed, copiesOrShards(seed, seed / 2 % 2));
     SimCluster& c = run.cluster;
     SimWorld& world = c.world;
