@@ -210,8 +210,7 @@ Task<Result<void>> Mount::connect() {
 }
 
 void Mount::obey(const ClusterLimits& limits) {
-  if (ending_ || stop_.isSet() || limits == throttle_.moreStats().ofCluster) return;
-  throttle_.obey(limits);
+  if (!throttle_.obey(limits)) return;
   env_.log.info("the cluster has changed this mount's rate limits",
                 {{"read", limits.data.readBytesPerSec},
                  {"write", limits.data.writeBytesPerSec},

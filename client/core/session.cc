@@ -40,7 +40,6 @@ bool refused(const Error& error) {
 // How much a request counts for the limit on metadata. The requests that store data, or that keep
 // the session, leases and locks in order, are free.
 uint64_t weightOf(schema::MdsRequest::Reader r) {
-  if (r.getOnlyIfDone()) return 0;
   if (r.isBatch()) return r.getBatch().size();
   if (!r.isMutate())
     return r.isLookup() || r.isGetattr() || r.isReaddir() || r.isReadlink() || r.isOpen() ||
@@ -152,11 +151,6 @@ Task<Result<InMessage>> Session::attempt(const Fill& fill, SessionId session, ui
   acknowledge(request);
   fill(request);
   passes_.addTo(request);
-  if (throttle_ != nullptr && throttle_->limitsMetadata()) {
-    const auto passed = co_await throttle_->passToMds(weightOf(request));
-    // A killed caller's query is sent at once, because query() would repeat it.
-    if (seq != 0) CO_TRY(passed);
-  }
   const TimePoint sentAt = env_.reactor.now();
   auto reply = co_await mds_.call(std::move(message), timeout);
   if (reply && session && session == id_) {
@@ -167,6 +161,18 @@ Task<Result<InMessage>> Session::attempt(const Fill& fill, SessionId session, ui
     if (barrier && *barrier != 0) hooks_.onBarrier(MapEpoch{*barrier});
   }
   co_return reply;
+}
+
+bool Session::limited() const {
+  return throttle_ != nullptr && throttle_->limitsMetadata();
+}
+
+// Ends early if the caller is killed. numbered() then decides whether the request is still sent.
+Task<void> Session::awaitTurn(const Fill& fill) {
+  OutMessage message;
+  const auto request = message.body<schema::MdsRequest>();
+  fill(request);
+  (void)co_await throttle_->passToMds(weightOf(request.asReader()));
 }
 
 // Acknowledges replies so that the MDS can discard them; it stores only a limited number.
@@ -194,6 +200,7 @@ Task<Result<InMessage>> Session::query(Fill fill) {
 
 Task<Result<InMessage>> Session::query(Fill fill, std::function<bool()> givenUp, Event* early) {
   if (options_.batches) CO_TRY(co_await hooks_.admit(fill));
+  if (limited()) co_await awaitTurn(fill);
   Retry retry(env_, stop_, options_.requestTimeout, "mds");
   int garbled = 0;
   while (!stop_.isSet()) {
@@ -223,6 +230,7 @@ Task<Result<InMessage>> Session::mutate(Fill fill, Repeat repeat, std::optional<
 
 Task<Result<InMessage>> Session::numbered(Fill fill, uint32_t count, Repeat repeat,
                                           std::optional<SessionId> only) {
+  if (limited()) co_await awaitTurn(fill);
   Retry retry(env_, stop_, options_.requestTimeout, "mds");
   int garbled = 0;
   SessionId session;  // the session that `seq` belongs to

@@ -148,6 +148,8 @@ class Session {
                                   Duration timeout, bool onlyIfDone = false);
   Task<Result<InMessage>> numbered(Fill fill, uint32_t count, Repeat repeat,
                                    std::optional<SessionId> only);
+  [[nodiscard]] bool limited() const;
+  Task<void> awaitTurn(const Fill& fill);
   Task<Result<void>> reclaim(RpcClient& client);
   // `expired` is the id of a session that has expired, or 0. Opens a new session if `expired` is
   // still the current session, or if no session is open.

@@ -36,6 +36,7 @@ void writeInodes(const auto& inodes, capnp::List<uint64_t>::Builder out) {
 Result<void> Mount::settle() {
   if (!leases_.standing()) return fail(Errc::kBusy, "no metadata server answers");
   if (reopening_) return fail(Errc::kBusy, "the disk cache is being opened");
+  throttle_.releaseMetadata();
   Result<void> stored = files_.settleAll();
   TRY(diskCache_.idle());
   TRY(stored);

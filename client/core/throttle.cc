@@ -52,15 +52,18 @@ void Throttle::setMetadataLimit(uint64_t perSec) {
   apply();
 }
 
-void Throttle::obey(const ClusterLimits& limits) {
-  ofCluster_ = limits;
+bool Throttle::obey(const ClusterLimits& limits) {
+  if (lifted_ || std::exchange(ofCluster_, limits) == limits) return false;
   apply();
+  return true;
 }
 
 void Throttle::lift() {
   own_ = {};
   ownMetadata_ = 0;
-  obey({});
+  ofCluster_ = {};
+  lifted_ = true;
+  apply();
 }
 
 void Throttle::apply() {
@@ -76,8 +79,8 @@ void Throttle::apply() {
 
 // Programs have seen the changes of a batch succeed, so a batch costs at most a second.
 Task<Result<void>> Throttle::passToMds(uint64_t count) {
-  return metadata_.take(std::min(count, metadata_.rate()), {}, [this] {
-    return leases_.anyRecalledBy(reactor_.now() - kMetadataExemptAfter);
+  return metadata_.take(std::min(count, metadata_.rate()), {}, [this, seen = releases_] {
+    return seen != releases_ || leases_.anyRecalledBy(reactor_.now() - kMetadataExemptAfter);
   });
 }
 

@@ -33,10 +33,13 @@ class Throttle {
   // Applies at once, also to waiting requests. Errors: see checkLimits().
   Result<void> set(const RateLimits& limits);
   void setMetadataLimit(uint64_t perSec);
-  // Where the client and the cluster both have a limit, the lower one applies.
-  void obey(const ClusterLimits& limits);
-  // Removes all limits.
+  // Where the client and the cluster both have a limit, the lower one applies. Returns false if
+  // that changes nothing.
+  bool obey(const ClusterLimits& limits);
+  // Removes all limits. Those of the cluster do not come back.
   void lift();
+  // Lets the requests go that wait for the limit on metadata.
+  void releaseMetadata() { ++releases_; }
   // The client's own limits. stats() has the limits that apply.
   [[nodiscard]] RateLimits limits() const { return own_; }
   [[nodiscard]] MoreThrottleStats moreStats() const { return {metadata_.stats(), ofCluster_}; }
@@ -71,6 +74,8 @@ class Throttle {
   RateLimits own_;
   uint64_t ownMetadata_ = 0;
   ClusterLimits ofCluster_;
+  bool lifted_ = false;
+  uint64_t releases_ = 0;
   TokenBucket read_, write_, requests_, metadata_;
   WaitLine writers_;  // in roomToBuffer()
 };
