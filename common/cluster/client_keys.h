@@ -84,7 +84,7 @@ struct ClientKeys {
   // unknown. A confined key counts as unknown if it lacks `realm` or `permitSecret`. A user key
   // counts as unknown if `user.groups` is empty.
   [[nodiscard]] Result<void> checkValid(KeyId id) const;
-  // Adds the keys and the revocations of `other`.
+  // Adds the keys, the revocations and the newer terms of `other`.
   void merge(const ClientKeys& other);
 
   // Errors: kInvalid.

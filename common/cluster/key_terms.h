@@ -6,7 +6,7 @@
 #pragma once
 
 #include "common/cluster/client_keys.h"
-#include "common/wire/screening_handler.h"
+#include "common/wire/rpc.h"
 
 namespace cairn {
 

@@ -391,7 +391,7 @@ struct Mutation {
     configUnset @64 :ConfigChange;  # from administrators, and from the leader
     osdDevices @65 :OsdDevices;     # from the leader: what a heartbeat has reported
     historyAdd @66 :HistoryAdd;     # from the leader
-    keySet @67 :KeySet;             # like keyCreate
+    keySet @67 :KeySet;             # like keyCreate; also from the leader, to expire a key
   }
 }
 
@@ -954,6 +954,7 @@ struct MapReply {
   seal @8 :Data;              # heartbeat: the newest seal of the audit trail, for the OSD to keep
   keptLeases @9 :UInt32;      # to clients: keep unused leases only up to this number of leases in all
   settings @10 :List(Setting);  # heartbeat: all stored values that apply to this OSD. Absent: no news.
+                              # To clients: their rate limits. Absent: none.
   struct Setting { name @0 :Text; value @1 :Text; }
   wantsLoad @11 :Bool;        # to clients: an administrator is watching, so send Activity.load
 }

@@ -152,6 +152,9 @@ class RpcPeer {
   virtual void disconnect() = 0;
 };
 
+// The RpcServer keeps one for each connection. RpcHandler::screen() notes in it what it has checked.
+using ScreenMemo = std::optional<int64_t>;
+
 // The interface that a daemon implements. Calls arrive on the reactor's thread; many run at once.
 class RpcHandler {
  public:
@@ -165,6 +168,9 @@ class RpcHandler {
     (void)peer;
     co_return Result<void>{};
   }
+  // Called only for a peer with a client key: before its hello can close an older connection, and
+  // before each of its requests. An error is sent as the reply.
+  virtual Result<void> screen(const RpcPeer&, ScreenMemo&) { return {}; }
   // `request` and `peer` live until the task ends. The returned message or Error is sent as the
   // reply.
   virtual Task<Result<OutMessage>> handle(const InMessage& request, RpcPeer& peer) = 0;

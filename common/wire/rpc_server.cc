@@ -6,7 +6,6 @@
 #include "common/wire/frame.h"
 #include "common/wire/protocol.h"
 #include "common/wire/rpc.h"
-#include "common/wire/screening_handler.h"
 
 namespace cairn {
 
@@ -38,7 +37,7 @@ struct RpcServer::Conn final : RpcPeer {
   bool encrypted = false;              // and is inside TLS
   std::optional<Handshake> challenge;  // the fields that the peer's proof must cover
   Credential key;
-  ScreeningHandler* screener = nullptr;  // set only for a client key
+  RpcHandler* screener = nullptr;  // set only for a client key
   ScreenMemo screenMemo;
 
   [[nodiscard]] const Identity& identity() const override { return self; }
@@ -242,7 +241,7 @@ Task<Result<bool>> RpcServer::welcome(std::shared_ptr<Conn> conn, const InMessag
   if (peer.key.id && claimsToBeDaemon(peer))
     co_return fail(Errc::kPermission, "this is a client key; a server needs the cluster's key");
   conn->self = peer;
-  if (peer.key.id) conn->screener = dynamic_cast<ScreeningHandler*>(&handler_);
+  if (peer.key.id) conn->screener = &handler_;
   CO_TRY(conn->screen());
   conn->claimed = true;
   conn->guest.leave();

@@ -7,7 +7,7 @@
 // ends.
 #pragma once
 
-#include "common/wire/screening_handler.h"
+#include "common/wire/rpc.h"
 #include "mds/group/follower.h"
 #include "mds/group/leader.h"
 
@@ -18,7 +18,7 @@ inline constexpr const char* kReplaceMember =
     "check that another member is in sync (cairn mds ls), move this data directory away, and start "
     "again; without such a member, restore a backup";
 
-class Member final : private ScreeningHandler {
+class Member final : private RpcHandler {
  public:
   // Opens a data directory that has a MemberFile, and listens. Does not wait for the arbiter or for
   // other members. A failure leaves nothing running. The references must outlive the member.

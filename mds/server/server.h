@@ -18,7 +18,7 @@
 
 #include "common/base/env.h"
 #include "common/metrics/metrics.h"
-#include "common/wire/screening_handler.h"
+#include "common/wire/rpc.h"
 #include "mds/audit/options.h"
 #include "mds/audit/origin.h"
 #include "mds/backup/backups.h"
@@ -89,7 +89,7 @@ struct ServerOptions {
   [[nodiscard]] BackupOptions dumps() const;
 };
 
-class Server final : public ScreeningHandler {
+class Server final : public RpcHandler {
  public:
   // `env` and `state` must outlive this object.
   Server(Env& env, StateMachine& state, ServerOptions options);

@@ -37,7 +37,7 @@
 #include <span>
 
 #include "common/base/env.h"
-#include "common/wire/screening_handler.h"
+#include "common/wire/rpc.h"
 #include "osd/service/chunk_table.h"
 #include "osd/service/erasure/erasure_pool.h"
 #include "osd/service/group_table.h"
@@ -69,7 +69,7 @@ struct ServiceOptions {
   ThrottleOptions throttle = {};
 };
 
-class Service final : public ScreeningHandler {
+class Service final : public RpcHandler {
  public:
   // The references must outlive this object. `onStoreError` is called when the store has become
   // unable to accept changes or to serve reads.
