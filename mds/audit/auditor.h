@@ -42,7 +42,7 @@ class Auditor {
   [[nodiscard]] Result<void> admits(schema::Mutation::Reader change) const;
   // The problems that `cairn status` shows.
   [[nodiscard]] std::vector<std::string> problems() const;
-  // The same problems, each with its own subject.
+  // The problems, in the form of alerts. HistoryEvent::subject identifies each one.
   [[nodiscard]] std::vector<HistoryEvent> alerts() const;
   // The notices that `cairn status` shows.
   [[nodiscard]] std::vector<std::string> notices() const;

@@ -28,7 +28,8 @@ inline Result<void> setCompression(Pool& pool, uint8_t value) {
   return {};
 }
 
-// An older MDS logs the fields perDomain and primaryDomain, but ignores them. So must a replay.
+// False if the command was logged by an older MDS that ignored the fields perDomain and
+// primaryDomain. A replay of that command must ignore them too.
 inline bool knowsPerDomain(const OpContext& ctx) {
   return ctx.command().getRules() >= kPerDomainSinceRules;
 }

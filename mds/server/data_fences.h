@@ -19,7 +19,7 @@ class DataFences {
     const auto it = files_.find(liveOf(ino));
     return it == files_.end() ? others_ : it->second.fence;
   }
-  // The last such session, if it is known.
+  // The last session that expired while it held the file's write lease; 0 if unknown.
   [[nodiscard]] SessionId writerOf(InodeId ino) const {
     const auto it = files_.find(ino);
     return it == files_.end() ? SessionId{} : it->second.writer;

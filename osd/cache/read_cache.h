@@ -2,8 +2,8 @@
 // See README.md. One reactor thread.
 //
 // Only reads through reader() use the cache. Such a read returns the data of the last completed
-// write. It must not overlap a write in flight. The cache can miss damage: the caller must verify
-// the data, and use read() after any failure.
+// write. It must not overlap a write in flight. The cache may return damaged data, so the caller
+// must verify it. After an error or damage, use read(), which bypasses the cache.
 #pragma once
 
 #include <map>
@@ -61,8 +61,8 @@ class ReadCache final : public File {
   std::vector<std::vector<uint8_t>> memorySlots_;
   std::optional<SsdLines> ssd_;
   std::map<Line, Loading> loading_;
-  // A disk may need seconds to report a bad sector, and no repair rewrites one in free space. So
-  // the lines of a failed load are not loaded again.
+  // The lines whose load failed. They are not loaded again, because a disk may need seconds to
+  // report a bad sector. A line can include free space, where no repair rewrites a bad sector.
   std::set<Line> unreadable_;
   uint64_t &fromMemory_, &fromSsd_, &fromDisk_;  // bytes
 };

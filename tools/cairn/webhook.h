@@ -8,7 +8,8 @@
 
 namespace cairn::tools {
 
-// Reads a private file of one line. `what` names that line in the error message.
+// Returns the only line of a private file. `what` describes the expected contents for the error
+// message, for example "the token".
 Result<std::string> readSecretLine(const std::string& path, const std::string& what);
 
 // Checks the options, and returns a gateway::jsonPoster(). Both files are optional.
