@@ -152,7 +152,7 @@ class RpcPeer {
   virtual void disconnect() = 0;
 };
 
-// The RpcServer keeps one for each connection. RpcHandler::screen() notes in it what it has checked.
+// The RpcServer keeps one for each connection. RpcHandler::screen() records its checks in it.
 using ScreenMemo = std::optional<int64_t>;
 
 // The interface that a daemon implements. Calls arrive on the reactor's thread; many run at once.

@@ -33,7 +33,7 @@ using StoredSettings = std::vector<StoredSetting>;
 
 SettingValues valuesForMds(const StoredSettings& all);
 SettingValues valuesForOsd(const StoredSettings& all, const OsdEntry& osd);
-// The host of a scope is a shell pattern here. The host's own name wins, and then the longest pattern.
+// The host of a scope is a shell pattern here. An exact name wins, and then the longest pattern.
 SettingValues valuesForMount(const StoredSettings& all, const std::string& host);
 
 class Txn;
