@@ -68,6 +68,24 @@ def du_counts() -> None:
           f"errors are named, and the rest is counted: {told}")
 
 
+def du_by() -> None:
+    here("mkdir -p by/d.dir && cd by && head -c 1M /dev/urandom > a.JPG && ln a.JPG d.dir/link && echo b > b.jpg && echo cc > .c && "
+         f"truncate -s 1G d.img && touch core.1 && chown {USER}:0 a.JPG && touch -d '-400 days' a.JPG && "
+         "touch -m -d '-30 days' b.jpg && touch -d tomorrow .c")
+    stored = int(here("find by ! -type d -print0 | du -c -B1 --files0-from=- | tail -1").split()[0])
+    for by, field, expected in (("user", "id", [(USER, 1), (0, 4)]), ("group", "name", [("root", 5)]),
+                                ("age", "from_days", [(365, 1), (30, 1), (0, 3)]), ("access", "from_days", [(365, 1), (0, 4)]),
+                                ("size", "from_bytes", [(1 << 30, 1), (MIB, 1), (1, 2), (0, 1)]),
+                                ("type", "name", [(".jpg", 2), ("", 2), (".img", 1)])):
+        (told,) = json.loads(run("du", "--by", by, "--json", "by").stdout)
+        check([(row[field], row["files"]) for row in told["categories"] if row["files"]] == expected, f"by {by}: {told}")
+        check((told["stored_bytes"], told["apparent_bytes"]) == (stored, 1025 * MIB + 5), f"the totals by {by}: {told}")
+    text = run("du", "--by", "type", "--top", "1", "missing", "by", code=1).stdout
+    check(".jpg\n" in text and "(2 more" in text and "missing" not in text, f"--top, after an error: {text}")
+    for words in (["colour"], ["age", "--fast"], ["age", "--depth", "2"]):
+        run("du", "by", "--by", *words, code=2)
+
+
 def du_is_fast() -> None:
     def agree(path: str = "fast") -> None:
         for mount in (top, c.mount):
@@ -210,7 +228,7 @@ with Cluster("bulk", osds=1, replicas=1, osd_size="512MiB") as c, tempfile.Tempo
     os.chmod(public, 0o755)
     shutil.copy(CAIRN, public)
     with cairn_mount("top") as top:
-        for part in (du_counts, du_is_fast, rm_goes_to_the_trash, rm_leaves_what_rm_leaves, rm_refuses, rm_is_interrupted,
+        for part in (du_counts, du_by, du_is_fast, rm_goes_to_the_trash, rm_leaves_what_rm_leaves, rm_refuses, rm_is_interrupted,
                      deep_trees_and_links, warm_fills_the_cache):
             say(part.__name__.replace("_", " "))
             part()

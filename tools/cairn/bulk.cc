@@ -30,11 +30,20 @@ void addDuCommand(CLI::App& app, int& exitCode) {
   c->add_option("PATH", o->paths, "Files or directories on a mount")->required();
   c->add_option("--depth", o->depth, "Levels of subdirectories to show (default 1)")
       ->check(CLI::Range(0, 100));
-  c->add_option("--top", o->top, "Subdirectories to show of each directory (default 10; 0: all)")
+  c->add_option("--top", o->top, "Subdirectories, owners or types to show (default 10; 0: all)")
       ->check(CLI::Range(0, 1'000'000'000));
   c->add_flag("--fast", o->fast, "Ask the metadata server, which remembers earlier counts");
+  static const std::map<std::string, UsageBy> kinds = {
+      {"user", UsageBy::kUser},     {"group", UsageBy::kGroup}, {"age", UsageBy::kAge},
+      {"access", UsageBy::kAccess}, {"size", UsageBy::kSize},   {"type", UsageBy::kType}};
+  auto by = std::make_shared<std::string>();
+  c->add_option("--by", *by, "Sum the files by this property, and not by directory")
+      ->check(CLI::IsMember(kinds))
+      ->excludes("--depth", "--fast");
   c->add_flag("--json", o->json, "Print JSON");
-  c->callback([o, &exitCode] { exitCode = showUsage(*o); });
+  c->callback([o, by, &exitCode] {
+    exitCode = by->empty() ? showUsage(*o) : showBreakdown(*o, kinds.at(*by));
+  });
 }
 
 void addRmCommand(CLI::App& app, int& exitCode) {

@@ -16,6 +16,9 @@ struct UsageOptions {
   bool json = false;
 };
 int showUsage(const UsageOptions& options);
+enum class UsageBy { kUser, kGroup, kAge, kAccess, kSize, kType };
+// Ignores `depth` and `fast`.
+int showBreakdown(const UsageOptions& options, UsageBy by);
 
 struct RemovalOptions {
   std::vector<std::string> paths;
