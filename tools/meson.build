@@ -2,10 +2,10 @@ subdir('csi')
 subdir('deploy')
 subdir('docker')
 subdir('proxmox')
+subdir('tierd')
 subdir('tls')
 subdir('gateway')
 subdir('nbd')
-subdir('tierd')
 
 # The commands wait for servers most of the time, and -O3 would almost double their compilation.
 # The code of a mount is in libraries, which keep -O3.

@@ -16,6 +16,7 @@ from harness import CAIRN, Cluster, check, eventually, need, say, sh, write
 from s3_classes import classes_are_pools
 from s3_events import events_reach_webhooks
 from s3_tools import Gateway, command, gateway, make_certificate, refused, sha256
+from s3_transitions import transitions_move_objects
 
 MIB = 1 << 20
 need("curl", "rclone", "openssl")
@@ -333,4 +334,6 @@ with Cluster("s3", replicas=2) as c:
                 test(three)
         say("classes_are_pools")
         classes_are_pools(c, one)
+    say("transitions_move_objects")
+    transitions_move_objects(c)
     events_reach_webhooks(c, (certificate, private_key))

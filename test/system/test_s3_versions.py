@@ -272,8 +272,6 @@ def lifecycle_rules() -> None:
     plain.rules({"Filter": {"Prefix": "logs/"}, "Expiration": EXPIRED}, {"Status": "Disabled", "Expiration": EXPIRED},
                 {"Filter": {"And": {"Tags": [{"Key": "t", "Value": "1"}], "ObjectSizeGreaterThan": 1}}, "Expiration": EXPIRED},
                 {"Expiration": {"Days": 1}, "AbortIncompleteMultipartUpload": {"DaysAfterInitiation": 1}})
-    status, why = one.signed("PUT", "/plain?lifecycle=", b"<L><Rule><Transition><Days>1</Days></Transition></Rule></L>")
-    check(status == 501 and b"cairn tier" in why, f"a transition is refused: {why}")
 
     for n in range(5):
         b.put("many", b"%d" % n, ObjectLockLegalHoldStatus="ON" if n == 1 else "OFF")

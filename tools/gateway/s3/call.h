@@ -16,6 +16,8 @@
 
 namespace cairn::s3 {
 
+class Transitions;
+
 struct Call {
   gateway::HttpConnection& http;
   const Request& request;
@@ -26,6 +28,7 @@ struct Call {
   PausedListings& listings;
   RuleCache& ruleCache;
   StorageClasses& classes;
+  const Transitions& transitions;
   Encryption& encryption;
   Notifier& notifier;
   Attr root;                          // the directory of the buckets

@@ -22,6 +22,13 @@ bool ruleMatches(const LifecycleRule& rule, const VersionFacts& version) {
          std::ranges::includes(version.tags, rule.tags);
 }
 
+// As in Amazon S3, a small object moves only if the rule has a filter by size.
+bool mayMove(const LifecycleRule& rule, const VersionFacts& version) {
+  constexpr uint64_t kSmallestBytes = 128 * 1024;
+  return !version.marker && ruleMatches(rule, version) &&
+         (rule.largerThan || rule.smallerThan || version.size >= kSmallestBytes);
+}
+
 bool latestExpires(const LifecycleRule& rule, std::span<const VersionFacts> all, int64_t nowMs) {
   const bool old =
       periodIsOver(rule.days, all[0].createdMs, nowMs) || (rule.dateMs && nowMs >= *rule.dateMs);
@@ -30,12 +37,10 @@ bool latestExpires(const LifecycleRule& rule, std::span<const VersionFacts> all,
 
 }  // namespace
 
-std::vector<std::string> Lifecycle::prefixes() const {
+std::vector<std::string> Lifecycle::prefixes(bool (LifecycleRule::*acts)() const) const {
   std::set<std::string> sorted;
   for (const LifecycleRule& rule : rules)
-    if (rule.enabled &&
-        (rule.days || rule.dateMs || rule.noncurrentDays || rule.expiredMarkers.value_or(false)))
-      sorted.insert(rule.prefix.value_or(""));
+    if (rule.enabled && (rule.*acts)()) sorted.insert(rule.prefix.value_or(""));
   std::vector<std::string> out;
   for (const std::string& prefix : sorted)
     if (out.empty() || !prefix.starts_with(out.back())) out.push_back(prefix);
@@ -57,6 +62,25 @@ std::vector<size_t> Lifecycle::expired(std::string_view key, std::span<const Ver
     if (i != 0 && !versions[i].marker) ++newer;
   }
   std::ranges::reverse(out);
+  return out;
+}
+
+std::vector<std::vector<std::string>> Lifecycle::dueClasses(std::string_view key,
+                                                            std::span<const VersionFacts> versions,
+                                                            int64_t nowMs) const {
+  std::vector<std::vector<std::string>> out(versions.size());
+  uint64_t newer = 0;  // noncurrent versions with data
+  for (size_t i = 0; i < versions.size(); ++i) {
+    const int64_t startMs = i == 0 ? versions[i].createdMs : versions[i].noncurrentMs;
+    for (const LifecycleRule& rule : rules) {
+      if (!ruleCovers(rule, key) || !mayMove(rule, versions[i])) continue;
+      for (const Transition& step : i == 0 ? rule.transitions : rule.noncurrentTransitions)
+        if (newer >= step.newerVersions.value_or(0) &&
+            (step.dateMs ? nowMs >= *step.dateMs : periodIsOver(step.days, startMs, nowMs)))
+          out[i].push_back(step.storageClass);
+    }
+    if (i != 0 && !versions[i].marker) ++newer;
+  }
   return out;
 }
 

@@ -1,5 +1,5 @@
-// A bucket's lifecycle rules, and what they remove. All times are milliseconds since 1970. Pure;
-// any thread.
+// A bucket's lifecycle rules, and what they remove or move. All times are milliseconds since 1970.
+// Pure; any thread.
 #pragma once
 
 #include <optional>
@@ -13,6 +13,14 @@ namespace cairn::s3 {
 
 // An extended attribute of the bucket's directory. The value is Lifecycle::document().
 inline constexpr const char* kLifecycleXattr = "trusted.cairn.s3.lifecycle";
+
+// Either `days` or `dateMs` is set.
+struct Transition {
+  std::optional<uint64_t> days;
+  std::optional<int64_t> dateMs;          // only for current versions
+  std::optional<uint64_t> newerVersions;  // only for noncurrent versions
+  std::string storageClass;
+};
 
 struct LifecycleRule {
   using Number = std::optional<uint64_t>;
@@ -31,6 +39,14 @@ struct LifecycleRule {
   std::optional<bool> expiredMarkers;
   Number noncurrentDays, newerVersions;
   Number uploadDays;
+  std::vector<Transition> transitions, noncurrentTransitions;
+
+  [[nodiscard]] bool moves() const {
+    return !transitions.empty() || !noncurrentTransitions.empty();
+  }
+  [[nodiscard]] bool expires() const {
+    return days || dateMs || noncurrentDays || expiredMarkers.value_or(false);
+  }
 };
 
 // The facts about a version that the rules test.
@@ -45,19 +61,21 @@ struct VersionFacts {
 struct Lifecycle {
   std::vector<LifecycleRule> rules;
 
-  // Errors: kMalformedXml, kInvalidArgument, kInvalidTag; kNotImplemented if a rule asks for a
-  // transition to another storage class.
+  // Errors: kMalformedXml, kInvalidArgument, kInvalidTag. Accepts unknown storage classes.
   static Outcome<Lifecycle> parse(std::string_view body);
   [[nodiscard]] std::string document() const;
 
-  // Only keys with one of these prefixes can expire. The prefixes do not overlap.
-  [[nodiscard]] std::vector<std::string> prefixes() const;
+  // The prefixes of the enabled rules for which `acts` is true. The prefixes do not overlap.
+  [[nodiscard]] std::vector<std::string> prefixes(bool (LifecycleRule::*acts)() const) const;
   // `versions` lists the versions of `key`, newest first. Returns the indexes of the expired
   // versions, oldest first. A delete marker at index 0 expires only if it is the key's only
   // version.
   [[nodiscard]] std::vector<size_t> expired(std::string_view key,
                                             std::span<const VersionFacts> versions,
                                             int64_t nowMs) const;
+  // For each of `versions`, returns the storage classes of the transitions that are due.
+  [[nodiscard]] std::vector<std::vector<std::string>> dueClasses(
+      std::string_view key, std::span<const VersionFacts> versions, int64_t nowMs) const;
   [[nodiscard]] bool aborts(std::string_view key, int64_t startedMs, int64_t nowMs) const;
 };
 

@@ -4,6 +4,7 @@
 #include "common/base/text.h"
 #include "tools/gateway/http_input.h"
 #include "tools/gateway/s3/lifecycle.h"
+#include "tools/gateway/s3/storage_classes.h"
 #include "tools/gateway/s3/xml_tree.h"
 
 namespace cairn::s3 {
@@ -12,6 +13,7 @@ namespace {
 
 constexpr const char *kLarger = "ObjectSizeGreaterThan", *kSmaller = "ObjectSizeLessThan";
 constexpr const char* kNoncurrent = "NoncurrentVersionExpiration";
+constexpr const char* kNoncurrentMove = "NoncurrentVersionTransition";
 constexpr const char* kAbortUpload = "AbortIncompleteMultipartUpload";
 constexpr const char* kExpiredMarker = "ExpiredObjectDeleteMarker";
 
@@ -27,8 +29,7 @@ XmlGrammar lifecycleGrammar() {
           {kNoncurrent, {"NoncurrentDays", "NewerNoncurrentVersions"}},
           {kAbortUpload, {"DaysAfterInitiation"}},
           {"Transition", {"Days", "Date", "StorageClass"}},
-          {"NoncurrentVersionTransition",
-           {"NoncurrentDays", "NewerNoncurrentVersions", "StorageClass"}}};
+          {kNoncurrentMove, {"NoncurrentDays", "NewerNoncurrentVersions", "StorageClass"}}};
 }
 
 // Leaves `into` empty if there is no child `name`.
@@ -62,13 +63,36 @@ Outcome<void> readFilter(pugi::xml_node node, LifecycleRule& rule) {
   return readNumber(parts, kSmaller, rule.smallerThan, rule.largerThan.value_or(0) + 1, INT64_MAX);
 }
 
+Outcome<void> readDate(pugi::xml_node parent, std::optional<int64_t>& dateMs) {
+  if (!parent.child("Date")) return {};
+  dateMs = parseIsoDate(textOf(parent, "Date"));
+  if (dateMs && *dateMs % kDayMs == 0) return {};
+  return refuse(kInvalidArgument, "Date must be a midnight UTC, such as 2040-01-02T00:00:00Z");
+}
+
+Outcome<void> readTransitions(pugi::xml_node rule, bool current, std::vector<Transition>& steps) {
+  constexpr size_t kMostSteps = 16;
+  for (const pugi::xml_node node : rule.children(current ? "Transition" : kNoncurrentMove)) {
+    if (steps.size() == kMostSteps)
+      return refuse(kInvalidArgument, "it may have at most " + std::to_string(kMostSteps) +
+                                          " transitions of one kind");
+    Transition& step = steps.emplace_back();
+    TRY(readNumber(node, current ? "Days" : "NoncurrentDays", step.days, 0));
+    TRY(readNumber(node, "NewerNoncurrentVersions", step.newerVersions));
+    TRY(readDate(node, step.dateMs));
+    if (step.days.has_value() == step.dateMs.has_value())
+      return refuse(kMalformedXml, current ? "Transition needs either Days or Date"
+                                           : "NoncurrentVersionTransition needs NoncurrentDays");
+    step.storageClass = closestUtf8(textOf(node, "StorageClass"));
+    if (step.storageClass.empty() || step.storageClass == kStandardClass)
+      return refuse(kInvalidArgument, "a transition needs a StorageClass other than STANDARD");
+  }
+  return {};
+}
+
 Outcome<void> readExpiration(pugi::xml_node node, LifecycleRule& rule) {
   TRY(readNumber(node, "Days", rule.days));
-  if (node.child("Date")) {
-    rule.dateMs = parseIsoDate(textOf(node, "Date"));
-    if (!rule.dateMs || *rule.dateMs % kDayMs != 0)
-      return refuse(kInvalidArgument, "Date must be a midnight UTC, such as 2040-01-02T00:00:00Z");
-  }
+  TRY(readDate(node, rule.dateMs));
   if (node.child(kExpiredMarker)) {
     const std::string flag = gateway::lowerCase(textOf(node, kExpiredMarker));
     if (flag != "true" && flag != "false")
@@ -83,16 +107,14 @@ Outcome<void> readExpiration(pugi::xml_node node, LifecycleRule& rule) {
 }
 
 Outcome<void> readRule(pugi::xml_node node, LifecycleRule& rule) {
-  if (node.child("Transition") || node.child("NoncurrentVersionTransition"))
-    return refuse(kNotImplemented,
-                  "transitions are not supported; `cairn tier set` on the bucket's directory moves "
-                  "old objects to the pool of another storage class");
   const std::string status = textOf(node, "Status");
   if (status != "Enabled" && status != "Disabled")
     return refuse(kMalformedXml, "Status must be Enabled or Disabled");
   rule.enabled = status == "Enabled";
   TRY(readFilter(node, rule));
   if (node.child("Expiration")) TRY(readExpiration(node.child("Expiration"), rule));
+  TRY(readTransitions(node, /*current=*/true, rule.transitions));
+  TRY(readTransitions(node, /*current=*/false, rule.noncurrentTransitions));
   TRY(readNumber(node.child(kNoncurrent), "NoncurrentDays", rule.noncurrentDays));
   TRY(readNumber(node.child(kNoncurrent), "NewerNoncurrentVersions", rule.newerVersions));
   TRY(readNumber(node.child(kAbortUpload), "DaysAfterInitiation", rule.uploadDays));
@@ -100,7 +122,7 @@ Outcome<void> readRule(pugi::xml_node node, LifecycleRule& rule) {
     return refuse(kMalformedXml, "NoncurrentVersionExpiration needs NoncurrentDays");
   if (node.child(kAbortUpload) && !rule.uploadDays)
     return refuse(kMalformedXml, "AbortIncompleteMultipartUpload needs DaysAfterInitiation");
-  if (!node.child("Expiration") && !rule.noncurrentDays && !rule.uploadDays)
+  if (!node.child("Expiration") && !rule.noncurrentDays && !rule.uploadDays && !rule.moves())
     return refuse(kInvalidArgument, "it needs an action, such as Expiration");
   if ((rule.uploadDays || rule.expiredMarkers.value_or(false)) &&
       (!rule.tags.empty() || rule.largerThan || rule.smallerThan))
@@ -119,6 +141,16 @@ void addFilter(Xml& xml, const LifecycleRule& rule) {
   if (rule.smallerThan) xml.add(kSmaller, *rule.smallerThan);
   if (parts > 1) xml.close();
   if (!rule.barePrefix) xml.close();
+}
+
+void addTransitions(Xml& xml, bool current, const std::vector<Transition>& steps) {
+  for (const Transition& step : steps) {
+    xml.open(current ? "Transition" : kNoncurrentMove);
+    if (step.days) xml.add(current ? "Days" : "NoncurrentDays", *step.days);
+    if (step.dateMs) xml.add("Date", isoDate(*step.dateMs));
+    if (step.newerVersions) xml.add("NewerNoncurrentVersions", *step.newerVersions);
+    xml.add("StorageClass", step.storageClass).close();
+  }
 }
 
 }  // namespace
@@ -152,6 +184,8 @@ std::string Lifecycle::document() const {
   for (const LifecycleRule& rule : rules) {
     xml.open("Rule").add("ID", rule.id).add("Status", rule.enabled ? "Enabled" : "Disabled");
     addFilter(xml, rule);
+    addTransitions(xml, /*current=*/true, rule.transitions);
+    addTransitions(xml, /*current=*/false, rule.noncurrentTransitions);
     if (rule.days) xml.open("Expiration").add("Days", *rule.days).close();
     if (rule.dateMs) xml.open("Expiration").add("Date", isoDate(*rule.dateMs)).close();
     if (rule.expiredMarkers)

@@ -37,6 +37,7 @@ Service::Service(Env& env, client::Filesystem& fs, Options options, Credentials 
       pending_(env.reactor),
       notifier_(Store(env, fs, pending_), credentials_, std::bind_front(&Service::findRoot, this)),
       stopped_(env.reactor),
+      transitions_(env, options_.mds, classes_, stopped_),
       sweeper_(env.reactor),
       refused_(env.metrics.counter("s3_unauthenticated",
                                    "Refused S3 requests without a valid signature")) {}
@@ -49,25 +50,34 @@ void Service::stop() {
 }
 
 Task<void> Service::close() {
+  co_await transitions_.close();
   co_await sweeper_.join();
   co_await notifier_.close();
   co_await pending_.closes.join();
   co_await mds_.close();
 }
 
-Task<Outcome<void>> Service::sweep(SweepProbe& probe) {
+// Moves can take days. They have their own sweeps, so that they do not delay expirations.
+void Service::startSweeps(Duration pause) {
+  sweeper_.spawn(keepSweeping(pause, nullptr));
+  if (options_.storageClasses.empty()) return;
+  transitions_.enable();
+  sweeper_.spawn(keepSweeping(pause, &transitions_));
+}
+
+Task<Outcome<void>> Service::sweep(SweepProbe& probe, Transitions* transitions) {
   Store store(env_, fs_, pending_);
   store.caller = client::ownCaller();
   store.caller.process = "s3-lifecycle";
   auto root = co_await findRoot(store);
   CO_TRY(root);
-  co_return co_await sweepBuckets(store, root->ino, notifier_, probe);
+  co_return co_await sweepBuckets(store, root->ino, notifier_, probe, transitions);
 }
 
-Task<void> Service::keepSweeping(Duration pause) {
+Task<void> Service::keepSweeping(Duration pause, Transitions* transitions) {
   SweepProbe probe(env_);
   do {
-    if (auto done = co_await sweep(probe); !done) {
+    if (auto done = co_await sweep(probe, transitions); !done) {
       ++probe.errors;
       env_.log.warning("cannot apply lifecycle rules", {{"reason", done.error().message}});
     }
@@ -141,8 +151,8 @@ Task<Outcome<void>> Service::perform(Exchange& exchange, const Route& route,
   CO_TRY(payload.begin(streams ? kMaxFileSize : documentBytes));
   store.caller = client::ownCaller();
   store.caller.process = sender.account.auditName();
-  Call call{http,      request,    rights,   named,       payload,   store,
-            listings_, ruleCache_, classes_, encryption_, notifier_, root};
+  Call call{http,       request,  rights,       named,       payload,   store, listings_,
+            ruleCache_, classes_, transitions_, encryption_, notifier_, root};
   CO_TRY(classes_.check(call.askedClass()));
   if (!streams) {
     http.limitBody(UINT64_MAX, 5min);  // a slow body must not keep withdrawn rights alive

@@ -9,6 +9,7 @@
 #include "tools/gateway/s3/mds_link.h"
 #include "tools/gateway/s3/routes.h"
 #include "tools/gateway/s3/sweep.h"
+#include "tools/gateway/s3/transitions.h"
 
 namespace cairn::s3 {
 
@@ -31,7 +32,7 @@ class Service {
   Task<Result<void>> open();
   // Applies the lifecycle rules in repeated sweeps (sweep.h), until stop() is called. The first
   // sweep starts now. `pause` is the time from the end of one sweep to the start of the next.
-  void startSweeps(Duration pause) { sweeper_.spawn(keepSweeping(pause)); }
+  void startSweeps(Duration pause);
   // Delivers the queued events (events/README.md), until stop() is called.
   void startDeliveries() { notifier_.start(); }
   // Replies to the connection's current request.
@@ -55,8 +56,8 @@ class Service {
   };
 
   Task<Outcome<Attr>> findRoot(Store& store);
-  Task<void> keepSweeping(Duration pause);
-  Task<Outcome<void>> sweep(SweepProbe& probe);
+  Task<void> keepSweeping(Duration pause, Transitions* transitions);
+  Task<Outcome<void>> sweep(SweepProbe& probe, Transitions* transitions);
   Task<Outcome<void>> answer(gateway::HttpConnection& http, Request parsed);
   Task<Outcome<void>> answerVisitor(gateway::HttpConnection& http);
   Task<Outcome<NamedBucket>> findBucket(Exchange& exchange);
@@ -77,6 +78,7 @@ class Service {
   Pending pending_;
   Notifier notifier_;
   Event stopped_;
+  Transitions transitions_;
   TaskScope sweeper_;
   uint64_t& refused_;  // a metric
 };

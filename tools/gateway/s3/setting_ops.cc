@@ -1,6 +1,7 @@
 // The settings of a bucket, such as its versioning, lifecycle rules and policy.
 #include "tools/gateway/s3/call.h"
 #include "tools/gateway/s3/lifecycle.h"
+#include "tools/gateway/s3/transitions.h"
 
 namespace cairn::s3 {
 
@@ -8,13 +9,21 @@ namespace {
 
 constexpr const char* kBucketTagsXattr = "trusted.cairn.s3.tags";
 
+// Terraform waits until it reads back the value that it has sent in this header. The two values
+// differ only for GLACIER and DEEP_ARCHIVE, so they have the same effect here.
+constexpr const char* kMinimumHeader = "x-amz-transition-default-minimum-object-size";
+constexpr const char* kMinimumForAll = "all_storage_classes_128K";
+constexpr const char* kMinimumByClass = "varies_by_storage_class";
+constexpr const char* kMinimumXattr = "trusted.cairn.s3.lifecycle-minimum";
+
 // An empty value removes the setting.
-Task<Outcome<void>> storeSetting(Call& call, const char* name, std::string value, int status) {
+Task<Outcome<void>> storeSetting(Call& call, const char* name, std::string value, int status,
+                                 HttpFields fields = {}) {
   if (value.size() > kMaxXattrBytes)
     co_return refuse(kInvalidArgument, "the setting takes " + std::to_string(value.size()) +
                                            " bytes; shorten it to 64 KiB");
   CO_TRY(co_await call.store.setAttribute(call.bucket->attr().ino, name, std::move(value)));
-  co_return co_await call.reply(status);
+  co_return co_await call.reply(status, std::move(fields));
 }
 
 Task<Outcome<void>> changeVersioning(Call& call, Outcome<Versioning> next) {
@@ -92,15 +101,28 @@ Task<Outcome<void>> getLifecycle(Call& call) {
   auto document = co_await call.store.attribute(call.bucket->attr().ino, kLifecycleXattr);
   CO_TRY(document);
   if (document->empty()) co_return refuse(kNoLifecycle, "the bucket has no lifecycle rules");
+  auto minimum = co_await call.store.attribute(call.bucket->attr().ino, kMinimumXattr);
+  CO_TRY(minimum);
+  call.xmlFields.push_back(
+      {kMinimumHeader, *minimum == kMinimumByClass ? kMinimumByClass : kMinimumForAll});
   co_return co_await call.replyXml(std::move(*document));
 }
 
 Task<Outcome<void>> putLifecycle(Call& call) {
   auto lifecycle = Lifecycle::parse(call.body);
   CO_TRY(lifecycle);
+  CO_TRY(call.transitions.check(*lifecycle));
+  std::string minimum(call.request.header(kMinimumHeader));
+  if (minimum.empty()) minimum = kMinimumForAll;
+  if (minimum != kMinimumForAll && minimum != kMinimumByClass)
+    co_return refuse(kInvalidArgument, std::string(kMinimumHeader) + " must be " + kMinimumForAll +
+                                           " or " + kMinimumByClass);
   // Makes the lock file while there is room: the rules must work in a full bucket.
   CO_TRY(co_await call.bucket->openLocks());
-  co_return co_await storeSetting(call, kLifecycleXattr, lifecycle->document(), 200);
+  CO_TRY(co_await call.store.setAttribute(call.bucket->attr().ino, kMinimumXattr,
+                                          minimum == kMinimumByClass ? kMinimumByClass : ""));
+  const HttpFields fields{{kMinimumHeader, minimum}};
+  co_return co_await storeSetting(call, kLifecycleXattr, lifecycle->document(), 200, fields);
 }
 
 Task<Outcome<void>> deleteLifecycle(Call& call) {

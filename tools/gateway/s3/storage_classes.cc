@@ -24,7 +24,7 @@ std::unexpected<Error> badClasses(const std::string& reason) {
 Result<PoolsByClass> parseStorageClasses(const std::string& text) {
   PoolsByClass pools;
   if (text.empty()) return pools;
-  std::set<std::string> used;
+  std::set<std::string> names, used;
   for (const std::string& entry : split(text, ',')) {
     const auto pair = split(gateway::withoutBlanks(entry), '=');
     if (pair.size() != 2 || pair[0].empty() || pair[1].empty() ||
@@ -33,8 +33,9 @@ Result<PoolsByClass> parseStorageClasses(const std::string& text) {
     if (pair[0] == "GLACIER" || pair[0] == "DEEP_ARCHIVE")
       return badClasses("clients do not download objects of the class " + pair[0] +
                         " without a restore; use GLACIER_IR");
-    if (!pools.emplace(pair[0], pair[1]).second || !used.insert(pair[1]).second)
+    if (!names.insert(pair[0]).second || !used.insert(pair[1]).second)
       return badClasses(entry + ": name each class and each pool only once");
+    pools.push_back({pair[0], pair[1]});
   }
   return pools;
 }
@@ -55,8 +56,19 @@ Task<Result<void>> StorageClasses::open() {
   co_return Result<void>{};
 }
 
+size_t StorageClasses::rankOfClass(const std::string& name) const {
+  const auto found = std::ranges::find(pools_, name, &ClassPool::name);
+  if (found == pools_.end() || name == kStandardClass) return 0;
+  return static_cast<size_t>(found - pools_.begin()) + 1;
+}
+
+size_t StorageClasses::rankOfPool(const std::string& pool) const {
+  const auto found = std::ranges::find(pools_, pool, &ClassPool::pool);
+  return found == pools_.end() ? 0 : rankOfClass(found->name);
+}
+
 Outcome<void> StorageClasses::check(const std::string& name) const {
-  if (name.empty() || name == kStandardClass || pools_.contains(name)) return {};
+  if (name.empty() || name == kStandardClass || rankOfClass(name) != 0) return {};
   std::string offered = kStandardClass;
   for (const auto& [other, pool] : pools_)
     if (other != kStandardClass) offered += " or " + other;
@@ -66,10 +78,10 @@ Outcome<void> StorageClasses::check(const std::string& name) const {
 }
 
 Task<Outcome<void>> StorageClasses::assign(Store& store, Attr inode, std::string name) {
-  const auto pool = pools_.find(name);
+  const auto pool = std::ranges::find(pools_, name, &ClassPool::name);
   if (pool == pools_.end()) co_return check(name);
   if (const auto now = poolNames_.find(inode.pool);
-      now != poolNames_.end() && now->second == pool->second)
+      now != poolNames_.end() && now->second == pool->pool)
     co_return Outcome<void>{};
   if (S_ISREG(inode.mode)) {
     // A new file already has a chunk in its directory's pool. A truncation frees that chunk.
@@ -82,7 +94,7 @@ Task<Outcome<void>> StorageClasses::assign(Store& store, Attr inode, std::string
     client::writeCaller(store.caller, request.initCaller());
     auto layout = request.initMutate().initSetLayout();
     layout.setIno(inode.ino.value);
-    layout.setPool(pool->second);
+    layout.setPool(pool->pool);
   });
   if (!set && set.error().code == Errc::kNotFound)
     co_return refuse(
@@ -109,8 +121,8 @@ Task<Outcome<std::string>> StorageClasses::classOf(Attr inode) {
     }
   }
   if (!poolNames_.contains(id)) CO_TRY(co_await learnPoolNames());
-  const auto found = std::ranges::find(pools_, poolNames_[id], &PoolsByClass::value_type::second);
-  co_return found == pools_.end() ? kStandardClass : found->first;
+  const auto found = std::ranges::find(pools_, poolNames_[id], &ClassPool::pool);
+  co_return found == pools_.end() ? kStandardClass : found->name;
 }
 
 Task<Outcome<void>> StorageClasses::label(std::vector<Object*> objects) {

@@ -16,7 +16,10 @@ inline constexpr const char* kClassHeader = "x-amz-storage-class";
 // The class of each pool that has no other one.
 inline constexpr const char* kStandardClass = "STANDARD";
 
-using PoolsByClass = std::map<std::string, std::string>;
+struct ClassPool {
+  std::string name, pool;
+};
+using PoolsByClass = std::vector<ClassPool>;  // the coldest class last
 // Parses "CLASS=POOL,...". The text may be empty.
 Result<PoolsByClass> parseStorageClasses(const std::string& text);
 
@@ -35,6 +38,10 @@ class StorageClasses {
   // Makes future data go to the pool of the class `name`. Requires: `inode` is a directory or an
   // empty draft. Errors: those of check().
   Task<Outcome<void>> assign(Store& store, Attr inode, std::string name);
+
+  // A colder class has a higher *rank*. STANDARD and unknown names have the rank 0.
+  [[nodiscard]] size_t rankOfClass(const std::string& name) const;
+  [[nodiscard]] size_t rankOfPool(const std::string& pool) const;
 
   // For a directory, returns the class of the new files in it.
   Task<Outcome<std::string>> classOf(Attr inode);

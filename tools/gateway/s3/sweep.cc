@@ -9,6 +9,7 @@
 #include "tools/gateway/s3/listing.h"
 #include "tools/gateway/s3/objects.h"
 #include "tools/gateway/s3/standby.h"
+#include "tools/gateway/s3/transitions.h"
 #include "tools/gateway/s3/upload.h"
 
 namespace cairn::s3 {
@@ -16,6 +17,8 @@ namespace cairn::s3 {
 namespace {
 
 constexpr size_t kSweptAtOnce = 16;
+// More, because the moves of one page into a cloud pool share a recovery point.
+constexpr size_t kMovedAtOnce = 128;
 
 // `cp -a` gives a new file an old mtime. Such a file must not expire on the day of its arrival.
 VersionFacts factsOf(const Object& object) {
@@ -26,18 +29,25 @@ VersionFacts factsOf(const Object& object) {
 
 class BucketSweep {
  public:
-  BucketSweep(Bucket& bucket, InodeId root, std::string name, Notifier& notifier, SweepProbe& probe)
+  BucketSweep(Bucket& bucket, InodeId root, std::string name, Notifier& notifier, SweepProbe& probe,
+              Transitions* transitions)
       : bucket_(bucket),
         store_(bucket.store()),
         root_(root),
         name_(std::move(name)),
         notifier_(notifier),
-        probe_(probe) {}
+        probe_(probe),
+        transitions_(transitions) {}
 
   Task<void> run() {
     note("", co_await sweep());
     if (changes_ != 0)
-      store_.env.log.info("applied lifecycle rules", {{"bucket", name_}, {"removals", changes_}});
+      store_.env.log.info(
+          "applied lifecycle rules",
+          {{"bucket", name_}, {transitions_ ? "transitions" : "removals", changes_}});
+    if (tiered_ != 0)
+      store_.env.log.info("transitions skip objects that have a tiering rule or a pin",
+                          {{"bucket", name_}, {"objects", tiered_}});
   }
 
  private:
@@ -83,12 +93,19 @@ class BucketSweep {
     auto active = co_await refresh();
     CO_TRY(active);
     if (!*active) co_return Outcome<void>{};
+    const auto prefixes =
+        rules_.prefixes(transitions_ ? &LifecycleRule::moves : &LifecycleRule::expires);
+    if (!transitions_) CO_TRY(co_await sweepUploads());
+    if (transitions_ && !prefixes.empty()) CO_TRY(transitions_->checkRole());
+    for (const std::string& prefix : prefixes) note(prefix, co_await sweepPrefix(prefix));
+    co_return Outcome<void>{};
+  }
+
+  Task<Outcome<void>> sweepUploads() {
     auto uploads = co_await allUploads(store_, bucket_.attr().ino);
     CO_TRY(uploads);
     for (const Upload& upload : *uploads)
       if (due(upload)) note(upload.record.key, co_await abort(upload));
-    const auto prefixes = rules_.prefixes();
-    for (const std::string& prefix : prefixes) note(prefix, co_await sweepPrefix(prefix));
     co_return Outcome<void>{};
   }
 
@@ -118,23 +135,31 @@ class BucketSweep {
         co_await Listing::start(store_, bucket_, {bucket_.attr().ino, prefix, "", "", true});
     CO_TRY(listing);
     while (listing->truncated()) {
-      auto items = co_await listing->next(store_, kSweptAtOnce);
+      auto items = co_await listing->next(store_, transitions_ ? kMovedAtOnce : kSweptAtOnce);
       CO_TRY(items);
       auto active = co_await refresh();
       CO_TRY(active);
       if (!*active) break;
       std::vector<Task<Outcome<void>>> running;
-      for (const Listing::Item& item : *items) running.push_back(sweepKey(item.key));
+      for (const Listing::Item& item : *items)
+        running.push_back(transitions_ ? planMoves(item.key) : sweepKey(item.key));
       const auto results = co_await whenAll(store_.env.reactor, std::move(running));
       for (size_t i = 0; i < results.size(); ++i) note((*items)[i].key, results[i]);
+      if (transitions_) co_await makeMoves();
     }
     co_return Outcome<void>{};
   }
 
-  // Returns the expired versions, oldest first; or none if a version has just been removed.
-  Task<Outcome<std::vector<Version>>> expiredOf(std::string key, std::vector<Version> versions) {
-    std::vector<Version> expired;
+  // Each list has one element for each version. A marker has an empty Attr.
+  struct Described {
     std::vector<VersionFacts> facts;
+    std::vector<Attr> files;
+  };
+
+  // Returns empty lists if a version has just been removed. `versions` must outlive the call.
+  Task<Outcome<Described>> describe(const std::vector<Version>& versions) {
+    std::vector<VersionFacts> facts;
+    std::vector<Attr> files(versions.size());
     for (const Version& version : versions) {
       const int64_t sinceMs = version.sinceNs / kMillisecondNs;
       if (version.marker) {
@@ -144,11 +169,49 @@ class BucketSweep {
       }
       auto object = co_await store_.object(version.ino, false);
       CO_TRY(object);
-      if (!*object) co_return expired;
+      if (!*object) co_return Described{};
+      files[facts.size()] = (*object)->attr;
       facts.push_back(factsOf(**object));
       facts.back().noncurrentMs = sinceMs;
     }
-    for (const size_t i : rules_.expired(key, facts, store_.nowMs()))
+    co_return Described{std::move(facts), std::move(files)};
+  }
+
+  Task<Outcome<void>> planMoves(std::string key) {
+    if (key.ends_with('/')) co_return Outcome<void>{};
+    auto versions = co_await versionsOf(bucket_, versioning_, key);
+    CO_TRY(versions);
+    auto described = co_await describe(*versions);
+    CO_TRY(described);
+    const auto classes = rules_.dueClasses(key, described->facts, store_.nowMs());
+    for (size_t i = 0; i < classes.size(); ++i) {
+      if (classes[i].empty()) continue;
+      // Older versions lie in the version tree, which inherits the tiering rule of the bucket.
+      const size_t pathBytes = (*versions)[i].current() ? key.rfind('/') + 1 : 0;
+      auto directory = co_await bucket_.directoryOf(key.substr(0, pathBytes));
+      CO_TRY(directory);
+      if (!*directory) continue;
+      auto allowed =
+          co_await transitions_->plan(key, described->files[i], (*directory)->ino, classes[i]);
+      CO_TRY(allowed);
+      if (!*allowed) ++tiered_;
+    }
+    co_return Outcome<void>{};
+  }
+
+  Task<void> makeMoves() {
+    const Transitions::Report report = co_await transitions_->run();
+    probe_.transitioned += report.moved;
+    changes_ += report.moved;
+    for (const auto& [key, fault] : report.failures) note(key, fail(fault));
+  }
+
+  // Returns the expired versions, oldest first; or none if a version has just been removed.
+  Task<Outcome<std::vector<Version>>> expiredOf(std::string key, std::vector<Version> versions) {
+    auto described = co_await describe(versions);
+    CO_TRY(described);
+    std::vector<Version> expired;
+    for (const size_t i : rules_.expired(key, described->facts, store_.nowMs()))
       expired.push_back(versions[i]);
     co_return expired;
   }
@@ -221,11 +284,13 @@ class BucketSweep {
   const std::string name_;
   Notifier& notifier_;
   SweepProbe& probe_;
-  std::string document_;  // the source of `rules_`
+  Transitions* const transitions_;  // see sweepBuckets()
+  std::string document_;            // the source of `rules_`
   Lifecycle rules_;
   EventRules events_;
   Versioning versioning_;
   uint64_t changes_ = 0;
+  uint64_t tiered_ = 0;  // due versions that are left to tiering
   bool failed_ = false;
   bool eventLost_ = false;
 };
@@ -236,10 +301,14 @@ SweepProbe::SweepProbe(Env& env)
     : sweeps(env.metrics.counter("s3_lifecycle_sweeps", "Passes over all lifecycle rules")),
       expired(env.metrics.counter("s3_lifecycle_expired", "Objects and versions that expired")),
       aborted(env.metrics.counter("s3_lifecycle_aborted", "Uploads that a rule aborted")),
-      errors(env.metrics.counter("s3_lifecycle_errors", "Failures to apply a lifecycle rule")) {}
+      errors(env.metrics.counter("s3_lifecycle_errors", "Failures to apply a lifecycle rule")),
+      transitionSweeps(
+          env.metrics.counter("s3_lifecycle_transition_sweeps", "Passes over all transitions")),
+      transitioned(env.metrics.counter("s3_lifecycle_transitioned",
+                                       "Objects and versions that a rule moved")) {}
 
-Task<Outcome<void>> sweepBuckets(Store& store, InodeId root, Notifier& notifier,
-                                 SweepProbe& probe) {
+Task<Outcome<void>> sweepBuckets(Store& store, InodeId root, Notifier& notifier, SweepProbe& probe,
+                                 Transitions* transitions) {
   auto entries = co_await store.entries(root);
   CO_TRY(entries);
   for (const Store::Entry& entry : *entries) {
@@ -247,10 +316,10 @@ Task<Outcome<void>> sweepBuckets(Store& store, InodeId root, Notifier& notifier,
     auto bucket = co_await Bucket::find(store, root, entry.name);
     if (!bucket && bucket.error().code == kNoSuchBucket) continue;
     CO_TRY(bucket);
-    BucketSweep one(*bucket, root, entry.name, notifier, probe);
+    BucketSweep one(*bucket, root, entry.name, notifier, probe, transitions);
     co_await one.run();
   }
-  ++probe.sweeps;
+  ++(transitions ? probe.transitionSweeps : probe.sweeps);
   co_return Outcome<void>{};
 }
 

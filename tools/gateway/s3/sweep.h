@@ -9,15 +9,18 @@
 namespace cairn::s3 {
 
 class Notifier;
+class Transitions;
 
 // The metrics of all sweeps.
 struct SweepProbe {
   explicit SweepProbe(Env& env);
-  uint64_t &sweeps, &expired, &aborted, &errors;
+  uint64_t &sweeps, &expired, &aborted, &errors, &transitionSweeps, &transitioned;
 };
 
 // Sweeps the buckets in the directory `root`. A failure of one key or bucket is counted and logged,
 // and the sweep goes on. Ends early if the gateway stops. The references must outlive the call.
-Task<Outcome<void>> sweepBuckets(Store& store, InodeId root, Notifier& notifier, SweepProbe& probe);
+// If `transitions` is null, the sweep only removes. Otherwise it only moves.
+Task<Outcome<void>> sweepBuckets(Store& store, InodeId root, Notifier& notifier, SweepProbe& probe,
+                                 Transitions* transitions);
 
 }  // namespace cairn::s3

@@ -62,6 +62,35 @@ TEST_CASE("s3: no rule brings a deleted object back") {
   }
 }
 
+TEST_CASE("s3: a transition is due by age, size and the number of newer versions") {
+  const std::string actions =
+      "<Transition><Days>0</Days><StorageClass>A</StorageClass></Transition>"
+      "<Transition><Days>3</Days><StorageClass>B</StorageClass></Transition>"
+      "<NoncurrentVersionTransition><NoncurrentDays>1</NoncurrentDays>"
+      "<NewerNoncurrentVersions>1</NewerNoncurrentVersions>"
+      "<StorageClass>C</StorageClass></NoncurrentVersionTransition>";
+  const auto due = [&](const std::string& filter, uint64_t size, int64_t nowMs) {
+    const auto rules = s3::Lifecycle::parse(oneRule(filter, actions).value().document());
+    const s3::VersionFacts data{.noncurrentMs = 3 * kDayMs, .size = size}, marker{.marker = true};
+    const std::vector versions{data, marker, data, data, marker};
+    std::string text;
+    for (const auto& classes : rules.value().dueClasses("k", versions, nowMs)) {
+      for (const std::string& name : classes) text += name;
+      text += ",";
+    }
+    return text;
+  };
+  constexpr uint64_t kLarge = 128 * 1024;
+  CHECK(due("<Filter/>", kLarge, kDayMs - 1) == ",,,,,");
+  CHECK(due("<Filter/>", kLarge, 4 * kDayMs - 1) == "A,,,,,");
+  CHECK(due("<Filter/>", kLarge, 4 * kDayMs) == "AB,,,,,");
+  CHECK(due("<Filter/>", kLarge, 5 * kDayMs) == "AB,,,C,,");
+  CHECK(due("<Filter/>", kLarge - 1, 5 * kDayMs) == ",,,,,");
+  CHECK(due("<Prefix>b</Prefix>", kLarge, 5 * kDayMs) == ",,,,,");
+  CHECK(due("<Filter><ObjectSizeLessThan>2</ObjectSizeLessThan></Filter>", 1, 5 * kDayMs) ==
+        "AB,,,C,,");
+}
+
 TEST_CASE("s3: a faulty filter is refused, and never means all objects") {
   for (const std::string filter :
        {"", "<Filter>a/</Filter>", "<Filter><prefix>a</prefix></Filter>",
