@@ -4,13 +4,13 @@ unit_values = {'bindir': get_option('prefix') / get_option('bindir'),
 unit_dir = get_option('prefix') / 'lib/systemd/system'
 foreach unit : ['cairn-docker.service', 'cairn-gateway.service', 'cairn-mirror@.service', 'cairn-smart.service',
   'cairn-mds.service', 'cairn-osd@.service', 'cairn-nbd@.service', 'cairn-nbd@.socket', 'cairn-notify.service',
-                'cairn-mds-backup.service', 'cairn-tierd.service', 'cairn-watch@.service', 'cairn-web.service']
+                'cairn-mds-backup.service', 'cairn-tierd.service', 'cairn-unmount.service', 'cairn-watch@.service', 'cairn-web.service']
   configure_file(input: 'systemd' / unit + '.in', output: unit, configuration: unit_values,
     install: true, install_dir: unit_dir)
 endforeach
-install_data('systemd/cairn-docker.socket', 'systemd/cairn-etcd.service', 'systemd/cairn-unmount.service', install_dir: unit_dir)
+install_data('systemd/cairn-docker.socket', 'systemd/cairn-etcd.service', install_dir: unit_dir)
 install_data('systemd/cairn-smart.timer', install_dir: unit_dir)
-install_data('cairn-smart', install_dir: get_option('libexecdir'), install_mode: 'rwxr-xr-x')
+install_data('cairn-detach-images', 'cairn-smart', install_dir: get_option('libexecdir'), install_mode: 'rwxr-xr-x')
 install_symlink('cairn-unmount.service', install_dir: unit_dir / 'remote-fs.target.wants',
   pointing_to: '../cairn-unmount.service')
 # A user and directories for each daemon's package: the same lines, each package its own file.

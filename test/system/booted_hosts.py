@@ -43,11 +43,13 @@ def make_packages(directory: pathlib.Path, build_name: str) -> None:
                 os.link(f"{BUILD}/{PROGRAMS[target.name]}/{target.name}", target)
             elif line.startswith("usr/sbin/"):
                 target.symlink_to("../bin/cairn")
+            elif line.startswith("usr/libexec/"):
+                shutil.copy(SOURCE / "packaging" / target.name, target)
             elif ".wants/" in line:
                 target.symlink_to("../" + target.name)
             elif line.endswith(".service"):
                 unit, = (SOURCE / "packaging/systemd").glob(target.name + "*")
-                put(target, unit.read_text().replace("@bindir@", "/usr/bin"))
+                put(target, unit.read_text().replace("@bindir@", "/usr/bin").replace("@libexecdir@", "/usr/libexec"))
             elif "sysusers.d" in line:
                 shutil.copy(SOURCE / "packaging/systemd/sysusers.conf", target)
                 put(tree / "DEBIAN/postinst", f"#!/bin/sh\nsystemd-sysusers {target.name}\n")
