@@ -99,6 +99,21 @@ def found(c):
     none = subprocess.run([*isolated, f"{machine} '{CAIRN}' status"], env=home, capture_output=True, text=True, check=False)
     check(none.returncode == 1 and "--cluster" in none.stderr and "cairn up" in none.stderr, f"without any: {none}")
 
+    def with_mounts(*lists):
+        """No process serves these mounts: the command needs only the table of mounts."""
+        options = "fd=3,rootmode=40000,user_id=0,group_id=0"
+        mounts = "".join(f"mount -cim -t fuse.cairn -o {options} {servers} /etc/{n} 3<>/dev/fuse && " for n, servers in enumerate(lists))
+        return sh([*isolated, f"{machine} {mounts} '{CAIRN}' status --json 2>&1 || true"], env=home)
+
+    with Cluster("admin-other", osds=1, replicas=1, osd_size="512MiB", mounted=False) as other:
+        second = other.status()["mds"][0]["addr"]
+        alias = addr.replace("127.0.0.1", "[::ffff:127.0.0.1]")
+        check(uuid in (told := with_mounts(addr, alias)), f"in mounts with two names of a server: {told}")
+        check("several clusters are" in with_mounts(addr, second), "not in mounts of two clusters")
+        other.kill("mds")
+        check(uuid in with_mounts(f"{addr},{second}", second), "in a mount that names the dead server of another")
+        check("not all answer" in with_mounts(addr, second), "not if a silent server may belong to another cluster")
+
 
 def monitoring(c):
     say("status for monitoring")

@@ -69,7 +69,7 @@ std::string Target::embedded() const {
 Result<std::vector<Endpoint>> Target::endpoints() const {
   if (!cluster.empty()) return parseEndpoints(cluster);
   const std::string directory = embedded();
-  if (directory.empty()) return findCluster();
+  if (directory.empty()) return findCluster(keyFile());
   auto found = Embedded::load(directory);
   TRY(found);
   return found->mdsEndpoints();

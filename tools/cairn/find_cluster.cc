@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <climits>
 #include <cstdlib>
 #include <filesystem>
@@ -11,7 +12,9 @@
 
 #include "client/fuse/mount_table.h"
 #include "common/base/text.h"
+#include "common/cluster/cluster_map.h"
 #include "common/config/config.h"
+#include "tools/cairn/command.h"
 
 namespace cairn::tools {
 
@@ -22,8 +25,58 @@ std::string workingDirectory() {
   return ::getcwd(path, sizeof path) == nullptr ? "" : path;
 }
 
+// True if `list` names all servers of `part`.
+bool namesAllOf(const std::string& list, const std::string& part) {
+  const auto all = parseEndpoints(list), some = parseEndpoints(part);
+  return all && some && std::ranges::all_of(*some, [&](const Endpoint& server) {
+           return std::ranges::count(*all, server) != 0;
+         });
+}
+
+// Leaves `id` empty if the servers do not answer, or refuse the key.
+Task<Result<void>> askClusterId(Env& env, std::vector<Endpoint> servers, std::string& id) {
+  MdsConnection mds(env, std::move(servers));
+  const auto reply = co_await mds.ask([](schema::MdsRequest::Builder b) { b.setMap(0); }, 2s);
+  co_await mds.close();
+  if (reply)
+    id = ClusterMap::read(reply->body<schema::MdsReply>().getMap().getMap()).cluster.text();
+  co_return {};
+}
+
+std::string clusterIdAt(const std::string& list, const std::string& keyFile) {
+  std::string id;
+  const auto servers = parseEndpoints(list);
+  if (!servers) return id;
+  // Each call gets its own Env, because an Env keeps the key of the first cluster that it meets.
+  runInWorld([&](Env& env, UringReactor&) { return askClusterId(env, *servers, id); }, keyFile);
+  return id;
+}
+
+// `mounts` maps lists of servers to mount points, and is not empty. Returns the longest list.
+Result<std::string> commonCluster(const std::map<std::string, std::string>& mounts,
+                                  const std::string& keyFile) {
+  std::string longest, names;
+  for (const auto& [servers, directory] : mounts) {
+    if (servers.size() > longest.size()) longest = servers;
+    names += (names.empty() ? "" : ", ") + servers + " at " + quotedName(directory);
+  }
+  std::string id;
+  for (const auto& [servers, directory] : mounts) {
+    if (servers == longest || namesAllOf(longest, servers)) continue;
+    if (id.empty()) id = clusterIdAt(longest, keyFile);
+    const std::string other = id.empty() ? "" : clusterIdAt(servers, keyFile);
+    if (!other.empty() && other == id) continue;
+    const std::string problem = other.empty()
+                                    ? "several clusters may be mounted here, and not all answer"
+                                    : "several clusters are mounted here";
+    return fail(Errc::kInvalid,
+                problem + " (" + names + "); name one with --cluster, or work in its mount");
+  }
+  return longest;
+}
+
 // Empty if no Cairn filesystem is mounted on this machine.
-Result<std::string> mountedCluster() {
+Result<std::string> mountedCluster(const std::string& keyFile) {
   const std::string here = workingDirectory() + "/";
   std::map<std::string, std::string> mounts;  // servers -> a mount point
   client::MountLine around;
@@ -34,12 +87,8 @@ Result<std::string> mountedCluster() {
     if (m.isCairn()) mounts.emplace(m.source, m.directory);
   }
   if (around.isCairn()) return around.source;
-  if (mounts.size() < 2) return mounts.empty() ? "" : mounts.begin()->first;
-  std::string names;
-  for (const auto& [servers, directory] : mounts)
-    names += (names.empty() ? "" : ", ") + servers + " at " + quotedName(directory);
-  return fail(Errc::kInvalid, "several clusters are mounted here (" + names +
-                                  "); name one with --cluster, or work in its mount");
+  if (mounts.empty()) return "";
+  return commonCluster(mounts, keyFile);
 }
 
 // The MDS address in a settings file; empty if the file is missing or unreadable.
@@ -78,13 +127,13 @@ std::string clusterOfEnvironment() {
   return servers == nullptr ? "" : servers;
 }
 
-Result<std::vector<Endpoint>> findCluster(const std::string& settings) {
+Result<std::vector<Endpoint>> findCluster(const std::string& keyFile, const std::string& settings) {
   if (const std::string named = clusterOfEnvironment(); !named.empty()) {
     auto servers = parseEndpoints(named);
     if (!servers) return fail(servers.error().code, "CAIRN_CLUSTER: " + servers.error().message);
     return servers;
   }
-  auto mounted = mountedCluster();
+  auto mounted = mountedCluster(keyFile);
   TRY(mounted);
   if (!mounted->empty()) return parseEndpoints(*mounted);
   if (const std::string configured = configuredCluster(settings); !configured.empty())

@@ -17,8 +17,11 @@ std::string clusterOfEnvironment();
 //   1. CAIRN_CLUSTER.
 //   2. The Cairn mount that contains the working directory.
 //   3. The other Cairn mounts of this machine; kInvalid if they belong to several clusters.
+//      Unless one mount names the servers of all others, the call blocks while it asks the servers
+//      for their cluster's id. `keyFile` is as in Target::keyFile().
 //   4. The daemons' configuration files in the directory `settings`.
 // Errors: kNotFound or kInvalid, with advice.
-Result<std::vector<Endpoint>> findCluster(const std::string& settings = "/etc/cairn");
+Result<std::vector<Endpoint>> findCluster(const std::string& keyFile,
+                                          const std::string& settings = "/etc/cairn");
 
 }  // namespace cairn::tools
