@@ -148,6 +148,9 @@ def create(site: Site, device: str) -> None:
     status = site.ask("status")
     check(status["pools"][0]["failure_domain"] == "host" and len(status["osds"]) == 3, "one copy on each host")
     check("cairn1:" not in site.hosts.path("d", "etc/cairn/key").read_text(), "a client lacks the cluster's key")
+    check(("web-b", "monitor") in [(key["name"], key["role"]) for key in site.ask("key ls")], "the web page has its own key")
+    site.hosts.run("b", "test ! -s /proc/$(systemctl show --value -p MainPID cairn-web)/root/etc/cairn/key")
+    eventually(lambda: site.hosts.run("b", "curl -s http://127.0.0.1:7780/health").strip() == "ok", "it sees the cluster")
 
 
 def wrong_changes(site: Site) -> None:

@@ -1,4 +1,4 @@
-"""The units that use the cluster: mounts, and the daemons of all roles but mds."""
+"""The units that use the cluster: mounts, and the daemons of the roles backup, tierd and gateway."""
 from collections.abc import Iterator
 from functools import partial
 
@@ -8,8 +8,7 @@ from .packages import ROLE_PACKAGES, Packages
 from .service import Service, is_managed, metrics_at, settings_file
 from .steps import Failure, Step
 
-DAEMONS = {"backup": "cairn-mds-backup.service", "tierd": "cairn-tierd.service", "gateway": "cairn-gateway.service",
-           "web": "cairn-web.service"}
+DAEMONS = {"backup": "cairn-mds-backup.service", "tierd": "cairn-tierd.service", "gateway": "cairn-gateway.service"}
 # The roles that have a section of settings.
 METRICS_PORTS = {"tierd": 7721, "gateway": 7711}
 CLIENT_CONF = "/etc/cairn/client.conf"

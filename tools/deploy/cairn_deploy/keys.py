@@ -71,6 +71,13 @@ def client_key(cluster: Cluster, name: str, role: str, remedy: str) -> str:
     return take_draft(cluster.admin, *cluster.command("key", *words, name, DRAFT))
 
 
+def revoke(cluster: Cluster, host: Host, name: str, path: str) -> None:
+    """A plan finds the key by its file, so the file is removed last."""
+    if named(cluster, name):
+        cluster.run("key", "revoke", name)
+    host.call("remove", path)
+
+
 def client_steps(cluster: Cluster) -> Iterator[Step]:
     def create(host: Host) -> None:
         store(host, client_key(cluster, host.name, "mount", f"put a key into its {KEY}"))

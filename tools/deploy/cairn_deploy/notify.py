@@ -79,18 +79,12 @@ class Notify:
         for name in SECRETS.keys() - self.settings.keys():
             host.call("remove", f"{NOTIFY_SECRETS}/{name}")
 
-    def revoke(self, host: Host, name: str, path: str) -> None:
-        """A plan finds the key by its file, so the file is removed last."""
-        if keys.named(self.cluster, name):
-            self.cluster.run("key", "revoke", name)
-        host.call("remove", path)
-
     def retire(self, host: Host) -> None:
         if is_managed(host, NOTIFY_OPTIONS):
             Service(host, UNIT).remove(NOTIFY_OPTIONS)
         for name in SECRETS:
             host.call("remove", f"{NOTIFY_SECRETS}/{name}")
-        self.revoke(host, key_name(host), KEY)
+        keys.revoke(self.cluster, host, key_name(host), KEY)
 
     def steps(self, packages: Packages) -> Iterator[Step]:
         for service in self.services:
@@ -105,4 +99,4 @@ class Notify:
         for host in self.cluster.hosts:
             if OLD_KEY in host.files:
                 name = f"notify-{host.name}"
-                yield Step(host.name, f"revoke the read-only key '{name}'", partial(self.revoke, host, name, OLD_KEY))
+                yield Step(host.name, f"revoke the read-only key '{name}'", partial(keys.revoke, self.cluster, host, name, OLD_KEY))

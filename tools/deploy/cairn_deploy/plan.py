@@ -10,6 +10,7 @@ from .notify import Notify
 from .packages import Packages
 from .steps import Failure, Step, in_parallel
 from .storage import Storage
+from .web import Web
 
 
 class Plan:
@@ -20,10 +21,11 @@ class Plan:
         self.etcd = Etcd(cluster)
         self.storage = Storage(cluster, may_pause)
         self.clients = Clients(cluster)
+        self.web = Web(cluster)
         self.notify = Notify(cluster)
         # In the order in which they start.
         self.services = [*self.etcd.services, *self.metadata.services, *(disk.service for disk in self.storage.disks),
-                         *self.clients.mounts, *self.clients.daemons, *self.notify.services]
+                         *self.clients.mounts, *self.clients.daemons, *self.web.services, *self.notify.services]
 
     def check_new_filesystem(self) -> None:
         for disk in self.storage.disks + self.storage.retired:
@@ -58,4 +60,4 @@ class Plan:
         return [*steps, *keys.server_steps(self.cluster, is_new), *self.etcd.steps(packages),
                 *self.metadata.steps(packages), *self.metadata.removals(), *self.etcd.removals(), *self.storage.steps(packages),
                 *keys.client_steps(self.cluster), *self.clients.removals(), *self.clients.steps(packages),
-                *self.notify.steps(packages)]
+                *self.web.steps(packages), *self.notify.steps(packages)]

@@ -39,7 +39,7 @@ def stop_steps(plan: Plan) -> list[Step]:
         return [Step(service.host.name, f"stop {service.unit}", service.stop) for service in services
                 if service.state()["ActiveState"] not in ("inactive", "failed")]
     steps = [Step(s.host.name, f"unmount {s.host.spec.mount}", partial(unmount, s)) for s in plan.clients.mounts if s.runs()]
-    steps += stops(plan.notify.services + plan.clients.daemons)
+    steps += stops(plan.notify.services + plan.web.services + plan.clients.daemons)
     if metadata := stops(plan.metadata.services):
         steps += [Step("cluster", "check that no client is left", partial(check_unused, plan.cluster)), *metadata]
     return steps + stops([disk.service for disk in plan.storage.disks + plan.storage.retired] + plan.etcd.services)

@@ -52,7 +52,7 @@ class HostSpec:
     @property
     def is_server(self) -> bool:
         """Whether the host needs the cluster's key."""
-        return bool(self.disks or set(self.roles) - {"gateway", "witness"})
+        return bool(self.disks or set(self.roles) - {"gateway", "web", "witness"})
 
     @property
     def is_witness(self) -> bool:
@@ -182,8 +182,6 @@ def host_of(name: str, table: Settings, shared: dict[str, Settings]) -> HostSpec
         raise Failure(f"{where}: mds.preferred has no effect without the role mds; move it to a host with that role")
     if host.is_witness and "mds" in host.roles:
         raise Failure(f"{where}: a host with the role mds already has a vote in etcd; give the role witness to another host")
-    if set(host.roles) == {"web"} and not host.disks:
-        raise Failure(f"{where}: the role web runs as the user of the daemons; move it to a host that has one")
     return host
 
 
