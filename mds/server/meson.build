@@ -45,6 +45,7 @@ mds_sources += files(
   'sessions.cc',
   'snapshots.cc',
   'space_watch.cc',
+  'statfs.cc',
   'status.cc',
   'status_reply.cc',
   'timeouts.cc',

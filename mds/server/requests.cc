@@ -1,7 +1,6 @@
 // Requests other than mutations: dispatch, sessions and their open files, map.
 #include <algorithm>
 
-#include "common/cluster/capacity.h"
 #include "common/logging/log.h"
 #include "common/wire/cluster_key.h"
 #include "mds/audit/auditor.h"
@@ -490,29 +489,6 @@ Task<Result<OutMessage>> Server::removeLeaked(capnp::List<schema::StoredChunk>::
   auto ids = out.body<schema::MdsReply>().initLeaked(static_cast<uint32_t>(removed->size()));
   for (uint32_t i = 0; i < ids.size(); ++i) ids.set(i, (*removed)[i].value);
   co_return out;
-}
-
-Result<OutMessage> Server::statfs(InodeId of) {
-  auto root = state_.inode(kRootInode);
-  TRY(root);
-  const ClusterMap map = osds_.currentMap();
-  Capacity space;
-  if (const Pool* pool = map.pool(root->pool)) space = capacity(map, *pool);
-  OutMessage out;
-  auto reply = out.body<schema::MdsReply>().initStatfs();
-  reply.setBytesTotal(space.bytesTotal);
-  reply.setBytesFree(space.bytesFree);
-  reply.setInodes(state_.counts().inodes);
-  // Inodes are not preallocated. Free space limits them, at one block each.
-  reply.setInodesFree(space.bytesFree / kBlockSize);
-  std::vector<PoolId> pools;  // that the file can use; all, if the request names no file
-  if (auto file = state_.inode(of); file && file->isRegular())
-    pools = tiering_->poolsOf(*file);
-  else
-    for (const auto& [id, pool] : map.pools) pools.push_back(id);
-  reply.setRoomIfPurged(trash_.roomIfPurged(map, pools));
-  quotas_.limit(of, reply);
-  return out;
 }
 
 Task<Result<OutMessage>> Server::heartbeat(schema::Heartbeat::Reader beat) {

@@ -2,6 +2,7 @@
 """Deleting gives the space back within seconds, also of open-unlinked files, and leaves no leak behind."""
 import contextlib
 import errno
+import json
 import os
 import random
 
@@ -21,6 +22,21 @@ with Cluster("space", osds=3, replicas=2, osd_size="640MiB") as c:
 
     def used():
         return sum(o["bytes_used"] for o in c.status()["osds"])
+
+    def shows(path, pool):
+        figures, = (p for p in json.loads(c.admin("df", "--json"))["pools"] if p["name"] == pool)
+        return os.statvfs(path).f_bavail == figures["bytes_free"] // 4096 > 0
+
+    say("df shows the pool of a directory or a file")
+    c.admin("pool", "create", "coded", "--ec", "2+1")
+    os.mkdir(f"{m}/coded")
+    write(f"{m}/coded/older", b"")
+    c.cairn("layout", "set", f"{m}/coded", "--pool", "coded")
+    eventually(lambda: shows(f"{m}/coded", "coded") and not shows(m, "coded"), "a directory shows its pool")
+    eventually(lambda: shows(f"{m}/coded/older", "default"), "a file shows its own pool")
+    c.cairn("tier", "set", f"{m}/coded", "--stage", "pool=default", "--stage", "pool=coded,after=9d", "--overflow")
+    eventually(lambda: shows(f"{m}/coded", "coded"), "with overflow, the stage with the most room counts")
+    sh(["rm", "-r", f"{m}/coded"])
 
     empty_taken, empty_used = taken(), used()
     say(f"{free() // MIB} MiB free when empty")
