@@ -46,6 +46,9 @@ def add(n: Nodes) -> None:
     check("cairnclient" not in (n.shared / "storage.cfg").read_text(), "the key is not among the settings")
     seen = status(n, "b")
     check(seen["active"] and seen["shared"] and seen["total"] > 0, f"the other node mounts by itself: {seen}")
+    n.run("a", "cairn quota set /mnt/cairn/pve --size 50MiB")
+    check(status(n, "b")["total"] == 50 * MIB, "a storage with a pool shows its quota")
+    n.run("a", "cairn quota rm /mnt/cairn/pve")
     check(".mount\n" in n.run("b", f"cat /proc/{MOUNT_PID}/cgroup"), "the mount outlives its caller's service")
 
 

@@ -157,12 +157,7 @@ sub apply_pool ($self, @directories) {
 # Total and free bytes.
 sub space ($self) {
     die "$self->{path} is not mounted\n" if !$self->_is_mounted;
-    my $name = $self->{pool} // return $self->_statfs;
-
-    # statfs(2) shows the pool of the filesystem's root.
-    my $pools = decode_json($self->_cairn('df', '--json', '--cluster', join ',', $self->{servers}->@*))->{pools};
-    my $pool  = first { $_->{name} eq $name } @$pools or die "there is no pool '$name'; see: cairn pool ls\n";
-    return $pool->@{qw(bytes_total bytes_free)};
+    return $self->_statfs;
 }
 
 1;
