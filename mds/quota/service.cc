@@ -248,4 +248,17 @@ size_t QuotaService::exceededOwners() const {
   return countExceeded(state_.owners().all());
 }
 
+std::vector<HistoryEvent> QuotaService::alerts() const {
+  std::vector<HistoryEvent> all;
+  if (const size_t n = exceeded(); n != 0)
+    all.push_back({"quota-exceeded", "directories",
+                   std::to_string(n) + (n == 1 ? " quota is" : " quotas are") +
+                       " at or over a limit; see: cairn quota ls"});
+  if (const size_t n = exceededOwners(); n != 0)
+    all.push_back({"quota-exceeded", "owners",
+                   std::to_string(n) + (n == 1 ? " user or group is" : " users or groups are") +
+                       " at or over a limit; see: cairn quota ls --users --groups"});
+  return all;
+}
+
 }  // namespace cairn::mds

@@ -2,6 +2,7 @@
 // One reactor thread.
 #pragma once
 
+#include "common/cluster/history_event.h"
 #include "common/wire/rpc.h"
 #include "mds/quota/reservations.h"
 #include "mds/server/proposer.h"
@@ -36,6 +37,9 @@ class QuotaService {
   // directories, exceededOwners() for users and groups.
   [[nodiscard]] size_t exceeded() const;
   [[nodiscard]] size_t exceededOwners() const;
+  // One alert for each of these counts that is not 0. With an alert for each quota, users could
+  // displace the rest of the cluster's history.
+  [[nodiscard]] std::vector<HistoryEvent> alerts() const;
 
  private:
   InodeId quotaInside(uint64_t ino);

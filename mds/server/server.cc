@@ -487,6 +487,7 @@ void Server::publishHealth() {
   set("mds_problems", "Problems that cairn status lists", now.problems.size());
   set("mds_osds", "OSDs in the cluster map, up or down", map.osds.size());
   set("mds_metadata_damaged", "1 if a dump has found damaged metadata", !backups_.damage().empty());
+  set("mds_tiering_stopped", "1 if rules wait for a cairn-tierd", !tiering_->whyStopped().empty());
   set("mds_dump_due", "1 while a periodic dump is due and has not succeeded", backups_.due());
   set("mds_backup_copied_timestamp_seconds",
       "When cairn mds backup --follow was last up to date; 0: never in this run",

@@ -121,6 +121,10 @@ Health Server::healthWithWarnings() {
       map, poolBytes(map, state_.poolChunks(), osds_.activities()), env_.reactor.now());
   if (!room) all.undecided.emplace_back("rebuild-room", "");
   if (room && !room->empty()) all.alerts.push_back({"rebuild-room", "", *room});
+  for (const HistoryEvent& alert : quotas_.alerts()) all.alerts.push_back(alert);
+  if (tiering_->awaitsDaemons()) all.undecided.emplace_back("tiering-stopped", "");
+  if (const std::string stopped = tiering_->whyStopped(); !stopped.empty())
+    all.alerts.push_back({"tiering-stopped", "", stopped});
   if (backups_.awaitsFirstDump()) all.undecided.emplace_back("metadata-damaged", "");
   if (osds_.mayHoldRebuild()) all.undecided.emplace_back("rebuild-held", "");
   return all;
@@ -176,12 +180,7 @@ Result<OutMessage> Server::status() {
   for (const std::string& notice : tiering_->notices()) told.push_back(notice);
   for (const std::string& notice : auditor_->notices()) told.push_back(notice);
   for (const HistoryEvent& alert : keyExpiry_.alerts()) told.push_back(alert.text);
-  if (const size_t n = quotas_.exceeded(); n != 0)
-    told.push_back(std::to_string(n) + (n == 1 ? " quota is" : " quotas are") +
-                   " at or over a limit; see: cairn quota ls");
-  if (const size_t n = quotas_.exceededOwners(); n != 0)
-    told.push_back(std::to_string(n) + (n == 1 ? " user or group is" : " users or groups are") +
-                   " at or over a limit; see: cairn quota ls --users --groups");
+  for (const HistoryEvent& alert : quotas_.alerts()) told.push_back(alert.text);
   const auto followers = log_->group().followers;
   if (!followers.empty() && hasFirstReleasePeers())
     told.emplace_back(

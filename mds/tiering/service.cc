@@ -18,6 +18,7 @@ constexpr size_t kPoliciesPerReply = 64;
 constexpr size_t kMaxDaemons = 16;
 constexpr size_t kMaxTierRequestWords = 1536;  // all reports fit into one answer beside the map
 constexpr Duration kDaemonSilence = 10s;
+constexpr Duration kTieringStoppedAfter = 1min;
 
 Result<void> checkTierRequest(TierRequest::Reader request) {
   // Follows every pointer: a damaged message throws here, and not halfway through a move.
@@ -62,6 +63,7 @@ TierService::TierService(Env& env, StateMachine& state, Proposer& proposer, Leas
       steering_(env.reactor, state, osds) {}
 
 Task<Result<void>> TierService::start() {
+  startedAt_ = env_.reactor.now();
   version_ = state_.applied().value;
   CO_TRY(state_.tiering().eachPolicy({}, [this](const tiering::Policy& policy) {
     if (policy.rule.overflow) steering_.enableOverflow();
@@ -83,7 +85,24 @@ std::set<std::string> TierService::notices() const {
   std::set<std::string> all;
   for (const auto& [id, daemon] : daemons_)
     all.insert(daemon.notices.begin(), daemon.notices.end());
+  if (const std::string stopped = whyStopped(); !stopped.empty()) all.insert(stopped);
   return all;
+}
+
+std::string TierService::whyStopped() const {
+  if (env_.reactor.now() - lastReport_.value_or(startedAt_) < kTieringStoppedAfter) return {};
+  if (state_.tiering().paused().value_or(false)) return {};
+  bool hasRule = false;
+  const auto read = state_.tiering().eachPolicy({}, [&](const tiering::Policy& policy) {
+    hasRule = static_cast<bool>(policy.rule);
+    return !hasRule;
+  });
+  if (!read || !hasRule) return {};
+  return "tiering has rules, but no cairn-tierd is at work; start one, or run: cairn tier pause";
+}
+
+bool TierService::awaitsDaemons() const {
+  return !lastReport_ && env_.reactor.now() - startedAt_ < kTieringStoppedAfter;
 }
 
 void TierService::listDaemons(schema::StatusReply::Builder status) const {
@@ -149,6 +168,7 @@ Result<void> TierService::state(TierRequest::State::Reader args, const Caller& c
     auto report = std::make_unique<capnp::MallocMessageBuilder>();
     report->setRoot(args.getReport());
     daemons_[id] = {&caller, now, std::move(report)};
+    lastReport_ = now;
     for (auto problem : args.getReport().getProblems())
       daemons_[id].notices.push_back(std::string("tiering: ") + problem.cStr());
   }

@@ -33,6 +33,11 @@ class TierService {
   void disconnected(const Caller& caller);
   // For `cairn status`: the problems that keep the cairn-tierd daemons from moving files.
   [[nodiscard]] std::set<std::string> notices() const;
+  // A sentence if rules exist, tiering is not paused, and no cairn-tierd has reported for a minute.
+  // Otherwise empty.
+  [[nodiscard]] std::string whyStopped() const;
+  // True while the daemons may still be looking for this new leader.
+  [[nodiscard]] bool awaitsDaemons() const;
   void listDaemons(schema::StatusReply::Builder status) const;
   void steer(schema::Command::Builder command, InodeId above = {}) {
     steering_.steer(command, above);
@@ -68,6 +73,8 @@ class TierService {
   Moves moves_;
   Steering steering_;
   uint64_t version_ = 0;
+  TimePoint startedAt_{};
+  std::optional<TimePoint> lastReport_;  // of any daemon
   std::map<uint64_t, Daemon> daemons_;
 };
 

@@ -128,6 +128,14 @@ groups:
             That is less than 1 GiB, or lasts less than a day.
           action: Run `df` on the directory mds.data, and free space there.
 
+      - alert: CairnQuotaExceeded
+        expr: max by (cluster) (cairn_mds_quotas_exceeded) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Quotas that are above a soft limit or at a hard limit: {{ $value }}."
+          action: Run `cairn quota ls` and `cairn quota ls --users --groups`. Delete files, or raise the limit.
+
       # Safety of the data
 
       - alert: CairnDataDegraded
@@ -281,6 +289,18 @@ groups:
         annotations:
           summary: The {{ $labels.daemon }} daemon {{ $labels.instance }} does not answer, or cannot serve.
           action: Run `curl` on its /healthz for the reason. If it does not answer, read its log and start it.
+
+      # For a daemon that was never set up, or is not among the targets.
+      - alert: CairnTieringStopped
+        expr: |
+          max by (cluster) (cairn_mds_tiering_stopped) == 1
+          unless on (cluster) ALERTS{alertname="CairnNoLeader"}
+          unless on (cluster) (up{job="cairn", daemon="tierd"} == 0 or cairn_healthy{daemon="tierd"} == 0)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Tiering has rules, but no daemon moves files.
+          action: Run `systemctl start cairn-tierd`. If no daemon should move files, run `cairn tier pause`.
 
       - alert: CairnRequestsFail
         expr: |

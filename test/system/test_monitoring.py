@@ -119,6 +119,17 @@ with c:
     wrong = 'sum by (rack) (cairn_nothing + cairn_mds_pool_groups{state="fine"})'
     check(len(unserved(wrong, served)) == 3, "a wrong metric, value and label are noticed")
 
+    say("an exceeded quota is an alert, but the cluster stays healthy")
+    c.cairn("quota", "set", f"{c.mount}/old", "--inodes", "1")
+    eventually(lambda: values(first["mds"], "cairn_mds_quotas_exceeded") == [1], "the quota is exceeded")
+    c.admin("status", "--check")
+    with subprocess.Popen([CAIRN, "notify", "--data", c.data, "--delay", "0s", "--exec", f"cat >>'{c.root}/told'"]) as notifier:
+        try:
+            told = Path(c.root, "told")
+            eventually(lambda: told.exists() and "quota-exceeded:directories" in told.read_text(), "a message names it")
+        finally:
+            notifier.terminate()
+
     say("bad options change nothing")
     refused(c, "--metrics", "off", why="cairn down")
     refused(c, "--metrics", "127.0.0.1:9100", why="without a port")

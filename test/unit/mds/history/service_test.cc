@@ -1,6 +1,7 @@
 // What the leader records, and what a new leader makes of it.
 #include "mds/history/service.h"
 
+#include "common/tiering/rule.h"
 #include "test/unit/mds/server/fixture.h"
 
 using namespace cairn;
@@ -97,6 +98,35 @@ TEST_CASE_FIXTURE(HistoryRig,
   CHECK(events("pool-nearly-full").size() == 1);
   REQUIRE(events("osd-unfit").size() == 1);
   CHECK(events("osd-unfit")[0].text.contains("its disk hangs"));
+}
+
+TEST_CASE_FIXTURE(HistoryRig, "history: tiering rules without a daemon are an alert") {
+  const auto tier = [this](auto fill) {
+    const Got got = admin.call(
+        [&](schema::MdsRequest::Builder r) { fill(r.initTier().initAs<schema::TierRequest>()); });
+    REQUIRE(got.code() == Errc::kOk);
+  };
+  const auto stoppedAfter = [this](Duration time) {
+    pass(time);
+    return alerts().contains({"tiering-stopped", ""});
+  };
+  CHECK_FALSE(stoppedAfter(70s));
+  tier([&](auto r) {
+    r.initSet().setIno(kRootInode.value);
+    tiering::Rule rule;
+    rule.stages.push_back({state().inode(kRootInode)->pool});
+    rule.write(r.getSet().initRule());
+  });
+  CHECK(stoppedAfter(1s));
+  tier([](auto r) { r.setPause(true); });
+  CHECK_FALSE(stoppedAfter(1s));
+  tier([](auto r) { r.initState().initReport().setId(1); });
+  tier([](auto r) { r.setPause(false); });
+  CHECK_FALSE(stoppedAfter(50s));
+  CHECK(stoppedAfter(20s));  // the daemon hangs, and keeps its connection
+  restartMds(sim::Crash::kProcess);
+  pass(70s);
+  CHECK(events("tiering-stopped").size() == 3);  // the restart has not ended it
 }
 
 TEST_CASE_FIXTURE(HistoryRig, "history: a maintenance excuses only its own OSDs") {
