@@ -378,8 +378,8 @@ constexpr Setting kGateway[] = {
     {"gateway.s3_private_key", "PEM file with the private key of gateway.s3_certificate.",
      Unit::kPath, ""},
     {"gateway.s3_storage_classes",
-     "The pools of S3's storage classes, as CLASS=POOL[,CLASS=POOL...]: see cairn-s3(7). Unset: "
-     "the only class is STANDARD.",
+     "The pools of S3's storage classes, as CLASS=POOL[,CLASS=POOL...], the coldest last: see "
+     "cairn-s3(7). Unset: the only class is STANDARD.",
      Unit::kText, ""},
     {"gateway.s3_assume_encrypted",
      "Declares that the servers encrypt at rest, where the gateway cannot check that: see "
