@@ -64,6 +64,7 @@ Result<void> FuseEdge::settle() {
   if (names_.any()) return fail(Errc::kBusy, "the kernel still has names cached");
   if (unforgotten_ != 0 || (notifying_ != 0 && now - notifiedAt_ > kLongestNotification))
     return fail(Errc::kBusy, "the kernel is dropping a file from its cache");
+  if (load_.findingJobs()) return fail(Errc::kBusy, "a control group is being read for cairn top");
   TRY(fs.succession().settle());
   // The request for the reload is running too.
   if (running_ > 1 || notifying_ != 0 || forgettingAll_ || drops_.anyUnderWay())
@@ -76,11 +77,13 @@ Result<void> FuseEdge::settle() {
 Task<Result<void>> FuseEdge::reload(uint64_t unique) {
   if (std::exchange(reloading_, true)) co_return fail(Errc::kBusy, "another reload is running");
   names_.suspend(true);
+  load_.suspend(true);
   Result<void> done = co_await successor.check();
   if (done) done = co_await handOverWhenSettled(unique);
   if (done) co_return done;
   hold(false);
   names_.suspend(false);
+  load_.suspend(false);
   reloading_ = false;
   env.log.warning("the mount was not reloaded", {{"reason", done.error().message}});
   co_return done;

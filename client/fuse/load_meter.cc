@@ -128,13 +128,22 @@ std::shared_ptr<LoadMeter::Thread> LoadMeter::threadOf(uint32_t id) {
   if (thread->awaitsJob || watch_->awaitingJob.size() == kMostRemembered) return thread;
   thread->awaitsJob = true;
   watch_->awaitingJob.push_back(thread);
-  if (!std::exchange(findingJobs_, true)) start_(findJobs());
+  startFindingJobs();
   return thread;
+}
+
+void LoadMeter::suspend(bool on) {
+  suspended_ = on;
+  startFindingJobs();
+}
+
+void LoadMeter::startFindingJobs() {
+  if (watch_ && !suspended_ && !std::exchange(findingJobs_, true)) start_(findJobs());
 }
 
 // Takes at most one pool thread, and no request waits for it; see jobOfThread().
 Task<void> LoadMeter::findJobs() {
-  while (watch_ && !watch_->awaitingJob.empty()) {
+  while (watch_ && !suspended_ && !watch_->awaitingJob.empty()) {
     const auto threads = watch_->awaitingJob;
     std::vector<std::string> jobs;
     co_await offloaded(reactor_, [&] {

@@ -24,6 +24,10 @@ class LoadMeter final : public LoadSource {
     if (watch_) end(unique, reply);
   }
 
+  // A read of a job can wait for a request to this mount (jobs.h). None starts while suspended.
+  void suspend(bool on);
+  [[nodiscard]] bool findingJobs() const { return findingJobs_; }
+
   void want(bool wanted) override;
   void report(schema::Activity::Builder out) override;
 
@@ -33,13 +37,14 @@ class LoadMeter final : public LoadSource {
   void begin(std::span<const uint8_t> request, bool longSetxattr);
   void end(uint64_t unique, std::span<const iovec> reply);
   std::shared_ptr<Thread> threadOf(uint32_t id);
+  void startFindingJobs();
   Task<void> findJobs();
 
   Reactor& reactor_;
   const InodeOfNode inodeOf_;
   const std::function<void(Task<void>)> start_;
   std::unique_ptr<Watch> watch_;  // null while no administrator watches
-  bool findingJobs_ = false;
+  bool findingJobs_ = false, suspended_ = false;
 };
 
 }  // namespace cairn::client
