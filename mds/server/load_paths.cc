@@ -2,11 +2,26 @@
 
 #include <algorithm>
 
+#include "mds/state/versions.h"
+
 namespace cairn::mds {
+
+InodeId shownParent(StateMachine& state, const std::vector<Snapshot>& snapshots,
+                    const Inode& inode) {
+  if (!inSnapshot(inode.ino) || inode.isDirectory()) return inode.parent;
+  for (const Snapshot& snapshot : snapshots) {
+    if (snapshot.view != viewOf(inode.ino) || snapshot.removed || !snapshot.isOfFile()) continue;
+    const auto dir = state.lookup(inView(kListView, snapshot.fileDir), snapshot.name);
+    return dir ? dir->ino : InodeId{};
+  }
+  return inode.parent ? inView(viewOf(inode.ino), inode.parent) : InodeId{};
+}
 
 std::vector<std::string> LoadPaths::of(StateMachine& state, const std::vector<InodeId>& inodes) {
   constexpr size_t kMostNames = 16384, kMostListed = 32768, kDeepest = 64, kLongestPath = 4096;
+  if (inodes.empty()) return {};
   if (names_.size() + cookies_.size() > kMostNames) *this = {};
+  const auto snapshots = state.snapshots();
   std::map<InodeId, InodeId> parents;
   // By the size of the directory, so that a huge one does not hold up the small ones.
   std::map<std::pair<uint64_t, InodeId>, std::set<InodeId>> unnamed;
@@ -14,12 +29,14 @@ std::vector<std::string> LoadPaths::of(StateMachine& state, const std::vector<In
     auto inode = state.inode(start);
     for (size_t depth = 0; depth < kDeepest && inode && inode->ino != kRootInode; ++depth) {
       const InodeId ino = inode->ino;
-      if (inode->nlink == 0 || !inode->parent) break;
-      auto dir = state.inode(inode->parent);
+      const InodeId parent = shownParent(state, snapshots, *inode);
+      if (inode->nlink == 0 || !parent) break;
+      auto dir = state.inode(parent);
       if (!dir || !parents.emplace(ino, dir->ino).second) break;
       if (auto name = names_.find(ino); name != names_.end())
         if (auto found = state.lookup(dir->ino, name->second); !found || found->ino != ino)
           names_.erase(name);
+      if (viewOf(ino) == kListView && !isFilesDirectory(ino)) names_[ino] = kSnapshotsName;
       if (!names_.contains(ino)) unnamed[{dir->size, dir->ino}].insert(ino);
       inode = std::move(dir);
     }

@@ -12,6 +12,11 @@
 
 namespace cairn::mds {
 
+// Like Inode::parent, but a file in a snapshot gets its directory in that snapshot. `snapshots` is
+// the result of StateMachine::snapshots().
+InodeId shownParent(StateMachine& state, const std::vector<Snapshot>& snapshots,
+                    const Inode& inode);
+
 class LoadPaths {
  public:
   // "#INODE" stands for a name that has not been found. A path starts with such a name if the

@@ -52,28 +52,27 @@ void takeLoadTotals(QueuedLoad& report, const Activity& before, const Activity& 
 }
 
 // A mount does not know the directory of a file that was opened before the watch began.
-LoadTable withDirectoriesOfFiles(StateMachine& state, const LoadTable& table) {
+LoadTable withDirectoriesOfFiles(StateMachine& state, const std::vector<Snapshot>& snapshots,
+                                 const LoadTable& table) {
   LoadTable out;
   out.others = table.others;
   for (const auto& [key, counts] : table.rows()) {
     const auto inode = state.inode(InodeId{key.id});
-    out.add({.id = inode && !inode->isDirectory() ? inode->parent.value : key.id}, counts);
+    out.add({.id = inode && !inode->isDirectory() ? shownParent(state, snapshots, *inode).value
+                                                  : key.id},
+            counts);
   }
   return out;
 }
 
-void writeQueuedLoad(StateMachine& state, const QueuedLoad& report, schema::LoadBy by,
+void writeQueuedLoad(const QueuedLoad& report, const LoadTable& table,
                      schema::LoadPage::Report::Builder out) {
   out.setSession(report.session.value);
   out.setHost(report.host);
   out.setMount(report.mount);
   out.setPeriodMs(report.periodMs);
   out.setAttributed(report.attributed);
-  const LoadTable& table = report.tables[std::to_underlying(by)];
-  if (by == schema::LoadBy::DIR)
-    withDirectoriesOfFiles(state, table).write(out.initTable());
-  else
-    table.write(out.initTable());
+  table.write(out.initTable());
 }
 
 }  // namespace
@@ -162,8 +161,15 @@ Result<OutMessage> LoadWatch::answer(capnp::AnyPointer::Reader body) {
   page.setBeatMs(static_cast<uint32_t>(beat_ / 1ms));
   if (request.getFrom() == 0) page.setClients(static_cast<uint32_t>(state_.sessions().size()));
   auto reports = page.initReports(static_cast<uint32_t>(next - from));
-  for (uint32_t i = 0; i < reports.size(); ++i)
-    writeQueuedLoad(state_, w.queue[from - w.first + i], by, reports[i]);
+  const auto snapshots = by == schema::LoadBy::DIR ? state_.snapshots() : std::vector<Snapshot>();
+  for (uint32_t i = 0; i < reports.size(); ++i) {
+    const QueuedLoad& report = w.queue[from - w.first + i];
+    const LoadTable& table = report.tables[std::to_underlying(by)];
+    if (by == schema::LoadBy::DIR)
+      writeQueuedLoad(report, withDirectoriesOfFiles(state_, snapshots, table), reports[i]);
+    else
+      writeQueuedLoad(report, table, reports[i]);
+  }
 
   std::vector<InodeId> inodes;
   for (uint64_t ino : request.getPathsOf()) inodes.emplace_back(ino);

@@ -1,3 +1,4 @@
+#include "common/base/snapshot_inodes.h"
 #include "common/load/table.h"
 #include "test/unit/mds/server/fixture.h"
 
@@ -82,6 +83,15 @@ TEST_CASE_FIXTURE(Watched, "load: paths follow renames and removals") {
   client.unlink(dir, "f");
   CHECK(path(file) == "#" + std::to_string(file.value));
   CHECK(path(InodeId{UINT64_MAX}).starts_with('#'));
+}
+
+TEST_CASE_FIXTURE(Watched, "load: a file in a snapshot has its path below .snap") {
+  startOsds(3);
+  const InodeId dir = inoOf(client.makeDirectory(kRootInode, "a"));
+  const InodeId file = inoOf(client.create(dir, "f"));
+  const InodeId snapshot = inoOf(client.makeDirectory(inView(kListView, kRootInode), "s"));
+  client.rename(dir, "f", "g");
+  CHECK(path(inView(viewOf(snapshot), file)) == "/.snap/s/a/f");
 }
 
 }  // namespace cairn::mds::test::load_watch_test
