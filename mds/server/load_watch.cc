@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <unordered_set>
 #include <utility>
 
 #include "common/load/table.h"
@@ -52,16 +53,22 @@ void takeLoadTotals(QueuedLoad& report, const Activity& before, const Activity& 
 }
 
 // A mount does not know the directory of a file that was opened before the watch began.
+// `directories` has the inodes that need no further read. A file may move, so it is read again.
 LoadTable withDirectoriesOfFiles(StateMachine& state, const std::vector<Snapshot>& snapshots,
-                                 const LoadTable& table) {
+                                 std::unordered_set<InodeId>& directories, const LoadTable& table) {
+  constexpr size_t kMostDirectories = 100'000;
+  if (directories.size() > kMostDirectories) directories.clear();
+  const auto directoryFor = [&](InodeId ino) {
+    if (directories.contains(ino)) return ino;
+    const auto inode = state.inode(ino);
+    if (inode && !inode->isDirectory()) return shownParent(state, snapshots, *inode);
+    if (inode) directories.insert(ino);
+    return ino;
+  };
   LoadTable out;
   out.others = table.others;
-  for (const auto& [key, counts] : table.rows()) {
-    const auto inode = state.inode(InodeId{key.id});
-    out.add({.id = inode && !inode->isDirectory() ? shownParent(state, snapshots, *inode).value
-                                                  : key.id},
-            counts);
-  }
+  for (const auto& [key, counts] : table.rows())
+    out.add({.id = directoryFor(InodeId{key.id}).value}, counts);
   return out;
 }
 
@@ -85,6 +92,7 @@ struct LoadWatch::Watch {
   size_t rows = 0;                        // in `queue`
   std::map<SessionId, TimePoint> newest;  // in `queue`
   LoadPaths paths;
+  std::unordered_set<InodeId> directories;
 };
 
 LoadWatch::LoadWatch(Env& env, StateMachine& state, const Sessions& sessions, Duration clientLease)
@@ -166,7 +174,8 @@ Result<OutMessage> LoadWatch::answer(capnp::AnyPointer::Reader body) {
     const QueuedLoad& report = w.queue[from - w.first + i];
     const LoadTable& table = report.tables[std::to_underlying(by)];
     if (by == schema::LoadBy::DIR)
-      writeQueuedLoad(report, withDirectoriesOfFiles(state_, snapshots, table), reports[i]);
+      writeQueuedLoad(report, withDirectoriesOfFiles(state_, snapshots, w.directories, table),
+                      reports[i]);
     else
       writeQueuedLoad(report, table, reports[i]);
   }
