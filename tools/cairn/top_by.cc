@@ -100,11 +100,13 @@ class LoadWatcher {
   }
 
  private:
-  static constexpr Duration kPollEvery = 500ms, kLateness = 250ms;
+  static constexpr Duration kPollEvery = 500ms, kLateness = 250ms, kSearchPause = 50ms;
+  static constexpr int kFirstSearches = 16;
 
   Task<Result<void>> show(Reactor& reactor, MdsConnection& mds) {
     constexpr size_t kRowsOnTerminal = 20, kRowsElsewhere = 100;
-    if (next_ == 0) CO_TRY(co_await poll(mds));
+    const bool first = next_ == 0;
+    if (first) CO_TRY(co_await poll(mds));
     Duration interval{};
     do {
       // The mounts learn of a new watch from the reply to their next keepalive.
@@ -120,6 +122,13 @@ class LoadWatcher {
     for (TopRow& row : rows)
       if (row.kind == TopRow::Kind::kNamed && (by_ == LoadBy::FILE || by_ == LoadBy::DIR))
         inodes.push_back(&row.key);
+    // The MDS limits its search for names in each request. The first update may be the only one.
+    for (int i = 1; first && !inodes.empty() && i < kFirstSearches; ++i) {
+      const auto found = co_await ask(mds, 0, inodes);
+      CO_TRY(found);
+      if (!lacksNames(pageOf(*found))) break;
+      co_await sleepFor(reactor, kSearchPause);
+    }
     const auto reply = co_await ask(mds, 0, inodes);
     CO_TRY(reply);
     const auto page = pageOf(*reply);
@@ -128,6 +137,13 @@ class LoadWatcher {
     for (uint32_t i = 0; i < inodes.size(); ++i) inodes[i]->name = nameText(paths[i]);
     print(rows, page.getClients() - std::min<size_t>(page.getClients(), reports_.clients()));
     co_return Result<void>{};
+  }
+
+  // A real name that begins with '#' only causes needless requests.
+  static bool lacksNames(schema::LoadPage::Reader page) {
+    for (auto path : page.getPaths())
+      if (nameText(path).contains("/#")) return true;
+    return false;
   }
 
   static schema::LoadPage::Reader pageOf(const InMessage& reply) {
