@@ -111,11 +111,13 @@ Task<void> Connection::serve(UringReactor& reactor, Context& context) {
 }
 
 Task<void> Connection::answer(Context& context, Request& request) {
+  OpTimer timer(context.env.metrics.op("call"), context.env.reactor.clock());  // for cairn top
   try {
     request.outcome = co_await request.work(context);
   } catch (...) {
     request.outcome = fail(caughtFailure());
   }
+  if (request.outcome) timer.ok();
   request.done.post();
 }
 
