@@ -76,6 +76,15 @@ struct LoadMeter::Watch {
     table(schema::LoadBy::FILE).add({.id = ino != 0 ? ino : dir}, counts);
     table(schema::LoadBy::DIR).add({.id = dir != 0 ? dir : ino}, counts);
   }
+  // A rename names no inode, so the file is found by its name.
+  uint64_t& fileAt(uint64_t dir, std::string_view name) {
+    return files[std::hash<std::string_view>()(name) ^ dir];
+  }
+  // `file` is 0 if the name leads to a directory, or to an unknown inode.
+  void noteName(uint64_t dir, std::string_view name, uint64_t file) {
+    fileAt(dir, name) = file;
+    if (file != 0) directories[file] = dir;
+  }
 
   TimePoint since{};  // the start of `tables`
   LoadTables tables;
@@ -84,6 +93,7 @@ struct LoadMeter::Watch {
   RecentMap<std::shared_ptr<Thread>> threads;
   RecentMap<std::shared_ptr<Thread>> handleUsers;  // the last user of each open file or directory
   RecentMap<uint64_t> directories;                 // by file
+  RecentMap<uint64_t> files;                       // see fileAt()
   std::vector<std::shared_ptr<Thread>> awaitingJob;
   const std::shared_ptr<Thread> unknown = std::make_shared<Thread>();
 };
@@ -184,10 +194,13 @@ void LoadMeter::end(uint64_t unique, std::span<const iovec> reply) {
   if (!found) return;
   auto& [traced, thread] = found.mapped();
   const TraceRecord& r = traced.record;
-  traced.takeReply(reply, inodeOf_, [&](uint64_t ino, uint32_t mode, std::string_view) {
-    if (!S_ISDIR(mode)) watch_->directories[ino] = r.ino;
+  traced.takeReply(reply, inodeOf_, [&](uint64_t ino, uint32_t mode, std::string_view name) {
+    watch_->noteName(r.ino, name, S_ISDIR(mode) ? 0 : ino);
   });
-  if (traced.mode != 0 && !S_ISDIR(traced.mode)) watch_->directories[r.ino] = r.dir;
+  if (traced.mode != 0) watch_->noteName(r.dir, traced.name, S_ISDIR(traced.mode) ? 0 : r.ino);
+  if ((r.opcode == FUSE_RENAME || r.opcode == FUSE_RENAME2) && r.error == 0)
+    watch_->noteName(r.other, traced.otherName,
+                     std::exchange(watch_->fileAt(r.dir, traced.name), 0));
   if (traced.handle != 0) watch_->handleUsers[traced.handle] = thread;
 
   LoadCounts counts = loadOf(r, reactor_.now() - traced.arrival);
