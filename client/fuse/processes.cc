@@ -1,12 +1,16 @@
 #include "client/fuse/processes.h"
 
+#include <dirent.h>
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <charconv>
-#include <filesystem>
+#include <cstddef>
+#include <cstring>
+
+#include "common/base/owned_fd.h"
 
 namespace cairn::client {
 
@@ -29,11 +33,18 @@ uint32_t lastInStatus(std::string_view status, std::string_view key) {
 
 // Linux lists the main thread first, and its id is that of the process.
 uint32_t firstThreadBeside(uint32_t thread) {
-  std::error_code ended;
-  const std::filesystem::directory_iterator first("/proc/" + std::to_string(thread) + "/task",
-                                                  ended);
-  if (first == std::filesystem::directory_iterator()) return Caller::kUnknown;
-  return procNumber(first->path().filename().native());
+  const OwnedFd dir(
+      ::open(("/proc/" + std::to_string(thread) + "/task").c_str(), O_RDONLY | O_CLOEXEC));
+  // Room for ".", ".." and one thread. readdir(3) would make the kernel list 1,000 threads.
+  alignas(dirent64) char entries[80];
+  const ssize_t bytes = dir.fd < 0 ? 0 : ::getdents64(dir.fd, entries, sizeof entries);
+  uint16_t length = 0;
+  for (ssize_t at = 0; at < bytes; at += length) {
+    const char* name = entries + at + offsetof(dirent64, d_name);
+    if (name[0] != '.') return procNumber(name);
+    std::memcpy(&length, entries + at + offsetof(dirent64, d_reclen), sizeof length);
+  }
+  return Caller::kUnknown;
 }
 
 }  // namespace
