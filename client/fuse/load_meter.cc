@@ -16,7 +16,10 @@ namespace cairn::client {
 namespace {
 
 constexpr size_t kMostRemembered = 8192;
-constexpr Duration kDescriptionLasts = 1s;
+constexpr Duration kDescriptionLasts = 1s, kDescriptionOverdue = 10s;
+// Describing a thread blocks the reactor. Each kind of description stops when the count of all
+// kinds in the current second reaches its limit.
+constexpr size_t kRefreshLimit = 100, kExecCheckLimit = 1000, kNewOrOverdueLimit = 2000;
 constexpr Duration kCountsWithoutMds = 30s;
 
 // A map that forgets the keys that were not used recently.
@@ -57,7 +60,7 @@ LoadCounts loadOf(const TraceRecord& r, Duration latency) {
 struct LoadMeter::Thread {
   uint32_t id = 0;
   LoadKey process, job;
-  TimePoint describedAt{};
+  std::optional<TimePoint> describedAt;
   uint64_t requests = 0;
   bool awaitsJob = false;
   LoadCounts withoutJob;  // not yet in the table of jobs
@@ -76,6 +79,15 @@ struct LoadMeter::Watch {
     table(schema::LoadBy::FILE).add({.id = ino != 0 ? ino : dir}, counts);
     table(schema::LoadBy::DIR).add({.id = dir != 0 ? dir : ino}, counts);
   }
+  bool mayDescribe(TimePoint now, size_t limit) {
+    if (now - secondBegan >= 1s) {
+      secondBegan = now;
+      descriptions = 0;
+    }
+    if (descriptions >= limit) return false;
+    ++descriptions;
+    return true;
+  }
   // A rename names no inode, so the file is found by its name.
   uint64_t& fileAt(uint64_t dir, std::string_view name) {
     return files[std::hash<std::string_view>()(name) ^ dir];
@@ -90,6 +102,8 @@ struct LoadMeter::Watch {
   LoadTables tables;
   std::unordered_map<uint64_t, std::pair<TracedRequest, std::shared_ptr<Thread>>> unanswered;
   Processes processes;
+  TimePoint secondBegan{};
+  size_t descriptions = 0;  // since `secondBegan`
   RecentMap<std::shared_ptr<Thread>> threads;
   RecentMap<std::shared_ptr<Thread>> handleUsers;  // the last user of each open file or directory
   RecentMap<uint64_t> directories;                 // by file
@@ -128,9 +142,13 @@ std::shared_ptr<LoadMeter::Thread> LoadMeter::threadOf(uint32_t id) {
   auto& thread = watch_->threads[id];
   if (!thread) thread = std::make_shared<Thread>(id);
   const TimePoint now = reactor_.now();
-  const bool stale = ++thread->requests == 1 || now - thread->describedAt > kDescriptionLasts;
+  const Duration age = thread->describedAt ? now - *thread->describedAt : Duration::max();
+  const bool stale = age > kDescriptionLasts;
+  size_t limit = stale ? kRefreshLimit : 0;
   // A new process often calls execve(2) soon, so look again at its 2nd, 4th, 8th, ... request.
-  if (!stale && !std::has_single_bit(thread->requests)) return thread;
+  if (std::has_single_bit(++thread->requests) && thread->process.id == id) limit = kExecCheckLimit;
+  if (age > kDescriptionOverdue) limit = kNewOrOverdueLimit;
+  if (!watch_->mayDescribe(now, limit)) return thread;
   if (Caller c = watch_->processes.describe({.pid = id}, /*waits=*/false); !c.process.empty())
     thread->process = {c.pid, c.uid, std::move(c.process)};
   if (!stale) return thread;
