@@ -39,6 +39,11 @@ def shows_the_load(c, readers):
     return jobs and "/data/red\\x1b" in text.result()
 
 
+def written_directories(c):
+    rows = json.loads(c.admin("top", "--by", "dir", "--interval", "1", "--json"))["rows"]
+    return [row["name"] for row in rows if row["kind"] == "named" and row["written_bytes_per_sec"] > 0]
+
+
 def main():
     if os.geteuid() != 0:
         skip("only root can run programs as other users")
@@ -55,6 +60,14 @@ def main():
                    for mount in (c.mount, second)}
         start(stack, SWARM, f"{c.mount}/swarm", "sh", "-c", "while touch $(seq 99); do :; done")
         eventually(lambda: shows_the_load(c, readers), "all tables show the load")
+
+        say("an open file moves to another directory")
+        os.mkdir(f"{c.mount}/moved")
+        with open(f"{c.mount}/data/log", "wb") as log:
+            os.rename(log.name, f"{c.mount}/moved/log")
+            writer = stack.enter_context(subprocess.Popen(["dd", "if=/dev/zero", "bs=1"], stdout=log))
+            stack.callback(writer.kill)
+        eventually(lambda: written_directories(c) == ["/moved"], "its writes count for the new directory")
 
         say("a monitor key sees no names")
         c.admin("key", "create", "watcher", f"{c.root}/key", "--role", "monitor")
