@@ -119,6 +119,7 @@ with bare_root():
     inside("cairn up; mkdir /second; /sbin/mount.cairn $(awk '$2 == \"/mnt\" {print $1}' /proc/mounts) /second")
     inside("cmp /bin/busybox /second/file; umount /second")
     inside("grep -q '^ExecStart=/usr/bin/cairn-mds ' /usr/lib/systemd/system/cairn-mds.service")
+    inside("test -x \"$(sed -n 's/^ExecStop=-//p' /usr/lib/systemd/system/cairn-unmount.service)\"")
     inside("cd /usr/share/doc/cairn-portable; grep -q '^libcurl' libraries.txt; test -s licenses/libc6")
 
     say("etcd is included, with its sources, but not in the PATH")
