@@ -98,7 +98,8 @@ std::string TierService::whyStopped() const {
     return !hasRule;
   });
   if (!read || !hasRule) return {};
-  return "tiering has rules, but no cairn-tierd is at work; start one, or run: cairn tier pause";
+  return "tiering has rules, but no cairn-tierd is at work; start one, or stop all moves: cairn "
+         "tier pause";
 }
 
 bool TierService::awaitsDaemons() const {

@@ -300,7 +300,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Tiering has rules, but no daemon moves files.
-          action: Run `systemctl start cairn-tierd`. If no daemon should move files, run `cairn tier pause`.
+          action: Run `systemctl start cairn-tierd`. `cairn tier pause` ends the alert too, but stops S3 transitions.
 
       - alert: CairnRequestsFail
         expr: |

@@ -46,7 +46,7 @@ class BucketSweep {
           "applied lifecycle rules",
           {{"bucket", name_}, {transitions_ ? "transitions" : "removals", changes_}});
     if (tiered_ != 0)
-      store_.env.log.info("transitions skip objects that have a tiering rule or a pin",
+      store_.env.log.info("transitions skip objects that have a tiering rule, a pin or hard links",
                           {{"bucket", name_}, {"objects", tiered_}});
   }
 

@@ -65,6 +65,7 @@ Task<Outcome<bool>> Transitions::plan(std::string key, Attr file, InodeId direct
   });
   if (move.file.chunks.empty()) co_return true;
 
+  if (file.nlink > 1) co_return false;  // another name may inherit a pin
   auto policies = co_await link_.inherited(file.ino, directory);
   CO_TRY(policies);
   if (tiering::effective(*policies, link_.now())) co_return false;
