@@ -7,6 +7,7 @@ one directory, and list it as `ls -l` does.
 
 usage: test/bench/outages.py BUILD-DIR [SECONDS...]
 """
+import contextlib
 import fcntl
 import multiprocessing
 import os
@@ -45,7 +46,6 @@ class Job:
                 self.longest.value = max(self.longest.value, time.monotonic() - begun)
                 self.steps.value += 1
             os.fsync(log.fileno())
-        check(database.execute("select count(*) from steps").fetchone()[0] == self.steps.value, "all rows are there")
 
     def advance(self) -> None:
         goal = self.steps.value + 2
@@ -54,6 +54,10 @@ class Job:
     def finish(self) -> str:
         self.ending.set()
         self.process.join()
+        # SQLite reports an EIO from read(2) as a malformed database, so look at the file itself.
+        with contextlib.closing(sqlite3.connect(self.log.with_suffix(".db"))) as database:
+            check(database.execute("pragma integrity_check").fetchall() == [("ok",)], "the database is whole")
+            check(database.execute("select count(*) from steps").fetchone()[0] >= self.steps.value, "no row is lost")
         if self.process.exitcode != 0:
             return "FAILED"
         check(self.log.read_text().split() == [str(n) for n in range(self.steps.value)], "the log is whole")
