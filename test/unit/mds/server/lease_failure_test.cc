@@ -62,6 +62,26 @@ TEST_CASE("requests that wait do not keep their client from coming back") {
 
 // ---- silence ----
 
+TEST_CASE("an absent client that reclaims an ended read lease gets a recall") {
+  // Like a mount whose clock stood still, this client keeps its leases after a silence.
+  struct Paused : LeaseClient {
+    using LeaseClient::LeaseClient;
+    void addToReclaim(schema::Reclaim::Builder reclaim) override { reclaim.setLapses(true); }
+  };
+  World w;
+  Paused paused(w.rig.world, "paused");
+  REQUIRE(paused.openSession().code() == Errc::kOk);
+  REQUIRE(paused.lease(w.file, true).code() == Errc::kOk);
+  REQUIRE(paused.lease(w.other, false).code() == Errc::kOk);
+  w.rig.world.network().cut("paused", "mds");
+  REQUIRE(w.rig.until([&] { return w.held(paused, w.other) == kNone; }, 10s));
+  w.rig.world.network().healAll();
+  REQUIRE(w.rig.until([&] { return !paused.recalls.empty(); }, 10s));
+  CHECK(paused.recalls.front().ino == w.other);
+  CHECK(w.held(paused, w.other) == kNone);
+  CHECK(w.held(paused, w.file) == kWrite);
+}
+
 TEST_CASE("a holder that is dead is expired and fenced, and others go on") {
   World w;
   REQUIRE(w.b.lease(w.file, true).code() == Errc::kOk);
