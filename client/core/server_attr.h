@@ -27,7 +27,7 @@ struct ServerAttr : Attr {
   // A map epoch. It rises when a client's session expires, if that client may have written the
   // file. Empty if the MDS does not send this field.
   std::optional<MapEpoch> dataFence;
-  SessionId expiredWriter = {};        // the last such session, if the MDS knows it
+  SessionId expiredWriter = {};        // see Attr.expiredWriter
   uint64_t pass = 0;                   // see passes.h
   std::optional<ChunkAddr> onlyChunk;  // see MdsRequest.withChunk
 };

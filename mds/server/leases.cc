@@ -88,7 +88,7 @@ bool Leases::Claim::ready() {
 }
 
 Task<Result<void>> Leases::Claim::wait() {
-  while (!ready() && !makesDo()) {
+  while (!ready() && !endsStale()) {
     CO_TRY(caller_.mayWait());
     const bool unsettled = leases_.sessions_.awaitsOthers(session_) || frozen();
     std::list<Claim*>::iterator at;

@@ -85,7 +85,8 @@ class Leases {
     [[nodiscard]] bool frozen() const {
       return kind_ == ClaimKind::kAcquireWrite && leases_.closedFor(entries_[0].ino);
     }
-    [[nodiscard]] bool makesDo() const {
+    // True if the request can be answered at once, with stale attributes.
+    [[nodiscard]] bool endsStale() const {
       return acceptsStale_ && leases_.mayAnswerStale(session_, entries_[0].ino);
     }
     [[nodiscard]] LeaseMode othersKeep() const {

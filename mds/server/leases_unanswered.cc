@@ -46,7 +46,7 @@ void Leases::passAbsent(TimePoint now) {
       // The time to answer begins when the session is back.
       table_.progressed(owed.session, owed.ino, now);
       claims_.forEach(owed.ino, [](Claims::Entry& e) {
-        if (claimOf(e).makesDo()) claimOf(e).wait_.wake();
+        if (claimOf(e).endsStale()) claimOf(e).wait_.wake();
       });
     }
   }
