@@ -204,7 +204,8 @@ void LoadMeter::begin(std::span<const uint8_t> request, bool longSetxattr) {
     thread = threadOf(r.thread);
   }
   const uint64_t unique = traced->unique;
-  watch_->unanswered[unique] = {std::move(*traced), thread ? std::move(thread) : watch_->unknown};
+  if (!thread) thread = watch_->unknown;
+  watch_->unanswered[unique] = {std::move(*traced), std::move(thread)};
 }
 
 void LoadMeter::end(uint64_t unique, std::span<const iovec> reply) {
