@@ -23,7 +23,9 @@ void OffloadPool::submit(std::function<void()> work, Blocks on, Completion& done
   {
     std::lock_guard lock(mutex_);
     queue.push_back({std::move(work), &done});
-    grow = local_.size() + remote_.size() > idle_ && threads_.size() < maxThreads_;
+    // Local jobs can wait for a remote one: a mount's page drops for a name lookup, for example.
+    const size_t most = maxThreads_ + (remote_.empty() ? 0 : 1);
+    grow = local_.size() + remote_.size() > idle_ && threads_.size() < most;
   }
   if (!grow) return changed_.notify_one();
   // A thread inherits its creator's signal mask. A pool thread must never receive a signal that the
@@ -51,7 +53,7 @@ void OffloadPool::takeDone(std::vector<Completion*>& out) {
 }
 
 std::deque<OffloadPool::Job>* OffloadPool::next() {
-  if (!local_.empty()) return &local_;
+  if (!local_.empty() && workingHere_ < maxThreads_) return &local_;
   return !remote_.empty() && waitingForOthers_ + 1 < maxThreads_ ? &remote_ : nullptr;
 }
 
@@ -70,16 +72,15 @@ void OffloadPool::threadMain() {
     Job job = std::move(queue->front());
     queue->pop_front();
     const bool waits = queue == &remote_;
-    if (waits) ++waitingForOthers_;
+    size_t& running = waits ? waitingForOthers_ : workingHere_;
+    ++running;
     lock.unlock();
     job.work();
     job.work = nullptr;  // destroy its captures before the reactor sees the completion
     lock.lock();
-    if (waits) {
-      --waitingForOthers_;
-      changed_.notify_all();  // another thread may take a queued job, or exit
-    }
-    bool wake = done_.empty();  // otherwise a wake-up is already pending
+    --running;
+    if (waits) changed_.notify_all();  // another thread may take a queued job, or exit
+    bool wake = done_.empty();         // otherwise a wake-up is already pending
     done_.push_back(job.done);
     if (wake) eventfd_write(wakeFd_, 1);
   }

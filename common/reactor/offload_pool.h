@@ -1,7 +1,8 @@
 // A few threads for jobs that block. A job waits either for local resources or for other machines
 // (see `Blocks`). Threads are started when jobs need them. Jobs that wait for other machines may
-// occupy at most `maxThreads` - 1 threads, so one thread is left for local work. An eventfd tells
-// the reactor that jobs have finished. submit() and takeDone() are called on the reactor's thread.
+// occupy at most `maxThreads` - 1 threads, so one thread is left for local work. If local jobs
+// occupy all threads, the others get one extra thread. An eventfd tells the reactor that jobs have
+// finished. submit() and takeDone() are called on the reactor's thread.
 // Jobs run on a pool thread, with every signal blocked.
 #pragma once
 
@@ -47,6 +48,7 @@ class OffloadPool {
   std::condition_variable changed_;
   std::deque<Job> local_, remote_;
   size_t waitingForOthers_ = 0;  // threads that run a job from `remote_`
+  size_t workingHere_ = 0;       // likewise for `local_`; at most maxThreads_
   std::vector<Completion*> done_;
   size_t idle_ = 0;
   bool stopping_ = false;

@@ -267,6 +267,25 @@ TEST_CASE("offloaded work that waits for other machines does not hold up what wa
   r->run(body(*r));
 }
 
+TEST_CASE("a name lookup runs although local work occupies all threads") {
+  static constexpr auto drop = [](UringReactor& r, std::atomic<bool>& connected) -> Task<void> {
+    co_await offloaded(r, [&] { connected.wait(false); });
+  };
+  static constexpr auto body = [](UringReactor& r) -> Task<void> {
+    std::atomic<bool> connected = false;
+    TaskScope scope(r);
+    for (int i = 0; i < 10; ++i) scope.spawn(drop(r, connected));
+    co_await yield(r);
+    for (int i = 0; i < 10; ++i) co_await offloaded(r, [] {}, Blocks::kElsewhere);
+    CHECK(scope.size() == 10);
+    connected = true;
+    connected.notify_all();
+    co_await scope.join();
+  };
+  auto r = makeReactor();
+  r->run(body(*r));
+}
+
 TEST_CASE("much offloaded work at once all comes back") {
   static constexpr auto work = [](UringReactor& r, std::atomic<int>& sum) -> Task<void> {
     co_await offloaded(r, [&] { ++sum; });
