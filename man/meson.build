@@ -6,7 +6,7 @@ install_man('cairn-keys.7', 'cairn-proof.7', 'cairn-protection.7', 'cairn-s3-acc
 install_man('cairn-documents.7', 'cairn-expiry.7', 'cairn-kv.7', 'cairn-quota.7', 'cairn-s3.7', 'cairn-send.7', 'cairn-trash.7')
 install_man('cairn-totals.7')
 install_man('cairn-mds-backup.7', 'cairn-mds-group.7', 'cairn-web.7', 'cairn-nbd.8', 'cairn-gateway.8', 'cairn-tierd.8')
-install_man('cairn-outages.7')
+install_man('cairn-outages.7', 'cairn-restart.7')
 install_man('cairn-config.7', 'cairn-disks.7', 'cairn-hdd.7', 'cairn-limits.7', 'cairn-placement.7', 'cairn-pools.7', 'cairn-top.7')
 install_man('cairn-plan.7')
 install_man('libcairn.3')

@@ -73,6 +73,8 @@ class ErrorSeq {
   // Call when a sync of the whole mount has reported the error.
   void told() { unseen_ = false; }
   [[nodiscard]] bool any() const { return count_ != 0; }
+  // True if neither a new handle nor a rename would get an error.
+  [[nodiscard]] bool reported() const { return !unseen_ && !unsynced_; }
   // For a reload; see succession.h.
   void save(schema::Handover::File::Builder out) const;
   void restore(schema::Handover::File::Reader in);

@@ -170,6 +170,11 @@ void File::notePending() {
   core_.onPending(*this);
 }
 
+void File::countUnsynced() {
+  ++unsynced_;
+  noteUnstored();
+}
+
 // ---- Flushing ----
 
 void File::kick() {
@@ -363,6 +368,7 @@ Task<Result<void>> File::sync(bool sizeOnly) {
   if (core_.stop.isSet()) co_return fail(Errc::kCanceled, "the mount has ended");
   CO_TRY(co_await commit(sizeOnly, sizeAtStart));
   synced_ = std::max(synced_, covered);
+  dropUnstoredNote();
   if (sizeOnly || !state_.holds()) co_return Result<void>{};
   co_return co_await sendHeld(held);
 }

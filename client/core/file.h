@@ -116,6 +116,13 @@ class Handle {
     if (broken) return fail(Errc::kIo, "the file locks of this handle were lost");
     return {};
   }
+  // These two also update the crash notes.
+  void setOpener(Caller caller);
+  void setBroken(bool lost);
+  [[nodiscard]] CrashNote noteLock() const;
+
+ private:
+  CrashNote openNote_, brokenNote_;
 };
 
 class File : public std::enable_shared_from_this<File> {
@@ -271,6 +278,11 @@ class File : public std::enable_shared_from_this<File> {
   // For a reload; see succession.h.
   void save(schema::Handover::File::Builder out) const;
   void restore(schema::Handover::File::Reader in);
+  // Call on a new File after a crash. `unstored`: the crash has lost acknowledged writes.
+  void recover(bool unstored);
+  // Removes the crash note of unstored writes, unless it is still needed.
+  void dropUnstoredNote();
+  [[nodiscard]] CrashNotes* crashNotes() const { return core_.options.crashNotes; }
 
   ErrorSeq& errors() { return errors_; }
   // Call before data changes through the handle. The first call for a handle makes the next commit
@@ -306,6 +318,9 @@ class File : public std::enable_shared_from_this<File> {
   void foreignChange();
   void pagesUntrue() { kernel_.pagesUntrue(opens != 0); }
   void notePending();
+  // Call before a change returns without being durable.
+  void countUnsynced();
+  void noteUnstored();
 
   // file.cc: flushing and committing
   void kick();
@@ -435,6 +450,7 @@ class File : public std::enable_shared_from_this<File> {
   DirtyMap dirty_;
   uint64_t lastStop_ = UINT64_MAX;  // Reading::stopsAt of the last read
   ErrorSeq errors_;
+  CrashNote unstored_;
   KernelState kernel_;
   std::vector<Caller> writers_;  // writers that no commit has reported to the audit trail yet
   RangeLock gate_;

@@ -138,7 +138,7 @@ Task<Result<bool>> File::cloneFrom(Handle& handle, uint64_t offset, uint64_t len
   if ((handle.flags & (O_DIRECT | O_SYNC | O_DSYNC)) != 0)
     CO_TRY(co_await commitIn(session, true));
   else
-    ++unsynced_;
+    countUnsynced();
   co_return true;
 }
 

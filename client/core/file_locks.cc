@@ -40,6 +40,7 @@ void FileLocks::take(Ask& ask) {
   std::erase_if(owner.through, [](auto& h) { return h.expired(); });
   if (std::ranges::none_of(owner.through, [&](auto& h) { return h.lock() == ask.handle; }))
     owner.through.push_back(ask.handle);
+  owner.noteHandles();
 }
 
 // Applies this owner's grants that precede the reply with `serial` and whose waiters have not run
@@ -89,7 +90,7 @@ void FileLocks::lose(const Key& key) {
   auto it = held_.find(key);
   if (it == held_.end()) return;
   for (auto& weak : it->second.through)
-    if (auto h = weak.lock()) h->broken = true;
+    if (auto h = weak.lock()) h->setBroken(true);
 }
 
 // ---- Requests ----
@@ -147,7 +148,7 @@ Task<void> FileLocks::restore(const Ask& failed) {
     Ask ask(failed.key, piece, failed.handle);
     if (co_await runNow(ask)) continue;
     lose(failed.key);
-    if (failed.handle) failed.handle->broken = true;
+    if (failed.handle) failed.handle->setBroken(true);
   }
 }
 
@@ -313,7 +314,7 @@ void FileLocks::sessionLost() {
   for (const auto& [key, owner] : held_) lose(key);
   held_.clear();
   for (Ask* ask : asks_) {
-    if (!ask->weakened.empty() && ask->handle) ask->handle->broken = true;
+    if (!ask->weakened.empty() && ask->handle) ask->handle->setBroken(true);
     if (!ask->waiting || ask->taken) continue;
     ask->again = true;
     ask->grant.reset();
@@ -343,8 +344,10 @@ Task<Result<void>> FileLocks::retake(const OfFile& file) {
     const HeldLock& lock = file.locks[i];
     Ask ask({lock.ino, lock.space, lock.owner}, lock.piece);
     CO_TRY(co_await runNow(ask));
-    if (const auto it = held_.find(ask.key); it != held_.end())
+    if (const auto it = held_.find(ask.key); it != held_.end()) {
       it->second.through = file.through[i];
+      it->second.noteHandles();
+    }
   }
   co_return Result<void>{};
 }

@@ -96,6 +96,8 @@ class FileLocks {
   struct Owner {
     LockRanges ranges;
     std::vector<std::weak_ptr<Handle>> through;
+    std::vector<CrashNote> notes;
+    void noteHandles();  // call after `through` has changed
   };
   // A lock or unlock request in progress.
   struct Ask {

@@ -127,6 +127,7 @@ void FileTable::closed(const std::shared_ptr<File>& file, int flags) {
   if (mappable(flags) && --file->mappable == 0) file->noneMaps();
   if (--file->opens != 0) return;
   file->kernel().appendsReturned();
+  file->dropUnstoredNote();
   closedAt_[file->ino()] = closed_.insert(closed_.end(), file->ino());
   evict();
 }
@@ -149,7 +150,7 @@ Task<Result<Filesystem::Opened>> FileTable::open(InodeId ino, int flags, bool cl
   }
   if (mappable(flags)) co_await file->readyToMap();
   Filesystem::Opened opened = handOut(file, flags);
-  opened.handle->opener = caller;
+  opened.handle->setOpener(caller);
   opened.dataUnchanged = *known;
   if (file->kernel().takeStale()) opened.dataUnchanged = false;
   if ((flags & O_TRUNC) != 0) {  // an empty file too: its times change
@@ -275,6 +276,7 @@ Task<void> FileTable::finishClosed(std::shared_ptr<File> file) {
 }
 
 void FileTable::queueRelease(InodeId ino) {
+  if (ino == kNoFile) return;
   if (ahead_.contains(ino)) return;    // releaseAhead() does it
   if (closing_.contains(ino)) return;  // finishClosed() does it
   if (auto file = find(ino); file && file->attr().nlink == 0 && !file->pending()) forget(ino);
@@ -291,6 +293,7 @@ std::vector<InodeId> FileTable::openInodes() const {
   std::vector<InodeId> out(kept_.begin(), kept_.end());
   for (const auto& [ino, file] : files_)
     if (file->opens != 0 || closing_.contains(ino) || ahead_.contains(ino)) out.push_back(ino);
+  std::erase(out, kNoFile);  // the MDS would refuse a confined key's reclaim
   std::ranges::sort(out);
   return out;
 }

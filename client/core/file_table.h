@@ -12,8 +12,12 @@
 
 #include "client/core/file.h"
 #include "client/core/succession.h"
+#include "common/base/snapshot_inodes.h"
 
 namespace cairn::client {
+
+// After a crash, the handles of a view's open files get this number. No file has it.
+inline constexpr InodeId kNoFile{(uint64_t{1} << kViewShift) - 1};
 
 // True if a file that is opened with these open(2) flags can be written.
 inline bool writable(int flags) {
@@ -88,6 +92,7 @@ class FileTable {
   [[nodiscard]] Result<void> pagesSettled() const;
   void save(schema::Handover::Core::Builder out, const Handles& handles) const;
   Handles restore(schema::Handover::Core::Reader in);
+  Handles recover(std::span<const CrashFact> facts);
 
   // Runs until stop() is called.
   Task<void> flushAging();

@@ -125,10 +125,10 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
     if (append && !how.intoPages) protectAppend(handle, offset, data.bytes());
     // Without O_SYNC the size may follow later.
     if (through) co_return co_await commitIn(accepted, true);
-    ++unsynced_;
+    countUnsynced();
     co_return Result<void>{};
   }
-  ++unsynced_;
+  countUnsynced();
   dirty_.write(offset, data.bytes());
   if (append && !how.intoPages) protectAppend(handle, offset, data.bytes());
   state_.wrote(core_.env.reactor.wallNow());
@@ -168,6 +168,7 @@ void File::changedThrough(const Result<void>& outcome, uint64_t end) {
 Result<void> File::checkMapping(uint64_t lossesBefore) {
   if (!kernel_.mayBeLost(lossesBefore)) return {};
   errors_.record(Error(Errc::kIo, "the session expired: changes to mapped pages are lost"));
+  noteUnstored();
   return fail(Errc::kIo, "the session expired while the file was mapped");
 }
 

@@ -28,6 +28,7 @@
 #include <vector>
 
 #include "client/core/caller.h"
+#include "client/core/crash_notes.h"
 #include "client/core/location.h"
 #include "client/core/rate_limits.h"
 #include "common/base/buffer.h"
@@ -183,8 +184,10 @@ struct Options {
   // for the MDS.
   bool connectsLater = false;
   // If true, mount() opens no session and does not wait. The caller must continue with
-  // Succession::restore().
+  // Succession::restore() or Succession::recover().
   bool resumes = false;
+  // Optional; outlives the mount and its handles. Requires: closeWaits, and not batches.
+  CrashNotes* crashNotes = nullptr;
   std::function<void(SessionId)> onSession = {};  // called when a session has been opened
   // Reports progress. Called when the OSDs have acknowledged written data, and several times a
   // second while such data waits for a rate limit.

@@ -40,6 +40,7 @@ client_sources += files(
   'mount.cc',
   'mount_cache.cc',
   'mount_data.cc',
+  'recovery.cc',
   'relocker.cc',
   'mount_kernel.cc',
   'mount_names.cc',

@@ -103,6 +103,10 @@ class Mount final : public Filesystem, private Succession {
   Result<void> settle() override;
   void save(schema::Handover::Builder out, const Handles& handles) const override;
   Handles restore(schema::Handover::Reader in) override;
+  void restoreSettings(schema::Handover::Core::Reader in);
+  [[nodiscard]] CrashNotes* crashNotes() const override { return options_.crashNotes; }
+  void saveSettings(schema::Handover::Builder out) const override;
+  Handles recover(schema::Handover::Reader settings, std::span<const CrashFact> facts) override;
 
   Task<Result<void>> openDiskCache();
   Task<void> reopenDiskCache();

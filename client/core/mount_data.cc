@@ -85,14 +85,14 @@ Task<Result<Filesystem::Opened>> Mount::createNew(MakeRequest what, int flags) {
   if (const auto made = co_await local_.make(what)) {
     Opened opened = files_.adopt({*made, {}}, flags);
     opened.handle->file->skipFirstReservation();
-    opened.handle->opener = std::move(caller);
+    opened.handle->setOpener(std::move(caller));
     co_return opened;
   }
   auto entry = co_await mds_.make(std::move(what));
   leases_.changed(parent);
   CO_TRY(entry);
   Opened opened = files_.adopt(*entry, flags);
-  opened.handle->opener = std::move(caller);
+  opened.handle->setOpener(std::move(caller));
   if (connections != session_.connections()) {
     // A reclaim meanwhile did not list the new inode, so open it again.
     auto again = co_await mds_.open(entry->attr.ino, true);

@@ -79,7 +79,7 @@ Task<void> Relocker::relock(InodeId ino, Lost lost) {
   } while (done && session != core_.leases.session());
   if (done) {
     for (const auto& handle : lost.held.handles) {
-      handle->broken = false;
+      handle->setBroken(false);
       ++handle->relocks;
     }
     core_.env.log.warning("lost file locks were taken again", {{"inode", ino.value}});

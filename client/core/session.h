@@ -131,6 +131,8 @@ class Session {
   // For a reload; see succession.h.
   void save(schema::Handover::Session::Builder out) const;
   void restore(schema::Handover::Session::Reader in);
+  // Like restore(), but the next request opens a new session.
+  void restoreIdentity(schema::Handover::Session::Reader in);
 
   [[nodiscard]] SessionId id() const { return id_; }
   [[nodiscard]] Uuid cluster() const { return cluster_; }

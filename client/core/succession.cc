@@ -50,13 +50,18 @@ Result<void> Mount::settle() {
 }
 
 void Mount::save(Saved::Builder out, const Handles& handles) const {
-  auto core = out.initCore();
-  session_.save(core.initSession());
+  saveSettings(out);
+  auto core = out.getCore();
   maps_.map()->write(core.initMap());
   core.setBarrier(io_.barrier().value);
   leases_.save(core.initLeases());
   files_.save(core, handles);
   locks_.save(core, handles);
+}
+
+void Mount::saveSettings(Saved::Builder out) const {
+  auto core = out.initCore();
+  session_.save(core.initSession());
   access_.save(core.initAccesses());
   const RateLimits now = throttle_.limits();
   auto limits = core.initChangedLimits(countOf(kLimits));
@@ -72,12 +77,16 @@ Handles Mount::restore(Saved::Reader in) {
   leases_.restore(core.getLeases());
   const Handles handles = files_.restore(core);
   locks_.restore(core, handles);
-  access_.restore(core.getAccesses());
+  restoreSettings(core);
+  return handles;
+}
+
+void Mount::restoreSettings(Saved::Core::Reader in) {
+  access_.restore(in.getAccesses());
   RateLimits limits = options_.limits;
-  for (uint32_t i = 0; uint64_t saved : core.getChangedLimits())
+  for (uint32_t i = 0; uint64_t saved : in.getChangedLimits())
     if (const auto limit = kLimits.at(i++); saved != kUnchanged) limits.*limit = saved;
   (void)throttle_.set(limits);  // each of them has been checked
-  return handles;
 }
 
 // ---- Session and leases ----
@@ -95,13 +104,18 @@ void Session::save(Saved::Session::Builder out) const {
   passes_.save(out);
 }
 
-void Session::restore(Saved::Session::Reader in) {
+void Session::restoreIdentity(Saved::Session::Reader in) {
   cluster_ = readUuid(in.getCluster());
   timeline_ = in.getTimeline();
   root_ = InodeId{in.getRoot()};
   const auto ids = in.getSwappedIds();
   users_ = UserMap(UserMap::Ids{ids[0], ids[1], ids[2], ids[3]});
   passes_.restore(in);
+  identify(SessionId{});
+}
+
+void Session::restore(Saved::Session::Reader in) {
+  restoreIdentity(in);
   identify(SessionId{in.getId()});
   nextSeq_ = in.getNextSeq();
   hooks_.onOpened(id_);
@@ -210,10 +224,10 @@ Handles FileTable::restore(Saved::Core::Reader in) {
     const auto& file = restored.at(InodeId{saved.getIno()});
     opening(file, saved.getFlags());
     const auto handle = handles.emplace_back(handOut(file, saved.getFlags()).handle);
-    handle->opener = readCaller(saved.getOpener());
+    handle->setOpener(readCaller(saved.getOpener()));
     handle->seen = {saved.getSeenByWrite(), saved.getSeenBySync()};
     handle->filledPages = saved.getFilledPages();
-    handle->broken = saved.getBroken();
+    handle->setBroken(saved.getBroken());
   }
   for (auto saved : in.getFiles()) restored.at(InodeId{saved.getAttr().getIno()})->restore(saved);
   for (uint64_t ino : in.getKept()) keep(InodeId{ino});
@@ -250,6 +264,8 @@ void File::restore(Saved::File::Reader in) {
   kernel_.restore(in);
   if (opens == 0) kernel_.dropAtOpen();
   errors_.restore(in);
+  noteUnstored();
+  dropUnstoredNote();
 }
 
 void KernelState::save(Saved::File::Builder out) const {
@@ -309,6 +325,7 @@ void FileLocks::restore(Saved::Core::Reader in, const Handles& handles) {
     Owner& owner = held_[{first.ino, first.space, first.owner}];
     for (auto lock : saved.getLocks()) owner.ranges.set(readLock(lock).piece);
     for (uint32_t position : saved.getThrough()) owner.through.push_back(handles.at(position));
+    owner.noteHandles();
   }
 }
 

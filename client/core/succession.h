@@ -1,11 +1,13 @@
 // Passes the state of a Filesystem to its *successor*, a new Filesystem that continues the same
 // session. To the servers this looks like a reconnect, so open files, locks and leases stay.
-// client/fuse/README.md describes the whole reload. One reactor thread.
+// client/fuse/README.md describes the reload, and the restart after a crash. One reactor thread.
 #pragma once
 
 #include <memory>
+#include <span>
 #include <vector>
 
+#include "client/core/crash_notes.h"
 #include "common/base/result.h"
 #include "common/schema/handover.capnp.h"
 
@@ -29,6 +31,14 @@ class Succession {
   // Returns the handles in the order in which save() got them. Requires: Options::resumes was set,
   // and no other task has run since Filesystem::mount() returned.
   virtual Handles restore(schema::Handover::Reader in) = 0;
+
+  // ---- For a restart after a crash ----
+  [[nodiscard]] virtual CrashNotes* crashNotes() const = 0;
+  // Saves the state that changes rarely, and so has no crash notes. Works at any time.
+  virtual void saveSettings(schema::Handover::Builder out) const = 0;
+  // In place of restore(), and with its requirements: continues as after the loss of the session.
+  // Returns a handle for each fact of the kind kOpenFile, in their order.
+  virtual Handles recover(schema::Handover::Reader settings, std::span<const CrashFact> facts) = 0;
 
  protected:
   ~Succession() = default;

@@ -88,7 +88,7 @@ MountTableWatch::~MountTableWatch() {
   if (fd_ >= 0) ::close(fd_);
 }
 
-Task<void> MountTableWatch::run() {
+Task<void> MountTableWatch::run(std::function<void()> onChanged) {
   while (fd_ >= 0 && !id_.empty() && !ended_) {
     // The table signals POLLPRI once for each change.
     if (co_await reactor_.pollFd(fd_, POLLPRI) < 0 || ended_) co_return;
@@ -96,6 +96,7 @@ Task<void> MountTableWatch::run() {
     if (!mount || mount->options == options_) continue;
     options_ = std::move(mount->options);
     fs_.recordAccesses(accessPolicyOf(options_));
+    onChanged();
   }
 }
 

@@ -37,8 +37,8 @@ class MountTableWatch {
   MountTableWatch(const MountTableWatch&) = delete;
   MountTableWatch& operator=(const MountTableWatch&) = delete;
 
-  // Watches the mount table until end() is called.
-  Task<void> run();
+  // Watches the mount table until end() is called. Calls `onChanged` after each new policy.
+  Task<void> run(std::function<void()> onChanged);
   void end();
 
  private:

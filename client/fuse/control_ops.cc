@@ -96,6 +96,7 @@ Task<Result<void>> setLimits(fuse_req_t request, Result<RateLimits> wanted) {
        {&RateLimits::readBytesPerSec, &RateLimits::writeBytesPerSec, &RateLimits::requestsPerSec})
     if ((*wanted).*limit != kKeepLimit) limits.*limit = (*wanted).*limit;
   CO_TRY(e.fs.throttle().set(limits));
+  e.deposit();
   e.env.log.info("the rate limits were changed", {{"read", limits.readBytesPerSec},
                                                   {"write", limits.writeBytesPerSec},
                                                   {"iops", limits.requestsPerSec}});

@@ -92,7 +92,7 @@ void opendir(fuse_req_t r, fuse_ino_t ino, fuse_file_info* info) {
   const auto sought = e.seekingSnap.extract(FuseEdge::threadOf(r).pid);
   dir->namesSnap = sought && sought.mapped() == dir->ino;
   fuse_file_info reply = *info;
-  reply.fh = e.newOpenId();
+  reply.fh = e.newOpenId(*dir, e.taking());
   if (fuse_reply_open(r, &reply) != -ENOENT) e.openDirs[reply.fh] = std::move(dir);
 }
 

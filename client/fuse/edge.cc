@@ -165,12 +165,13 @@ class FuseSays {
 
 }  // namespace
 
-FuseEdge::FuseEdge(Env& e, UringReactor& r, Filesystem& f, InodeId top)
+FuseEdge::FuseEdge(Env& e, UringReactor& r, Filesystem& f, InodeId top, CrashMemory* memory)
     : env(e),
       reactor(r),
       fs(f),
       cache(f.kernelCache()),
       top_(top),
+      memory_(memory),
       files_(cache.files()),
       underWay_(r, kMaxBackground),
       notified_(r),
@@ -333,6 +334,7 @@ void FuseEdge::endServing() {
 Task<void> FuseEdge::serve(std::function<void()> onGone) {
   scope_.spawn(dismissCallers());
   scope_.spawn(watchSuspends());
+  resumeUnfinished();
   while (fuse_session_exited(session_) == 0) {
     if (holding()) {
       co_await serving_.wait();
@@ -355,7 +357,8 @@ FuseEdge::Taken FuseEdge::takeRequests() {
     if (fuse_session_exited(session_) != 0) return Taken::kGone;
     if (receive_.empty() || receiveTaken_) receive_ = env.buffers.get(kReceiveBytes);
     receiveTaken_ = false;
-    ssize_t got = ::read(fd, receive_.data(), receive_.size());
+    const ssize_t got = memory_ != nullptr ? memory_->readRequest(fd, receive_.bytes())
+                                           : ::read(fd, receive_.data(), receive_.size());
     if (got < 0) {
       if (errno == EINTR || errno == ENOENT)
         continue;  // ENOENT: the request was interrupted before it was read
@@ -389,6 +392,7 @@ void FuseEdge::dispatch(std::span<uint8_t> request) {
   if (header->opcode == FUSE_INIT) {
     init_ = takingBytes_;
     longSetxattr_ = offersLongSetxattr(request);
+    deposit();
   }
   clearsSuid_ =
       flaggedToClearSuid(request, {reinterpret_cast<const uint8_t*>(init_.data()), init_.size()});

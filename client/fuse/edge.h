@@ -69,6 +69,7 @@
 #include "client/core/kernel_cache.h"
 #include "client/core/succession.h"
 #include "client/fuse/callers.h"
+#include "client/fuse/crash_memory.h"
 #include "client/fuse/failed_writes.h"
 #include "client/fuse/kernel_names.h"
 #include "client/fuse/load_meter.h"
@@ -99,6 +100,7 @@ struct OpenFile {
   bool closed = false;  // a descriptor was closed, and no write has followed
   bool setId = false;   // the file had set-id bits before a write; see privileges.h
   FailedWrites failed;
+  CrashNote note;
 };
 
 // An open directory. It keeps the page of entries that was fetched last. The kernel reads entries
@@ -113,12 +115,13 @@ struct OpenDir {
   bool loaded = false;
   bool quiet = false;      // opened with O_NOATIME
   bool namesSnap = false;  // the next reply begins with `.snap`; see FuseEdge::seekingSnap
+  CrashNote note;
 };
 
 class FuseEdge {
  public:
-  // The mount shows the directory `top`.
-  FuseEdge(Env& env, UringReactor& reactor, Filesystem& fs, InodeId top);
+  // The mount shows the directory `top`. `memory` is null without the option `restart`.
+  FuseEdge(Env& env, UringReactor& reactor, Filesystem& fs, InodeId top, CrashMemory* memory);
   ~FuseEdge();
   FuseEdge(const FuseEdge&) = delete;
   FuseEdge& operator=(const FuseEdge&) = delete;
@@ -128,6 +131,11 @@ class FuseEdge {
   Result<void> mount(const std::string& directory, const std::vector<std::string>& arguments);
   // In place of mount(): continues the mount of a predecessor. Requires: see Succession::restore().
   Result<void> takeOver(schema::Handover::Reader in, const std::vector<std::string>& arguments);
+  // Like takeOver(), for a predecessor that has crashed.
+  Result<void> restart(schema::Handover::Reader in, const std::vector<std::string>& arguments);
+  // Passes the input of restart() to SuccessorHooks::deposit. Call before serve(), and after each
+  // change of the state that Succession::saveSettings() saves.
+  void deposit();
   // Hands the mount over (README.md), and ends serve() without a call of `onGone`. The successor
   // then answers the request `unique`. After a failure, the mount goes on as before.
   Task<Result<void>> reload(uint64_t unique);
@@ -151,6 +159,7 @@ class FuseEdge {
   [[nodiscard]] bool expected(uint64_t unique);
   // Call when the reply is being written. `reply` begins with the fuse_out_header.
   void answering(uint64_t unique, std::span<const iovec> reply) {
+    if (memory_ != nullptr) memory_->answered(unique);
     underWay_.answered(unique);
     tracers_.answered(unique, reply);
     load_.answered(unique, reply);
@@ -211,8 +220,11 @@ class FuseEdge {
   [[nodiscard]] static bool bypassesPages(int flags) { return (flags & O_APPEND) != 0; }
   static struct stat statOf(const Attr& attr);
   static timespec timeOf(int64_t ns);
-  // The number for a new open file or directory.
-  uint64_t newOpenId() { return ++lastOpenId_; }
+  // The number for a new OpenFile or OpenDir. Call before the reply to the request `unique`.
+  uint64_t newOpenId(auto& opened, uint64_t unique) {
+    noteOpen(opened, ++lastOpenId_, unique);
+    return lastOpenId_;
+  }
   // Keeps the OpenFile alive until the kernel sends its RELEASE, or until the mount ends. After a
   // forced unmount, the kernel sends no RELEASE.
   void handedOut(uint64_t id, std::shared_ptr<OpenFile> file) { open_[id] = std::move(file); }
@@ -353,8 +365,22 @@ class FuseEdge {
   Result<void> settle();
   Task<Result<void>> handOverWhenSettled(uint64_t unique);
   void save(schema::Handover::Builder out, uint64_t unique) const;
+  Result<void> reattach(schema::Handover::Edge::Reader in,
+                        const std::vector<std::string>& arguments);
+  OpenFile& inheritFile(uint64_t id, const std::shared_ptr<Handle>& handle, int flags);
+  OpenDir& inheritDirectory(uint64_t id, InodeId ino, bool quiet);
+
+  // edge_restart.cc
+  void noteOpen(OpenFile& file, uint64_t id, uint64_t unique);
+  void noteOpen(OpenDir& dir, uint64_t id, uint64_t unique);
+  void noteCached(InodeId ino);
+  void noteInherited(std::string request);
+  void resumeUnfinished();
 
   const InodeId top_;
+  CrashMemory* const memory_;
+  std::unordered_map<InodeId, CrashNote> cachedNotes_;
+  std::map<uint64_t, std::string> unfinished_;  // the requests of a crashed predecessor, by id
   KernelFiles& files_;
   fuse_session* session_ = nullptr;
   int ready_ = -1;  // an epoll instance that watches /dev/fuse and quit_

@@ -58,6 +58,7 @@ struct stat FuseEdge::statOf(const Attr& a) {
 }
 
 double FuseEdge::attrTimeout(InodeId ino) {
+  noteCached(ino);
   return dropping(ino) ? 0 : seconds(cache.mayCache(ino));
 }
 
@@ -187,12 +188,13 @@ Task<void> FuseEdge::raiseSize(InodeId ino, uint64_t size,
 
 void FuseEdge::entriesForgotten(InodeId ino, uint64_t count) {
   auto it = known_.find(ino);
-  if (it == known_.end()) return;  // the root has no lookup count
-  if (it->second > count) {
+  // The count is missing for the root, and can be missing after a crash.
+  if (it != known_.end() && it->second > count) {
     it->second -= count;
     return;
   }
-  known_.erase(it);
+  known_.erase(ino);
+  cachedNotes_.erase(ino);
   cache.forgotten(ino);
 }
 

@@ -151,37 +151,57 @@ void FuseEdge::save(schema::Handover::Builder out, uint64_t unique) const {
 
 // ---- Taking over ----
 
+Result<void> FuseEdge::reattach(schema::Handover::Edge::Reader in,
+                                const std::vector<std::string>& arguments) {
+  TRY(makeSession("takeover", arguments));
+  TRY(attach("takeover", in.getFuseFd()));
+  // libfuse must see INIT before any other request. The kernel rejects the second reply.
+  std::string init = text(in.getInit());
+  dispatch(init);
+  return {};
+}
+
+OpenFile& FuseEdge::inheritFile(uint64_t id, const std::shared_ptr<Handle>& handle, int flags) {
+  const auto file = std::make_shared<OpenFile>(
+      Filesystem::Opened{.attr = lastKnownAttr(*handle), .handle = handle}, flags);
+  handedOut(id, file);
+  noteOpen(*file, id, 0);
+  lastOpenId_ = std::max(lastOpenId_, id);
+  return *file;
+}
+
+OpenDir& FuseEdge::inheritDirectory(uint64_t id, InodeId ino, bool quiet) {
+  OpenDir& dir = *(openDirs[id] = std::make_shared<OpenDir>());
+  dir.ino = ino;
+  dir.quiet = quiet;
+  noteOpen(dir, id, 0);
+  lastOpenId_ = std::max(lastOpenId_, id);
+  return dir;
+}
+
 Result<void> FuseEdge::takeOver(schema::Handover::Reader in,
                                 const std::vector<std::string>& arguments) {
   const auto edge = in.getEdge();
   const Handles handles = fs.succession().restore(in);
   for (size_t i = 0; auto saved : edge.getFiles()) {
     const int flags = (saved.getWritable() ? O_WRONLY : 0) | (saved.getDirect() ? O_DIRECT : 0);
-    const auto& handle = handles.at(i++);
-    auto file = std::make_shared<OpenFile>(
-        Filesystem::Opened{.attr = lastKnownAttr(*handle), .handle = handle}, flags);
-    file->closed = saved.getClosed();
-    file->setId = saved.getSetId();
-    handedOut(saved.getId(), std::move(file));
-    lastOpenId_ = std::max(lastOpenId_, saved.getId());
+    OpenFile& file = inheritFile(saved.getId(), handles.at(i++), flags);
+    file.closed = saved.getClosed();
+    file.setId = saved.getSetId();
   }
-  for (auto saved : edge.getDirectories()) {
-    auto dir = std::make_shared<OpenDir>();
-    dir->ino = InodeId{saved.getIno()};
-    dir->quiet = saved.getQuiet();
-    dir->namesSnap = saved.getNamesSnap();
-    openDirs[saved.getId()] = std::move(dir);
-    lastOpenId_ = std::max(lastOpenId_, saved.getId());
+  for (auto saved : edge.getDirectories())
+    inheritDirectory(saved.getId(), InodeId{saved.getIno()}, saved.getQuiet()).namesSnap =
+        saved.getNamesSnap();
+  for (auto lookup : edge.getLookups()) {
+    known_[InodeId{lookup.getIno()}] = lookup.getCount();
+    noteCached(InodeId{lookup.getIno()});
   }
-  for (auto lookup : edge.getLookups()) known_[InodeId{lookup.getIno()}] = lookup.getCount();
+  noteCached(top_);
 
-  TRY(makeSession("reload", arguments));
-  TRY(attach("reload", edge.getFuseFd()));
-  // libfuse must see INIT before any other request. The kernel rejects the second reply.
-  std::string init = text(edge.getInit());
-  dispatch(init);
+  TRY(reattach(edge, arguments));
   for (auto wait : edge.getLockWaits()) {
     std::string request = text(wait);
+    noteInherited(request);
     dispatch(request);
   }
 

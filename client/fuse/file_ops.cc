@@ -12,12 +12,12 @@ bool fillsPages(const fuse_file_info& info) {
   return info.lock_owner == 0;
 }
 
-Task<Result<void>> replyOpen(FuseEdge& edge, fuse_req_t request, fuse_file_info info,
-                             Task<Result<Filesystem::Opened>> task) {
+Task<Result<void>> replyOpen(FuseEdge& edge, fuse_req_t request, uint64_t unique,
+                             fuse_file_info info, Task<Result<Filesystem::Opened>> task) {
   auto opened = co_await std::move(task);
   CO_TRY(opened);
   auto file = std::make_shared<OpenFile>(*opened, info.flags);
-  info.fh = edge.newOpenId();
+  info.fh = edge.newOpenId(*file, unique);
   info.direct_io = opened->direct || FuseEdge::bypassesPages(info.flags) ? 1 : 0;
   info.keep_cache = opened->dataUnchanged && !edge.dropping(opened->attr.ino) ? 1 : 0;
   co_await edge.dropped(opened->attr.ino);
@@ -82,6 +82,7 @@ Task<Result<void>> flushFile(FuseEdge& edge, fuse_req_t request, uint64_t unique
 }
 
 Task<Result<void>> releaseFile(FuseEdge& edge, fuse_req_t request, std::shared_ptr<OpenFile> file) {
+  file->note = {};
   co_await edge.fs.release(std::move(file->handle));
   fuse_reply_err(request, 0);
   co_return Result<void>{};
@@ -111,7 +112,8 @@ void open(fuse_req_t r, fuse_ino_t ino, fuse_file_info* info) {
   const bool changes = (info->flags & (O_ACCMODE | O_TRUNC)) != O_RDONLY;
   Caller caller = changes ? e.callerOf(r) : FuseEdge::threadOf(r);
   e.run(r, "open",
-        replyOpen(e, r, *info, e.fs.open(InodeId(ino), info->flags, clearSuid, std::move(caller))));
+        replyOpen(e, r, e.taking(), *info,
+                  e.fs.open(InodeId(ino), info->flags, clearSuid, std::move(caller))));
 }
 
 void read(fuse_req_t r, fuse_ino_t, size_t size, off_t offset, fuse_file_info* info) {

@@ -18,6 +18,7 @@
 #include <filesystem>
 #include <fstream>
 
+#include "client/core/decode.h"
 #include "client/core/throttle.h"
 #include "client/fuse/access_options.h"
 #include "client/fuse/asker.h"
@@ -90,8 +91,10 @@ constexpr Duration kLastPatience = 8s;
 constexpr Duration kFirstTry = 2s;
 
 struct Progress {
-  bool connected = false;  // a session has been opened
-  uint64_t stores = 0;     // pieces of data that the OSDs have acknowledged
+  [[nodiscard]] bool connected() const { return !!last.session; }
+  Options::Predecessor last;  // the mount's latest session, which may be of a crashed process
+  std::function<void()> onSession = {};
+  uint64_t stores = 0;  // pieces of data that the OSDs have acknowledged
 };
 
 // Ends a mount in time: after a signal, after an unmount, or if the cluster never answers.
@@ -107,9 +110,9 @@ class Ending {
         scope_(env.reactor) {}
 
   // `edge` has mounted. It stays until finish() is called.
-  void watch(FuseEdge& edge, const GivenOptions& given) {
+  void watch(FuseEdge& edge, const GivenOptions& given, std::string device) {
     edge_ = &edge;
-    device_ = deviceOf(directory_);
+    device_ = std::move(device);
     scope_.spawn(onStop());
     if (given.background && given.retry)
       scope_.spawn(giveUpAfter(std::max(*given.retry, kFirstTry)));
@@ -120,7 +123,7 @@ class Ending {
     if (std::exchange(limited_, true)) return;
     fs_.throttle().lift();
     // A mount that has never had a session has nothing to store.
-    scope_.spawn(progress_.connected ? abandonAfter(kPatience) : fs_.abandon());
+    scope_.spawn(progress_.connected() ? abandonAfter(kPatience) : fs_.abandon());
   }
 
   // Releases the `closed` files, writes buffered data back and ends the session.
@@ -140,7 +143,7 @@ class Ending {
 
  private:
   Task<void> giveUpAfter(Duration retry) {
-    if (co_await ended_.waitFor(retry) || progress_.connected) co_return;
+    if (co_await ended_.waitFor(retry) || progress_.connected()) co_return;
     env_.log.error("no metadata server answered within the time set by retry=: unmounting",
                    {{"mount", directory_}});
     stop_.set();
@@ -188,6 +191,10 @@ class Ending {
   TaskScope scope_;
 };
 
+bool afterCrash(const MountOptions& options) {
+  return options.predecessor && options.predecessor->hasRestart();
+}
+
 Options filesystemOptions(const MountOptions& options) {
   const GivenOptions& given = options.given;
   Options o = options.filesystem;
@@ -201,6 +208,10 @@ Options filesystemOptions(const MountOptions& options) {
   o.localUser = given.localUser.value_or(LocalUser{::geteuid(), ::getegid()});
   o.connectsLater = given.background;
   o.resumes = options.predecessor.has_value();
+  if (afterCrash(options)) {
+    const auto restart = options.predecessor->getRestart();
+    o.replaces = {SessionId{restart.getSession()}, restart.getPid()};
+  }
   if (given.retry) o.connectTimeout = std::max(*given.retry, kFirstTry);
   if (given.background) o.connectTimeout = kFirstTry;
   return o;
@@ -231,6 +242,7 @@ Result<void> mountOrTakeOver(FuseEdge& edge, const MountOptions& options) {
                                               fuseOptions(given, options.source, ::geteuid() == 0)};
   if (const std::string& reason = edge.reactor.whyEmulated(); !reason.empty())
     edge.env.log.info("running without io_uring", {{"reason", reason}});
+  if (afterCrash(options)) return edge.restart(*options.predecessor, arguments);
   if (options.predecessor) return edge.takeOver(*options.predecessor, arguments);
   TRY(edge.mount(options.directory, arguments));
   if ((given.flags & MS_NOSYMFOLLOW) != 0) TRY(followNoLinks(options.directory));
@@ -243,8 +255,9 @@ Result<void> mountOrTakeOver(FuseEdge& edge, const MountOptions& options) {
 }
 
 // The successor finds the mount by its directory, and would not hear of a signal that has arrived.
-SuccessorHooks whileInPlace(SuccessorHooks hooks, const std::string& directory, Event& stop) {
-  hooks.keep = [keep = std::move(hooks.keep), directory, device = deviceOf(directory), &stop](
+SuccessorHooks whileInPlace(SuccessorHooks hooks, const std::string& directory,
+                            const std::string& device, Event& stop) {
+  hooks.keep = [keep = std::move(hooks.keep), directory, device, &stop](
                    capnp::MessageBuilder& state, int fuseFd) -> Result<void> {
     if (stop.isSet()) return fail(Errc::kCanceled, "the mount is ending");
     if (deviceOf(directory) == device) return keep(state, fuseFd);
@@ -252,6 +265,37 @@ SuccessorHooks whileInPlace(SuccessorHooks hooks, const std::string& directory, 
                                  ", or is covered there; unmount it and mount it again");
   };
   return hooks;
+}
+
+Task<void> serveMounted(FuseEdge& edge, const MountOptions& options, Ending& ending,
+                        Progress& progress, Event& stop, const std::function<void()>& onMounted) {
+  // At a crash, the mount may have left its directory.
+  const std::string device = afterCrash(options)
+                                 ? text(options.predecessor->getRestart().getDevice())
+                                 : deviceOf(options.directory);
+  edge.successor = whileInPlace(options.successor, options.directory, device, stop);
+  edge.successor.deposit = [&options, &progress, device](capnp::MessageBuilder& state) {
+    auto restart = state.getRoot<schema::Handover>().getRestart();
+    restart.setSession(progress.last.session.value);
+    restart.setPid(progress.last.pid);
+    restart.setDevice(bytes(device));
+    options.successor.deposit(state);
+  };
+  const auto deposit = [&edge] { edge.deposit(); };
+  MountTableWatch watch(edge.reactor, edge.fs, options.directory);
+  TaskScope scope(edge.reactor);
+  scope.spawn(watch.run(deposit));
+  ending.watch(edge, options.given, device);
+  onMounted();
+  deposit();
+  progress.onSession = deposit;
+  co_await edge.serve([&] {
+    options.onUnmounted();
+    ending.limitWait();
+  });
+  progress.onSession = {};
+  watch.end();
+  co_await scope.join();
 }
 
 }  // namespace
@@ -302,9 +346,14 @@ Task<Result<void>> runMount(Env& env, UringReactor& reactor, MountOptions option
                    "or --user; use retry= or x-systemd.automount instead");
   char host[256] = "";
   ::gethostname(host, sizeof host - 1);
-  Progress progress;
+  const auto memory = options.given.restarts ? std::make_unique<CrashMemory>() : nullptr;
   Options wanted = filesystemOptions(options);
-  wanted.onSession = [&progress](SessionId) { progress.connected = true; };
+  wanted.crashNotes = memory.get();
+  Progress progress{.last = wanted.replaces};
+  wanted.onSession = [&progress](SessionId id) {
+    progress.last = {id, static_cast<uint32_t>(::getpid())};
+    if (progress.onSession) progress.onSession();
+  };
   wanted.onStored = [&progress] { ++progress.stores; };
   auto fs = co_await Filesystem::mount(
       env, std::move(wanted), {options.directory, host, static_cast<uint32_t>(::getpid())});
@@ -335,23 +384,12 @@ Task<Result<void>> runMount(Env& env, UringReactor& reactor, MountOptions option
     // Tools rely on this suffix: see MountLine::subdirectory.
     if (*top != kRootInode && options.subdirectory.empty()) options.subdirectory = "/";
     if (!options.subdirectory.empty()) options.source += ":" + options.subdirectory;
-    FuseEdge edge(env, reactor, **fs, *top);
+    FuseEdge edge(env, reactor, **fs, *top, memory.get());
     edge.ignoresCase = options.given.ignoresCase;
     outcome = mountOrTakeOver(edge, options);
     if (outcome) {
-      edge.successor = whileInPlace(options.successor, options.directory, stop);
-      MountTableWatch watch(reactor, **fs, options.directory);
-      TaskScope scope(reactor);
-      scope.spawn(watch.run());
-      ending.watch(edge, given);
-      onMounted();
-      co_await edge.serve([&] {
-        options.onUnmounted();
-        ending.limitWait();
-      });
+      co_await serveMounted(edge, options, ending, progress, stop, onMounted);
       closed = edge.unreleased();
-      watch.end();
-      co_await scope.join();
     }
   }
   Result<void> flushed = co_await ending.finish(std::move(closed));

@@ -118,6 +118,10 @@ Result<void> applyOption(const MountOption& row, const std::string& word, GivenO
     case kRelock:
       given.relocks = true;
       break;
+    case kRestart:
+      // A program outlives the crash, so it must not have been told that lost data was stored.
+      given.restarts = given.syncClose = true;
+      break;
     case kNoRelock:
       given.relocks = false;
       break;

@@ -20,6 +20,7 @@ struct GivenOptions {
   std::optional<LocalUser> localUser;
   bool background = false, syncClose = false, views = true, makesSnapshots = true;
   bool ignoresCase = false, batches = false, parallelWrites = false, relocks = false;
+  bool restarts = false;
 };
 
 // Each string in `lists` has the form "a,b,..."; a comma inside double quotes does not end an

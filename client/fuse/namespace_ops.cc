@@ -27,12 +27,13 @@ Task<Result<void>> replyLink(fuse_req_t request, Task<Result<std::string>> task)
   co_return Result<void>{};
 }
 
-Task<Result<void>> replyCreate(FuseEdge& edge, fuse_req_t request, InodeId dir, std::string name,
-                               fuse_file_info info, Task<Result<Filesystem::Opened>> task) {
+Task<Result<void>> replyCreate(FuseEdge& edge, fuse_req_t request, uint64_t unique, InodeId dir,
+                               std::string name, fuse_file_info info,
+                               Task<Result<Filesystem::Opened>> task) {
   auto opened = co_await std::move(task);
   CO_TRY(opened);
   auto file = std::make_shared<OpenFile>(*opened, info.flags);
-  info.fh = edge.newOpenId();
+  info.fh = edge.newOpenId(*file, unique);
   info.direct_io = opened->direct || FuseEdge::bypassesPages(info.flags) ? 1 : 0;
   fuse_entry_param e = edge.entryOf(request, dir, name, opened->attr);
   if (fuse_reply_create(request, &e, &info) == -ENOENT) {
@@ -183,7 +184,7 @@ void rename(fuse_req_t r, fuse_ino_t parent, const char* name, fuse_ino_t newPar
 void create(fuse_req_t r, fuse_ino_t parent, const char* name, mode_t mode, fuse_file_info* info) {
   auto& e = FuseEdge::of(r);
   e.run(r, "create",
-        replyCreate(e, r, InodeId(parent), name, *info,
+        replyCreate(e, r, e.taking(), InodeId(parent), name, *info,
                     e.fs.create(InodeId(parent), name, mode, makerOf(r), info->flags)));
 }
 

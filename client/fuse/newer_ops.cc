@@ -16,8 +16,6 @@ namespace cairn::client {
 
 namespace {
 
-constexpr uint32_t kStatx = 52;  // FUSE_STATX, Linux 6.6
-
 struct StatxTime {
   int64_t seconds;
   uint32_t nanoseconds;
@@ -121,7 +119,7 @@ Task<Result<void>> tmpfile(FuseEdge& edge, uint64_t unique, InodeId parent, fuse
   out.entry.generation = e.generation;
   setTimeout(e.attr_timeout, out.entry.attr_valid, out.entry.attr_valid_nsec);
   out.entry.attr = attrOf(e.attr);
-  out.open.fh = edge.newOpenId();
+  out.open.fh = edge.newOpenId(*file, unique);
   out.open.open_flags = FuseEdge::bypassesPages(flags) ? FOPEN_DIRECT_IO : 0;
   if (edge.answer(unique, 0, bytesOf(out)) == -ENOENT) {
     co_await edge.fs.release(file->handle);

@@ -7,6 +7,8 @@
 
 namespace cairn::client {
 
+inline constexpr uint32_t kStatx = 52;  // FUSE_STATX, Linux 6.6
+
 // If the request is a STATX or a TMPFILE, serves it and returns true. `request` holds the bytes
 // read from /dev/fuse, and need not outlive the call.
 bool takeNewer(FuseEdge& edge, std::span<const uint8_t> request);

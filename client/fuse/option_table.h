@@ -27,6 +27,7 @@ struct MountOption {
     kParallel,
     kRelock,
     kNoRelock,
+    kRestart,
     kNoViews,
     kNoMkSnap,
     kNoCase,
@@ -71,6 +72,10 @@ inline constexpr MountOption kRows[] = {
      "After this mount was cut off for long, take lost file locks again if the file is unchanged. "
      "Virtual machines with direct I/O then continue without an error. See cairn-posix(7)."},
     {"norelock", kNoRelock, 0, 0, "Cancel an earlier relock."},
+    {"restart", kRestart, 0, 0,
+     "If the mount's process crashes or is killed, start a new one for the same mount. Programs "
+     "and "
+     "containers keep their directories and open files. Implies syncclose. See cairn-restart(7)."},
     {"noviews", kNoViews, 0, 0, "Show the data of views as it is stored, for backup and rescue."},
     {"nomksnap", kNoMkSnap, 0, 0,
      "Refuse mkdir(2) in .snap, even for root. Snapshots do not count for quotas, so use this "

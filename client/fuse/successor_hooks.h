@@ -1,4 +1,4 @@
-// How a reload (README.md) reaches the program that takes the mount over.
+// How a reload or a restart (README.md) reaches the program that takes the mount over.
 #pragma once
 
 #include <capnp/message.h>
@@ -17,6 +17,8 @@ struct SuccessorHooks {
   // Keeps the state and a duplicate of the descriptor for the new program. Once this call
   // succeeds, the handover cannot be undone.
   std::function<Result<void>(capnp::MessageBuilder& state, int fuseFd)> keep;
+  // Gives the keeper the state for a restart, with duplicates of the descriptors that it names.
+  std::function<void(capnp::MessageBuilder& state)> deposit;
 };
 
 }  // namespace cairn::client

@@ -123,6 +123,8 @@ Task<Result<void>> MountedViews::protect(InodeId ino, Protection protection, Cal
 Task<Result<void>> MountedViews::truncate(InodeId ino, AttrChange change) {
   if (const auto through = shown(change.through))
     co_return co_await through->item->resize(*change.size);
+  if (change.through && lastKnownAttr(*change.through).ino != ino)
+    co_return fail(Errc::kStale);  // the file was opened before a crash
   auto opened = co_await open(ino, O_WRONLY, false, change.caller);
   CO_TRY(opened);
   auto done = co_await shown(opened->handle)->item->resize(*change.size);

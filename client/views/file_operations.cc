@@ -110,6 +110,7 @@ Task<Result<Filesystem::Opened>> MountedViews::createManaged(Place place, uint32
   const InodeId ino =
       place.item.file ? place.item.file->ino : InodeId(env_.random.next() | kDerivedBit);
   places_[ino] = place;
+  noteStored(ino);
   Attr attr = describe(ino, place.item, *directory);
   attr.nlink = 1;
   co_return handOut(attr, {ino, std::move(place), std::move(opened->open)});

@@ -66,7 +66,7 @@ bool MountedViews::nests(InodeId parent, const std::string& name) const {
 Task<Result<std::optional<MountedViews::Place>>> MountedViews::find(InodeId parent,
                                                                     std::string name) {
   auto place = pathAt(parent, name);
-  if (!place) co_return fail(Errc::kStale);
+  if (!place || place->view->kind.empty()) co_return fail(Errc::kStale);
   if (place->path == kViewStateName) co_return fail(Errc::kNotFound);
   View& view = *place->view;
   if (!view.engine)
@@ -92,6 +92,7 @@ Task<Result<Attr>> MountedViews::remember(Place place) {
   if (const std::optional<Attr> file = place.item.file) {
     place.path.erase(0, place.path.rfind('/') + 1);
     places_[file->ino] = std::move(place);
+    noteStored(file->ino);
     co_return *file;
   }
   auto directory = co_await directoryOf(*place.view);
@@ -235,6 +236,7 @@ Task<Result<std::vector<DirEntry>>> MountedViews::listing(Place place, InodeId d
 
 Task<Result<DirPage>> MountedViews::readdir(InodeId dir, uint64_t cookie, uint32_t limit, bool plus,
                                             bool quiet) {
+  if (lostInCrash(dir)) CO_TRY(co_await noted(below_->getattr(dir)));
   Place place;
   if (isDerived(dir)) {
     auto found = placeOf(dir);
@@ -271,6 +273,7 @@ Task<Result<DirPage>> MountedViews::readdir(InodeId dir, uint64_t cookie, uint32
 void MountedViews::forgotten(InodeId ino) {
   if (auto at = places_.find(ino); at != places_.end()) at->second.view->cached.erase(ino);
   places_.erase(ino);
+  storedNotes_.erase(ino);
   if (isDerived(ino)) return;
   retire(ino);
   cacheBelow_.forgotten(ino);

@@ -110,10 +110,14 @@ class MountedViews final : public Filesystem, private KernelCache, private Succe
   void forgotten(InodeId ino) override;
 
   struct View {
-    View(Reactor& reactor, InodeId ino, std::string mark)
-        : directory(ino), kind(std::move(mark)), releasing(reactor) {}
+    View(Reactor& reactor, CrashNotes* notes, InodeId ino, std::string mark)
+        : directory(ino),
+          kind(std::move(mark)),
+          note(notes, {.kind = CrashFact::Kind::kView, .ino = ino}),
+          releasing(reactor) {}
     const InodeId directory;
-    const std::string kind;
+    const std::string kind;  // empty after a crash, until the view is loaded again
+    const CrashNote note;
     InodeId state;  // the hidden directory
     Maker owner;    // of the directory, when the view was loaded
     bool stateRemoved = false;
@@ -162,7 +166,9 @@ class MountedViews final : public Filesystem, private KernelCache, private Succe
   }
   static constexpr uint64_t kDerivedBit = 1ull << 63;
   static bool isDerived(InodeId ino) { return (ino.value & kDerivedBit) != 0; }
-  [[nodiscard]] bool isShown(InodeId ino) const { return isDerived(ino) || places_.contains(ino); }
+  [[nodiscard]] bool isShown(InodeId ino) const {
+    return isDerived(ino) || places_.contains(ino) || storedNotes_.contains(ino);
+  }
   // Returns the view at `directory`, or null. This function never loads a view, because noted()
   // loads each view when the kernel looks up the view's directory.
   [[nodiscard]] ViewPtr viewAt(InodeId directory) const {
@@ -197,6 +203,18 @@ class MountedViews final : public Filesystem, private KernelCache, private Succe
   void save(schema::Handover::Builder out, const Handles& handles) const override;
   void savePlace(InodeId ino, schema::Handover::View::Place::Builder out) const;
   Handles restore(schema::Handover::Reader in) override;
+  [[nodiscard]] CrashNotes* crashNotes() const override {
+    return below_->succession().crashNotes();
+  }
+  void saveSettings(schema::Handover::Builder out) const override {
+    below_->succession().saveSettings(out);
+  }
+  Handles recover(schema::Handover::Reader settings, std::span<const CrashFact> facts) override;
+  void noteStored(InodeId ino);
+  [[nodiscard]] bool lostInCrash(InodeId directory) const {
+    const ViewPtr view = viewAt(directory);
+    return view && view->kind.empty();
+  }
 
   // mounted_views.cc
   // Returns the Place of `name` in `parent`, with `item` not filled in. Returns null if `parent` is
@@ -280,6 +298,9 @@ class MountedViews final : public Filesystem, private KernelCache, private Succe
   std::unordered_map<InodeId, ViewPtr> views_;
   std::list<ViewPtr> retired_;                 // unloaded views that are still in use
   std::unordered_map<InodeId, Place> places_;  // the shown items that the kernel may ask for
+  // The crash notes of the stored files in `places_`. After a crash, only the notes exist. Requests
+  // for such a file then fail with kStale, so that the kernel looks it up again.
+  std::unordered_map<InodeId, CrashNote> storedNotes_;
   std::unordered_multimap<InodeId, OpenPtr> open_;
   // The listings that readdir() is returning page by page, by directory.
   std::unordered_map<InodeId, std::shared_ptr<std::vector<DirEntry>>> listings_;

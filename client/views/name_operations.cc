@@ -5,6 +5,7 @@
 namespace cairn::client::views {
 
 Task<Result<Attr>> MountedViews::lookup(InodeId parent, std::string name) {
+  if (lostInCrash(parent)) CO_TRY(co_await noted(below_->getattr(parent)));
   if (inView(parent)) {
     auto place = co_await find(parent, name);
     CO_TRY(place);

@@ -48,6 +48,7 @@ bool MountedViews::isNoted(const Attr& attr) const {
 
 Task<Result<Attr>> MountedViews::noted(Task<Result<Attr>> task) {
   auto attr = co_await std::move(task);
+  if (attr && !places_.contains(attr->ino)) storedNotes_.erase(attr->ino);  // it has left its view
   if (!attr || !S_ISDIR(attr->mode) || isNoted(*attr)) co_return attr;
   if (attr->view)
     CO_TRY(co_await load(*attr));
@@ -66,7 +67,7 @@ Task<Result<void>> MountedViews::load(Attr directory) {
   if (isNoted(directory)) co_return {};  // another request was first
   const ViewPtr outdated = viewAt(directory.ino);
   retire(directory.ino);
-  const auto view = std::make_shared<View>(env_.reactor, directory.ino, *kind);
+  const auto view = std::make_shared<View>(env_.reactor, crashNotes(), directory.ino, *kind);
   view->state = *state;
   view->timeline = timeline();
   views_[directory.ino] = view;

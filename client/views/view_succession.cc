@@ -58,7 +58,8 @@ Handles MountedViews::restore(schema::Handover::Reader in) {
   Handles handles = below_->succession().restore(in);
   for (auto saved : in.getViews()) {
     const InodeId directory{saved.getDirectory()};
-    const auto view = std::make_shared<View>(env_.reactor, directory, text(saved.getKind()));
+    const auto view =
+        std::make_shared<View>(env_.reactor, crashNotes(), directory, text(saved.getKind()));
     view->state = InodeId{saved.getState()};
     view->stateRemoved = saved.getOutdated();
     view->timeline = saved.getTimeline();
@@ -76,9 +77,28 @@ Handles MountedViews::restore(schema::Handover::Reader in) {
       if (p.hasFile()) item.file = readAttr(p.getFile());
       if (item.directory) view->cached.insert(InodeId{p.getIno()});
       places_[InodeId{p.getIno()}] = {view, text(p.getPath()), item, p.getCreated()};
+      noteStored(InodeId{p.getIno()});
     }
   }
   return handles;
+}
+
+void MountedViews::noteStored(InodeId ino) {
+  if (crashNotes() != nullptr && !isDerived(ino))
+    storedNotes_.try_emplace(ino, crashNotes(),
+                             CrashFact{.kind = CrashFact::Kind::kViewFile, .ino = ino});
+}
+
+// The kernel may name a view or its files without a new lookup. Such a request must not bypass the
+// engine.
+Handles MountedViews::recover(schema::Handover::Reader settings, std::span<const CrashFact> facts) {
+  for (const CrashFact& fact : facts) {
+    if (fact.kind == CrashFact::Kind::kViewFile) noteStored(fact.ino);
+    if (fact.kind != CrashFact::Kind::kView) continue;
+    views_[fact.ino] = std::make_shared<View>(env_.reactor, crashNotes(), fact.ino, "");
+    views_[fact.ino]->stateRemoved = true;
+  }
+  return below_->succession().recover(settings, facts);
 }
 
 }  // namespace cairn::client::views

@@ -1,6 +1,6 @@
 @0xb3a1c0de00000012;
-# The state that a mount passes to its successor at `cairn reload` (client/fuse/README.md). It exists only in the memory
-# of one process. Version 1 began with the commit "mount: hand a running mount over to a new program".
+# The state that a mount passes to its successor at `cairn reload` or after a crash (client/fuse/README.md). It exists
+# only in memory. Version 1 began with the commit "mount: hand a running mount over to a new program".
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("cairn::schema");
@@ -16,6 +16,16 @@ struct Handover {
   core @3 :Core;
   views @4 :List(View);
   failure @5 :Data;         # why the old program takes its own mount over again; empty after a successful start
+  restart @6 :Restart;      # only after a crash; `edge` and `core` then list no files, leases or locks
+
+  struct Restart {
+    # `version` also covers the layout of the two files.
+    notesFd @0 :Int32;      # slots of CrashFact
+    requestsFd @1 :Int32;   # slots with the first bytes of the kernel's requests
+    session @2 :UInt64;     # the mount's last session, and the process that opened it
+    pid @3 :UInt32;
+    device @4 :Data;        # of the mount, as MAJ:MIN
+  }
 
   struct Program {
     # How the mount was started. All paths are absolute.

@@ -10,6 +10,7 @@
 #include <charconv>
 #include <cstdio>
 #include <cstdlib>
+#include <filesystem>
 #include <map>
 #include <optional>
 
@@ -21,6 +22,7 @@
 #include "tools/cairn/command.h"
 #include "tools/cairn/exit_note.h"
 #include "tools/cairn/inherited_fds.h"
+#include "tools/cairn/keeper.h"
 #include "tools/cairn/utab.h"
 
 namespace cairn::tools {
@@ -52,18 +54,21 @@ Task<void> stopOnSignal(UringReactor& reactor, Event& stop, Serving& s) {
   }
 }
 
+void leaveTerminal(const Serving& s) {
+  if (s.logFd < 0) return;
+  ::setsid();
+  [[maybe_unused]] int root = ::chdir("/");
+  int null = ::open("/dev/null", O_RDWR | O_CLOEXEC);
+  ::dup2(null, STDIN_FILENO);
+  ::dup2(null, STDOUT_FILENO);
+  ::dup2(s.logFd, STDERR_FILENO);
+}
+
 // Called once mounted: detaches from the terminal and notifies the waiting process.
 void detach(Env& env, Serving& s) {
   s.mounted = true;
   env.log.setLevel(s.level);
-  if (s.logFd >= 0) {
-    ::setsid();
-    [[maybe_unused]] int root = ::chdir("/");
-    int null = ::open("/dev/null", O_RDWR | O_CLOEXEC);
-    ::dup2(null, STDIN_FILENO);
-    ::dup2(null, STDOUT_FILENO);
-    ::dup2(s.logFd, STDERR_FILENO);
-  }
+  leaveTerminal(s);
   announceReady(s.readyFd);
 }
 
@@ -76,13 +81,22 @@ Task<Result<void>> serveMount(Env& env, UringReactor& reactor, client::MountOpti
   ExitNote note;
   std::optional<UtabEntry> entry;
   options.onUnmounted = [&] {
+    withdrawFromKeeper();
     note.unmounted();
     entry.reset();
   };
   options.successor = {
       .check = [&] { return successor.check(env); },
       .keep = [&](capnp::MessageBuilder& state,
-                  int fuseFd) { return successor.keep(env, state, fuseFd, note.descriptor()); }};
+                  int fuseFd) { return successor.keep(env, state, fuseFd, note.descriptor()); },
+      .deposit =
+          [&](capnp::MessageBuilder& state) {
+            const auto done = successor.deposit(env, state, note.descriptor());
+            if (done) return;
+            withdrawFromKeeper();
+            env.log.error("the mount will not restart after a crash",
+                          {{"reason", done.error().text()}});
+          }};
   auto outcome = co_await client::runMount(env, reactor, options, stop, [&] {
     if (serving.predecessor) {
       note.inherit(options.predecessor->getProgram().getExitNoteFd());
@@ -156,11 +170,10 @@ Result<Serving> prepareTakeOver(Predecessor& predecessor, client::MountOptions& 
   return serving;
 }
 
-int takeOver(int stateFd, const std::string& failure = {}) {
-  Predecessor predecessor(stateFd, failure);
+int takeOver(Predecessor& predecessor) {
   client::MountOptions o;
   auto serving = prepareTakeOver(predecessor, o);
-  if (!serving) {  // the file has changed since the trial
+  if (!serving) {  // the file has changed since it was checked
     printError(Error(Errc::kInvalid, serving.error().message + "; the mount ignores this file"));
     serving = prepareTakeOver(predecessor, o, false);
   }
@@ -186,6 +199,24 @@ int tryTakeOver() {
   return runInWorld(rest, serving->keyFile);
 }
 
+Result<void> checkRestarts(const client::MountOptions& o, const Serving& serving) {
+  if (o.given.batches)
+    return fail(Errc::kInvalid,
+                "the option restart cannot be combined with batch, because programs would not "
+                "learn of the changes that a crash undoes; remove one of the two");
+  for (const std::string& path : {serving.keyFile, serving.recipe.configFile}) {
+    if (path.empty()) continue;
+    std::error_code ignored;
+    if (path.starts_with("/dev/fd/") || path.starts_with("/proc/self/") || path == "/dev/stdin" ||
+        std::filesystem::is_fifo(path, ignored) ||
+        std::filesystem::canonical(path, ignored).string().starts_with(o.directory + "/"))
+      return fail(Errc::kInvalid, quotedName(path) +
+                                      ": the option restart must read this again after a crash; "
+                                      "use a regular file outside the mount point");
+  }
+  return {};
+}
+
 }  // namespace
 
 Result<Serving> prepareMount(const MountRecipe& recipe, const client::GivenOptions& given,
@@ -207,6 +238,14 @@ Result<Serving> prepareMount(const MountRecipe& recipe, const client::GivenOptio
 }
 
 int serveMountHere(const client::MountOptions& options, Serving serving) {
+  if (options.given.restarts && serving.predecessor == nullptr) {
+    if (auto possible = checkRestarts(options, serving); !possible) return exitCodeOf(possible);
+    const auto ended = forkUnderKeeper(OwnCommandLine().argv(), [&] {
+      leaveTerminal(serving);
+      if (serving.readyFd > STDERR_FILENO) ::close(serving.readyFd);
+    });
+    if (ended) return *ended;
+  }
   UringReactor::adoptSignals();
   Successor successor(serving.recipe);
   const int exitCode = runInWorld(
@@ -220,7 +259,8 @@ int serveMountHere(const client::MountOptions& options, Serving serving) {
       serving.keyFile);
   if (!successor.kept()) return exitCode;
   if (serving.signal != 0) ::kill(::getpid(), serving.signal);  // stays pending for the successor
-  return takeOver(successor.stateFd(), successor.start().message);
+  Predecessor self(successor.stateFd(), successor.start().message);
+  return takeOver(self);
 }
 
 int serveMountInBackground(const client::MountOptions& options, Serving serving) {
@@ -254,7 +294,7 @@ int serveMountInBackground(const client::MountOptions& options, Serving serving)
 }
 
 std::optional<int> successorMain(int argc, char** argv, const char* programName) {
-  if (const auto stateFd = Predecessor::inherited(programName)) return takeOver(*stateFd);
+  if (const auto predecessor = Predecessor::inherited(programName)) return takeOver(*predecessor);
   if (argc == 2 && std::string_view(argv[1]) == Predecessor::kTrial) return tryTakeOver();
   return std::nullopt;
 }

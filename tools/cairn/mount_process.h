@@ -19,7 +19,7 @@ struct Serving {
   bool mounted = false;
   int signal = 0;  // the last signal that has arrived
   MountRecipe recipe = {};
-  Predecessor* predecessor = nullptr;  // set after a reload
+  Predecessor* predecessor = nullptr;  // set after a reload or a crash
 };
 
 // Reads the settings and fills in `o`, for a new mount and for one that is taken over.

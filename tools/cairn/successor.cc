@@ -21,6 +21,7 @@
 #include "common/base/text.h"
 #include "common/wire/cluster_key.h"
 #include "tools/cairn/command.h"
+#include "tools/cairn/keeper.h"
 
 namespace cairn::tools {
 
@@ -28,6 +29,8 @@ namespace {
 
 constexpr const char* kStateVariable = "CAIRN_HANDOVER_FD";
 constexpr int kTrialSilenceMs = 30'000;
+// The order of the descriptors in a deposit. The last one is optional.
+enum Deposited : uint8_t { kProgramFd, kStateFd, kFuseFd, kNotesFd, kRequestsFd, kExitNoteFd };
 
 // Returns a file in memory, which survives execve(2) if `flags` lacks MFD_CLOEXEC.
 Result<int> fileOfState(capnp::MessageBuilder& state, unsigned flags) {
@@ -177,21 +180,35 @@ Result<void> Successor::keep(Env& env, capnp::MessageBuilder& state, int fuseFd,
     return fail(fd.error());
   }
   stateFd_ = *fd;
+  withdrawFromKeeper();  // the new program makes its own deposit
   return {};
 }
 
-Error Successor::start() {
-  // The command line stays, for ps(1). The new program does not parse it.
-  std::vector<std::string> words;
+Result<void> Successor::deposit(Env& env, capnp::MessageBuilder& state, int exitNoteFd) const {
+  auto root = state.getRoot<schema::Handover>();
+  describe(env, root);
+  const OwnedFd program(::open("/proc/self/exe", O_PATH | O_CLOEXEC));
+  if (program.fd < 0) return fail(errnoError(errno, "/proc/self/exe"));
+  const auto fd = fileOfState(state, MFD_CLOEXEC);
+  TRY(fd);
+  const OwnedFd file(*fd);
+  std::vector<int> all = {program.fd, file.fd, root.getEdge().getFuseFd(),
+                          root.getRestart().getNotesFd(), root.getRestart().getRequestsFd()};
+  if (exitNoteFd >= 0) all.push_back(exitNoteFd);
+  return depositWithKeeper(all);
+}
+
+OwnCommandLine::OwnCommandLine() {
   std::ifstream commandLine("/proc/self/cmdline");
-  for (std::string word; std::getline(commandLine, word, '\0');) words.push_back(word);
-  commandLine.close();
-  if (words.empty()) words.emplace_back("cairn");
-  std::vector<char*> argv;
-  for (std::string& word : words) argv.push_back(word.data());
-  argv.push_back(nullptr);
+  for (std::string word; std::getline(commandLine, word, '\0');) words_.push_back(word);
+  if (words_.empty()) words_.emplace_back("cairn");
+  for (std::string& word : words_) argv_.push_back(word.data());
+  argv_.push_back(nullptr);
+}
+
+Error Successor::start() {
   ::setenv(kStateVariable, std::to_string(stateFd_).c_str(), 1);
-  ::fexecve(program_->fd, argv.data(), environ);
+  ::fexecve(program_->fd, OwnCommandLine().argv(), environ);
   Error failure = errnoError(errno, quotedName(recipe_.program) + " cannot be started");
   ::unsetenv(kStateVariable);
   program_.reset();
@@ -200,13 +217,24 @@ Error Successor::start() {
 
 // ---- The new program ----
 
-std::optional<int> Predecessor::inherited(const char* programName) {
-  const char* value = std::getenv(kStateVariable);
-  if (value == nullptr) return std::nullopt;
-  const int fd = std::atoi(value);
-  ::unsetenv(kStateVariable);
-  ::prctl(PR_SET_NAME, programName);  // fexecve(3) may have named the process after a descriptor
-  return fd;
+std::unique_ptr<Predecessor> Predecessor::inherited(const char* programName) {
+  std::unique_ptr<Predecessor> found;
+  if (const char* value = std::getenv(kStateVariable)) {
+    found = std::make_unique<Predecessor>(std::atoi(value));
+    ::unsetenv(kStateVariable);
+  } else if (const std::vector<int> fds = inheritedDeposit(); fds.size() > kRequestsFd) {
+    ::close(fds[kProgramFd]);
+    ::lseek(fds[kStateFd], 0, SEEK_SET);  // an earlier restart may have read it
+    found = std::make_unique<Predecessor>(fds[kStateFd]);
+    auto root = found->message_.getRoot<schema::Handover>();
+    root.getEdge().setFuseFd(fds[kFuseFd]);
+    root.getRestart().setNotesFd(fds[kNotesFd]);
+    root.getRestart().setRequestsFd(fds[kRequestsFd]);
+    if (fds.size() > kExitNoteFd) root.getProgram().setExitNoteFd(fds[kExitNoteFd]);
+  }
+  // fexecve(3) may have named the process after a descriptor.
+  if (found) ::prctl(PR_SET_NAME, programName);
+  return found;
 }
 
 Predecessor::Predecessor(int fd, const std::string& failure) {

@@ -7,6 +7,7 @@
 
 #include <capnp/serialize.h>
 
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -33,6 +34,17 @@ struct MountRecipe {
 // yet.
 Result<void> checkOutsideMount(const std::string& path, const std::string& directory);
 
+// The command line of this process, for execve(2). It serves ps(1); a successor does not parse it.
+class OwnCommandLine {
+ public:
+  OwnCommandLine();
+  [[nodiscard]] char* const* argv() const { return argv_.data(); }
+
+ private:
+  std::vector<std::string> words_;
+  std::vector<char*> argv_;
+};
+
 // The old program's side.
 class Successor {
  public:
@@ -44,6 +56,8 @@ class Successor {
   Task<Result<void>> check(Env& env);
   // Stores the state for start(), and duplicates the two descriptors. `exitNoteFd` may be -1.
   Result<void> keep(Env& env, capnp::MessageBuilder& state, int fuseFd, int exitNoteFd);
+  // Gives the keeper (keeper.h) all that it needs to restart the running program.
+  Result<void> deposit(Env& env, capnp::MessageBuilder& state, int exitNoteFd) const;
   [[nodiscard]] bool kept() const { return stateFd_ >= 0; }
   [[nodiscard]] int stateFd() const { return stateFd_; }
   // Executes the program that check() has tried. Returns only if that fails. This program must then
@@ -67,8 +81,8 @@ class Predecessor {
   // and exits with code 1.
   static constexpr const char* kTrial = "--reload-trial";
   static constexpr const char* kPassed = "can take over\n";
-  // If Successor::start() has started this program, returns the descriptor of the state.
-  static std::optional<int> inherited(const char* programName);
+  // Returns null unless Successor::start() or a keeper has started this program.
+  static std::unique_ptr<Predecessor> inherited(const char* programName);
 
   // Reads the state, and closes `fd`. `failure` is the result of Successor::start(), if any.
   explicit Predecessor(int fd, const std::string& failure = {});
