@@ -1,5 +1,6 @@
 client_sources += files(
   'access_times.cc',
+  'acl.cc',
   'block_cache.cc',
   'caller.cc',
   'change_queue.cc',

@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 
+#include "client/core/credentials.h"
 #include "client/core/filesystem.h"
 #include "client/fuse/mount_options.h"
 #include "client/fuse/successor_hooks.h"
@@ -25,7 +26,6 @@ struct MountOptions {
   // If set, this function is called with the filesystem and returns a wrapper around it, such as
   // the layer that shows views. The kernel's requests then go to the wrapper. The last argument is
   // supplementaryGroups() (asker.h).
-  using GroupsOf = std::optional<std::vector<uint32_t>> (*)(const Caller&);
   std::function<std::unique_ptr<Filesystem>(Env&, std::unique_ptr<Filesystem>, GroupsOf)> inFront;
   // Called when the kernel has ended the mount, before buffered data is stored.
   std::function<void()> onUnmounted = [] {};

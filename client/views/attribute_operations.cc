@@ -1,7 +1,7 @@
 // Attributes and extended attributes. Those of ordinary files are handed on.
 #include <algorithm>
 
-#include "client/views/acl.h"
+#include "client/core/acl.h"
 #include "client/views/mounted_views.h"
 
 namespace cairn::client::views {

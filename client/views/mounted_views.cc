@@ -11,7 +11,7 @@
 namespace cairn::client {
 
 std::unique_ptr<Filesystem> withViews(Env& env, std::unique_ptr<Filesystem> below,
-                                      views::GroupsOf groupsOf) {
+                                      GroupsOf groupsOf) {
   return std::make_unique<views::MountedViews>(env, std::move(below), groupsOf);
 }
 

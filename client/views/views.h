@@ -6,8 +6,8 @@
 #include <memory>
 #include <string_view>
 
+#include "client/core/credentials.h"
 #include "client/core/filesystem.h"
-#include "client/views/credentials.h"
 
 namespace cairn::client {
 
@@ -26,6 +26,6 @@ inline constexpr std::string_view kViewRecord = "trusted.cairn.view.";
 // Wraps `below` and shows its views. Calls for ordinary files and directories are passed to
 // `below`. One reactor thread.
 std::unique_ptr<Filesystem> withViews(Env& env, std::unique_ptr<Filesystem> below,
-                                      views::GroupsOf groupsOf);
+                                      GroupsOf groupsOf);
 
 }  // namespace cairn::client

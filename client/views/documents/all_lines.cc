@@ -4,7 +4,7 @@
 #include <cinttypes>
 #include <cstdio>
 
-#include "client/views/acl.h"
+#include "client/core/acl.h"
 #include "client/views/documents/json_text.h"
 #include "client/views/documents/operations.h"
 #include "client/views/draft.h"

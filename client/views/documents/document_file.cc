@@ -2,7 +2,7 @@
 
 #include <fcntl.h>
 
-#include "client/views/acl.h"
+#include "client/core/acl.h"
 #include "client/views/documents/json.h"
 #include "client/views/storage/coding.h"
 

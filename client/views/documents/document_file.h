@@ -4,8 +4,8 @@
 
 #include <map>
 
+#include "client/core/credentials.h"
 #include "client/core/filesystem.h"
-#include "client/views/credentials.h"
 
 namespace cairn::client::views::documents {
 

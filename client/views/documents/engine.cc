@@ -1,7 +1,7 @@
 // The paths in a collection.
 #include "client/views/documents/engine.h"
 
-#include "client/views/acl.h"
+#include "client/core/acl.h"
 #include "client/views/documents/operations.h"
 #include "client/views/kv/feed.h"
 #include "client/views/kv/names.h"

@@ -1,7 +1,7 @@
 // A collection of JSON documents as a view. See cairn-documents(7).
 #pragma once
 
-#include "client/views/credentials.h"
+#include "client/core/credentials.h"
 #include "client/views/engine.h"
 
 namespace cairn::client::views::documents {

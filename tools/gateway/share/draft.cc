@@ -2,7 +2,7 @@
 
 #include <fcntl.h>
 
-#include "client/views/acl.h"
+#include "client/core/acl.h"
 
 namespace cairn::share {
 
@@ -25,7 +25,7 @@ Task<Outcome<void>> inherit(Tree& tree, File draft, const Attr& old) {
   const InodeId ino = draft->attr.ino;
   auto names = co_await tree.fs.listxattr(old.ino);
   CO_TRY(names);
-  CO_TRY(co_await dropAttribute(tree, ino, client::views::kAccessAcl));  // from a default ACL
+  CO_TRY(co_await dropAttribute(tree, ino, client::kAccessAcl));  // from a default ACL
   for (const std::string& name : *names) {
     if (name == "security.capability" || name.starts_with("trusted.cairn.")) continue;
     auto value = co_await tree.fs.getxattr(old.ino, name);

@@ -2,7 +2,7 @@
 
 #include <fcntl.h>
 
-#include "client/views/acl.h"
+#include "client/core/acl.h"
 #include "common/base/reserved_names.h"
 #include "common/base/snapshot_inodes.h"
 #include "tools/cairn/transfer/ledger_names.h"
@@ -139,11 +139,10 @@ Task<Outcome<void>> Tree::may(uint32_t rights, const Attr& attr, std::string pat
   static constexpr std::pair<uint32_t, const char*> kVerbs[] = {
       {R_OK, "read "}, {W_OK, "change "}, {X_OK, "enter "}};
   Outcome<std::string> acl;
-  if (!owns(attr)) acl = co_await attribute(attr.ino, client::views::kAccessAcl);
+  if (!owns(attr)) acl = co_await attribute(attr.ino, client::kAccessAcl);
   CO_TRY(acl);
   for (const auto& [right, verb] : kVerbs)
-    if ((rights & right) != 0 &&
-        !client::views::permits(attr.uid, attr.gid, attr.mode, *acl, user, right))
+    if ((rights & right) != 0 && !client::permits(attr.uid, attr.gid, attr.mode, *acl, user, right))
       co_return refuse(403, user.name + " (uid " + std::to_string(user.caller.uid) + ") may not " +
                                 verb + shown(path) + "; its owner can allow that on a mount");
   co_return Outcome<void>{};

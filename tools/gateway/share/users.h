@@ -5,7 +5,7 @@
 #include <map>
 #include <memory>
 
-#include "client/views/credentials.h"
+#include "client/core/credentials.h"
 #include "tools/gateway/reloaded_file.h"
 #include "tools/gateway/share/fault.h"
 #include "tools/gateway/share/passwords.h"
@@ -33,7 +33,7 @@ Task<Outcome<Accounts::value_type>> authenticate(Passwords& passwords, const Acc
                                                  std::optional<Login> login);
 
 // The sender of a request.
-struct User : client::views::Credentials {
+struct User : client::Credentials {
   std::string name;
   bool readOnly = false;
   std::string storedPassword = {};  // of the account at the time of the sign-in

@@ -1,4 +1,4 @@
-#include "client/views/acl.h"
+#include "client/core/acl.h"
 
 #include <linux/posix_acl.h>
 #include <linux/posix_acl_xattr.h>
@@ -7,7 +7,7 @@
 #include <bit>
 #include <cstring>
 
-namespace cairn::client::views {
+namespace cairn::client {
 
 namespace {
 
@@ -15,7 +15,7 @@ static_assert(std::endian::native == std::endian::little);
 using AclEntry = posix_acl_xattr_entry;
 constexpr size_t kAclHeaderBytes = sizeof(posix_acl_xattr_header);
 
-std::vector<AclEntry> entriesOf(std::string_view acl) {
+std::vector<AclEntry> aclEntries(std::string_view acl) {
   std::vector<AclEntry> entries;
   for (size_t at = kAclHeaderBytes; at + sizeof(AclEntry) <= acl.size(); at += sizeof(AclEntry))
     std::memcpy(&entries.emplace_back(), acl.data() + at, sizeof(AclEntry));
@@ -32,7 +32,7 @@ Task<Result<std::string>> readAcl(Filesystem& fs, InodeId ino, const char* name)
 
 std::string aclWithMode(std::string_view acl, uint32_t mode) {
   std::string changed(acl.substr(0, kAclHeaderBytes));
-  for (AclEntry entry : entriesOf(acl)) {
+  for (AclEntry entry : aclEntries(acl)) {
     if (entry.e_tag == ACL_USER_OBJ) entry.e_perm = mode >> 6 & 7;
     if (entry.e_tag == ACL_MASK) entry.e_perm = mode >> 3 & 7;
     if (entry.e_tag == ACL_OTHER) entry.e_perm = mode & 7;
@@ -42,7 +42,7 @@ std::string aclWithMode(std::string_view acl, uint32_t mode) {
 }
 
 uint32_t withheldFromGroup(std::string_view acl) {
-  for (const AclEntry& entry : entriesOf(acl))
+  for (const AclEntry& entry : aclEntries(acl))
     if (entry.e_tag == ACL_GROUP_OBJ) return (~entry.e_perm & 7) << 3;
   return 0;
 }
@@ -52,7 +52,7 @@ bool permits(uint32_t uid, uint32_t gid, uint32_t mode, std::string_view acl,
              const Credentials& user, uint32_t right) {
   if (user.caller.uid == 0) return true;
   if (user.caller.uid == uid) return (mode >> 6 & right) != 0;
-  std::vector<AclEntry> entries = entriesOf(acl);
+  std::vector<AclEntry> entries = aclEntries(acl);
   if (entries.empty()) entries.push_back({ACL_GROUP_OBJ, 7, 0});
   bool member = false, granted = false, mayBeRefused = false;
   for (const AclEntry& entry : entries) {
@@ -69,4 +69,4 @@ bool permits(uint32_t uid, uint32_t gid, uint32_t mode, std::string_view acl,
   return member ? granted : !mayBeRefused && (mode & right) != 0;
 }
 
-}  // namespace cairn::client::views
+}  // namespace cairn::client

@@ -7,7 +7,7 @@
 
 #include "client/core/caller.h"
 
-namespace cairn::client::views {
+namespace cairn::client {
 
 // Supplementary groups. Null if they are not known.
 using Groups = std::optional<std::vector<uint32_t>>;
@@ -20,4 +20,4 @@ struct Credentials {
   Groups groups;
 };
 
-}  // namespace cairn::client::views
+}  // namespace cairn::client

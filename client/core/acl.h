@@ -6,10 +6,10 @@
 #include <string>
 #include <string_view>
 
+#include "client/core/credentials.h"
 #include "client/core/filesystem.h"
-#include "client/views/credentials.h"
 
-namespace cairn::client::views {
+namespace cairn::client {
 
 inline constexpr const char* kAccessAcl = "system.posix_acl_access";
 inline constexpr const char* kDefaultAcl = "system.posix_acl_default";
@@ -29,4 +29,4 @@ uint32_t withheldFromGroup(std::string_view acl);
 bool permits(uint32_t uid, uint32_t gid, uint32_t mode, std::string_view acl,
              const Credentials& user, uint32_t right);
 
-}  // namespace cairn::client::views
+}  // namespace cairn::client
