@@ -16,6 +16,7 @@
 #include "client/core/errno_map.h"
 #include "client/fuse/newer_ops.h"
 #include "client/fuse/privileges.h"
+#include "client/fuse/root_squash.h"
 #include "common/logging/log.h"
 #include "common/schema/kj_fix.h"
 // clang-format off
@@ -64,7 +65,8 @@ ssize_t writeToKernel(int fd, iovec* iov, int count, void* userdata) {
     };
     add(kInitFlags, kInitExt | FUSE_HANDLE_KILLPRIV_V2);
     if (edge.longSetxattr()) add(kInitFlags, FUSE_SETXATTR_EXT);
-    add(kInitFlags2, kDirectIoAllowMmap | kAllowIdmap);
+    // With id-mapped mounts allowed, most requests lack the caller's uid.
+    add(kInitFlags2, kDirectIoAllowMmap | (edge.squashesRootTo ? 0 : kAllowIdmap));
     // With larger pages, libfuse allows fewer of them. But each buffer of a writev(2) takes one,
     // and an append is atomic only within one request.
     const uint16_t maxPages = kMaxWrite / (4 * kKiB);
@@ -386,6 +388,22 @@ void FuseEdge::dispatch(std::span<uint8_t> request) {
   tracers_.asked(request, longSetxattr_);
   load_.asked(request, longSetxattr_);
   if (followsLookup(header->opcode)) names_.asked(header->pid);
+  const std::string_view raw(reinterpret_cast<const char*>(request.data()), request.size());
+  if (squashesRootTo && isChangeByRoot(raw))
+    run(header->unique, "root_squash", handleSquashed(std::string(raw)));
+  else
+    handle(request);
+}
+
+Task<Result<void>> FuseEdge::handleSquashed(std::string request) {
+  CO_TRY(co_await squashRequest(*this, *squashesRootTo, request));
+  if (co_await unwanted()) co_return fail(Errc::kCanceled, "the calling process was killed");
+  handle({reinterpret_cast<uint8_t*>(request.data()), request.size()});
+  co_return Result<void>{};
+}
+
+void FuseEdge::handle(std::span<uint8_t> request) {
+  const auto* header = reinterpret_cast<const fuse_in_header*>(request.data());
   if (takeNewer(*this, request)) return;
   taking_ = header->unique;
   takingBytes_ = {reinterpret_cast<const char*>(request.data()), request.size()};

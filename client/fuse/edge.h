@@ -140,7 +140,8 @@ class FuseEdge {
   // then answers the request `unique`. After a failure, the mount goes on as before.
   Task<Result<void>> reload(uint64_t unique);
   SuccessorHooks successor;
-  bool ignoresCase = false;  // the mount option nocase
+  bool ignoresCase = false;                 // the mount option nocase
+  std::optional<LocalUser> squashesRootTo;  // see root_squash.h
   // Serves until the kernel ends the mount or quit() is called. Then calls `onGone`, and completes
   // every request that was already read.
   Task<void> serve(std::function<void()> onGone);
@@ -318,6 +319,9 @@ class FuseEdge {
   void dispatch(std::string& request) {
     dispatch({reinterpret_cast<uint8_t*>(request.data()), request.size()});
   }
+  // The second half of dispatch(): passes the request to its handler.
+  void handle(std::span<uint8_t> request);
+  Task<Result<void>> handleSquashed(std::string request);
   // `name` is the mount's name in error messages.
   Result<void> makeSession(const std::string& name, const std::vector<std::string>& arguments);
   Result<void> attach(const std::string& name, int fd);
@@ -425,6 +429,9 @@ inline OpenFile& openFileOf(fuse_req_t request, const fuse_file_info* info) {
 inline std::shared_ptr<Handle> handleOf(fuse_req_t request, const fuse_file_info* info) {
   return openFileOf(request, info).handle;
 }
+
+// Like Filesystem::lookup(), but follows the option nocase.
+Task<Result<Attr>> lookUpEntry(FuseEdge& edge, InodeId dir, std::string name);
 
 // Replies success when `task` has succeeded.
 Task<Result<void>> replyDone(fuse_req_t request, Task<Result<void>> task);

@@ -10,6 +10,7 @@
 #include "client/core/decode.h"
 #include "client/fuse/edge.h"
 #include "client/fuse/newer_ops.h"
+#include "client/fuse/request_parts.h"
 #include "common/logging/log.h"
 
 namespace cairn::client {
@@ -18,13 +19,6 @@ namespace {
 
 fuse_in_header& headerIn(std::string& request) {
   return *reinterpret_cast<fuse_in_header*>(request.data());
-}
-
-template <class T>
-T bodyIn(const std::string& request) {
-  T body{};
-  request.copy(reinterpret_cast<char*>(&body), sizeof body, sizeof(fuse_in_header));
-  return body;
 }
 
 // Answers the request's INTERRUPT with EAGAIN, which fails with ENOENT if the request has ended.

@@ -386,6 +386,7 @@ Task<Result<void>> runMount(Env& env, UringReactor& reactor, MountOptions option
     if (!options.subdirectory.empty()) options.source += ":" + options.subdirectory;
     FuseEdge edge(env, reactor, **fs, *top, memory.get());
     edge.ignoresCase = options.given.ignoresCase;
+    edge.squashesRootTo = given.squashesRootTo;
     outcome = mountOrTakeOver(edge, options);
     if (outcome) {
       co_await serveMounted(edge, options, ending, progress, stop, onMounted);

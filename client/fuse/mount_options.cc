@@ -55,7 +55,8 @@ Result<Duration> retryTime(const std::string& text) {
   return std::chrono::minutes(minutes);
 }
 
-Result<LocalUser> localUserNamed(const std::string& text) {
+Result<LocalUser> localUserNamed(const std::string& option) {
+  const std::string text = option.substr(option.find('=') + 1);
   if (const passwd* entry = ::getpwnam(text.c_str()))
     return LocalUser{entry->pw_uid, entry->pw_gid};
   const auto parse = [](std::string_view digits, uint32_t& id) {
@@ -67,7 +68,7 @@ Result<LocalUser> localUserNamed(const std::string& text) {
                       parse(text.substr(colon + 1), user.gid))
     return user;
   return fail(Errc::kInvalid,
-              "mount option local_user=" + text +
+              "mount option " + option +
                   ": this machine has no user of that name; give a name, or UID:GID");
 }
 
@@ -100,8 +101,17 @@ Result<void> applyOption(const MountOption& row, const std::string& word, GivenO
       given.retry = *time;
       break;
     }
+    case kRootSquash: {
+      constexpr LocalUser kNobody{65534, 65534};
+      const auto user = word.contains('=') ? localUserNamed(word) : kNobody;
+      TRY(user);
+      if (user->uid == 0)
+        return fail(Errc::kInvalid, "mount option " + word + ": name a user other than root");
+      given.squashesRootTo = *user;
+      break;
+    }
     case kLocalUser: {
-      auto user = localUserNamed(value);
+      auto user = localUserNamed(word);
       TRY(user);
       given.localUser = *user;
       break;

@@ -17,7 +17,7 @@ struct GivenOptions {
   std::vector<std::string> settings;  // client.KEY=VALUE
   std::string configFile;
   std::optional<Duration> retry;
-  std::optional<LocalUser> localUser;
+  std::optional<LocalUser> localUser, squashesRootTo;
   bool background = false, syncClose = false, views = true, makesSnapshots = true;
   bool ignoresCase = false, batches = false, parallelWrites = false, relocks = false;
   bool restarts = false;

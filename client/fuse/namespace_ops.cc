@@ -100,8 +100,7 @@ void lookup(fuse_req_t r, fuse_ino_t parent, const char* name) {
   e.run(r, "lookup",
         replyEntry(e, r, dir, name,
                    std::string_view(name) == ".." ? parentOf(e, dir, FuseEdge::threadOf(r).pid)
-                   : e.ignoresCase                ? lookUpInAnyCase(e, dir, name)
-                                                  : e.fs.lookup(dir, name)));
+                                                  : lookUpEntry(e, dir, name)));
 }
 
 void mknod(fuse_req_t r, fuse_ino_t parent, const char* name, mode_t mode, dev_t rdev) {
@@ -189,6 +188,11 @@ void create(fuse_req_t r, fuse_ino_t parent, const char* name, mode_t mode, fuse
 }
 
 }  // namespace
+
+Task<Result<Attr>> lookUpEntry(FuseEdge& edge, InodeId dir, std::string name) {
+  return edge.ignoresCase ? lookUpInAnyCase(edge, dir, std::move(name))
+                          : edge.fs.lookup(dir, std::move(name));
+}
 
 void addNamespaceOps(fuse_lowlevel_ops& ops) {
   ops.lookup = lookup;

@@ -32,6 +32,7 @@ struct MountOption {
     kNoMkSnap,
     kNoCase,
     kLocalUser,
+    kRootSquash,
   };
   // The option's names, separated by blanks. A name that ends with "=" or "-" may be followed by
   // any text.
@@ -87,6 +88,10 @@ inline constexpr MountOption kRows[] = {
     {"local_user=", kLocalUser, 0, 0,
      "With a user key: show the files of the key's user as those of this local account. Give a "
      "name, or UID:GID. The default is the account that mounts. See cairn-user-keys(7)."},
+    {"root_squash root_squash=", kRootSquash, 0, 0,
+     "Root changes files only with the permissions of this account: a name, or UID:GID. The "
+     "default "
+     "is 65534:65534. Root can still read all files. See KEEPING ROOT FROM CHANGES above."},
     {"ro", kFlags, MS_RDONLY},
     {"rw", kFlags, 0, MS_RDONLY,
      "With ro, programs cannot change files. A view that is read still does its upkeep, such as "

@@ -3,23 +3,12 @@
 #include <fcntl.h>
 #include <linux/fuse.h>
 
-#include <algorithm>
 #include <cstring>
 
+#include "client/fuse/request_parts.h"
 #include "common/base/assert.h"
 
 namespace cairn::client {
-
-namespace {
-// The structure at `offset` of a request. Missing bytes are zeros.
-template <typename T>
-T partAt(std::span<const uint8_t> request, size_t offset) {
-  T part{};
-  const auto rest = request.subspan(std::min(offset, request.size()));
-  std::memcpy(&part, rest.data(), std::min(sizeof part, rest.size()));
-  return part;
-}
-}  // namespace
 
 bool flaggedToClearSuid(std::span<const uint8_t> request, std::span<const uint8_t> init) {
   constexpr size_t kBody = sizeof(fuse_in_header);

@@ -3,6 +3,7 @@
 import contextlib
 import ctypes
 import glob
+import json
 import os
 import shutil
 import signal
@@ -91,6 +92,11 @@ with desktop():
     say("the user may reload a mount, also one whose key came through a descriptor")
     user(f"cairn mount --set client.key=/dev/fd/9 {address} second 9<{DATA}/key")
     user("{ cairn reload second; cmp original -; } < second/file; fusermount3 -u second")
+
+    say("with the option restart, a killed mount comes back")
+    user(f"cairn mount -o restart {address} second")
+    (crashing,) = (m["pid"] for m in json.loads(user("cairn client ls --json")) if m["mount"].endswith("/second") and alive(m["pid"]))
+    user(f"{{ kill -9 {crashing}; cmp original -; }} < second/file; fusermount3 -u second")
 
     say("a killed mount is cleared away and replaced")
     killed = pids()["mount"]

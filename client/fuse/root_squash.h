@@ -1,0 +1,19 @@
+// The option `root_squash`: root's changes are checked and made as those of another user. The
+// kernel lets root pass all its checks, so the mount repeats them. One reactor thread.
+//
+// Reading is not checked. That would need refused lookups, and after a failed lookup the kernel
+// invalidates the name for all users (edge.h says why that does harm).
+#pragma once
+
+#include "client/fuse/edge.h"
+
+namespace cairn::client {
+
+// True if root has sent the request, and it changes something or opens a file for writing.
+[[nodiscard]] bool isChangeByRoot(std::string_view request);
+
+// Puts the ids of `user` into such a request. Errors: kAccess or kPermission, as the kernel would
+// give them to that user.
+Task<Result<void>> squashRequest(FuseEdge& edge, LocalUser user, std::string& request);
+
+}  // namespace cairn::client
