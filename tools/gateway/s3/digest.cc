@@ -13,16 +13,38 @@ namespace cairn::s3 {
 
 namespace {
 
-// ISA-L has this CRC from version 2.31 on; Debian 12 has 2.30. Table n advances a byte through n
+// Arithmetic modulo a CRC's polynomial. The highest of the `bits` is the coefficient of x^0.
+struct CrcRing {
+  unsigned bits;
+  uint64_t polynomial;
+
+  [[nodiscard]] uint64_t product(uint64_t a, uint64_t b) const {
+    uint64_t sum = 0;
+    for (unsigned bit = 0; bit < bits; ++bit)
+      sum = sum >> 1 ^ (sum & 1) * polynomial ^ (a >> bit & 1) * b;
+    return sum;
+  }
+  // Returns crc * x^(8 * bytes).
+  [[nodiscard]] uint64_t shifted(uint64_t crc, uint64_t bytes) const {
+    for (uint64_t power = uint64_t{1} << (bits - 1 - 8); bytes != 0; bytes /= 2) {
+      if (bytes % 2 != 0) crc = product(crc, power);
+      power = product(power, power);
+    }
+    return crc;
+  }
+};
+constexpr CrcRing kRing32{32, 0xedb88320}, kRing32c{32, 0x82f63b78},
+    kRing64{64, 0x9a6c9329ac4bc9b5};
+
+// ISA-L has CRC64NVME from version 2.31 on; Debian 12 has 2.30. Table n advances a byte through n
 // further bytes, so that one step takes 8 bytes.
 using Crc64Tables = std::array<std::array<uint64_t, 256>, 8>;
 constexpr Crc64Tables kCrc64 = [] {
-  constexpr uint64_t kReflectedPolynomial = 0x9a6c9329ac4bc9b5;
   Crc64Tables tables{};
   for (uint64_t byte = 0; byte < 256; ++byte) {
     uint64_t crc = byte;
     for (auto& table : tables) {
-      for (int bit = 0; bit < 8; ++bit) crc = crc >> 1 ^ (crc & 1) * kReflectedPolynomial;
+      for (int bit = 0; bit < 8; ++bit) crc = crc >> 1 ^ (crc & 1) * kRing64.polynomial;
       table[byte] = crc;
     }
   }
@@ -87,6 +109,17 @@ void Digest::add(Bytes bytes) {
     crc_ = crc32cExtend(static_cast<uint32_t>(crc_), bytes);
   else
     crc_ = extendCrc64(crc_, bytes);
+}
+
+bool Digest::addByCrc(std::string_view crc, uint64_t length) {
+  const CrcRing ring = kind_ == Kind::kCrc32    ? kRing32
+                       : kind_ == Kind::kCrc32c ? kRing32c
+                                                : kRing64;
+  if (hash_ || crc.size() != ring.bits / 8) return false;
+  uint64_t value = 0;
+  for (const char byte : crc) value = value << 8 | static_cast<uint8_t>(byte);
+  crc_ = ring.shifted(crc_, length) ^ value;
+  return true;
 }
 
 std::string Digest::finish() {

@@ -21,6 +21,9 @@ class Digest {
 
   explicit Digest(Kind kind);
   void add(Bytes bytes);
+  // Like add() for `length` bytes whose own digest is `crc`. Returns false and adds nothing unless
+  // the kind is a CRC, and `crc` has its size.
+  bool addByCrc(std::string_view crc, uint64_t length);
   // Returns the digest as bytes, most significant first, and starts a new one.
   std::string finish();
 

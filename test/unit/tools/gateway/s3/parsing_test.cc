@@ -20,6 +20,9 @@ TEST_CASE("s3: each CRC has its published check value, however the bytes are cut
       digest.add(bytes.first(cut));
       digest.add(bytes.subspan(cut));
       CHECK(toHex(digest.finish()) == value);
+      digest.add(bytes.first(cut));
+      CHECK(digest.addByCrc(s3::Digest::of(kind, text.substr(cut)), text.size() - cut));
+      CHECK(toHex(digest.finish()) == value);
     }
   }
 }
