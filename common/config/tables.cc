@@ -385,6 +385,10 @@ constexpr Setting kGateway[] = {
      "Declares that the servers encrypt at rest, where the gateway cannot check that: see "
      "cairn-s3(7). If this is wrong, S3 clients are told that plain data is encrypted.",
      Unit::kBool, "false"},
+    {"gateway.s3_share_parts",
+     "Stores the parts of new multipart uploads so that completion need not copy them. Turn it off "
+     "while gateways without this setting serve the same clients: see cairn-s3(7).",
+     Unit::kBool, "true"},
     {"gateway.s3_lifecycle_interval",
      "The pause between two passes over the lifecycle rules of all buckets. 0: this gateway "
      "applies no rules.",

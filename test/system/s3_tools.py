@@ -95,6 +95,15 @@ def gateway(cluster: Cluster, **settings: str) -> Iterator[Gateway]:
     check(process.returncode in (0, -9), f"the gateway ended with {process.returncode}")
 
 
+def osd_written_bytes(cluster: Cluster) -> int:
+    """The bytes that the OSDs have written to their disks, including copies, parity and logs."""
+    total = 0
+    for name in cluster.osd_names():
+        with open(f"/proc/{cluster.pid(name)}/io", encoding="ascii") as f:
+            total += int(dict(line.split() for line in f)["write_bytes:"])
+    return total
+
+
 def sha256(data: bytes) -> str:
     return hashlib.sha256(data).hexdigest()
 

@@ -5,6 +5,7 @@
 #include "client/core/own_snapshots.h"
 #include "common/base/text.h"
 #include "tools/gateway/s3/text.h"
+#include "tools/gateway/s3/upload.h"
 #include "tools/gateway/s3/version.h"
 
 namespace cairn::s3 {
@@ -385,6 +386,10 @@ Task<Outcome<void>> Bucket::clear() {
     CO_TRY(removed);
   }
   if (!*work) co_return co_await removeTree(store_, attr_.ino, kWorkDirectory);
+  auto uploads = co_await allUploads(store_, attr_.ino);
+  CO_TRY(uploads);
+  for (const Upload& upload : *uploads)
+    CO_TRY(co_await removeUpload(store_, upload.work, upload.id));
   auto rest = co_await store_.entries((*work)->ino);
   CO_TRY(rest);
   for (const Store::Entry& entry : *rest)

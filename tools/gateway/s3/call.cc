@@ -33,11 +33,11 @@ Task<void> sendDocument(Env& env, gateway::HttpConnection& http, int status, Htt
     co_await http.endReply();
 }
 
+}  // namespace
+
 std::unexpected<Fault> gatewayStops() {
   return refuse(kUnavailable, "the gateway is stopping");
 }
-
-}  // namespace
 
 HttpFields replyFields(Env& env, HttpFields more) {
   more.push_back({"Date", httpDate(env.reactor.wallNow())});
@@ -240,8 +240,8 @@ Task<Outcome<void>> Call::storeAnnounced(EventKind kind, File draft, Record reco
   co_return Outcome<void>{};
 }
 
-Task<Outcome<Record>> Call::receive(File draft, Record record) {
-  for (uint64_t offset = 0;;) {
+Task<Outcome<Record>> Call::receive(File draft, Record record, uint64_t offset) {
+  while (true) {
     auto piece = co_await payload.next();
     CO_TRY(piece);
     if (piece->empty()) break;
@@ -303,15 +303,20 @@ Task<Outcome<Object>> Call::copySource(bool withTags) {
 
 Task<Outcome<void>> Call::copy(const Object& source, File draft, uint64_t offset) {
   if (!source.file) co_return Outcome<void>{};
-  for (uint64_t done = 0; done < source.attr.size;) {
+  CO_TRY(co_await copyRange(source.file, {0, source.attr.size}, std::move(draft), offset));
+  co_return co_await store.checkUnchanged(source);
+}
+
+Task<Outcome<void>> Call::copyRange(File source, ByteRange range, File draft, uint64_t offset) {
+  for (uint64_t done = 0; done < range.length;) {
     if (http.stopped()) co_return gatewayStops();
-    auto copied = co_await store.fs.copyRange(source.file->handle, done, draft->handle,
-                                              offset + done, source.attr.size - done);
+    auto copied = co_await store.fs.copyRange(source->handle, range.offset + done, draft->handle,
+                                              offset + done, range.length - done);
     CO_TRY(copied);
     if (*copied == 0) co_return refuse(kUnavailable, "the source was truncated during the copy");
     done += *copied;
   }
-  co_return co_await store.checkUnchanged(source);
+  co_return Outcome<void>{};
 }
 
 Task<Outcome<void>> Call::copyAndHash(const Object& source, ByteRange range, Digest& digest,

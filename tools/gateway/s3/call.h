@@ -32,6 +32,7 @@ struct Call {
   Encryption& encryption;
   Notifier& notifier;
   Attr root;                          // the directory of the buckets
+  bool slots;                         // whether new uploads get slots (slots.h)
   std::optional<Bucket> bucket = {};  // set unless the operation lists or creates buckets
   std::string body = {};              // the verified body, unless the operation reads `payload`
   HttpFields xmlFields = {};          // further headers of an XML reply
@@ -82,7 +83,7 @@ struct Call {
   Task<Outcome<void>> storeAnnounced(EventKind kind, File draft, Record record,
                                      Protection protection);
   // Writes the payload to `draft`. Returns `record` with the payload's MD5 and checksum.
-  Task<Outcome<Record>> receive(File draft, Record record);
+  Task<Outcome<Record>> receive(File draft, Record record, uint64_t offset = 0);
   // The headers that acknowledge a stored payload.
   [[nodiscard]] HttpFields receipt(const Record& record) const;
   // Opens the object given in the header x-amz-copy-source. Checks that this object meets the
@@ -91,10 +92,14 @@ struct Call {
   Task<Outcome<Object>> copySource(bool withTags = false);
   // Writes all of `source` to `draft` at `offset`. Shares blocks where possible.
   Task<Outcome<void>> copy(const Object& source, File draft, uint64_t offset);
+  // The same for a range of a file. Does not check that the file stays unchanged.
+  Task<Outcome<void>> copyRange(File source, ByteRange range, File draft, uint64_t offset);
   // Writes a range of `source` to `draft` at `offset`, and adds the bytes to `digest`.
   Task<Outcome<void>> copyAndHash(const Object& source, ByteRange range, Digest& digest, File draft,
                                   uint64_t offset);
 };
+
+std::unexpected<Fault> gatewayStops();
 
 // The headers of every reply.
 HttpFields replyFields(Env& env, HttpFields more);

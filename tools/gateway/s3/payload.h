@@ -31,6 +31,8 @@ class Payload {
   // pieces until next() has returned the empty buffer. Before that, they may be unverified.
   Task<Outcome<Buffer>> next();
 
+  // The announced length of the body. next() never returns more bytes than that.
+  [[nodiscard]] std::optional<uint64_t> length() const { return length_; }
   // These two require that next() has returned the empty buffer.
   [[nodiscard]] const std::string& md5() const { return md5Value_; }
   [[nodiscard]] const std::optional<HttpField>& checksum() const { return checksumField_; }

@@ -20,6 +20,15 @@ std::string withoutAwsChunked(std::string_view codings) {
   return std::string(gateway::withoutBlanks(out));
 }
 
+std::optional<Slot> decodeSlot(std::string_view text) {
+  const auto words = split(text, ' ');
+  if (words.size() != 3) return std::nullopt;
+  const auto file = gateway::wholeNumber(words[0]), offset = gateway::wholeNumber(words[1]),
+             length = gateway::wholeNumber(words[2]);
+  if (!file || !offset || !length) return std::nullopt;
+  return Slot{InodeId(*file), *offset, *length};
+}
+
 }  // namespace
 
 std::string Record::encode() const {
@@ -31,6 +40,9 @@ std::string Record::encode() const {
   if (!version.empty()) out += "version: " + version + "\n";
   if (!storageClass.empty()) out += "class: " + storageClass + "\n";
   if (encrypted) out += "encrypted: 1\n";
+  if (slot)
+    out += "slot: " + std::to_string(slot->file.value) + " " + std::to_string(slot->offset) + " " +
+           std::to_string(slot->length) + "\n";
   if (!tags.empty()) out += "tags: " + encodeTags(tags) + "\n";
   for (const auto& [name, value] : headers) out += name + ": " + value + "\n";
   return out;
@@ -42,7 +54,7 @@ std::optional<Record> Record::decode(std::string_view text) {
   for (const std::string& line : split(text.substr(kRecordVersion.size()), '\n')) {
     if (line.empty()) continue;
     auto field = gateway::parseHttpField(line);
-    if (!field) return std::nullopt;
+    if (!field || (field->name == "slot" && !decodeSlot(field->value))) return std::nullopt;
     if (field->name == "stamp")
       record.stamp = field->value;
     else if (field->name == "etag")
@@ -57,6 +69,8 @@ std::optional<Record> Record::decode(std::string_view text) {
       record.storageClass = field->value;
     else if (field->name == "encrypted")
       record.encrypted = true;
+    else if (field->name == "slot")
+      record.slot = decodeSlot(field->value);
     else if (field->name == "tags")
       record.tags = decodeTags(field->value, kMostObjectTags).value_or(Tags{});
     else

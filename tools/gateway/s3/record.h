@@ -15,6 +15,12 @@ inline constexpr const char* kRecordXattr = "trusted.cairn.s3";
 // If an object has this header, a website request for it gets a redirect instead of the object.
 inline constexpr const char* kRedirectHeader = "x-amz-website-redirect-location";
 
+// The place of a part's bytes in its upload's slot file (slots.h).
+struct Slot {
+  InodeId file;
+  uint64_t offset = 0, length = 0;
+};
+
 struct Record {
   std::string stamp = {};    // the file's stamp (see stampOf()) when the record was written
   std::string etag = {};     // without quotes
@@ -26,6 +32,7 @@ struct Record {
   std::string storageClass = {};  // only for an upload in progress: the class that it asked for
   // True if the upload or its bucket asked for encryption, and the cluster was encrypted then.
   bool encrypted = false;
+  std::optional<Slot> slot = {};  // only for a part whose own file is empty
 
   [[nodiscard]] std::string encode() const;
   // Fails if `text` is not a record in the current format.

@@ -152,7 +152,7 @@ Task<Outcome<void>> Service::perform(Exchange& exchange, const Route& route,
   store.caller = client::ownCaller();
   store.caller.process = sender.account.auditName();
   Call call{http,       request,  rights,       named,       payload,   store, listings_,
-            ruleCache_, classes_, transitions_, encryption_, notifier_, root};
+            ruleCache_, classes_, transitions_, encryption_, notifier_, root,  options_.slots};
   CO_TRY(classes_.check(call.askedClass()));
   if (!streams) {
     http.limitBody(UINT64_MAX, 5min);  // a slow body must not keep withdrawn rights alive

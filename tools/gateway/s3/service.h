@@ -24,6 +24,7 @@ class Service {
     std::vector<Endpoint> mds;
     PoolsByClass storageClasses;
     bool assumeEncrypted = false;  // see Encryption
+    bool slots = true;             // see slots.h
   };
   // `env` and `fs` must outlive the service.
   Service(Env& env, client::Filesystem& fs, Options options, Credentials credentials);

@@ -122,7 +122,7 @@ class BucketSweep {
     auto still = co_await findUpload(store_, upload.work, upload.id);
     CO_TRY(still);
     if (!*active || !*still || !due(upload)) co_return Outcome<void>{};
-    CO_TRY(co_await removeTree(store_, upload.work, upload.id));
+    CO_TRY(co_await removeUpload(store_, upload.work, upload.id));
     ++probe_.aborted;
     ++changes_;
     co_return Outcome<void>{};

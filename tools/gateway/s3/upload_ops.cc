@@ -4,7 +4,9 @@
 
 #include "common/base/text.h"
 #include "common/logging/log.h"
+#include "tools/gateway/s3/assembly.h"
 #include "tools/gateway/s3/call.h"
+#include "tools/gateway/s3/slots.h"
 #include "tools/gateway/s3/upload.h"
 #include "tools/gateway/s3/xml_body.h"
 
@@ -13,10 +15,6 @@ namespace cairn::s3 {
 namespace {
 
 constexpr const char *kChecksumType = "x-amz-checksum-type", *kFullObject = "FULL_OBJECT";
-
-std::unexpected<Fault> noSuchUpload() {
-  return refuse(kNoSuchUpload, "there is no such upload; it may have been completed or aborted");
-}
 
 Task<Outcome<Upload>> uploadOf(Call& call) {
   auto work = co_await call.store.findDirectory(call.bucket->attr().ino, kWorkDirectory);
@@ -41,9 +39,12 @@ Task<Outcome<std::pair<Upload, File>>> lockedUploadOf(Call& call) {
 }
 
 struct PartDraft {
-  InodeId upload;
-  std::string name;
-  File file;
+  Upload upload;
+  uint64_t number;
+  // placePart() sets the rest. The part's bytes go to `file` at `offset`.
+  File file = {};
+  uint64_t offset = 0;
+  std::optional<SlotClaim> claim = {};
 };
 
 Task<Outcome<PartDraft>> beginPart(Call& call) {
@@ -53,17 +54,40 @@ Task<Outcome<PartDraft>> beginPart(Call& call) {
   auto upload = co_await uploadOf(call);
   CO_TRY(upload);
   CO_TRY(co_await call.requireEncryption(upload->record.encrypted));
-  auto file = co_await call.store.draft(upload->directory);
-  CO_TRY(file);
-  if (!*file) co_return noSuchUpload();
-  co_return PartDraft{upload->directory.ino, std::to_string(number), std::move(*file)};
+  co_return PartDraft{std::move(*upload), number};
 }
 
-Task<Outcome<void>> publishPart(Call& call, PartDraft part) {
-  auto published = co_await call.bucket->publishIn(part.file, part.upload, part.name, {});
+// `length` is 0 if it is unknown.
+Task<Outcome<void>> placePart(Call& call, PartDraft& part, uint64_t length) {
+  auto claim = co_await claimSlot(call, part.upload, part.number, length);
+  CO_TRY(claim);
+  part.claim = std::move(*claim);
+  if (part.claim) {
+    part.file = part.claim->file;
+    part.offset = part.claim->slot.offset;
+    co_return Outcome<void>{};
+  }
+  auto file = co_await call.store.draft(part.upload.directory);
+  CO_TRY(file);
+  if (!*file) co_return noSuchUpload();
+  part.file = std::move(*file);
+  co_return Outcome<void>{};
+}
+
+// Returns the attributes of the file that has the part's name.
+Task<Outcome<Attr>> publishPart(Call& call, PartDraft part, Record record) {
+  const InodeId upload = part.upload.directory.ino;
+  if (part.claim) {
+    CO_TRY(co_await publishSlot(call.store, upload, part.number, *part.claim, std::move(record)));
+    co_return part.claim->stub;
+  }
+  auto sealed = co_await call.store.seal(part.file, std::move(record));
+  CO_TRY(sealed);
+  auto published =
+      co_await call.bucket->publishIn(part.file, upload, std::to_string(part.number), {});
   CO_TRY(published);
   if (!*published) co_return noSuchUpload();
-  co_return Outcome<void>{};
+  co_return sealed->attr;
 }
 
 Task<Outcome<std::string>> copyIntoPart(Call& call) {
@@ -81,24 +105,16 @@ Task<Outcome<std::string>> copyIntoPart(Call& call) {
       co_return refuse(kInvalidArgument,
                        "x-amz-copy-source-range must be bytes=FIRST-LAST, inside the source");
   }
+  CO_TRY(co_await placePart(call, *part, range.length));
   Digest md5(Digest::Kind::kMd5);
-  CO_TRY(co_await call.copyAndHash(*source, range, md5, part->file, 0));
-  auto sealed = co_await call.store.seal(part->file, {.etag = toHex(md5.finish())});
-  CO_TRY(sealed);
-  CO_TRY(co_await publishPart(call, std::move(*part)));
+  CO_TRY(co_await call.copyAndHash(*source, range, md5, part->file, part->offset));
+  const Record record{.etag = toHex(md5.finish())};
+  auto published = co_await publishPart(call, std::move(*part), record);
+  CO_TRY(published);
   co_return Xml("CopyPartResult")
-      .add("LastModified", xmlDate(sealed->attr.mtimeNs))
-      .add("ETag", inQuotes(sealed->record.etag))
+      .add("LastModified", xmlDate(published->mtimeNs))
+      .add("ETag", inQuotes(record.etag))
       .finish();
-}
-
-Task<Outcome<Object>> chosenPart(Store& store, InodeId upload, ChosenPart chosen, bool open) {
-  const std::string name = std::to_string(chosen.number);
-  auto part = co_await store.object(upload, name, open);
-  CO_TRY(part);
-  if (!*part || (*part)->record.etag != chosen.etag)
-    co_return refuse(kInvalidPart, "part " + name + " is missing, or has another ETag");
-  co_return std::move(**part);
 }
 
 // The MD5 of the parts' MD5s, then their number.
@@ -119,34 +135,18 @@ Task<Outcome<void>> joinParts(Call& call, Upload upload, std::vector<ChosenPart>
   CO_TRY(co_await call.announceVersion(record));
   auto protection = co_await protectionOf(store, upload.directory.ino);
   CO_TRY(protection);
-  for (const ChosenPart& part : parts)  // fails before any data is copied
-    CO_TRY(co_await chosenPart(store, upload.directory.ino, part, false));
   // Only a checksum of the whole object is verified here. The default kind is a checksum of the
   // parts' checksums, and those were verified with the parts.
   const bool announced = std::erase_if(record.headers, [](const HttpField& f) {
                            return f.name == kChecksumType;
                          }) != 0;
-  const auto checksum = checksumHeader(call.request.headers);
-  std::optional<Digest> digest;
-  if (checksum && (announced || call.request.header(kChecksumType) == kFullObject ||
-                   Digest::ofHeader(checksum->name) == Digest::Kind::kCrc64Nvme))
-    digest.emplace(*Digest::ofHeader(checksum->name));
-
-  auto draft = co_await call.draftIn(upload.record.storageClass);
+  auto checksum = checksumHeader(call.request.headers);
+  if (checksum && !announced && call.request.header(kChecksumType) != kFullObject &&
+      Digest::ofHeader(checksum->name) != Digest::Kind::kCrc64Nvme)
+    checksum.reset();
+  auto draft = co_await assemble(call, std::move(upload), std::move(parts), checksum);
   CO_TRY(draft);
-  uint64_t offset = 0;
-  for (const ChosenPart& chosen : parts) {
-    auto part = co_await chosenPart(store, upload.directory.ino, chosen, true);
-    CO_TRY(part);
-    CO_TRY(co_await (digest ? call.copyAndHash(*part, {0, part->attr.size}, *digest, *draft, offset)
-                            : call.copy(*part, *draft, offset)));
-    offset += part->attr.size;
-  }
-  if (digest) {
-    if (fromBase64(checksum->value) != digest->finish())
-      co_return refuse(kBadDigest, "the object does not match " + checksum->name);
-    record.headers.push_back(*checksum);
-  }
+  if (checksum) record.headers.push_back(*checksum);
   co_return co_await call.storeAnnounced(kUploadCompleted, *draft, std::move(record), *protection);
 }
 
@@ -183,7 +183,7 @@ Task<Outcome<std::string>> complete(Call& call) {
     if (object->record.encrypted) (void)co_await call.requireEncryption(true);
   }
   if (locked) {
-    auto removed = co_await removeTree(call.store, locked->first.work, locked->first.id);
+    auto removed = co_await removeUpload(call.store, locked->first.work, locked->first.id);
     if (!removed)
       call.store.env.log.warning("the parts of a completed upload remain; abort the upload",
                                  {{"key", request.path}, {"reason", removed.error().message}});
@@ -212,13 +212,14 @@ Task<Outcome<void>> createUpload(Call& call) {
   CO_TRY(co_await call.draftIn(record->storageClass));
   auto work = co_await call.bucket->workDirectory();
   CO_TRY(work);
-  const std::string id = newUploadId(store.fs.mdsTimeNs());
+  const std::string id = newUploadId(store.fs.mdsTimeNs(), call.slots);
   // Makes the lock file while there is room: a full bucket must be able to abort its uploads.
   CO_TRY(co_await call.bucket->lockUpload(id));
   auto made = co_await store.fs.mkdir(work->ino, id, 0700, store.makerIn(*work));
   CO_TRY(made);
   CO_TRY(co_await call.classes.assign(store, *made, record->storageClass));
   CO_TRY(co_await protect(store, made->ino, {}, *protection));
+  if (call.slots) CO_TRY(co_await store.setAttribute(made->ino, kSlotsXattr, "1"));
   CO_TRY(co_await store.fs.setxattr(made->ino, kRecordXattr, record->encode(), 0, false,
                                     store.caller));
   co_return co_await call.replyXml(Xml("InitiateMultipartUploadResult")
@@ -231,12 +232,11 @@ Task<Outcome<void>> createUpload(Call& call) {
 Task<Outcome<void>> putPart(Call& call) {
   auto part = co_await beginPart(call);
   CO_TRY(part);
-  auto record = co_await call.receive(part->file, {});
+  CO_TRY(co_await placePart(call, *part, call.payload.length().value_or(0)));
+  auto record = co_await call.receive(part->file, {}, part->offset);
   CO_TRY(record);
-  auto sealed = co_await call.store.seal(part->file, std::move(*record));
-  CO_TRY(sealed);
-  CO_TRY(co_await publishPart(call, std::move(*part)));
-  co_return co_await call.reply(200, call.receipt(sealed->record));
+  CO_TRY(co_await publishPart(call, std::move(*part), *record));
+  co_return co_await call.reply(200, call.receipt(*record));
 }
 
 Task<Outcome<void>> copyPart(Call& call) {
@@ -250,7 +250,7 @@ Task<Outcome<void>> completeUpload(Call& call) {
 Task<Outcome<void>> abortUpload(Call& call) {
   auto locked = co_await lockedUploadOf(call);
   CO_TRY(locked);
-  CO_TRY(co_await removeTree(call.store, locked->first.work, locked->first.id));
+  CO_TRY(co_await removeUpload(call.store, locked->first.work, locked->first.id));
   co_return co_await call.reply(204);
 }
 
@@ -282,7 +282,7 @@ Task<Outcome<void>> listParts(Call& call) {
     CO_TRY(part);
     if (!*part) continue;
     xml.open("Part").add("PartNumber", number).add("LastModified", xmlDate((*part)->attr.mtimeNs));
-    xml.add("ETag", inQuotes((*part)->record.etag)).add("Size", (*part)->attr.size).close();
+    xml.add("ETag", inQuotes((*part)->record.etag)).add("Size", bytesOfPart(**part).length).close();
   }
   co_return co_await call.replyXml(xml.finish());
 }

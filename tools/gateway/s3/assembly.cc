@@ -1,0 +1,148 @@
+#include "tools/gateway/s3/assembly.h"
+
+#include <algorithm>
+
+#include "common/base/text.h"
+#include "tools/gateway/s3/slots.h"
+
+namespace cairn::s3 {
+
+namespace {
+
+std::unexpected<Fault> invalidPart(const ChosenPart& part) {
+  return refuse(kInvalidPart,
+                "part " + std::to_string(part.number) + " is missing, or has another ETag");
+}
+
+class Assembly {
+ public:
+  Assembly(Call& call, InodeId upload) : call_(call), store_(call.store), upload_(upload) {}
+
+  Task<Outcome<void>> choose(std::vector<ChosenPart> chosen) {
+    for (uint64_t offset = 0; parts_.size() < chosen.size();) {
+      std::vector<Task<Outcome<Object>>> batch;
+      for (size_t i = parts_.size(); i < chosen.size() && batch.size() < kPartsAtOnce; ++i)
+        batch.push_back(find(chosen[i], false));
+      for (auto& found : co_await whenAll(store_.env.reactor, std::move(batch))) {
+        CO_TRY(found);
+        const uint64_t length = bytesOfPart(*found).length;
+        parts_.push_back({chosen[parts_.size()], std::move(found->record), offset, length});
+        offset += length;
+      }
+    }
+    co_return Outcome<void>{};
+  }
+
+  // Reads only the parts that were not uploaded with a CRC of this kind.
+  Task<Outcome<void>> verify(HttpField checksum) {
+    Digest digest(*Digest::ofHeader(checksum.name));
+    for (const Part& part : parts_) {
+      const auto known = fromBase64(gateway::valueOf(part.record.headers, checksum.name));
+      if (known && digest.addByCrc(*known, part.length)) continue;
+      auto source = co_await open(part);
+      CO_TRY(source);
+      for (ByteRange range = bytesOfPart(*source); range.length != 0;) {
+        if (call_.http.stopped()) co_return gatewayStops();
+        auto pieces = co_await gateway::readPiece(store_.fs, source->file, range);
+        CO_TRY(pieces);
+        for (const Buffer& piece : *pieces) co_await addToAll(store_.env.reactor, {&digest}, piece);
+      }
+    }
+    if (fromBase64(checksum.value) != digest.finish())
+      co_return refuse(kBadDigest, "the object does not match " + checksum.name);
+    co_return Outcome<void>{};
+  }
+
+  // The first bytes that reach a chunk of the draft decide its placement group. So the parts that
+  // can share the slot file's blocks go first. Each run of them is one copy.
+  Task<Outcome<void>> copyTo(File draft) {
+    ByteRange run{0, 0};
+    for (const Part& part : parts_) {
+      if (!part.inPlace()) continue;
+      CO_TRY(co_await requireSlotFile(part.chosen, *part.record.slot));
+      if (part.offset != run.offset + run.length) {
+        CO_TRY(co_await shareRun(run, draft));
+        run = {part.offset, 0};
+      }
+      run.length += part.length;
+    }
+    CO_TRY(co_await shareRun(run, draft));
+    for (const Part& part : parts_) {
+      if (part.inPlace()) continue;
+      auto source = co_await open(part);
+      CO_TRY(source);
+      CO_TRY(co_await call_.copyRange(source->file, bytesOfPart(*source), draft, part.offset));
+      if (!source->record.slot) CO_TRY(co_await store_.checkUnchanged(*source));
+    }
+    co_return Outcome<void>{};
+  }
+
+ private:
+  struct Part {
+    ChosenPart chosen;
+    Record record;
+    uint64_t offset, length;  // in the object
+    [[nodiscard]] bool inPlace() const { return record.slot && record.slot->offset == offset; }
+  };
+
+  // A partial first block cannot be shared, so it must not be the first to reach its chunk.
+  Task<Outcome<void>> shareRun(ByteRange run, File draft) {
+    const uint64_t end = run.offset + run.length;
+    const uint64_t aligned = std::min(roundUp(run.offset, kBlockSize), end);
+    CO_TRY(co_await call_.copyRange(slotFile_, {aligned, end - aligned}, draft, aligned));
+    co_return co_await call_.copyRange(slotFile_, {run.offset, aligned - run.offset}, draft,
+                                       run.offset);
+  }
+
+  Task<Outcome<Object>> find(ChosenPart chosen, bool opened) {
+    auto part = co_await store_.object(upload_, std::to_string(chosen.number), opened);
+    CO_TRY(part);
+    if (!*part || (*part)->record.etag != chosen.etag) co_return invalidPart(chosen);
+    co_return std::move(**part);
+  }
+
+  // The result's `file` holds the bytes. A repeated request may have replaced the part with an
+  // equal one since choose(), so this looks it up again.
+  Task<Outcome<Object>> open(const Part& part) {
+    auto now = co_await find(part.chosen, true);
+    CO_TRY(now);
+    if (bytesOfPart(*now).length != part.length) co_return invalidPart(part.chosen);
+    if (now->record.slot) {
+      CO_TRY(co_await requireSlotFile(part.chosen, *now->record.slot));
+      now->file = slotFile_;
+    }
+    co_return now;
+  }
+
+  // After an interrupted abortion, the slot file may be gone, or may be a new one.
+  Task<Outcome<void>> requireSlotFile(ChosenPart chosen, Slot slot) {
+    if (!slotFile_) {
+      auto found = co_await store_.object(upload_, kSlotFile, true);
+      CO_TRY(found);
+      if (*found) slotFile_ = (*found)->file;
+    }
+    if (!slotFile_ || slotFile_->attr.ino != slot.file) co_return invalidPart(chosen);
+    co_return Outcome<void>{};
+  }
+
+  Call& call_;
+  Store& store_;
+  const InodeId upload_;
+  std::vector<Part> parts_;
+  File slotFile_;
+};
+
+}  // namespace
+
+Task<Outcome<File>> assemble(Call& call, Upload upload, std::vector<ChosenPart> chosen,
+                             std::optional<HttpField> checksum) {
+  Assembly assembly(call, upload.directory.ino);
+  CO_TRY(co_await assembly.choose(std::move(chosen)));
+  if (checksum) CO_TRY(co_await assembly.verify(*checksum));
+  auto draft = co_await call.draftIn(upload.record.storageClass);
+  CO_TRY(draft);
+  CO_TRY(co_await assembly.copyTo(*draft));
+  co_return draft;
+}
+
+}  // namespace cairn::s3

@@ -1,0 +1,151 @@
+#include "tools/gateway/s3/slots.h"
+
+#include <fcntl.h>
+#include <sys/xattr.h>
+
+#include <algorithm>
+
+#include "client/core/quota_usage.h"
+
+namespace cairn::s3 {
+
+namespace {
+
+constexpr const char* kSlotSizeXattr = "trusted.cairn.s3.slot-size";
+constexpr const char* kLastSlotXattr = "trusted.cairn.s3.last-slot";
+// Amazon's limits for each part but the last.
+constexpr uint64_t kLeastSlotBytes = 5 * kMiB, kMostSlotBytes = 5 * kGiB;
+
+std::string claimName(uint64_t number) {
+  return std::to_string(number) + ".claim";
+}
+
+std::unexpected<Fault> uploadFault(const Error& error) {
+  return vanished(error) ? noSuchUpload() : fail(Fault(error));
+}
+
+// Returns the number in an attribute of the upload, or 0. If the attribute is absent, first stores
+// `proposal` unless that is 0. Of several proposals, the first one wins.
+Task<Outcome<uint64_t>> agreedNumber(Store& store, InodeId upload, const char* name,
+                                     uint64_t proposal = 0) {
+  auto text = co_await store.fs.getxattr(upload, name);
+  if (text) co_return gateway::wholeNumber(*text).value_or(0);
+  if (text.error().code != Errc::kNoAttribute) co_return uploadFault(text.error());
+  if (proposal == 0) co_return 0;
+  auto set = co_await store.fs.setxattr(upload, name, std::to_string(proposal), XATTR_CREATE, false,
+                                        store.caller);
+  if (set) co_return proposal;
+  if (set.error().code != Errc::kExists) co_return uploadFault(set.error());
+  co_return co_await agreedNumber(store, upload, name);
+}
+
+// The bytes that the pool and all quotas still allow in `directory`.
+Task<Outcome<uint64_t>> bytesLeftIn(Store& store, Attr directory) {
+  auto capacity = co_await store.fs.statfs(directory.ino);
+  if (!capacity) co_return uploadFault(capacity.error());
+  uint64_t left = capacity->bytesFree;
+  for (const auto owner : {QuotaOwner::user(directory.uid), QuotaOwner::group(directory.gid)}) {
+    client::QuotaUsage usage{owner};
+    if (!co_await store.fs.ownerUsage(usage)) break;  // usually because no owner has a quota
+    if (const uint64_t limit = usage.bytes.soft != 0 ? usage.bytes.soft : usage.bytes.hard)
+      left = std::min(left, limit - std::min(limit, usage.bytes.used));
+  }
+  co_return left;
+}
+
+// Returns the offset of the part's slot, or nothing if the part should not use it.
+Task<Outcome<std::optional<uint64_t>>> slotOffset(Store& store, Attr upload, uint64_t number,
+                                                  uint64_t length) {
+  // The short last part may arrive first, but its length is rarely a round number.
+  const bool typical =
+      length >= kLeastSlotBytes && length <= kMostSlotBytes && (number == 1 || length % kMiB == 0);
+  auto size = co_await agreedNumber(store, upload.ino, kSlotSizeXattr, typical ? length : 0);
+  CO_TRY(size);
+  // Whole chunks can be shared from any file, and separate files need no common write lease.
+  if (*size == 0 || *size % kChunkSize == 0) co_return std::nullopt;
+  // After a part of another length, the offsets of the slots are not those in the object.
+  auto last =
+      co_await agreedNumber(store, upload.ino, kLastSlotXattr, length == *size ? 0 : number);
+  CO_TRY(last);
+  const bool fits =
+      length == *size ? *last == 0 || number <= *last : length < *size && number == *last;
+  if (!fits) co_return std::nullopt;
+  // A quota counts holes, and the client may never send the parts that it has skipped.
+  if (const uint64_t entries = std::max<uint64_t>(upload.size, 1); number > entries) {
+    constexpr uint64_t kRoomPerHole = 4;
+    auto left = co_await bytesLeftIn(store, upload);
+    CO_TRY(left);
+    if ((number - entries) * *size > *left / kRoomPerHole) co_return std::nullopt;
+  }
+  co_return (number - 1) * *size;
+}
+
+// Makes the file if necessary. Returns null if this gateway cannot draft the object now.
+Task<Outcome<File>> openSlotFile(Call& call, const Upload& upload) {
+  Store& store = call.store;
+  auto found = co_await store.fs.lookup(upload.directory.ino, kSlotFile);
+  if (!found && found.error().code == Errc::kNotFound) {
+    // Blocks are shared only within a pool, so the file begins as a draft of the object.
+    auto draft = co_await call.draftIn(upload.record.storageClass);
+    if (!draft) co_return nullptr;
+    found =
+        co_await store.fs.link((*draft)->attr.ino, upload.directory.ino, kSlotFile, store.caller);
+    if (!found && found.error().code == Errc::kExists)
+      found = co_await store.fs.lookup(upload.directory.ino, kSlotFile);
+  }
+  if (!found) co_return uploadFault(found.error());
+  auto opened = co_await store.fs.open(found->ino, O_WRONLY, false, store.caller);
+  if (!opened) co_return uploadFault(opened.error());
+  co_return store.own(std::move(*opened));
+}
+
+// Returns nothing if another request may have claimed the slot before.
+Task<Outcome<std::optional<Attr>>> makeStub(Store& store, Attr upload, uint64_t number) {
+  auto stub = co_await store.fs.mknod(upload.ino, claimName(number), S_IFREG | 0600, 0,
+                                      store.makerIn(upload));
+  if (!stub && stub.error().code == Errc::kExists) co_return std::nullopt;
+  if (!stub) co_return uploadFault(stub.error());
+  // The name is also free after publishSlot() or removeUpload(). Test for them in this order.
+  auto part = co_await store.find(upload.ino, std::to_string(number));
+  CO_TRY(part);
+  auto open = co_await agreedNumber(store, upload.ino, kSlotsXattr);
+  CO_TRY(open);
+  if (!*part && *open != 0) co_return *stub;
+  (void)co_await store.fs.unlink(upload.ino, claimName(number), store.caller);
+  co_return std::nullopt;
+}
+
+}  // namespace
+
+Task<Outcome<std::optional<SlotClaim>>> claimSlot(Call& call, Upload upload, uint64_t number,
+                                                  uint64_t length) {
+  if (!upload.hasSlots() || length == 0) co_return std::nullopt;
+  auto offset = co_await slotOffset(call.store, upload.directory, number, length);
+  CO_TRY(offset);
+  if (!*offset) co_return std::nullopt;
+  auto stub = co_await makeStub(call.store, upload.directory, number);
+  CO_TRY(stub);
+  if (!*stub) co_return std::nullopt;
+  auto file = co_await openSlotFile(call, upload);
+  CO_TRY(file);
+  if (!*file) co_return std::nullopt;
+  co_return SlotClaim{*file, {(*file)->attr.ino, **offset, length}, **stub};
+}
+
+Task<Outcome<void>> publishSlot(Store& store, InodeId upload, uint64_t number, SlotClaim claim,
+                                Record record) {
+  client::Filesystem& fs = store.fs;
+  record.slot = claim.slot;
+  record.stamp = stampOf(claim.stub);
+  auto done = co_await fs.fsync(claim.file->handle);
+  if (done)
+    done =
+        co_await fs.setxattr(claim.stub.ino, kRecordXattr, record.encode(), 0, false, store.caller);
+  if (done)
+    done = co_await fs.rename(upload, claimName(number), upload, std::to_string(number), 0,
+                              store.caller);
+  if (!done) co_return uploadFault(done.error());
+  co_return Outcome<void>{};
+}
+
+}  // namespace cairn::s3

@@ -1,0 +1,29 @@
+// Gives the parts of a multipart upload their places in the upload's *slot file*, whose blocks the
+// object can share. README.md describes the method. One reactor thread.
+//
+// Invariant: at most one request ever writes to a slot.
+#pragma once
+
+#include "tools/gateway/s3/call.h"
+#include "tools/gateway/s3/upload.h"
+
+namespace cairn::s3 {
+
+inline constexpr const char* kSlotFile = "data";
+
+// The right to write to one slot.
+struct SlotClaim {
+  File file;  // the slot file
+  Slot slot;
+  Attr stub;
+};
+
+// Returns nothing if the part must go into a file of its own.
+Task<Outcome<std::optional<SlotClaim>>> claimSlot(Call& call, Upload upload, uint64_t number,
+                                                  uint64_t length);
+// Makes the slot's bytes durable, and then publishes them as the part `number`.
+// Errors: kNoSuchUpload.
+Task<Outcome<void>> publishSlot(Store& store, InodeId upload, uint64_t number, SlotClaim claim,
+                                Record record);
+
+}  // namespace cairn::s3
