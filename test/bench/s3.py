@@ -17,19 +17,37 @@ from harness import Cluster, check, eventually, sh, write  # noqa: E402
 from s3_tools import connect, gateway  # noqa: E402
 from s3_webhook import Webhook, rule  # noqa: E402
 
-SMALL, LARGE = 3000, 16
+SMALL, LARGE, PARTS = 3000, 16, 32
 
 
-def transfer(s3, bucket: str, prefix: str, count: int, at_once: int, upload: str | None) -> float:
-    """Returns the requests a second."""
+def send(urls: list[str], at_once: int, upload: str | None) -> float:
+    """Returns the seconds that the requests took."""
     with open(f"{c.root}/requests", "w", encoding="ascii") as f:
-        for i in range(count):
-            url = s3.generate_presigned_url("put_object" if upload else "get_object", {"Bucket": bucket, "Key": f"{prefix}/{i}"})
+        for url in urls:
             f.write(f'url = "{url}"\noutput = /dev/null\n' + (f"upload-file = {upload}\n" if upload else ""))
     os.sync()
     start = time.monotonic()
     sh(f"curl --fail --fail-early --parallel --parallel-immediate --parallel-max {at_once} -sS -H Expect: -K {c.root}/requests")
-    return count / (time.monotonic() - start)
+    return time.monotonic() - start
+
+
+def transfer(s3, bucket: str, prefix: str, count: int, at_once: int, upload: str | None) -> float:
+    """Returns the requests a second."""
+    operation = "put_object" if upload else "get_object"
+    urls = [s3.generate_presigned_url(operation, {"Bucket": bucket, "Key": f"{prefix}/{i}"}) for i in range(count)]
+    return count / send(urls, at_once, upload)
+
+
+def multipart(s3, bucket: str) -> dict[str, float]:
+    at = {"Bucket": bucket, "Key": "parts"}
+    at["UploadId"] = s3.create_multipart_upload(**at)["UploadId"]
+    sending = send([s3.generate_presigned_url("upload_part", {**at, "PartNumber": n + 1}) for n in range(PARTS)], 10, part)
+    parts = [{"PartNumber": p["PartNumber"], "ETag": p["ETag"]} for p in s3.list_parts(**at)["Parts"]]
+    start = time.monotonic()
+    s3.complete_multipart_upload(**at, MultipartUpload={"Parts": parts})
+    completing = time.monotonic() - start
+    s3.delete_object(Bucket=bucket, Key="parts")
+    return {"parts of 8 MiB, 10 at once, MiB/s": 8 * PARTS / (sending + completing), "  of that, the completion, ms": 1000 * completing}
 
 
 def one_round(s3, bucket: str) -> dict[str, float]:
@@ -37,7 +55,8 @@ def one_round(s3, bucket: str) -> dict[str, float]:
     rates = {"PUT 4 KiB, 16 at once, /s": transfer(s3, bucket, "small", SMALL, 16, small),
              "GET 4 KiB, 16 at once, /s": transfer(s3, bucket, "small", SMALL, 16, None),
              "PUT 32 MiB, 4 at once, MiB/s": 32 * transfer(s3, bucket, "large", LARGE, 4, large),
-             "GET 32 MiB, 4 at once, MiB/s": 32 * transfer(s3, bucket, "large", LARGE, 4, None)}
+             "GET 32 MiB, 4 at once, MiB/s": 32 * transfer(s3, bucket, "large", LARGE, 4, None),
+             **multipart(s3, bucket)}
     url = s3.generate_presigned_url("list_objects_v2", {"Bucket": bucket, "Prefix": "small/"})
     start = time.monotonic()
     check(sh(["curl", "--fail", "-sS", url]).count("<Key>") == 1000, "a full page")
@@ -76,7 +95,8 @@ def events_round(s3, hook: Webhook, bucket: str) -> dict[str, float]:
 
 with Cluster("s3-bench", osds=1, replicas=1, osd_size="4GiB") as c:
     os.mkdir(f"{c.mount}/s3")
-    small, large = f"{c.root}/small", f"{c.root}/large"
+    small, large, part = (f"{c.root}/{name}" for name in ("small", "large", "part"))
+    write(part, os.urandom(8 << 20))
     write(small, os.urandom(4096))
     write(large, os.urandom(32 << 20))
     with gateway(c) as ours:
