@@ -129,6 +129,20 @@ def listings_agree_with_a_model() -> None:
     check(os.listdir(top) == [".cairn-s3"], f"no directory outlives its keys: {os.listdir(top)}")
 
 
+def cached_listings_show_changes() -> None:
+    def first() -> str:
+        return s3.list_objects(Bucket="large", Marker="200", MaxKeys=1)["Contents"][0]["Key"]
+
+    top = bucket("large")
+    for n in range(100, 360):
+        os.mknod(f"{top}/{n}")
+    check(first() == first() == "201", "a page is repeated from the cache")
+    os.rename(f"{top}/300", f"{top}/200b")
+    check(first() == "200b", "a change on a mount is listed at once")
+    s3.put_object(Bucket="large", Key="200a")
+    check(first() == "200a", "so is an upload")
+
+
 def uploads_in_parts() -> None:
     top, pieces = bucket("parts"), [os.urandom(n) for n in (2 * MIB, MIB + 3, 10)]
     at = {"Bucket": "parts", "Key": "x/whole"}
@@ -326,7 +340,7 @@ with Cluster("s3", replicas=2) as c:
         s3 = one.s3
         for test in (objects_are_files, keys_stay_in_their_bucket, listings_agree_with_a_model, uploads_in_parts,
                      damaged_bodies_are_not_stored, a_stop_ends_the_wait_for_a_lock, quotas_apply, access_keys,
-                     rclone_copies_a_tree):
+                     rclone_copies_a_tree, cached_listings_show_changes):
             say(test.__name__)
             test()
         with gateway(c, s3_keys=f"{c.root}/keys2") as three:

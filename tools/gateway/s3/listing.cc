@@ -22,7 +22,7 @@ Task<Outcome<Listing>> Listing::start(Store& store, Bucket& bucket, Query query)
   const std::string path = prefix.substr(0, prefix.rfind('/') + 1);
   auto directory = co_await bucket.directoryOf(path);
   CO_TRY(directory);
-  CO_TRY(co_await listing.enter(store, directory->value_or(Attr{}).ino, path));
+  CO_TRY(co_await listing.enter(store, directory->value_or(Attr{}), path));
   if (*directory && !path.empty() && path == prefix && path > listing.passed_) {
     // The directory itself may be an object.
     const size_t start = path.substr(0, path.size() - 1).rfind('/') + 1;
@@ -33,10 +33,15 @@ Task<Outcome<Listing>> Listing::start(Store& store, Bucket& bucket, Query query)
   co_return listing;
 }
 
-Task<Outcome<void>> Listing::enter(Store& store, InodeId directory, std::string path) {
+Task<Outcome<SortedNames::Names>> Listing::namesIn(Store& store, Attr directory,
+                                                   std::string path) const {
   const std::string prefix = query_.prefix.substr(std::min(path.size(), query_.prefix.size()));
+  // The size of a directory counts its entries.
+  const bool cached = !query_.histories && directory.size >= SortedNames::kLeastNames;
+  if (cached)
+    if (auto names = store.sortedNames().find(directory, prefix)) co_return names;
   Outcome<std::vector<Store::Entry>> entries;
-  if (directory) entries = co_await store.entries(directory, prefix);
+  if (directory.ino) entries = co_await store.entries(directory.ino, prefix);
   CO_TRY(entries);
   // The version tree comes second, so a key that is deleted meanwhile is not missed.
   Outcome<InodeId> mirror;
@@ -47,20 +52,28 @@ Task<Outcome<void>> Listing::enter(Store& store, InodeId directory, std::string 
     CO_TRY(more);
     std::ranges::move(*more, std::back_inserter(*entries));
   }
-  Level level{directory, std::move(path), {}};
-  std::string key = level.path;
+  auto names = std::make_shared<std::vector<std::string>>();
+  names->reserve(entries->size());
   for (Store::Entry& entry : *entries) {
     if ((entry.type != DT_DIR && entry.type != DT_REG) || entry.name == kWorkDirectory) continue;
     if (entry.type == DT_DIR) entry.name += '/';
-    key.resize(level.path.size());
-    key += entry.name;
-    if (key > passed_ || (entry.type == DT_DIR && passed_.starts_with(key)))
-      level.names.push_back(std::move(entry.name));
+    names->push_back(std::move(entry.name));
   }
-  level.names.shrink_to_fit();
-  std::ranges::sort(level.names, std::greater());
-  level.names.erase(std::ranges::unique(level.names).begin(), level.names.end());
-  levels_.push_back(std::move(level));
+  std::ranges::sort(*names);
+  names->erase(std::ranges::unique(*names).begin(), names->end());
+  if (cached) store.sortedNames().keep(directory, prefix, names);
+  co_return names;
+}
+
+Task<Outcome<void>> Listing::enter(Store& store, Attr directory, std::string path) {
+  auto names = co_await namesIn(store, directory, path);
+  CO_TRY(names);
+  const auto first = std::ranges::partition_point(**names, [&](const std::string& name) {
+    const std::string key = path + name;
+    return key <= passed_ && !(name.ends_with('/') && passed_.starts_with(key));
+  });
+  levels_.push_back(
+      {directory.ino, std::move(path), *names, static_cast<size_t>(first - (*names)->begin())});
   co_return Outcome<void>{};
 }
 
@@ -69,12 +82,12 @@ Task<Outcome<void>> Listing::advance(Store& store) {
   ahead_.reset();
   while (!ahead_ && !levels_.empty()) {
     Level& level = levels_.back();
-    if (level.names.empty()) {
+    if (level.next == level.names->size()) {
       levels_.pop_back();
       continue;
     }
-    Candidate next{level.directory, level.names.back(), level.path + level.names.back()};
-    level.names.pop_back();
+    const std::string& name = (*level.names)[level.next++];
+    Candidate next{level.directory, name, level.path + name};
     const size_t cut = query_.delimiter.empty()
                            ? std::string::npos
                            : next.key.find(query_.delimiter, query_.prefix.size());
@@ -88,7 +101,7 @@ Task<Outcome<void>> Listing::advance(Store& store) {
           co_await store.findDirectory(next.directory, next.name.substr(0, next.name.size() - 1));
       CO_TRY(below);
       if (!*below && !query_.histories) continue;
-      CO_TRY(co_await enter(store, below->value_or(Attr{}).ino, next.key));
+      CO_TRY(co_await enter(store, below->value_or(Attr{}), next.key));
     }
     if (next.key <= passed_) continue;
     passed_ = next.key;
@@ -137,7 +150,7 @@ Task<Outcome<std::vector<Listing::Item>>> Listing::next(Store& store, size_t cou
 
 size_t Listing::namesInMemory() const {
   size_t names = 0;
-  for (const Level& level : levels_) names += level.names.capacity();
+  for (const Level& level : levels_) names += level.names->capacity();
   return names;
 }
 

@@ -41,10 +41,10 @@ class Listing {
 
  private:
   struct Level {
-    InodeId directory;  // unset if the path exists only in the version tree (version.h)
-    std::string path;   // ends in '/', or is empty for the bucket itself
-    // The entries that are not listed yet, in reverse order. A directory's name ends in '/'.
-    std::vector<std::string> names;
+    InodeId directory;         // unset if the path exists only in the version tree (version.h)
+    std::string path;          // ends in '/', or is empty for the bucket itself
+    SortedNames::Names names;  // a directory's name ends in '/'
+    size_t next = 0;           // the index of the first name that is not listed yet
   };
   // A directory entry that may become an Item.
   struct Candidate {
@@ -54,7 +54,8 @@ class Listing {
     std::string name, key;
     bool commonPrefix = false;
   };
-  Task<Outcome<void>> enter(Store& store, InodeId directory, std::string path);
+  Task<Outcome<SortedNames::Names>> namesIn(Store& store, Attr directory, std::string path) const;
+  Task<Outcome<void>> enter(Store& store, Attr directory, std::string path);
   Task<Outcome<void>> advance(Store& store);
   // Fills in `item`, which must outlive the call. Its key stays empty if the entry is not listed.
   Task<Outcome<void>> describe(Store& store, Candidate candidate, Item& item) const;

@@ -12,6 +12,7 @@
 #include "common/base/reserved_names.h"
 #include "tools/gateway/open_file.h"
 #include "tools/gateway/s3/record.h"
+#include "tools/gateway/s3/sorted_names.h"
 
 namespace cairn::s3 {
 
@@ -41,6 +42,7 @@ struct Pending {
   explicit Pending(Reactor& reactor) : closes(reactor) {}
   TaskScope closes;  // the tasks that close files
   std::list<std::shared_ptr<client::LockWait>> lockWaits;
+  SortedNames sortedNames;
   bool stopping = false;  // if true, no request waits for a lock
 };
 
@@ -92,6 +94,7 @@ class Store {
   // The current time by the clock of the MDS, so that all gateways agree.
   [[nodiscard]] int64_t nowMs() const { return fs.mdsTimeNs() / kMillisecondNs; }
   [[nodiscard]] bool stopping() const { return pending_.stopping; }
+  [[nodiscard]] SortedNames& sortedNames() const { return pending_.sortedNames; }
 
   Env& env;
   client::Filesystem& fs;
