@@ -44,6 +44,11 @@ Result<void> Server::checkKey(KeyId key, SessionId session) const {
   // kSessionExpired makes a mount drop its caches. Its next session is then refused.
   if (auto valid = state_.map().keys.checkValid(key); !valid)
     return session ? fail(Errc::kSessionExpired, valid.error().message) : valid;
+  // The refusal is final only when the expiry is in the log, because an extension may come first.
+  if (const ClientKey& listed = state_.map().keys.all.at(key); keyExpiry_.isDue(listed))
+    return fail(Errc::kUnavailable, "the key " + listed.name + " expired at " +
+                                        expiryText(listed.terms) +
+                                        "; ask an administrator to extend it");
   if (!sessions_.alive(session)) return {};
   if (const auto owner = keyOf_.find(session); owner != keyOf_.end() && owner->second == key)
     return {};

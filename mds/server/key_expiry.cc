@@ -29,14 +29,17 @@ void KeyExpiry::noteUse(const ClientKey& key) {
   if (key.terms.expiresNs != 0) lastUse_[key.id] = env_.reactor.now();
 }
 
+bool KeyExpiry::isDue(const ClientKey& key) const {
+  return !key.revoked() && key.terms.expiresNs != 0 &&
+         key.terms.expiresNs <= env_.reactor.wallNow();
+}
+
 Task<void> KeyExpiry::expireDue() {
   std::erase_if(lastUse_,
                 [this](const auto& use) { return env_.reactor.now() - use.second > kKeyInUseFor; });
-  const WallNs now = env_.reactor.wallNow();
   std::map<KeyId, KeyTerms> due;
   for (const auto& [id, key] : state_.map().keys.all)
-    if (!key.revoked() && key.terms.expiresNs != 0 && key.terms.expiresNs <= now)
-      due[id] = key.terms;
+    if (isDue(key)) due[id] = key.terms;
   for (const auto& [id, terms] : due) {
     if (state_.mapLost()) break;  // the OSDs may know of an extension
     Draft draft(kMaxKeyNetworks * 8 + 16);

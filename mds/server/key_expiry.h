@@ -18,7 +18,9 @@ class KeyExpiry {
 
   // Call for each request with this key. Only a key in use causes a warning.
   void noteUse(const ClientKey& key);
-  // Call once a second. After a failure the next call tries again.
+  // True if the key's time has come, but expireDue() has not expired it yet.
+  [[nodiscard]] bool isDue(const ClientKey& key) const;
+  // Call at the start, and then once a second. After a failure the next call tries again.
   Task<void> expireDue();
   // The keys in use that expire soon or have just expired, the earliest first. The pointers are
   // valid until the next command.

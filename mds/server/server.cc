@@ -143,6 +143,7 @@ Task<Result<void>> Server::start(CommandLog& log) {
   history_.start(options_.id, options_.host);
   serving_ = true;
   afterGroup();
+  co_await keyExpiry_.expireDue();  // before an OSD gets a lease
   orphans_.kick();
   addGauges();
   scope_.spawn(tick());

@@ -123,7 +123,8 @@ class Server final : public RpcHandler {
   //   - kAccess: the key is revoked or unknown, and `session` is 0.
   //   - kSessionExpired: the key is revoked or unknown, and `session` is not 0.
   //   - kPermission: `session` was opened with another key.
-  //   - kUnavailable: the MDS is searching for the newest cluster map (map_search.h).
+  //   - kUnavailable: the MDS is searching for the newest cluster map (map_search.h), or is about
+  //     to expire the key.
   [[nodiscard]] Result<void> checkKey(KeyId key, SessionId session) const;
 
   [[nodiscard]] const Sessions& sessions() const { return sessions_; }

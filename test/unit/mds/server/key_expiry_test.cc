@@ -61,6 +61,22 @@ TEST_CASE_FIXTURE(KeyTermsRig, "key terms: a key that a wrong clock expired can 
   CHECK(use() == Errc::kOk);
 }
 
+TEST_CASE_FIXTURE(KeyTermsRig, "key terms: an overdue key gets no answer") {
+  REQUIRE(expireIn(1500ms) == Errc::kOk);
+  SUBCASE("after a start") {
+    rig.stopMds();
+    rig.world.run(2s);
+    rig.startMds();
+    rig.env->keys = keys.ofCluster();
+    CHECK(isExpired(listed()));
+    CHECK(use() == Errc::kAccess);
+  }
+  SUBCASE("before the expiry is in the log") {
+    rig.node->reactor().simClock().setWallOffset(1h);
+    CHECK(use() == Errc::kUnavailable);
+  }
+}
+
 TEST_CASE_FIXTURE(KeyTermsRig, "key terms: a revoked or replaced key cannot be extended") {
   REQUIRE(expireIn(1h) == Errc::kOk);
   setClockAhead(2h);
