@@ -154,6 +154,16 @@ Task<Result<void>> Server::enforceNetworks(KeyId id, Caller& caller) {
   co_return co_await awaitMapAtOsds(caller);
 }
 
+// A mount that was shut out opens a new session as soon as its key is extended, or its address is
+// allowed. An OSD with the older map would refuse its first write. The epoch of that change is not
+// stored, so this waits for the present one: usually not at all, but for the lease of a hung OSD.
+Task<Result<void>> Server::awaitTermsAtOsds(KeyId id, Caller& caller) {
+  const ClientKey* key = state_.map().keys.find(id);
+  if (key == nullptr || key->terms == KeyTerms{}) co_return {};
+  const MapEpoch epoch = state_.map().epoch;
+  co_return co_await waiters_.until(caller, [&] { return osds_.adopted() >= epoch; });
+}
+
 // An OSD stores a map before it reports its epoch, and a restore takes the keys from these copies.
 Task<Result<void>> Server::awaitMapAtOsds(Caller& caller) {
   const MapEpoch epoch = state_.map().epoch;

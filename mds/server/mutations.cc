@@ -235,6 +235,7 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
   if (!repeated && m.isMake() && m.getMake().getOpen()) CO_TRY(sessions_.mayOpen(session, {}));
   if (takesLeases) CO_TRY(checkWriteLease(request, repeated));
   if (!repeated) CO_TRY(co_await quotas_.prepare(request, callerOf(peer)));
+  if (m.isSessionOpen()) CO_TRY(co_await awaitTermsAtOsds(peer.identity().key.id, callerOf(peer)));
   Names names = namesOf(m);
   for (std::string& key : names.keys) {
     auto lock = co_await names_.lock(std::move(key), callerOf(peer));

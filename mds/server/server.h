@@ -175,6 +175,7 @@ class Server final : public RpcHandler {
   Task<Result<void>> awaitRevocation(Caller& caller);
   Task<Result<void>> enforceNetworks(KeyId id, Caller& caller);
   Task<Result<void>> awaitMapAtOsds(Caller& caller);
+  Task<Result<void>> awaitTermsAtOsds(KeyId id, Caller& caller);
   // clients.cc
   Answer filesInUse(schema::FilesInUseList::Reader args);
   Task<Answer> evict(SessionId session, Caller& caller);

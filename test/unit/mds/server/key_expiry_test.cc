@@ -77,6 +77,33 @@ TEST_CASE_FIXTURE(KeyTermsRig, "key terms: an overdue key gets no answer") {
   }
 }
 
+TEST_CASE_FIXTURE(KeyTermsRig, "key terms: no session opens while an OSD lacks the extension") {
+  REQUIRE(expireIn(1h) == Errc::kOk);
+  setClockAhead(2h);
+  rig.osds[0]->takesMaps = false;
+  root.start(
+      [&](auto r) {
+        auto change = r.initMutate().initKeySet();
+        change.setId(1);
+        KeyTerms{0, {}, listed().terms.changedNs}.write(change.initTerms());
+      },
+      std::make_shared<std::optional<Got>>());
+  REQUIRE(rig.until([&] { return !isExpired(listed()); }));
+  Client mount(rig.world);
+  mount.env.keys = key;
+  const auto opened = mount.startAsk([](auto r) { r.initMutate().initSessionOpen(); });
+  rig.world.run(500ms);
+  CHECK_FALSE(opened->has_value());
+  SUBCASE("the OSD catches up") {
+    rig.osds[0]->takesMaps = true;
+  }
+  SUBCASE("the OSD dies") {
+    rig.osds[0]->stopBeating();
+  }
+  REQUIRE(rig.until([&] { return opened->has_value(); }));
+  CHECK((*opened)->code() == Errc::kOk);
+}
+
 TEST_CASE_FIXTURE(KeyTermsRig, "key terms: a revoked or replaced key cannot be extended") {
   REQUIRE(expireIn(1h) == Errc::kOk);
   setClockAhead(2h);
