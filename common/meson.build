@@ -42,6 +42,7 @@ subdir('config')
 subdir('daemon')
 subdir('sim')
 subdir('tiering')
+subdir('mirror')
 
 # Several units, because a program links each unit as a whole, and few programs need all of this library.
 common_lib = static_library('cairn_common', common_sources,

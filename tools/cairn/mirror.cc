@@ -6,8 +6,8 @@
 
 #include "common/base/text.h"
 #include "common/config/config.h"
+#include "common/mirror/records.h"
 #include "tools/cairn/mirror/commands.h"
-#include "tools/cairn/mirror/records.h"
 
 namespace cairn::tools::mirror {
 
@@ -24,7 +24,7 @@ void parseTarget(Arguments& args, const std::string& text) {
     args.path = std::filesystem::absolute(text, ignored);
   }
   while (args.path.ends_with('/')) args.path.pop_back();
-  if (colon == 0 || !isValidTarget(args.host, args.path))
+  if (colon == 0 || !cairn::mirror::isValidTarget(args.host, args.path))
     throw CLI::ValidationError(
         "TARGET",
         quotedName(text) + " is not valid; write DIR, or HOST:/DIR with an absolute path");

@@ -33,7 +33,7 @@ Task<Result<bool>> hasRunner(Ledger& ledger) {
 
 std::string problemOf(const Report& r, std::optional<Duration> maxLag) {
   const Duration every = r.source ? r.settings.every : r.progress.every;
-  const Duration limit = maxLag.value_or(std::max<Duration>(3 * every, 1min));
+  const Duration limit = maxLag.value_or(cairn::mirror::lagLimit(every));
   if (!r.source && r.fenced) return "the promotion is unfinished; repeat: cairn mirror promote";
   if (r.source && r.settings.path.empty())
     return "the mirror has no target; name one with: cairn mirror set DIR TARGET";

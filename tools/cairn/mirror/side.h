@@ -3,11 +3,19 @@
 // The rules for threads and references in transfer/site.h apply to this folder too.
 #pragma once
 
-#include "tools/cairn/mirror/records.h"
+#include "common/mirror/records.h"
 #include "tools/cairn/transfer/ledger.h"
 
 namespace cairn::tools::mirror {
 
+using cairn::mirror::Agreement;
+using cairn::mirror::decode;
+using cairn::mirror::encode;
+using cairn::mirror::Membership;
+using cairn::mirror::Offer;
+using cairn::mirror::Progress;
+using cairn::mirror::Role;
+using cairn::mirror::Settings;
 using transfer::Directory;
 using transfer::failedWith;
 using transfer::Ledger;

@@ -7,8 +7,8 @@
 #include "client/views/state_directory.h"
 #include "common/base/codec.h"
 #include "common/base/text.h"
+#include "common/mirror/ledger_names.h"
 #include "tools/cairn/snapshot_list.h"
-#include "tools/cairn/transfer/ledger_names.h"
 
 namespace cairn::tools::transfer {
 

@@ -9,8 +9,8 @@
 #include "common/base/snapshot_inodes.h"
 #include "common/base/text.h"
 #include "common/config/config.h"
+#include "common/mirror/ledger_names.h"
 #include "tools/cairn/transfer/applier.h"
-#include "tools/cairn/transfer/ledger_names.h"
 #include "tools/cairn/transfer/tree_changes.h"
 
 namespace cairn::tools::transfer {

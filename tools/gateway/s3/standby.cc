@@ -1,23 +1,22 @@
 #include "tools/gateway/s3/standby.h"
 
-#include "tools/cairn/mirror/records.h"
-#include "tools/cairn/transfer/ledger_names.h"
+#include "common/mirror/ledger_names.h"
+#include "common/mirror/records.h"
 
 namespace cairn::s3 {
 
 namespace {
 
 Task<Outcome<bool>> isMirrorTarget(Store& store, InodeId ledgers, InodeId dir) {
-  using tools::mirror::Membership;
-  using tools::mirror::Role;
-  auto ledger = co_await store.find(ledgers, tools::transfer::ledgerName(dir));
+  using mirror::Membership;
+  using mirror::Role;
+  auto ledger = co_await store.find(ledgers, ledgerName(dir));
   CO_TRY(ledger);
   if (!*ledger) co_return false;
-  auto note =
-      co_await store.attribute((*ledger)->ino, tools::transfer::xattrOfNote(Membership::kNote));
+  auto note = co_await store.attribute((*ledger)->ino, xattrOfNote(Membership::kNote));
   CO_TRY(note);
   if (note->empty()) co_return false;
-  auto member = tools::mirror::decode<Membership>(*note);
+  auto member = mirror::decode<Membership>(*note);
   CO_TRY(member);
   co_return member->role == Role::kTarget || member->role == Role::kDemoted;
 }
@@ -25,7 +24,7 @@ Task<Outcome<bool>> isMirrorTarget(Store& store, InodeId ledgers, InodeId dir) {
 }  // namespace
 
 Task<Outcome<bool>> inMirrorTarget(Store& store, InodeId dir) {
-  auto ledgers = co_await store.findDirectory(store.fs.root(), tools::transfer::kLedgers);
+  auto ledgers = co_await store.findDirectory(store.fs.root(), kLedgers);
   CO_TRY(ledgers);
   if (!*ledgers) co_return false;
   while (dir != store.fs.root()) {

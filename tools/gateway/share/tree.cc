@@ -5,7 +5,7 @@
 #include "client/core/acl.h"
 #include "common/base/reserved_names.h"
 #include "common/base/snapshot_inodes.h"
-#include "tools/cairn/transfer/ledger_names.h"
+#include "common/mirror/ledger_names.h"
 #include "tools/gateway/s3/versioning.h"
 
 namespace cairn::share {
@@ -27,7 +27,7 @@ Resource Resource::child(const std::string& name, std::optional<Attr> found) con
 
 bool Resource::reserved() const {
   const std::string last = name();
-  return last == kViewStateName || last == tools::transfer::kLedgers || last == kVolumesName ||
+  return last == kViewStateName || last == kLedgers || last == kVolumesName ||
          last.starts_with(".cairn-");  // kBucketWorkName, spare names, unfinished copies
 }
 

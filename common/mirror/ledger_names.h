@@ -1,11 +1,12 @@
-// Where ledgers and their notes are stored (FORMAT.md). The S3 gateway reads them too.
+// Where ledgers and their notes are stored (tools/cairn/transfer/FORMAT.md).
+// The S3 gateway and the MDS read them too.
 #pragma once
 
 #include <string>
 
 #include "common/base/ids.h"
 
-namespace cairn::tools::transfer {
+namespace cairn {
 
 inline constexpr const char* kLedgers = ".transfers";  // in the root of the filesystem
 
@@ -17,4 +18,4 @@ inline std::string xattrOfNote(const std::string& note) {
   return "trusted." + note;
 }
 
-}  // namespace cairn::tools::transfer
+}  // namespace cairn

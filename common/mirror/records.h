@@ -1,18 +1,20 @@
-// The records that a mirror stores and sends, and their encoding (FORMAT.md). No I/O.
+// The records that a mirror stores and sends, and their encoding (tools/cairn/mirror/FORMAT.md).
+// No I/O.
 #pragma once
 
+#include <algorithm>
 #include <vector>
 
 #include "common/base/result.h"
 #include "common/base/units.h"
 
-namespace cairn::tools::mirror {
+namespace cairn::mirror {
 
 enum class Role : uint8_t {
   kNone,
   kSource,
   kTarget,
-  kDemoted,  // made a target by `cairn mirror demote`; has not yet accepted a round (round.h)
+  kDemoted,  // made a target by `cairn mirror demote`; has not yet accepted a round
 };
 
 struct Membership {
@@ -52,6 +54,11 @@ struct Progress {
   std::string kept;  // the snapshot in which the latest rollback saved the target's changes
 };
 
+// A mirror with this interval is unhealthy from this lag on.
+inline Duration lagLimit(Duration every) {
+  return std::max<Duration>(3 * every, 1min);
+}
+
 // The source's first message.
 struct Offer {
   std::string id;
@@ -73,4 +80,4 @@ std::string encode(Record record);
 template <class Record>
 Result<Record> decode(std::string_view bytes);
 
-}  // namespace cairn::tools::mirror
+}  // namespace cairn::mirror

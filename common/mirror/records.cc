@@ -1,11 +1,11 @@
-#include "tools/cairn/mirror/records.h"
+#include "common/mirror/records.h"
 
 #include <algorithm>
 #include <cctype>
 
 #include "common/base/codec.h"
 
-namespace cairn::tools::mirror {
+namespace cairn::mirror {
 
 namespace {
 
@@ -107,4 +107,4 @@ template Result<Progress> decode(std::string_view);
 template Result<Offer> decode(std::string_view);
 template Result<Agreement> decode(std::string_view);
 
-}  // namespace cairn::tools::mirror
+}  // namespace cairn::mirror
