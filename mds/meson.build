@@ -13,6 +13,7 @@ subdir('totals')
 subdir('settings')
 subdir('disks')
 subdir('history')
+subdir('safeguards')
 subdir('users')
 subdir('backup')
 mds_lib = static_library('cairn_mds', mds_sources, kwargs: core_code, include_directories: root_inc,

@@ -177,6 +177,11 @@ constexpr Setting kMds[] = {
      "Space for all metadata dumps. The server keeps 24 dumps, and one a day for 7 days. If they "
      "need more space, the oldest are deleted first; the newest is always kept.",
      Unit::kBytes, "10GiB", 0, 1024 * kTi},
+    liveSetting(
+        {"mds.backup_max_lag",
+         "An alert begins if no `cairn mds backup --follow` has been up to date for this long. "
+         "0: no alert. If this is not set, the first such copy makes the cluster store 15min.",
+         Unit::kDuration, "0s", 0, 30 * 24 * kHour}),
     {"mds.audit", "Whether changes are recorded in the audit trail; see cairn-audit(7).",
      Unit::kBool, "true"},
     {"mds.audit_space", "Space for the audit trail, in the directory audit in mds.data.",

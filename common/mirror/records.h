@@ -42,7 +42,7 @@ struct Settings {
 // True if `host` is empty or a plain [USER@]HOST, and `path` is absolute and has no control codes.
 bool isValidTarget(std::string_view host, std::string_view path);
 
-// The record that `cairn mirror status` shows. No decision about data depends on this record.
+// The record that `cairn mirror status` and the alerts show. No decision about data depends on it.
 struct Progress {
   static constexpr const char* kNote = "mirror.progress";
   WallNs syncedNs = 0;   // the target has all changes that were made before this time

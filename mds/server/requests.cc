@@ -514,6 +514,7 @@ Task<Result<OutMessage>> Server::heartbeat(schema::Heartbeat::Reader beat) {
   waiters_.wake();
   writeMap(MapEpoch{beat.getMapEpoch()}, rests ? Duration::zero() : options_.osdLease, reply, true);
   reply.setAdopted(osds_.adopted().value);
+  scrubWatch_.heartbeat(beat);
   settings_.heartbeat(beat, reply);
   disks_.heartbeat(beat);
   const std::string& seal = auditor_->publishedSeal();
@@ -549,7 +550,7 @@ Task<Result<OutMessage>> Server::dump(schema::DumpPart::Reader part) {
   OutMessage out;
   auto reply = out.body<schema::MdsReply>().initDump();
   if (part.getList()) {
-    if (part.getCaughtUp()) backupCopied_ = env_.reactor.wallNow();
+    if (part.getCaughtUp()) co_await backupWatch_.noteCopied();
     const auto listing = co_await backups_.listFiles();
     CO_TRY(listing);
     reply.setCluster(state_.map().cluster.text());

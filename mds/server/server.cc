@@ -368,6 +368,7 @@ void Server::applied(schema::Command::Reader command, const Applied& result) {
 void Server::useSettings(const Config& config) {
   options_.keptLeases = static_cast<uint64_t>(config.integer("mds.kept_leases"));
   osds_.setOutAfter(config.duration("mds.osd_out_after"));
+  backupWatch_.useSettings(config);
   sessions_.patience.grace = config.duration("mds.outage_grace");
   const bool oneTimeout = config.source("mds.outage_timeout") == "default" &&
                           config.source("mds.session_timeout") != "default";
@@ -406,6 +407,7 @@ Task<void> Server::eachSecond() {
     co_await settings_.removeLapsed();
     co_await keyExpiry_.expireDue();
     co_await disks_.check();
+    mirrorWatch_.look();
     history_.look();
     co_await history_.flush();
   }
@@ -492,7 +494,7 @@ void Server::publishHealth() {
   set("mds_dump_due", "1 while a periodic dump is due and has not succeeded", backups_.due());
   set("mds_backup_copied_timestamp_seconds",
       "When cairn mds backup --follow was last up to date; 0: never in this run",
-      static_cast<uint64_t>(Duration(backupCopied_) / 1s));
+      static_cast<uint64_t>(Duration(backupWatch_.copiedNs()) / 1s));
   for (const char* name :
        {"mds_pool_groups", "mds_pool_used_bytes", "mds_pool_free_bytes", "mds_pool_size_bytes",
         "mds_osd_up", "mds_osd_in_maintenance", "mds_free_bytes", "mds_scrub_age_seconds"})

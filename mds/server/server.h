@@ -29,6 +29,9 @@
 #include "mds/history/service.h"
 #include "mds/log/command_log.h"
 #include "mds/quota/service.h"
+#include "mds/safeguards/backup_watch.h"
+#include "mds/safeguards/mirror_watch.h"
+#include "mds/safeguards/scrub_watch.h"
 #include "mds/server/checkpointer.h"
 #include "mds/server/garbage_collector.h"
 #include "mds/server/group_reports.h"
@@ -270,6 +273,7 @@ class Server final : public RpcHandler {
   Health health(const ClusterMap& map);  // for status() and the metrics
   // Like health(), but adds the warnings about disks and pool space.
   Health healthWithWarnings();
+  void judgeSafeguards(Health& out) const;
   Answer status();
   Answer plan(schema::Plan::Reader changes);
   bool hasFirstReleasePeers();
@@ -325,7 +329,9 @@ class Server final : public RpcHandler {
   SpaceWatch space_;
   ChangeWriter changes_;
   Backups backups_;
-  WallNs backupCopied_ = 0;
+  BackupWatch backupWatch_{env_, proposer_};
+  MirrorWatch mirrorWatch_{env_, state_, sessions_, locks_.table()};
+  ScrubWatch scrubWatch_{env_, state_};
   MapSearch search_;
   QuotaService quotas_{env_, state_, proposer_, leases_};
   TotalsService totals_{env_, state_, options_.keptTotals};
@@ -373,6 +379,8 @@ class Server final : public RpcHandler {
     std::string problem;  // for `cairn status`; empty unless the last attempt failed
   };
   std::map<InodeId, ScheduleRun> scheduleRuns_;
+  // The directory whose scheduled snapshot is being taken, and since when.
+  std::optional<std::pair<InodeId, TimePoint>> scheduleAttempt_;
   TaskScope scope_;
   TaskScope writingChanges_{env_.reactor};  // ends after scope_, whose tasks propose commands
 };

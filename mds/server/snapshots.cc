@@ -368,7 +368,9 @@ Task<void> Server::keepSchedules() {
         if (!run.problem.empty()) ++failing;
         continue;
       }
+      scheduleAttempt_.emplace(dir, env_.reactor.now());
       auto done = co_await keepSchedule(dir);
+      scheduleAttempt_.reset();
       if (stopped_.isSet()) co_return;
       if (done) {
         run = {.takenNs = now, .notBefore = {}, .problem = {}};

@@ -15,7 +15,7 @@ constexpr size_t kMaxClientsBytes = 128u << 10;
 constexpr size_t kFailingSchedulesShown = 5;
 // Further schedules share one alert, so that they cannot crowd out the alerts of OSDs.
 constexpr size_t kSchedulesWithOwnAlert = 50;
-constexpr Duration kLogStalledAfter = 30s;
+constexpr Duration kLogStalledAfter = 30s, kScheduleStalledAfter = 1min;
 
 // The problem of a member begins with its name, such as "mds.2".
 std::string memberNamedIn(const std::string& problem) {
@@ -95,6 +95,12 @@ Health Server::health(const ClusterMap& map) {
   if (failing > kFailingSchedulesShown)
     health.problems.push_back("and " + std::to_string(failing - kFailingSchedulesShown) +
                               " more failing snapshot schedules; the log names each");
+  if (scheduleAttempt_ && env_.reactor.now() - scheduleAttempt_->second > kScheduleStalledAfter)
+    health.add({"snapshot-schedule", "stalled",
+                "no schedule takes snapshots, because the snapshot of inode " +
+                    std::to_string(scheduleAttempt_->first.value) +
+                    " has waited for over a minute; look for unavailable pools, and for mounts "
+                    "that cannot write back: cairn client ls"});
   health.add({"rebuild-held", "", osds_.whyNotOut()});
   for (const HistoryEvent& problem : unreached_.problems(map, state_.sessions())) {
     health.add(problem);
@@ -127,7 +133,14 @@ Health Server::healthWithWarnings() {
     all.alerts.push_back({"tiering-stopped", "", stopped});
   if (backups_.awaitsFirstDump()) all.undecided.emplace_back("metadata-damaged", "");
   if (osds_.mayHoldRebuild()) all.undecided.emplace_back("rebuild-held", "");
+  judgeSafeguards(all);
   return all;
+}
+
+void Server::judgeSafeguards(Health& out) const {
+  backupWatch_.judge(out);
+  mirrorWatch_.judge(out);
+  scrubWatch_.judge(out);
 }
 
 Result<OutMessage> Server::plan(schema::Plan::Reader changes) {
@@ -181,6 +194,9 @@ Result<OutMessage> Server::status() {
   for (const std::string& notice : auditor_->notices()) told.push_back(notice);
   for (const HistoryEvent& alert : keyExpiry_.alerts()) told.push_back(alert.text);
   for (const HistoryEvent& alert : quotas_.alerts()) told.push_back(alert.text);
+  Health safeguards;
+  judgeSafeguards(safeguards);
+  for (const HistoryEvent& alert : safeguards.alerts) told.push_back(alert.text);
   const auto followers = log_->group().followers;
   if (!followers.empty() && hasFirstReleasePeers())
     told.emplace_back(

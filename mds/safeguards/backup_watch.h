@@ -1,0 +1,31 @@
+// Notices that `cairn mds backup --follow` has stopped (README.md). One reactor thread.
+#pragma once
+
+#include "common/config/config.h"
+#include "mds/server/proposer.h"
+#include "mds/server/status.h"
+
+namespace cairn::mds {
+
+class BackupWatch {
+ public:
+  // The references must outlive this object.
+  BackupWatch(Env& env, Proposer& proposer) : env_(env), proposer_(proposer) {}
+
+  void useSettings(const Config& config);
+  // Call when a copy reports that it is up to date. Stores mds.backup_max_lag if that has no value.
+  Task<void> noteCopied();
+  // 0 if no copy has reported to this leader.
+  [[nodiscard]] WallNs copiedNs() const { return copiedNs_; }
+  void judge(Health& out) const;
+
+ private:
+  Env& env_;
+  Proposer& proposer_;
+  Duration maxLag_{};
+  bool lacksSetting_ = false;
+  WallNs copiedNs_ = 0;
+  TimePoint silentSince_ = env_.reactor.now();
+};
+
+}  // namespace cairn::mds

@@ -1,0 +1,83 @@
+#include "mds/safeguards/mirror_watch.h"
+
+#include "common/mirror/ledger_names.h"
+#include "common/mirror/records.h"
+#include "test/unit/mds/server/fixture.h"
+
+namespace cairn::mds::test {
+namespace {
+
+struct MirrorWatchRig : Rig {
+  MirrorWatchRig() {
+    startOsds(3);
+    REQUIRE(client.openSession().code() == Errc::kOk);
+    ledgers = inoOf(client.makeDirectory(kRootInode, kLedgers));
+  }
+  void add(const std::string& name, mirror::Role role) {
+    ledger =
+        inoOf(client.create(ledgers, ledgerName(inoOf(client.makeDirectory(kRootInode, name)))));
+    note(mirror::Membership{role});
+  }
+  void note(const char* name, const std::string& bytes) {
+    REQUIRE(client.mutate(changes::setxattr(ledger, xattrOfNote(name), bytes)).code() == Errc::kOk);
+  }
+  void note(const auto& record) { note(record.kNote, mirror::encode(record)); }
+  // The texts of all alerts, one a line.
+  std::string told() {
+    watch.look();
+    Health health;
+    watch.judge(health);
+    std::string text;
+    for (const HistoryEvent& alert : health.alerts) text += alert.text + "\n";
+    return text;
+  }
+  std::string toldAtLag(Duration lag) {
+    mirror::Progress progress;
+    progress.syncedNs = env->reactor.wallNow() - lag.count();
+    progress.every = 5min;
+    note(progress);
+    return told();
+  }
+
+  Client client{world};
+  InodeId ledgers, ledger;
+  Sessions sessions{1min};
+  LockTable locks;
+  MirrorWatch watch{*env, state(), sessions, locks};
+};
+
+}  // namespace
+
+TEST_CASE_FIXTURE(MirrorWatchRig, "mirror watch: a source needs a target and rounds") {
+  add("home", mirror::Role::kSource);
+  CHECK(told().contains("has no target"));
+  note(mirror::Settings{"far", "/home"});
+  CHECK(told().contains("has no runner"));
+  CHECK(toldAtLag(9min) == "");
+  CHECK(toldAtLag(11min).contains("has no runner"));
+  locks.set({ledger, {SessionId{9}, LockSpace::kFlock, 2}, {.type = LockType::kWrite}}, {});
+  CHECK(toldAtLag(14min) == "");
+  CHECK(toldAtLag(16min).contains("over 15min behind"));
+  note(mirror::Progress());  // the first copy
+  CHECK(told() == "");
+  note(mirror::Progress::kNote, "junk");
+  CHECK(told().contains("cannot read"));
+}
+
+TEST_CASE_FIXTURE(MirrorWatchRig, "mirror watch: a target misses its source") {
+  add("home", mirror::Role::kTarget);
+  CHECK(toldAtLag(14min) == "");
+  CHECK(toldAtLag(16min).contains("no round for over 15min"));
+  client.makeDirectory(kRootInode, "other");
+  REQUIRE(client.rename(kRootInode, "other", "home").code() == Errc::kOk);
+  CHECK(told() == "");
+}
+
+TEST_CASE_FIXTURE(MirrorWatchRig, "mirror watch: many mirrors give few and steady alerts") {
+  for (int i = 0; i < 300; ++i) add("d" + std::to_string(i), mirror::Role::kDemoted);
+  told();
+  for (int i = 0; i < 3; ++i) CHECK(told().contains("in all, 300 mirrors"));
+  CHECK(std::ranges::count(told(), '\n') == 11);
+}
+
+}  // namespace cairn::mds::test
