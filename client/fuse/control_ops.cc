@@ -43,6 +43,7 @@ Task<Result<void>> restoreFromTrash(fuse_req_t request, InodeId dir, Result<Tras
   auto& e = FuseEdge::of(request);
   const Caller caller = e.callerOf(request);
   auto groups = caller.uid == 0 ? std::vector<uint32_t>() : supplementaryGroups(caller);
+  if (!groups && e.squashesRootTo && caller.uid == e.squashesRootTo->uid) groups.emplace();
   if (!groups) co_return fail(Errc::kAccess);  // a group can also take rights away
   co_return co_await replyDone(request, e.fs.trash().restore(dir, *what, caller, *groups));
 }

@@ -6,6 +6,7 @@
 #include <cstdio>
 
 #include "client/core/acl.h"
+#include "client/fuse/control.h"
 #include "client/fuse/request_parts.h"
 
 namespace cairn::client {
@@ -121,6 +122,8 @@ class SquashedUser {
   }
 
   Task<Result<void>> mayChangeXattr(Attr attr, std::string_view name) {
+    // The trash makes its own checks.
+    if (name == kRestoreFromTrash || name == kPurgeFromTrash) co_return Result<void>{};
     if (!name.starts_with("user."))
       co_return permittedIf(name.starts_with("system.") && owns(attr));
     CO_TRY(permittedIf(!S_ISDIR(attr.mode) || (attr.mode & S_ISVTX) == 0 || owns(attr)));

@@ -116,6 +116,16 @@ with Cluster("root-squash", osds=1, replicas=1, osd_size="512MiB") as c, another
     fails("EACCES", os.rmdir, f"{a}/home/.snap/kept")
     equal(read(f"{a}/home/thesis"), b"years of work")
 
+    say("the trash")
+    c.cairn("trash", "set", b, "--keep", "1d")
+    save(f"{a}/root0/own", b"removed")
+    os.unlink(f"{a}/root0/own")
+    os.unlink(f"{b}/home/thesis")
+    c.cairn("trash", "restore", f"{a}/root0/own")
+    equal(read(f"{b}/root0/own"), b"removed")
+    refused("not permitted", CAIRN, "trash", "purge", f"{a}/home/thesis")
+    c.cairn("trash", "restore", f"{b}/home/thesis")
+
     say("views")
     c.cairn("view", "create", "documents", f"{b}/docs")
     fails("EACCES", save, f"{a}/docs/one.json", [1])
