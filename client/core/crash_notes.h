@@ -25,12 +25,13 @@ struct CrashFact {
     kOpenFile,       // the reply to `request` gives the kernel `handle`, under the number `id`
     kOpenDirectory,  // likewise for the directory `ino`
     kCached,         // the kernel may have cached the attributes of `ino`
+    kFailedWrite,    // an entry of FailedWrites for `handle`: thread `pid`, `size` and `end`
   };
   Kind kind = Kind::kNone;
   int32_t flags = 0;  // of open(2)
   InodeId ino = {};
   const void* handle = nullptr;  // serves only to match facts
-  uint64_t id = 0, request = 0;
+  uint64_t id = 0, request = 0, size = 0, end = 0;
   uint32_t uid = 0, gid = 0, loginUid = 0, pid = 0;
 };
 

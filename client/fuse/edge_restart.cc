@@ -98,6 +98,7 @@ void FuseEdge::deposit() {
 }
 
 void FuseEdge::noteOpen(OpenFile& file, uint64_t id, uint64_t unique) {
+  file.failed.noteIn(memory_, file.handle.get());
   file.note =
       CrashNote(memory_, {.kind = CrashFact::Kind::kOpenFile,
                           .flags = (file.writable ? O_WRONLY : 0) | (file.direct ? O_DIRECT : 0),
@@ -153,12 +154,17 @@ Result<void> FuseEdge::restart(schema::Handover::Reader in,
     return released.contains(f.id) || unfinished_.contains(f.request);
   });
   const Handles handles = fs.succession().recover(in, facts);
+  std::unordered_map<const void*, OpenFile*> files;
   for (size_t i = 0; const CrashFact& fact : facts) {
-    if (fact.kind == kOpenFile) inheritFile(fact.id, handles.at(i++), fact.flags);
+    if (fact.kind == kOpenFile)
+      files[fact.handle] = &inheritFile(fact.id, handles.at(i++), fact.flags);
     if (fact.kind == kOpenDirectory) inheritDirectory(fact.id, fact.ino, fact.flags != 0);
     // The true count is unknown. With a larger one, attrForgotten() could wait for ever.
     if (fact.kind == kCached && forgetAttr(fact.ino) && fact.ino != top_) known_[fact.ino] = 1;
   }
+  for (const CrashFact& fact : facts)
+    if (fact.kind == kFailedWrite && files.contains(fact.handle))
+      files.at(fact.handle)->failed.failed(fact.pid, fact.size, fact.end, reactor.now());
   env.log.warning("restarted after a crash",
                   {{"files", open_.size()}, {"requests", unfinished_.size()}});
   return {};

@@ -13,19 +13,30 @@
 #include <cstdint>
 #include <vector>
 
+#include "client/core/crash_notes.h"
 #include "common/base/units.h"
 
 namespace cairn::client {
 
 class FailedWrites {
  public:
+  // From now on, each failure has a crash note, because its truncation may arrive after a restart.
+  void noteIn(CrashNotes* notes, const void* handle) {
+    notes_ = notes;
+    handle_ = handle;
+  }
   // `caller`: the id of the thread that made the write.
   // `size`: the file size that was pushed to the kernel, or 0 if the size is unknown. The kernel's
   // cached size is at least `size`.
   // `end`: where the write would have ended.
   void failed(uint32_t caller, uint64_t size, uint64_t end, TimePoint now) {
     std::erase_if(all_, [&](const Failed& f) { return now - f.at > kFollows; });
-    all_.push_back({caller, size, std::max(end, size + 1), now});
+    CrashNote note(notes_, {.kind = CrashFact::Kind::kFailedWrite,
+                            .handle = handle_,
+                            .size = size,
+                            .end = end,
+                            .pid = caller});
+    all_.push_back({caller, size, std::max(end, size + 1), now, std::move(note)});
   }
   // Call when the thread was killed during a write. The kernel's cached size is then unknown.
   void killed(uint32_t caller, TimePoint now) { failed(caller, 0, UINT64_MAX, now); }
@@ -57,8 +68,11 @@ class FailedWrites {
     uint32_t caller;
     uint64_t size, end;
     TimePoint at;
+    CrashNote note;
   };
   std::vector<Failed> all_;
+  CrashNotes* notes_ = nullptr;
+  const void* handle_ = nullptr;
 };
 
 }  // namespace cairn::client
