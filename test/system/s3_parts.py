@@ -105,6 +105,16 @@ def irregular_parts_fit_their_quota(c: Cluster, g: Gateway) -> None:
         u.complete()
 
 
+def parts_count_for_the_owner_of_the_bucket(c: Cluster, g: Gateway) -> None:
+    os.mkdir(f"{c.mount}/s3/slots/ann")
+    os.chown(f"{c.mount}/s3/slots/ann", 1234, 1234)
+    c.admin("quota", "set", "--user", "1234", "--size", "8MiB")
+    u = Upload(c, g, "ann/k")
+    u.put(1, A)
+    u.complete()
+    c.admin("quota", "rm", "--user", "1234")
+
+
 def a_lost_slot_file_gives_no_object(u: Upload) -> None:
     u.put(1, A)
     os.unlink(f"{u.directory}/data")  # as an interrupted abortion does
@@ -126,4 +136,5 @@ def parts_share_blocks(c: Cluster, one: Gateway) -> None:
         older.complete()
         other_attempts_do_no_damage(Upload(c, one, "attempts"), other)
     irregular_parts_fit_their_quota(c, one)
+    parts_count_for_the_owner_of_the_bucket(c, one)
     a_lost_slot_file_gives_no_object(Upload(c, one, "lost"))

@@ -80,13 +80,28 @@ Task<Outcome<std::optional<uint64_t>>> slotOffset(Store& store, Attr upload, uin
   co_return (number - 1) * *size;
 }
 
+// Blocks are shared only within a pool, so the slot file begins as a draft of the object. Like
+// other parts, it counts for the quotas of the upload's owner.
+Task<Outcome<File>> draftSlotFile(Call& call, const Upload& upload) {
+  auto draft = co_await call.draftIn(upload.record.storageClass);
+  CO_TRY(draft);
+  const Attr &made = (*draft)->attr, &owner = upload.directory;
+  if (made.uid == owner.uid && made.gid == owner.gid) co_return draft;
+  client::AttrChange change;
+  change.uid = owner.uid;
+  change.gid = owner.gid;
+  change.caller = call.store.caller;
+  CO_TRY(co_await call.store.fs.setattr(made.ino, change));
+  CO_TRY(co_await call.store.fs.fsync((*draft)->handle));
+  co_return draft;
+}
+
 // Makes the file if necessary. Returns null if this gateway cannot draft the object now.
 Task<Outcome<File>> openSlotFile(Call& call, const Upload& upload) {
   Store& store = call.store;
   auto found = co_await store.fs.lookup(upload.directory.ino, kSlotFile);
   if (!found && found.error().code == Errc::kNotFound) {
-    // Blocks are shared only within a pool, so the file begins as a draft of the object.
-    auto draft = co_await call.draftIn(upload.record.storageClass);
+    auto draft = co_await draftSlotFile(call, upload);
     if (!draft) co_return nullptr;
     found =
         co_await store.fs.link((*draft)->attr.ino, upload.directory.ino, kSlotFile, store.caller);
