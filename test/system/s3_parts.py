@@ -68,6 +68,7 @@ def equal_parts_are_not_copied(u: Upload, other: Gateway) -> None:
     with concurrent.futures.ThreadPoolExecutor() as pool:
         list(pool.map(u.put, (3, 2, 1), (C, B, A), (other, u.home, other)))
     u.put(4, TAIL)
+    os.utime(f"{u.directory}/2")
     check([p["Size"] for p in other.s3.list_parts(**u.at)["Parts"]] == [len(A)] * 3 + [len(TAIL)], "the parts are listed")
     written = u.complete()
     check(written < len(A), f"{u.path}: the completion wrote {written} bytes")
@@ -119,6 +120,7 @@ def a_lost_slot_file_gives_no_object(u: Upload) -> None:
     u.put(1, A)
     os.unlink(f"{u.directory}/data")  # as an interrupted abortion does
     u.put(2, B)
+    check([p["PartNumber"] for p in u.home.s3.list_parts(**u.at)["Parts"]] == [2], "a lost part is not listed")
     chosen = {"Parts": [{"PartNumber": 1, "ETag": hashlib.md5(A).hexdigest()}]}
     refused("InvalidPart", u.home.s3.complete_multipart_upload, **u.at, MultipartUpload=chosen)
     u.home.s3.abort_multipart_upload(**u.at)

@@ -270,6 +270,8 @@ Task<Outcome<void>> listParts(Call& call) {
   std::ranges::sort(numbers);
   auto storageClass = co_await call.classes.classOf(upload->directory);
   CO_TRY(storageClass);
+  auto slotFile = co_await call.store.find(upload->directory.ino, kSlotFile);
+  CO_TRY(slotFile);
 
   Xml xml("ListPartsResult");
   xml.add("Bucket", request.bucket).add("Key", request.key).add("UploadId", upload->id);
@@ -281,6 +283,9 @@ Task<Outcome<void>> listParts(Call& call) {
     auto part = co_await call.store.object(upload->directory.ino, std::to_string(number), false);
     CO_TRY(part);
     if (!*part) continue;
+    // A client that resumes the upload must send a part again if its slot file is gone.
+    const auto& slot = (*part)->record.slot;
+    if (slot && (!*slotFile || (*slotFile)->ino != slot->file)) continue;
     xml.open("Part").add("PartNumber", number).add("LastModified", xmlDate((*part)->attr.mtimeNs));
     xml.add("ETag", inQuotes((*part)->record.etag)).add("Size", bytesOfPart(**part).length).close();
   }
