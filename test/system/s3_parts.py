@@ -97,6 +97,8 @@ def other_attempts_do_no_damage(u: Upload, victim: Gateway) -> None:
 
 def irregular_parts_fit_their_quota(c: Cluster, g: Gateway) -> None:
     for bucket, parts in (("gaps", {2: A, 10000: B}), ("short", {1: A, **{n: b"%d" % n for n in range(2, 9)}}),
+                          ("late", {**dict.fromkeys(range(1, 9), b"x"), 9: A}),
+                          ("empty", {1: A, **dict.fromkeys(range(2, 9), b""), 9: TAIL}),
                           ("long", {1: A + b"odd", 2: B + b"longer", 3: TAIL})):
         g.s3.create_bucket(Bucket=bucket)
         c.cairn("quota", "set", f"{c.mount}/s3/{bucket}", "--size", "28MiB")

@@ -61,14 +61,15 @@ Task<Outcome<std::optional<uint64_t>>> slotOffset(Store& store, Attr upload, uin
       length >= kLeastSlotBytes && length <= kMostSlotBytes && (number == 1 || length % kMiB == 0);
   auto size = co_await agreedNumber(store, upload.ino, kSlotSizeXattr, typical ? length : 0);
   CO_TRY(size);
+  if (*size == 0 && length >= kLeastSlotBytes) co_return std::nullopt;
   // Whole chunks can be shared from any file, and separate files need no common write lease.
-  if (*size == 0 || *size % kChunkSize == 0) co_return std::nullopt;
+  if (*size != 0 && *size % kChunkSize == 0) co_return std::nullopt;
   // After a part of another length, the offsets of the slots are not those in the object.
-  auto last =
-      co_await agreedNumber(store, upload.ino, kLastSlotXattr, length == *size ? 0 : number);
+  const bool full = length != 0 && length == *size;
+  auto last = co_await agreedNumber(store, upload.ino, kLastSlotXattr, full ? 0 : number);
   CO_TRY(last);
   const bool fits =
-      length == *size ? *last == 0 || number <= *last : length < *size && number == *last;
+      full ? *last == 0 || number <= *last : length != 0 && length < *size && number == *last;
   if (!fits) co_return std::nullopt;
   // A quota counts holes, and the client may never send the parts that it has skipped.
   if (const uint64_t entries = std::max<uint64_t>(upload.size, 1); number > entries) {
@@ -134,7 +135,7 @@ Task<Outcome<std::optional<Attr>>> makeStub(Store& store, Attr upload, uint64_t 
 
 Task<Outcome<std::optional<SlotClaim>>> claimSlot(Call& call, Upload upload, uint64_t number,
                                                   uint64_t length) {
-  if (!upload.hasSlots() || length == 0) co_return std::nullopt;
+  if (!upload.hasSlots()) co_return std::nullopt;
   auto offset = co_await slotOffset(call.store, upload.directory, number, length);
   CO_TRY(offset);
   if (!*offset) co_return std::nullopt;
