@@ -108,6 +108,15 @@ def irregular_parts_fit_their_quota(c: Cluster, g: Gateway) -> None:
         u.complete()
 
 
+def repeated_parts_fit_their_quota(c: Cluster, g: Gateway) -> None:
+    g.s3.create_bucket(Bucket="again")
+    c.cairn("quota", "set", f"{c.mount}/s3/again", "--size", "21MiB")
+    u = Upload(c, g, "k", "again")
+    for number, data in ((1, A), (2, B), (1, C)):
+        u.put(number, data)
+    u.complete()
+
+
 def parts_count_for_the_owner_of_the_bucket(c: Cluster, g: Gateway) -> None:
     os.mkdir(f"{c.mount}/s3/slots/ann")
     os.chown(f"{c.mount}/s3/slots/ann", 1234, 1234)
@@ -140,5 +149,6 @@ def parts_share_blocks(c: Cluster, one: Gateway) -> None:
         older.complete()
         other_attempts_do_no_damage(Upload(c, one, "attempts"), other)
     irregular_parts_fit_their_quota(c, one)
+    repeated_parts_fit_their_quota(c, one)
     parts_count_for_the_owner_of_the_bucket(c, one)
     a_lost_slot_file_gives_no_object(Upload(c, one, "lost"))

@@ -132,17 +132,35 @@ class Assembly {
   File slotFile_;
 };
 
-}  // namespace
-
-Task<Outcome<File>> assemble(Call& call, Upload upload, std::vector<ChosenPart> chosen,
-                             std::optional<HttpField> checksum) {
+Task<Outcome<File>> assembleOnce(Call& call, Upload upload, std::vector<ChosenPart> chosen,
+                                 std::optional<HttpField> checksum) {
   Assembly assembly(call, upload.directory.ino);
   CO_TRY(co_await assembly.choose(std::move(chosen)));
   if (checksum) CO_TRY(co_await assembly.verify(*checksum));
   auto draft = co_await call.draftIn(upload.record.storageClass);
   CO_TRY(draft);
-  CO_TRY(co_await assembly.copyTo(*draft));
-  co_return draft;
+  auto copied = co_await assembly.copyTo(*draft);
+  if (copied) co_return draft;
+  if (copied.error().code == kQuotaExceeded) {
+    // Closing the draft would return its share of the quota too late for vacateSlots().
+    client::AttrChange change;
+    change.size = 0;
+    change.caller = call.store.caller;
+    CO_TRY(co_await call.store.fs.setattr((*draft)->attr.ino, change));
+  }
+  co_return fail(copied.error());
+}
+
+}  // namespace
+
+Task<Outcome<File>> assemble(Call& call, Upload upload, std::vector<ChosenPart> chosen,
+                             std::optional<HttpField> checksum) {
+  auto draft = co_await assembleOnce(call, upload, chosen, checksum);
+  if (draft || draft.error().code != kQuotaExceeded) co_return draft;
+  auto vacated = co_await vacateSlots(call, upload.directory);
+  CO_TRY(vacated);
+  if (!*vacated) co_return draft;
+  co_return co_await assembleOnce(call, std::move(upload), std::move(chosen), std::move(checksum));
 }
 
 }  // namespace cairn::s3

@@ -4,6 +4,7 @@
 #include <sys/xattr.h>
 
 #include <algorithm>
+#include <map>
 
 #include "client/core/quota_usage.h"
 
@@ -13,11 +14,12 @@ namespace {
 
 constexpr const char* kSlotSizeXattr = "trusted.cairn.s3.slot-size";
 constexpr const char* kLastSlotXattr = "trusted.cairn.s3.last-slot";
+constexpr const char* kClaimSuffix = ".claim";
 // Amazon's limits for each part but the last.
 constexpr uint64_t kLeastSlotBytes = 5 * kMiB, kMostSlotBytes = 5 * kGiB;
 
 std::string claimName(uint64_t number) {
-  return std::to_string(number) + ".claim";
+  return std::to_string(number) + kClaimSuffix;
 }
 
 std::unexpected<Fault> uploadFault(const Error& error) {
@@ -131,6 +133,49 @@ Task<Outcome<std::optional<Attr>>> makeStub(Store& store, Attr upload, uint64_t 
   co_return std::nullopt;
 }
 
+// The published parts in the slot file `file`, by name.
+Task<Outcome<std::map<std::string, Record>>> partsInSlots(Store& store, InodeId upload,
+                                                          InodeId file) {
+  auto entries = co_await store.entries(upload);
+  CO_TRY(entries);
+  std::map<std::string, Record> parts;
+  for (const Store::Entry& entry : *entries) {
+    if (!gateway::wholeNumber(entry.name)) continue;
+    auto record = co_await store.recordOf(entry.ino);
+    CO_TRY(record);
+    if (*record && (*record)->slot && (*record)->slot->file == file) parts[entry.name] = **record;
+  }
+  co_return parts;
+}
+
+// Afterwards no request can claim or publish a slot.
+Task<Outcome<void>> revokeClaims(Store& store, InodeId upload) {
+  // New requests then make no stub, which the holder of a revoked claim could rename.
+  CO_TRY(co_await store.setAttribute(upload, kSlotSizeXattr, "0"));
+  CO_TRY(co_await store.setAttribute(upload, kSlotsXattr, ""));
+  auto entries = co_await store.entries(upload);
+  CO_TRY(entries);
+  for (const Store::Entry& entry : *entries)
+    if (entry.name.ends_with(kClaimSuffix)) CO_TRY(co_await removeTree(store, upload, entry.name));
+  co_return Outcome<void>{};
+}
+
+Task<Outcome<void>> moveOutOfSlot(Call& call, Attr upload, File slotFile, std::string name,
+                                  Record record) {
+  const Slot slot = *std::exchange(record.slot, std::nullopt);
+  auto draft = co_await call.store.draft(upload);
+  CO_TRY(draft);
+  if (!*draft) co_return noSuchUpload();
+  CO_TRY(co_await call.copyRange(slotFile, {slot.offset, slot.length}, *draft, 0));
+  CO_TRY(co_await call.store.seal(*draft, record));
+  Conditions unlessSentAgain;
+  unlessSentAgain.only = [](const Object& part) { return part.record.slot.has_value(); };
+  auto published = co_await call.bucket->publishIn(*draft, upload.ino, name, unlessSentAgain);
+  if (!published && published.error().code != kPreconditionFailed)
+    co_return fail(published.error());
+  co_return Outcome<void>{};
+}
+
 }  // namespace
 
 Task<Outcome<std::optional<SlotClaim>>> claimSlot(Call& call, Upload upload, uint64_t number,
@@ -162,6 +207,29 @@ Task<Outcome<void>> publishSlot(Store& store, InodeId upload, uint64_t number, S
                               store.caller);
   if (!done) co_return uploadFault(done.error());
   co_return Outcome<void>{};
+}
+
+Task<Outcome<bool>> vacateSlots(Call& call, Attr upload) {
+  Store& store = call.store;
+  auto found = co_await store.object(upload.ino, kSlotFile, true);
+  CO_TRY(found);
+  if (!*found) co_return false;
+  const File file = (*found)->file;
+  auto parts = co_await partsInSlots(store, upload.ino, file->attr.ino);
+  CO_TRY(parts);
+  uint64_t used = 0;
+  for (const auto& [name, record] : *parts) used += record.slot->length;
+  auto left = co_await bytesLeftIn(store, upload);
+  CO_TRY(left);
+  if (used >= file->attr.size || used > *left) co_return false;
+
+  CO_TRY(co_await revokeClaims(store, upload.ino));
+  parts = co_await partsInSlots(store, upload.ino, file->attr.ino);  // there may be more by now
+  CO_TRY(parts);
+  for (const auto& [name, record] : *parts)
+    CO_TRY(co_await moveOutOfSlot(call, upload, file, name, record));
+  CO_TRY(co_await store.fs.unlink(upload.ino, kSlotFile, store.caller));
+  co_return true;
 }
 
 }  // namespace cairn::s3

@@ -26,4 +26,9 @@ Task<Outcome<std::optional<SlotClaim>>> claimSlot(Call& call, Upload upload, uin
 Task<Outcome<void>> publishSlot(Store& store, InodeId upload, uint64_t number, SlotClaim claim,
                                 Record record);
 
+// A quota counts the whole slot file, including unused slots. This frees them: it moves the parts
+// into files of their own, and removes the slot file. Requests that still write to a slot fail.
+// Returns false if no slot is unused, or the copies would not fit. Requires: the upload's lock.
+Task<Outcome<bool>> vacateSlots(Call& call, Attr upload);
+
 }  // namespace cairn::s3
