@@ -216,10 +216,15 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
   CO_TRY(checkMapFits(state_.map(), m));
   if (m.isOsdMaintenance() && !m.getOsdMaintenance().getForce())
     CO_TRY(co_await osds_.rollCall(waiters_, callerOf(peer)));
-  if (m.isSessionOpen())
+  const bool opensSession = m.isSessionOpen();
+  if (opensSession) {
     CO_TRY(co_await expireReplaced(m.getSessionOpen(), peer.identity().key.id));
-  if (m.isSessionOpen() && sessions_.size() >= Sessions::kMaxSessions)
-    co_return fail(Errc::kBusyTryLater, "there are too many clients: unmount or stop some");
+    CO_TRY(co_await awaitTermsAtOsds(peer.identity().key.id, callerOf(peer)));
+    if (sessions_.size() + openingSessions_ >= options_.maxSessions)
+      co_return fail(Errc::kBusyTryLater, "there are too many clients: unmount or stop some");
+    ++openingSessions_;
+  }
+  KJ_DEFER(if (opensSession) openingSessions_ -= 1);
   const SessionId session{isOutsideSessions(m.which()) ? 0 : request.getSession()};
   const bool takesLeases = sessions_.takesLeases(session);
   if (m.isAllocChunks())
@@ -235,7 +240,6 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
   if (!repeated && m.isMake() && m.getMake().getOpen()) CO_TRY(sessions_.mayOpen(session, {}));
   if (takesLeases) CO_TRY(checkWriteLease(request, repeated));
   if (!repeated) CO_TRY(co_await quotas_.prepare(request, callerOf(peer)));
-  if (m.isSessionOpen()) CO_TRY(co_await awaitTermsAtOsds(peer.identity().key.id, callerOf(peer)));
   Names names = namesOf(m);
   for (std::string& key : names.keys) {
     auto lock = co_await names_.lock(std::move(key), callerOf(peer));

@@ -68,6 +68,7 @@ struct ServerOptions {
   uint64_t keptLeases = 2'000'000;  // the setting mds.kept_leases
   uint64_t keptTotals = 1'000'000;  // the setting mds.kept_totals
   Duration osdOutAfter = 10min;
+  size_t maxSessions = Sessions::kMaxSessions;
   Duration sessionTimeout = 60s;
   Duration outageGrace = 0s, outageTimeout = 10min;
   Duration recallTimeout = 60s;  // time limit for a live session to answer a recall
@@ -381,6 +382,7 @@ class Server final : public RpcHandler {
   std::map<InodeId, ScheduleRun> scheduleRuns_;
   // The directory whose scheduled snapshot is being taken, and since when.
   std::optional<std::pair<InodeId, TimePoint>> scheduleAttempt_;
+  size_t openingSessions_ = 0;  // admitted, and waiting for the log
   TaskScope scope_;
   TaskScope writingChanges_{env_.reactor};  // ends after scope_, whose tasks propose commands
 };

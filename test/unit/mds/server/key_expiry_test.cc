@@ -104,6 +104,31 @@ TEST_CASE_FIXTURE(KeyTermsRig, "key terms: no session opens while an OSD lacks t
   CHECK((*opened)->code() == Errc::kOk);
 }
 
+TEST_CASE_FIXTURE(KeyTermsRig, "key terms: opens that wait for an OSD keep the session limit") {
+  rig.options.server.maxSessions = 2;
+  restart();
+  REQUIRE(expireIn(1h) == Errc::kOk);
+  Client first(rig.world, "first"), second(rig.world, "second"), third(rig.world, "third");
+  first.env.keys = second.env.keys = third.env.keys = key;
+  REQUIRE(first.openSession().code() == Errc::kOk);
+  rig.osds[0]->takesMaps = false;
+  root.start(
+      [&](auto r) {
+        auto change = r.initMutate().initKeySet();
+        change.setId(1);
+        KeyTerms{0, {}, listed().terms.changedNs}.write(change.initTerms());
+      },
+      std::make_shared<std::optional<Got>>());
+  REQUIRE(rig.until([&] { return listed().terms.expiresNs == 0; }));
+  const auto open = [](auto r) { r.initMutate().initSessionOpen(); };
+  const auto a = second.startAsk(open), b = third.startAsk(open);
+  rig.world.run(500ms);
+  CHECK(rig.state().sessions().size() == 1);
+  rig.osds[0]->takesMaps = true;
+  REQUIRE(rig.until([&] { return a->has_value() && b->has_value(); }));
+  CHECK(rig.state().sessions().size() == 2);
+}
+
 TEST_CASE_FIXTURE(KeyTermsRig, "key terms: a revoked or replaced key cannot be extended") {
   REQUIRE(expireIn(1h) == Errc::kOk);
   setClockAhead(2h);
