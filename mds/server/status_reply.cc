@@ -95,12 +95,6 @@ Health Server::health(const ClusterMap& map) {
   if (failing > kFailingSchedulesShown)
     health.problems.push_back("and " + std::to_string(failing - kFailingSchedulesShown) +
                               " more failing snapshot schedules; the log names each");
-  if (scheduleAttempt_ && env_.reactor.now() - scheduleAttempt_->second > kScheduleStalledAfter)
-    health.add({"snapshot-schedule", "stalled",
-                "no schedule takes snapshots, because the snapshot of inode " +
-                    std::to_string(scheduleAttempt_->first.value) +
-                    " has waited for over a minute; look for unavailable pools, and for mounts "
-                    "that cannot write back: cairn client ls"});
   health.add({"rebuild-held", "", osds_.whyNotOut()});
   for (const HistoryEvent& problem : unreached_.problems(map, state_.sessions())) {
     health.add(problem);
@@ -141,6 +135,13 @@ void Server::judgeSafeguards(Health& out) const {
   backupWatch_.judge(out);
   mirrorWatch_.judge(out);
   scrubWatch_.judge(out);
+  if (scheduleAttempt_ && env_.reactor.now() - scheduleAttempt_->second > kScheduleStalledAfter)
+    out.alerts.push_back(
+        {"snapshot-schedule", "stalled",
+         "all snapshot schedules have waited for over a minute for that of inode " +
+             std::to_string(scheduleAttempt_->first.value) +
+             "; if this lasts, look for unavailable pools, and for mounts "
+             "that cannot write back: cairn client ls"});
 }
 
 Result<OutMessage> Server::plan(schema::Plan::Reader changes) {

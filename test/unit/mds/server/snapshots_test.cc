@@ -245,6 +245,38 @@ TEST_CASE("on a full pool a schedule prunes, keeps the last snapshots, and is a 
   CHECK_FALSE(reported());
 }
 
+TEST_CASE("a schedule that waits for slow write-back is a notice, not a problem") {
+  World w;
+  const auto stalled = [&] {
+    const auto got = w.admin.call([](auto r) { r.setStatus(); });
+    CHECK(got.reply().getStatus().getProblems().size() == 0);
+    for (auto notice : got.reply().getStatus().getNotices())
+      if (std::string_view(notice.cStr()).contains("snapshot schedules")) return true;
+    return false;
+  };
+  uint64_t size = 0;
+  const auto writeBackFor = [&](Duration time) {
+    for (; time > 0s; time -= 1s) {
+      REQUIRE(w.a.mutate(changes::commit(w.file, ++size)).code() == Errc::kOk);
+      w.rig.world.run(1s);
+    }
+  };
+  REQUIRE(w.a.lease(w.file, true).code() == Errc::kOk);
+  w.a.answers = false;
+  w.schedule(3600, "24h");
+  writeBackFor(50s);
+  CHECK_FALSE(stalled());
+  writeBackFor(20s);
+  CHECK(stalled());
+  const auto alerts = w.admin.call([](auto r) { r.setAlerts(); });
+  REQUIRE(alerts.reply().getAlerts().getAlerts().size() == 1);
+  CHECK(HistoryEvent::read(alerts.reply().getAlerts().getAlerts()[0]).subject == "stalled");
+  w.a.answers = true;
+  REQUIRE(w.a.giveBack(w.file, true).code() == Errc::kOk);
+  w.rig.world.run(1s);
+  CHECK_FALSE(stalled());
+}
+
 TEST_CASE("status names only the first few of many failing schedules") {
   World w;
   std::vector<InodeId> directories;
