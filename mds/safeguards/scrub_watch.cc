@@ -33,7 +33,13 @@ void ScrubWatch::heartbeat(schema::Heartbeat::Reader beat) {
     return;
   }
   // An OSD that takes over a group, or was off, starts with old times. Let it catch up first.
-  late_.try_emplace(osd->id, Late{env_.reactor.now() + every / 4}).first->second.limit = limit;
+  // Only a new best value is progress: beside a stuck group, others become due and are scrubbed.
+  Late& late = late_[osd->id];
+  if (scrub.getOldestNs() > late.oldestNs || scrub.getGroupsLeft() < late.groupsLeft)
+    late.alertAt = env_.reactor.now() + every / 4;
+  late.oldestNs = std::max(late.oldestNs, scrub.getOldestNs());
+  late.groupsLeft = std::min(late.groupsLeft, scrub.getGroupsLeft());
+  late.limit = limit;
 }
 
 void ScrubWatch::judge(Health& out) const {
