@@ -6,7 +6,6 @@
 #include "common/base/text.h"
 #include "common/mirror/ledger_names.h"
 #include "common/mirror/records.h"
-#include "mds/state/path_finder.h"
 
 namespace cairn::mds {
 namespace {
@@ -21,6 +20,10 @@ Result<Record> mirrorNote(StateMachine& state, InodeId ledger) {
   if (!bytes && bytes.error().code == Errc::kNoAttribute) return Record();
   TRY(bytes);
   return mirror::decode<Record>(*bytes);
+}
+
+std::string mirrorSubject(InodeId dir) {
+  return "inode." + std::to_string(dir.value);
 }
 
 std::string sourceProblem(Duration every, std::optional<Duration> lag, bool running) {
@@ -99,15 +102,19 @@ bool MirrorWatch::mayHaveRunner(InodeId ledger) const {
       .has_value();
 }
 
-// Finding a path lists directories, so it is done rarely, and only for mirrors that are named.
+// In a huge directory the search takes several calls. Until it ends, the path contains "#INODE".
 void MirrorWatch::findPaths() {
-  PathFinder finder(state_);
-  for (size_t count = 0; auto& [dir, troubled] : troubled_) {
-    if (++count > kMirrorsWithOwnAlert) break;
-    if (env_.reactor.now() < troubled.pathDue) continue;
-    troubled.pathDue = env_.reactor.now() + 10min;
-    troubled.path = finder.of(dir).value_or("").substr(0, kMirrorTextBytes);
+  std::vector<InodeId> named;
+  bool due = env_.reactor.now() >= pathsDue_;
+  for (const auto& [dir, troubled] : troubled_) {
+    if (named.size() == kMirrorsWithOwnAlert) break;
+    named.push_back(dir);
+    due |= troubled.path.empty();
   }
+  if (!due) return;
+  pathsDue_ = env_.reactor.now() + 10s;
+  for (size_t i = 0; const std::string& path : paths_.of(state_, named))
+    troubled_.at(named[i++]).path = path.substr(0, kMirrorTextBytes);
 }
 
 void MirrorWatch::judge(Health& out) const {
@@ -118,11 +125,8 @@ void MirrorWatch::judge(Health& out) const {
                                 " mirrors have a problem; check each with: cairn mirror status"});
       break;
     }
-    const std::string number = std::to_string(dir.value);
-    const std::string name = troubled.path.empty() ? "inode " + number : quotedName(troubled.path);
-    out.alerts.push_back(
-        {"mirror", "inode." + number,
-         closestUtf8(printable("the mirror of " + name + " " + troubled.problem))});
+    const std::string text = "the mirror of " + quotedName(troubled.path) + " " + troubled.problem;
+    out.alerts.push_back({"mirror", mirrorSubject(dir), closestUtf8(printable(text))});
   }
 }
 

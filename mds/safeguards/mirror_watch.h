@@ -2,6 +2,7 @@
 // covers both the sources and the targets in this cluster. One reactor thread.
 #pragma once
 
+#include "mds/server/load_paths.h"
 #include "mds/server/lock_table.h"
 #include "mds/server/sessions.h"
 #include "mds/server/status.h"
@@ -22,8 +23,7 @@ class MirrorWatch {
  private:
   struct Troubled {
     std::string problem;  // continues "the mirror of DIR "
-    std::string path;     // empty if unknown
-    TimePoint pathDue;    // when to find the path again
+    std::string path;     // only of mirrors with an alert of their own
     uint64_t pass = 0;    // the last pass over all ledgers that has found the problem
   };
   void examine(const Dentry& ledger);
@@ -37,6 +37,8 @@ class MirrorWatch {
   const Sessions& sessions_;
   const LockTable& locks_;
   std::map<InodeId, Troubled> troubled_;  // by directory
+  LoadPaths paths_;
+  TimePoint pathsDue_;
   uint64_t pass_ = 0, cookie_ = 0;
   const TimePoint startedAt_ = env_.reactor.now();
 };

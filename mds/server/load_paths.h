@@ -1,4 +1,4 @@
-// Finds the paths that `cairn top --by` shows. An inode does not know its name, so its parent has
+// Finds the paths for `cairn top` and alerts. An inode does not know its name, so its parent has
 // to be listed. Unlike PathFinder, this class limits the work of one call, and continues in the
 // next call. The namespace may change between calls. One reactor thread.
 #pragma once

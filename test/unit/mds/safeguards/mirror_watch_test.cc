@@ -80,4 +80,18 @@ TEST_CASE_FIXTURE(MirrorWatchRig, "mirror watch: many mirrors give few and stead
   CHECK(std::ranges::count(told(), '\n') == 11);
 }
 
+TEST_CASE_FIXTURE(MirrorWatchRig, "mirror watch: a huge parent is listed once, in steps") {
+  const InodeId file = inoOf(client.create(kRootInode, "file"));
+  for (int i = 0; i < 33'000; ++i)
+    client.mutate(changes::link(file, kRootInode, std::to_string(i)));
+  const std::string last = state().readdir(kRootInode, 0, 40'000)->back().name;
+  client.unlink(kRootInode, last);
+  add(last, mirror::Role::kDemoted);
+  CHECK(told().contains("/#"));
+  for (int i = 0; i < 2; ++i) {
+    world.run(11s);
+    CHECK(told().contains("/" + last));
+  }
+}
+
 }  // namespace cairn::mds::test
