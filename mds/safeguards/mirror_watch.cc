@@ -5,13 +5,13 @@
 
 #include "common/base/text.h"
 #include "common/mirror/ledger_names.h"
-#include "common/mirror/records.h"
 
 namespace cairn::mds {
 namespace {
 
 constexpr size_t kLedgersPerLook = 256, kMirrorsWithOwnAlert = 10;
 constexpr size_t kMirrorTextBytes = 300;  // of a path, and of an error
+constexpr Duration kMirrorRetriesFor = 1min, kMirrorResumesWithin = 10min;
 
 // Returns default values if the note does not exist.
 template <class Record>
@@ -26,20 +26,14 @@ std::string mirrorSubject(InodeId dir) {
   return "inode." + std::to_string(dir.value);
 }
 
-std::string sourceProblem(Duration every, std::optional<Duration> lag, bool running) {
-  // A job that calls `cairn mirror run --once` has no runner between its rounds.
-  if (!running && (!lag || *lag >= every + std::min<Duration>(every, 1h)))
-    return "has no runner; start `cairn mirror run`, or end the mirror: cairn mirror rm";
-  // The first copy may take days.
-  if (!lag || *lag < mirror::lagLimit(every)) return "";
-  return "is over " + formatDuration(mirror::lagLimit(every)) +
-         " behind; check the link, --bwlimit and --every: cairn mirror status";
-}
-
-std::string targetProblem(Duration every, std::optional<Duration> lag) {
+std::string lagProblem(bool source, Duration every, std::optional<Duration> lag) {
+  if (!lag && source) return "";  // the first copy may take days
   if (lag && *lag < mirror::lagLimit(every)) return "";
-  return "has received no round " +
-         (lag ? "for over " + formatDuration(mirror::lagLimit(every)) : "yet") +
+  const std::string limit = formatDuration(mirror::lagLimit(every));
+  if (source)
+    return "is over " + limit +
+           " behind; check the link, --bwlimit and --every: cairn mirror status";
+  return "has received no round " + (lag ? "for over " + limit : "yet") +
          "; check its source, or end the mirror: cairn mirror rm";
 }
 
@@ -52,7 +46,9 @@ void MirrorWatch::look() {
   for (const Dentry& ledger : page) examine(ledger);
   cookie_ = page.size() < kLedgersPerLook ? 0 : page.back().cookie;
   if (cookie_ == 0) {
-    std::erase_if(troubled_, [this](const auto& entry) { return entry.second.pass != pass_; });
+    const auto gone = [this](const auto& entry) { return entry.second.pass != pass_; };
+    std::erase_if(troubled_, gone);
+    std::erase_if(observed_, gone);
     ++pass_;
   }
   findPaths();
@@ -62,42 +58,78 @@ void MirrorWatch::examine(const Dentry& ledger) {
   InodeId dir;
   std::from_chars(ledger.name.data(), ledger.name.data() + ledger.name.size(), dir.value);
   if (ledger.name != ledgerName(dir)) return;
-  std::string problem =
-      problemOf(ledger.ino)
-          .value_or("has records that this server cannot read; see: cairn mirror status");
-  if (problem.empty()) return;
   // A ledger outlives its directory.
   const auto inode = state_.inode(dir);
   if (!inode || !inode->isDirectory() || inode->nlink == 0) return;
+  std::string problem =
+      problemOf(dir, ledger.ino)
+          .value_or("has records that this server cannot read; see: cairn mirror status");
+  if (problem.empty()) return;
   troubled_[dir].problem = std::move(problem);
   troubled_[dir].pass = pass_;
 }
 
-Result<std::string> MirrorWatch::problemOf(InodeId ledger) {
+Result<std::string> MirrorWatch::problemOf(InodeId dir, InodeId ledger) {
   const auto member = mirrorNote<mirror::Membership>(state_, ledger);
   TRY(member);
   if (member->role == mirror::Role::kNone) return "";
   const auto progress = mirrorNote<mirror::Progress>(state_, ledger);
   TRY(progress);
-  if (!progress->error.empty())
-    return "failed in its last round: " + progress->error.substr(0, kMirrorTextBytes) +
-           "; see: cairn mirror status";
+  Observed& seen = observed_[dir];
+  observe(seen, *progress);
+  const bool source = member->role == mirror::Role::kSource;
+  Duration every = progress->every;
+  if (source) {
+    const auto settings = mirrorNote<mirror::Settings>(state_, ledger);
+    TRY(settings);
+    if (settings->path.empty())
+      return "has no target; name one with `cairn mirror set`, or end the mirror: cairn mirror rm";
+    every = settings->every;
+  }
+  every = std::clamp<Duration>(every, 1s, 365 * 24h);
+  const Duration slack = std::min<Duration>(every, 1h);
+  const TimePoint now = env_.reactor.now();
   std::optional<Duration> lag;
   if (progress->syncedNs > 0) lag = Duration(env_.reactor.wallNow() - progress->syncedNs);
-  const auto bounded = [](Duration every) { return std::clamp<Duration>(every, 1s, 365 * 24h); };
-  if (member->role != mirror::Role::kSource) return targetProblem(bounded(progress->every), lag);
-  const auto settings = mirrorNote<mirror::Settings>(state_, ledger);
-  TRY(settings);
-  if (settings->path.empty())
-    return "has no target; name one with `cairn mirror set`, or end the mirror: cairn mirror rm";
-  return sourceProblem(bounded(settings->every), lag, mayHaveRunner(ledger));
+
+  std::string problem = lagProblem(source, every, lag);
+  if (problem.empty() || !lag) seen.firstCopy.reset();
+  // The next rounds carry all changes that were made during the first copy.
+  const auto& first = seen.firstCopy;
+  if (first && now - first->endedAt < first->took) problem.clear();
+  // A job that calls `cairn mirror run --once` has no runner between its rounds.
+  const bool stopped = source && !hasRunner(ledger);
+  if (stopped && (!lag || (first ? now - first->endedAt : *lag) >= every + slack))
+    problem = "has no runner; start `cairn mirror run`, or end the mirror: cairn mirror rm";
+  // An error stays in the record during the whole next round, even if that round works.
+  if (seen.firstFailure &&
+      (stopped || !problem.empty() || seen.lastFailure - *seen.firstFailure >= kMirrorRetriesFor))
+    problem = "failed in its last round: " + progress->error.substr(0, kMirrorTextBytes) +
+              "; see: cairn mirror status";
+
+  seen.undecided = !problem.empty() || seen.firstFailure;
+  if (problem.empty() || now - startedAt_ >= kMirrorResumesWithin + slack) return problem;
+  // The cluster may have been off. After a takeover, the runner must also reclaim its lock.
+  const auto file = state_.inode(ledger);
+  TRY(file);
+  return std::max(file->btimeNs, progress->syncedNs) < startedNs_ ? "" : problem;
 }
 
-// A runner holds a flock on the ledger. A new leader learns of it when the runner reclaims it.
-bool MirrorWatch::mayHaveRunner(InodeId ledger) const {
-  constexpr Duration kReclaimsWithin = 20s;  // less than the history keeps an inherited alert
-  if (sessions_.unreclaimed() != 0 && env_.reactor.now() - startedAt_ < kReclaimsWithin)
-    return true;
+void MirrorWatch::observe(Observed& seen, const mirror::Progress& progress) const {
+  const TimePoint now = env_.reactor.now();
+  // The first pass cannot tell a new mirror from an old one.
+  if (pass_ != 0 && seen.syncedNs == 0 && progress.syncedNs > 0)
+    seen.firstCopy = {now, Duration(env_.reactor.wallNow() - progress.syncedNs)};
+  if (progress.error.empty() || progress.syncedNs != seen.syncedNs) seen.firstFailure.reset();
+  if (!progress.error.empty() && !seen.firstFailure) seen.firstFailure = now;
+  if (progress.errorNs != seen.errorNs) seen.lastFailure = now;
+  seen.syncedNs = progress.syncedNs;
+  seen.errorNs = progress.errorNs;
+  seen.pass = pass_;
+}
+
+// A runner holds a flock on the ledger.
+bool MirrorWatch::hasRunner(InodeId ledger) const {
   return locks_.test({ledger, {SessionId{}, LockSpace::kFlock}, {.type = LockType::kWrite}})
       .has_value();
 }
@@ -118,6 +150,11 @@ void MirrorWatch::findPaths() {
 }
 
 void MirrorWatch::judge(Health& out) const {
+  for (size_t count = 0; const auto& [dir, seen] : observed_) {
+    if (!seen.undecided) continue;
+    out.undecided.emplace_back("mirror", mirrorSubject(dir));
+    if (count++ == kMirrorsWithOwnAlert) out.undecided.emplace_back("mirror", "");
+  }
   for (size_t count = 0; const auto& [dir, troubled] : troubled_) {
     if (++count > kMirrorsWithOwnAlert) {
       out.alerts.push_back({"mirror", "",

@@ -2,9 +2,9 @@
 // covers both the sources and the targets in this cluster. One reactor thread.
 #pragma once
 
+#include "common/mirror/records.h"
 #include "mds/server/load_paths.h"
 #include "mds/server/lock_table.h"
-#include "mds/server/sessions.h"
 #include "mds/server/status.h"
 
 namespace cairn::mds {
@@ -12,8 +12,8 @@ namespace cairn::mds {
 class MirrorWatch {
  public:
   // The references must outlive this object.
-  MirrorWatch(Env& env, StateMachine& state, const Sessions& sessions, const LockTable& locks)
-      : env_(env), state_(state), sessions_(sessions), locks_(locks) {}
+  MirrorWatch(Env& env, StateMachine& state, const LockTable& locks)
+      : env_(env), state_(state), locks_(locks) {}
 
   // Call once a second. Reads the next page of ledgers.
   void look();
@@ -26,21 +26,36 @@ class MirrorWatch {
     std::string path;     // only of mirrors with an alert of their own
     uint64_t pass = 0;    // the last pass over all ledgers that has found the problem
   };
+  struct FirstCopy {
+    TimePoint endedAt;
+    Duration took;
+  };
+  // Facts that a ledger does not store. This leader derives them from the ledger's changes.
+  struct Observed {
+    WallNs syncedNs = 0, errorNs = 0;       // as last read
+    std::optional<FirstCopy> firstCopy;     // until the mirror has caught up
+    std::optional<TimePoint> firstFailure;  // since the last successful round
+    TimePoint lastFailure;
+    bool undecided = false;  // an alert of the previous leader must stay open
+    uint64_t pass = 0;
+  };
   void examine(const Dentry& ledger);
-  // Empty if the mirror works, or if the ledger belongs to no mirror.
-  Result<std::string> problemOf(InodeId ledger);
-  [[nodiscard]] bool mayHaveRunner(InodeId ledger) const;
+  // Empty if the mirror works or has time left to recover, or if the ledger belongs to no mirror.
+  Result<std::string> problemOf(InodeId dir, InodeId ledger);
+  void observe(Observed& seen, const mirror::Progress& progress) const;
+  [[nodiscard]] bool hasRunner(InodeId ledger) const;
   void findPaths();
 
   Env& env_;
   StateMachine& state_;
-  const Sessions& sessions_;
   const LockTable& locks_;
   std::map<InodeId, Troubled> troubled_;  // by directory
+  std::map<InodeId, Observed> observed_;  // by directory
   LoadPaths paths_;
   TimePoint pathsDue_;
   uint64_t pass_ = 0, cookie_ = 0;
   const TimePoint startedAt_ = env_.reactor.now();
+  const WallNs startedNs_ = env_.reactor.wallNow();
 };
 
 }  // namespace cairn::mds

@@ -331,7 +331,7 @@ class Server final : public RpcHandler {
   ChangeWriter changes_;
   Backups backups_;
   BackupWatch backupWatch_{env_, proposer_};
-  MirrorWatch mirrorWatch_{env_, state_, sessions_, locks_.table()};
+  MirrorWatch mirrorWatch_{env_, state_, locks_.table()};
   ScrubWatch scrubWatch_{env_, state_};
   MapSearch search_;
   QuotaService quotas_{env_, state_, proposer_, leases_};

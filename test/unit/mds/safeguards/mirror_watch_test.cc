@@ -22,11 +22,26 @@ struct MirrorWatchRig : Rig {
     REQUIRE(client.mutate(changes::setxattr(ledger, xattrOfNote(name), bytes)).code() == Errc::kOk);
   }
   void note(const auto& record) { note(record.kNote, mirror::encode(record)); }
+  void startRunner() {
+    locks.set({ledger, {SessionId{9}, LockSpace::kFlock, 2}, {.type = LockType::kWrite}}, {});
+  }
+  void addSource() {
+    add("home", mirror::Role::kSource);
+    note(mirror::Settings{"far", "/home"});
+  }
+  std::string toldAfter(Duration time) {
+    for (auto& osd : osds) osd->stopBeating();  // heartbeats make simulated time slow
+    for (; time > 0s; time -= 1s) {
+      world.run(1s);
+      REQUIRE(client.getattr(kRootInode).code() == Errc::kOk);  // keeps the session
+    }
+    return told();
+  }
   // The texts of all alerts, one a line.
   std::string told() {
-    watch.look();
-    Health health;
-    watch.judge(health);
+    watch->look();
+    health = {};
+    watch->judge(health);
     std::string text;
     for (const HistoryEvent& alert : health.alerts) text += alert.text + "\n";
     return text;
@@ -41,9 +56,9 @@ struct MirrorWatchRig : Rig {
 
   Client client{world};
   InodeId ledgers, ledger;
-  Sessions sessions{1min};
   LockTable locks;
-  MirrorWatch watch{*env, state(), sessions, locks};
+  std::optional<MirrorWatch> watch{std::in_place, *env, state(), locks};
+  Health health;  // of the last told()
 };
 
 }  // namespace
@@ -55,7 +70,7 @@ TEST_CASE_FIXTURE(MirrorWatchRig, "mirror watch: a source needs a target and rou
   CHECK(told().contains("has no runner"));
   CHECK(toldAtLag(9min) == "");
   CHECK(toldAtLag(11min).contains("has no runner"));
-  locks.set({ledger, {SessionId{9}, LockSpace::kFlock, 2}, {.type = LockType::kWrite}}, {});
+  startRunner();
   CHECK(toldAtLag(14min) == "");
   CHECK(toldAtLag(16min).contains("over 15min behind"));
   note(mirror::Progress());  // the first copy
@@ -71,6 +86,57 @@ TEST_CASE_FIXTURE(MirrorWatchRig, "mirror watch: a target misses its source") {
   client.makeDirectory(kRootInode, "other");
   REQUIRE(client.rename(kRootInode, "other", "home").code() == Errc::kOk);
   CHECK(told() == "");
+}
+
+TEST_CASE_FIXTURE(MirrorWatchRig, "mirror watch: a long first copy leaves time to catch up") {
+  told();
+  SUBCASE("source") {
+    addSource();
+    startRunner();
+  }
+  SUBCASE("target") {
+    add("home", mirror::Role::kTarget);
+  }
+  CHECK(toldAtLag(20min) == "");
+  CHECK(toldAfter(19min) == "");
+  CHECK(toldAfter(2min).contains("over 15min"));
+}
+
+TEST_CASE_FIXTURE(MirrorWatchRig, "mirror watch: a long first copy does not hide a dead runner") {
+  told();
+  addSource();
+  CHECK(toldAtLag(72h) == "");
+  CHECK(toldAfter(11min).contains("has no runner"));
+}
+
+TEST_CASE_FIXTURE(MirrorWatchRig, "mirror watch: a new leader leaves time for a round") {
+  addSource();
+  CHECK(toldAtLag(12h).contains("has no runner"));
+  const auto topic = health.alerts.at(0).topic();
+  watch.emplace(*env, state(), locks);
+  CHECK(toldAfter(14min) == "");
+  CHECK(std::ranges::count(health.undecided, topic) == 1);
+  CHECK(toldAfter(2min).contains("has no runner"));
+  CHECK(toldAtLag(1s) == "");
+  CHECK(health.undecided.empty());
+}
+
+TEST_CASE_FIXTURE(MirrorWatchRig, "mirror watch: a runner may repeat a failed round") {
+  const auto toldAtFailure = [&] {
+    mirror::Progress progress;
+    progress.error = "the link broke";
+    progress.errorNs = env->reactor.wallNow();
+    note(progress);
+    return told();
+  };
+  addSource();
+  CHECK(toldAtFailure().contains("the link broke"));
+  startRunner();
+  CHECK(toldAtFailure() == "");
+  CHECK(toldAfter(2min) == "");
+  CHECK(toldAtFailure().contains("the link broke"));
+  CHECK(toldAtLag(1s) == "");
+  CHECK(toldAtFailure() == "");
 }
 
 TEST_CASE_FIXTURE(MirrorWatchRig, "mirror watch: many mirrors give few and steady alerts") {
