@@ -34,6 +34,9 @@ work_sources += files('cairn/transfer/applier.cc', 'cairn/transfer/commands.cc',
   'cairn/transfer/flag_changes.cc',
   'cairn/transfer/ledger.cc', 'cairn/transfer/new_tree.cc', 'cairn/transfer/site.cc', 'cairn/transfer/stream.cc',
   'cairn/transfer/stream_io.cc', 'cairn/transfer/tree_changes.cc', 'cairn/transfer/tree_update.cc')
+cairn_sources += files('cairn/volume_transfer.cc')
+work_sources += files('cairn/transfer/image_series.cc', 'cairn/transfer/qcow2.cc', 'cairn/transfer/volume_backup.cc',
+  'cairn/transfer/volume_changes.cc')
 cairn_sources += files('cairn/mirror.cc')
 work_sources += files('cairn/mirror/link.cc', 'cairn/mirror/remote.cc', 'cairn/mirror/report.cc',
   'cairn/mirror/roles.cc', 'cairn/mirror/round.cc', 'cairn/mirror/runner.cc', 'cairn/mirror/serve.cc',

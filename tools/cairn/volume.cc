@@ -495,6 +495,7 @@ void addVolumeCommand(CLI::App& app, int& exitCode) {
   sized("resize", "Change the size; a volume that is attached can only grow", volume::resize);
   auto rm = volume::addCommand(*v, exitCode, "rm", "Remove a volume with its data", volume::remove);
   v->get_subcommand("rm")->add_option("NAME", rm->name, "The volume")->required();
+  volume::addTransferCommands(*v, exitCode);
   volume::addExportCommands(*v, exitCode);
   auto map = volume::addCommand(*v, exitCode, "map",
                                 "Make a volume a block device of this machine; prints the device",

@@ -18,6 +18,7 @@ inline constexpr std::string_view kDirectory = kVolumesName;
 // Errors: kInvalid.
 Result<void> checkName(const std::string& name);
 
+void addTransferCommands(CLI::App& volume, int& exitCode);
 void addExportCommands(CLI::App& volume, int& exitCode);
 // The directory with the settings and logs of exports whose cluster is not embedded.
 std::string machineBase();

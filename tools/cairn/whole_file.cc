@@ -45,6 +45,11 @@ Result<void> WholeFile::append(std::string_view bytes) {
   return {};
 }
 
+Result<void> WholeFile::overwriteStart(std::string_view bytes) {
+  if (::lseek(fd_, 0, SEEK_SET) != 0) return fail(errnoError(errno, fresh_));
+  return append(bytes);
+}
+
 Result<void> WholeFile::finish(Name name) {
   if (::fsync(fd_) != 0) return fail(errnoError(errno, fresh_));
   if (::rename(fresh_.c_str(), path_.c_str()) != 0)

@@ -17,6 +17,8 @@ class WholeFile {
   enum class IfExists { kReplace, kFail };
   Result<void> open(IfExists ifExists);
   Result<void> append(std::string_view bytes);
+  // Replaces the first bytes. No append() may follow.
+  Result<void> overwriteStart(std::string_view bytes);
   // kUnsynced saves a sync of the whole filesystem. A power cut may then bring the old file back.
   enum class Name { kDurable, kUnsynced };
   Result<void> finish(Name name = Name::kDurable);

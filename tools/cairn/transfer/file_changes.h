@@ -13,6 +13,7 @@ enum class Reach { kAnyCluster, kSameCluster };
 
 // Passes the differences to `sink`, as kPunch, kWrite and kShare steps. `node` is the number by
 // which the steps refer to the file.
+// Writes come in ascending order, each after all punches below it.
 // Requires: both states of `file` are in snapshots.
 Task<Result<void>> emitFileChanges(Site& site, const EntryPair& file, uint64_t node, Reach reach,
                                    const StepSink& sink);
