@@ -23,6 +23,7 @@ cairn_sources += files('cairn/quota.cc', 'cairn/quota_owners.cc', 'cairn/quota_r
 cairn_sources += files('cairn/volume.cc', 'cairn/volume_export.cc', 'cairn/volume_use.cc')
 # The parts of the commands that need no CLI11. They form a second unit, which compiles beside the first.
 work_sources = files('cairn/loop_device.cc', 'cairn/volume_holders.cc', 'cairn/volume_map.cc')
+work_sources += files('cairn/iscsi/target.cc', 'cairn/iscsi/tgtd.cc')
 cairn_sources += files('cairn/cluster_change.cc', 'cairn/osd_share.cc', 'cairn/pool_set.cc', 'cairn/pool_show.cc')
 cairn_sources += files('cairn/plan.cc', 'cairn/plan/forecast.cc', 'cairn/plan/print.cc', 'cairn/plan/scenario.cc')
 cairn_sources += files('cairn/pool_migrate.cc', 'cairn/tier.cc', 'cairn/tier_run.cc', 'cairn/tier_show.cc')

@@ -79,19 +79,22 @@ Result<unsigned> freeLoopNumber() {
 }
 
 Result<std::string> attachLoop(int fd, bool readOnly,
-                               const std::function<Result<void>(unsigned)>& prepare) {
+                               const std::function<Result<void>(unsigned)>& prepare,
+                               std::optional<OwnedFd>* holder) {
   constexpr int kTries = 64;
   loop_config config{};
   config.fd = static_cast<uint32_t>(fd);
   config.block_size = kSectorBytes;
-  config.info.lo_flags = LO_FLAGS_DIRECT_IO | LO_FLAGS_PARTSCAN;
+  config.info.lo_flags = LO_FLAGS_DIRECT_IO | (holder ? LO_FLAGS_AUTOCLEAR : LO_FLAGS_PARTSCAN);
   if (readOnly) config.info.lo_flags |= LO_FLAGS_READ_ONLY;
   for (int tries = 1;; ++tries) {
     const auto number = freeLoopNumber();
     TRY(number);
     TRY(prepare(*number));
     std::string device = "/dev/loop" + std::to_string(*number);
-    const OwnedFd loop(::open(device.c_str(), O_RDWR | O_CLOEXEC));
+    std::optional<OwnedFd> own;
+    const int flags = O_RDWR | O_CLOEXEC | (holder ? O_EXCL : 0);
+    const OwnedFd& loop = (holder ? *holder : own).emplace(::open(device.c_str(), flags));
     if (loop.fd >= 0 && ::ioctl(loop.fd, LOOP_CONFIGURE, &config) == 0) return device;
     // Another process has taken the device, or is releasing it again.
     if ((errno != EBUSY && errno != ENXIO) || tries == kTries)

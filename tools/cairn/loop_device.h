@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "common/base/owned_fd.h"
 #include "common/base/result.h"
 
 namespace cairn::tools {
@@ -26,8 +27,11 @@ Result<unsigned> freeLoopNumber();
 // The device keeps the open file description, so the locks on `fd` stay held. `prepare` is called
 // with the device's number before the file is attached. If another process takes that device first,
 // `prepare` is called again for the next free device.
+// If `holder` is given, it receives an exclusive descriptor of the device, which keeps mount(8) and
+// LVM away. The device then shows no partitions, and releases its file at its last close.
 Result<std::string> attachLoop(int fd, bool readOnly,
-                               const std::function<Result<void>(unsigned)>& prepare);
+                               const std::function<Result<void>(unsigned)>& prepare,
+                               std::optional<OwnedFd>* holder);
 
 // The inode number of the device's file. Asks the file's mount. Empty if that mount has died, or if
 // the caller may not open the device.

@@ -1,4 +1,4 @@
-// `cairn volume create`, `clone`, `ls`, `resize`, `rm`, `map`, `unmap`: block volumes as files.
+// `cairn volume create`, `clone`, `ls`, `resize`, `rm`, `map`, `unmap`, `iscsi`: volumes as files.
 #include "tools/cairn/volume.h"
 #include "tools/cairn/output.h"
 
@@ -20,6 +20,7 @@
 #include "common/daemon/daemon.h"
 #include "common/wire/cluster_key.h"
 #include "tools/cairn/cluster_view.h"
+#include "tools/cairn/iscsi/target.h"
 #include "tools/cairn/volume_holders.h"
 #include "tools/cairn/volume_map.h"
 #include "tools/nbd/owner.h"
@@ -59,6 +60,11 @@ Task<Result<void>> inSession(Env& env, const VolumeCommand& o, const Body& body)
   auto ended = co_await (*fs)->unmount();
   CO_TRY(done);
   co_return ended;
+}
+
+int runInSession(const VolumeCommand& o, const Body& body) {
+  return runInWorld([&](Env& env, UringReactor&) { return inSession(env, o, body); },
+                    o.target.keyFile());
 }
 
 // Also accepts short units such as "10G", as other disk tools do.
@@ -282,7 +288,8 @@ Task<Result<void>> forbidResume(Filesystem& fs, InodeId ino) {
                                  false);
 }
 
-Task<Result<void>> mapVolume(Session s, const VolumeCommand& o) {
+// Closing `locked.file` is a call on the mount, so `locked` must outlive the session.
+Task<Result<void>> lockOnMount(LockedVolume& locked, Session s, const VolumeCommand& o) {
   CO_TRY(checkName(o.name));
   auto found = co_await find(s.fs, o.name);
   CO_TRY(found);
@@ -293,16 +300,26 @@ Task<Result<void>> mapVolume(Session s, const VolumeCommand& o) {
   co_await s.fs.release(*tried);
   auto file = co_await viaMount(s, [&] { return lockForMapping(s.mds, o.name, ino, o.readOnly); });
   if (!file) co_return nbd::failFor(o.name, file.error());
+  locked = {o.name, found->file, std::move(*file), o.readOnly};
   Result<void> marked;  // before the device exists, because this command can be killed
   if (!o.readOnly) marked = co_await forbidResume(s.fs, ino);
-  auto device = co_await viaMount(s, [&]() -> Result<std::string> {
-    const auto locked = std::move(*file);  // closing it is a call on the mount too
-    TRY(marked);
-    return startMapping(*locked, o.readOnly);
-  });
-  if (!device) co_return nbd::failFor(o.name, device.error());
+  if (!marked) co_return nbd::failFor(o.name, marked.error());
+  co_return {};
+}
+
+// Locks the volume for a mapping, ends the session, and calls `use`. Returns the exit code.
+int runLocked(const VolumeCommand& o, const std::function<Result<void>(const LockedVolume&)>& use) {
+  LockedVolume locked;
+  if (runInSession(o, std::bind_front(lockOnMount, std::ref(locked))) != 0) return 1;
+  const auto used = use(locked);
+  return used ? 0 : exitCodeOf(nbd::failFor(o.name, used.error()));
+}
+
+Result<void> mapVolume(const LockedVolume& locked) {
+  const auto device = startMapping(*locked.file, locked.readOnly);
+  TRY(device);
   std::cout << *device << "\n";
-  co_return Result<void>{};
+  return {};
 }
 
 Task<Result<void>> resize(Session s, const VolumeCommand& o) {
@@ -443,11 +460,38 @@ std::shared_ptr<VolumeCommand> addCommand(CLI::App& volume, int& exitCode, const
   auto o = std::make_shared<VolumeCommand>();
   auto* c = volume.add_subcommand(name, description);
   addTargetOptions(*c, o->target);
-  c->callback([o, body, &exitCode] {
-    exitCode = runInWorld([&](Env& env, UringReactor&) { return inSession(env, *o, body); },
-                          o->target.keyFile());
-  });
+  c->callback([o, body, &exitCode] { exitCode = runInSession(*o, body); });
   return o;
+}
+
+void addMappingCommands(CLI::App& volume, int& exitCode) {
+  auto o = std::make_shared<VolumeCommand>();
+  const auto add = [&](const char* name, const char* description) {
+    auto* c = volume.add_subcommand(name, description);
+    addTargetOptions(*c, o->target);
+    c->add_option("NAME", o->name, "The volume")->required();
+    c->add_flag("--read-only", o->readOnly, "The device refuses writes");
+    return c;
+  };
+  auto t = std::make_shared<iscsi::TargetOptions>();
+  auto* c = add("iscsi", "Serve a volume over iSCSI until this command is stopped; needs tgt");
+  c->add_option("--listen", t->listen, "HOST:PORT, or several with commas")
+      ->type_name("ADDR")
+      ->required();
+  c->add_option("--chap", t->chapFile, "Users and their secrets; a missing file is created")
+      ->type_name("FILE")
+      ->required();
+  c->add_option("--threads", t->threads,
+                "Requests at a time (default: 1); see cairn-iscsi(7) first")
+      ->type_name("N")
+      ->check(CLI::Range(1, 128));
+  c->callback([o, t, &exitCode] {
+    const auto settings = iscsi::prepare(*t);
+    exitCode = settings ? runLocked(*o, std::bind_front(iscsi::serve, *settings))
+                        : exitCodeOf(fail(settings.error()));
+  });
+  c = add("map", "Make a volume a block device of this machine; prints the device");
+  c->callback([o, &exitCode] { exitCode = runLocked(*o, mapVolume); });
 }
 
 }  // namespace
@@ -497,11 +541,7 @@ void addVolumeCommand(CLI::App& app, int& exitCode) {
   v->get_subcommand("rm")->add_option("NAME", rm->name, "The volume")->required();
   volume::addTransferCommands(*v, exitCode);
   volume::addExportCommands(*v, exitCode);
-  auto map = volume::addCommand(*v, exitCode, "map",
-                                "Make a volume a block device of this machine; prints the device",
-                                volume::mapVolume);
-  v->get_subcommand("map")->add_option("NAME", map->name, "The volume")->required();
-  v->get_subcommand("map")->add_flag("--read-only", map->readOnly, "The device refuses writes");
+  volume::addMappingCommands(*v, exitCode);
   // Opens no session, so that it also works while the cluster is down.
   auto unmapped = std::make_shared<volume::VolumeCommand>();
   auto* unmap = v->add_subcommand("unmap", "Remove the block device of a mapped volume");

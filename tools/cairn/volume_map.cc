@@ -162,8 +162,9 @@ Result<std::unique_ptr<OwnedFd>> lockForMapping(const std::vector<Endpoint>& mds
   return fail(problem);
 }
 
-Result<std::string> startMapping(const OwnedFd& file, bool readOnly) {
-  return attachLoop(file.fd, readOnly, std::bind_front(lockFor, file.fd, readOnly));
+Result<std::string> startMapping(const OwnedFd& file, bool readOnly,
+                                 std::optional<OwnedFd>* holder) {
+  return attachLoop(file.fd, readOnly, std::bind_front(lockFor, file.fd, readOnly), holder);
 }
 
 Result<std::string> growMapping(const std::vector<Endpoint>& mds, const std::string& name,

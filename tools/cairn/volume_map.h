@@ -5,6 +5,7 @@
 
 #include <memory>
 
+#include "client/core/filesystem.h"
 #include "client/fuse/mount_table.h"
 #include "common/base/owned_fd.h"
 #include "tools/cairn/command.h"
@@ -14,6 +15,13 @@ namespace cairn::tools::volume {
 struct Mapping {
   std::string device, volume;
   std::string mount;  // the mount point; empty if that mount was detached
+};
+
+struct LockedVolume {
+  std::string name;
+  client::Attr attr;
+  std::unique_ptr<OwnedFd> file;  // from lockForMapping()
+  bool readOnly = false;
 };
 
 // True if `mount` names one of these metadata servers, in the same spelling.
@@ -32,7 +40,9 @@ Result<std::unique_ptr<OwnedFd>> lockForMapping(const std::vector<Endpoint>& mds
                                                 const std::string& name, InodeId ino,
                                                 bool readOnly);
 // Maps a file from lockForMapping(), and returns the device. The device keeps the lock.
-Result<std::string> startMapping(const OwnedFd& file, bool readOnly);
+// For `holder`, see attachLoop().
+Result<std::string> startMapping(const OwnedFd& file, bool readOnly,
+                                 std::optional<OwnedFd>* holder = nullptr);
 
 // Gives the volume's mapping the size of the volume. Returns the device; empty if there is none.
 Result<std::string> growMapping(const std::vector<Endpoint>& mds, const std::string& name,
