@@ -60,7 +60,7 @@ with Cluster("volume_iscsi", osds=1, replicas=1, settings=SHORT_LEASE) as c, con
     say("a gateway listens only where it is told to, and requires the secret")
     c.admin("volume", "create", "Disk_1", "256MiB")
     c.admin("volume", "clone", "Disk_1", "copy")
-    first, old = start(3261, *there)
+    first, old = start(3261, "--thin", *there)
     check([s.split()[3] for s in sh(["ss", "-ltnp"]).splitlines() if "tgtd" in s] == ["127.0.0.1:3261"], "one port")
     refused("Authentication", "iscsi-inq", "iscsi://" + old.split("@")[1])
     refused("Authentication", "iscsi-inq", old.replace("%", "%x"))
@@ -89,6 +89,7 @@ with Cluster("volume_iscsi", osds=1, replicas=1, settings=SHORT_LEASE) as c, con
     sh(qemu_io(new, "read -P 1 0 1M", "read -P 0 1M 1M", "read -P 2 100M 512"))
     with open(f"{c.mount}/.volumes/Disk_1", "rb", buffering=0) as file:
         check(file.seek(0, os.SEEK_HOLE) == 1 << 20, "the discard has freed its space")
+    check("LBPME:0 LBPRZ:0" in sh(["iscsi-readcapacity16", new]), "without --thin, the disk promises no zeros")
 
     say("a killed gateway leaves no tgtd and no lock")
     tgtd = tgtd_of(second)

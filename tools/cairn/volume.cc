@@ -485,6 +485,7 @@ void addMappingCommands(CLI::App& volume, int& exitCode) {
                 "Requests at a time (default: 1); see cairn-iscsi(7) first")
       ->type_name("N")
       ->check(CLI::Range(1, 128));
+  c->add_flag("--thin", t->thin, "Let initiators free space with UNMAP; see cairn-iscsi(7) first");
   c->callback([o, t, &exitCode] {
     const auto settings = iscsi::prepare(*t);
     exitCode = settings ? runLocked(*o, std::bind_front(iscsi::serve, *settings))

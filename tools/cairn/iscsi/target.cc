@@ -75,17 +75,21 @@ struct DiskIdentity {
   std::string iqn;
 };
 
-Result<void> addDisk(Tgtd& tgtd, const DiskIdentity& id, const std::string& device, bool readOnly) {
+Result<void> addDisk(Tgtd& tgtd, const DiskIdentity& id, const std::string& device, bool readOnly,
+                     bool thin) {
   TRY(tgtd.admin("target", "new", {"--tid", id.tid, "--targetname", id.iqn}));
   // A direct write is durable when it returns. With the page cache, a gateway that dies would lose
   // writes, and its successor would still acknowledge the next flush.
   TRY(tgtd.admin("logicalunit", "new",
                  {"--tid", id.tid, "--lun", "1", "--backing-store", device, "--bstype", "rdwr",
                   "--bsoflags", "direct"}));
-  TRY(tgtd.admin("logicalunit", "update",
-                 {"--tid", id.tid, "--lun", "1", "--params",
-                  "vendor_id=CAIRN,product_id=VOLUME,thin_provisioning=1,lbppbe=3,scsi_id=" +
-                      id.serial + ",scsi_sn=" + id.serial + (readOnly ? ",readonly=1" : "")}));
+  // A thin disk of tgtd promises zeros after UNMAP, but takes each length modulo 4 GiB. tgtd has no
+  // setting that withdraws the promise or announces a limit, so thin is not the default.
+  TRY(tgtd.admin(
+      "logicalunit", "update",
+      {"--tid", id.tid, "--lun", "1", "--params",
+       "vendor_id=CAIRN,product_id=VOLUME,lbppbe=3,scsi_id=" + id.serial + ",scsi_sn=" + id.serial +
+           (readOnly ? ",readonly=1" : "") + (thin ? ",thin_provisioning=1" : "")}));
   return {};
 }
 
@@ -125,7 +129,7 @@ Result<TargetSettings> prepare(const TargetOptions& options) {
   TRY(findTgtProgram("tgtd"));
   const auto secrets = loadSecrets(options.chapFile);
   TRY(secrets);
-  return TargetSettings{*portals, *secrets, options.threads};
+  return TargetSettings{*portals, *secrets, options.threads, options.thin};
 }
 
 Result<void> serve(const TargetSettings& settings, const volume::LockedVolume& volume) {
@@ -137,7 +141,7 @@ Result<void> serve(const TargetSettings& settings, const volume::LockedVolume& v
   const DiskIdentity id(volume);
   Tgtd tgtd;
   TRY(tgtd.start(device->substr(device->rfind('/') + 1), settings.threads));
-  TRY(addDisk(tgtd, id, *device, volume.readOnly));
+  TRY(addDisk(tgtd, id, *device, volume.readOnly, settings.thin));
   TRY(admit(tgtd, id, settings));
   for (const Endpoint& portal : settings.portals)
     std::cout << "iscsi://" << portal.text() << "/" << id.iqn << "/1" << std::endl;

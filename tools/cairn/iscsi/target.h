@@ -14,12 +14,14 @@ namespace cairn::tools::iscsi {
 struct TargetOptions {
   std::string listen, chapFile;
   unsigned threads = 1;
+  bool thin = false;
 };
 
 struct TargetSettings {
   std::vector<Endpoint> portals;
   std::map<std::string, std::string> secrets;  // by user
   unsigned threads = 1;
+  bool thin = false;
 };
 
 // Checks the options, and that tgt is installed. Creates a missing file of secrets.
