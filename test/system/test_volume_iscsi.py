@@ -51,7 +51,7 @@ with Cluster("volume_iscsi", osds=1, replicas=1, settings=SHORT_LEASE) as c, con
         cleanup.callback(process.kill)
         url = process.stdout.readline().strip()
         check(url, "the gateway starts")
-        with open(chap, encoding="ascii") as f:
+        with open(chap, encoding="utf-8-sig") as f:
             return process, url.replace("//", f"//{'%'.join(f.read().split())}@")
 
     def owners():
@@ -100,6 +100,7 @@ with Cluster("volume_iscsi", osds=1, replicas=1, settings=SHORT_LEASE) as c, con
     check(gateway.wait(60) == 1, "a gateway ends with its tgtd")
 
     say("a clone is another disk, here a read-only one")
+    write(chap, "windows from-an-editor\r\n".encode("utf-8-sig"))
     gateway, new = start(3262, "--read-only", *here, name="copy")
     check(identity(new) != known, "another disk")
     refused("write protected", *qemu_io(new, "write 0 4k"))

@@ -37,7 +37,9 @@ Result<std::map<std::string, std::string>> loadSecrets(const std::string& file) 
   const auto text = readSecretFile(file);
   TRY(text);
   std::map<std::string, std::string> secrets;
-  std::istringstream lines(*text);
+  constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
+  std::istringstream lines(
+      text->substr(text->starts_with(kByteOrderMark) ? kByteOrderMark.size() : 0));
   int number = 1;
   for (std::string line; std::getline(lines, line); ++number) {
     std::string user, secret, rest;
