@@ -104,7 +104,8 @@ with Cluster("volume_backup", osds=3, replicas=2, settings=SHORT_LEASE) as c:
     put(0, b"other")
     c.cairn("snapshot", "create", file, "mine")
     backup("full", note="is gone")
-    backup("full", "--full")
+    sh(["qemu-io", "-cwrite 0 4k", backup("full", "--full")[0]])
+    backup("full", note="opened for writing")
 
     say("the next backup cleans up after a killed one")
     with open(f"{out}/.vm.series", "rb") as series:

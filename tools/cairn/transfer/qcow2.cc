@@ -16,6 +16,8 @@ namespace {
 constexpr uint32_t kImageMagic = 0x514649fb, kImageVersion = 3, kImageHeaderBytes = 104;
 constexpr uint32_t kBackingFormatExtension = 0xe2792aca, kNoteExtension = 0x43726e31;
 constexpr uint64_t kEntryUnshared = uint64_t{1} << 63, kEntryZeros = 1;
+// An autoclear feature bit. A program must clear those that it does not know before it writes.
+constexpr uint64_t kImageUntouched = uint64_t{1} << 63;
 constexpr uint64_t kEntriesPerUnit = kImageUnit / 8, kRefcountsPerUnit = kImageUnit / 2;
 
 uint64_t unitsFor(uint64_t items, uint64_t itemsPerUnit) {
@@ -46,6 +48,8 @@ Result<ImageLabel> readImageLabel(const std::string& path) {
   if (at(0).take<uint32_t>() != kImageMagic || at(4).take<uint32_t>() != kImageVersion ||
       l1End > static_cast<uint64_t>(st.st_size))
     return fail(Errc::kCorrupt, quotedName(path) + " is not a whole qcow2 image");
+  if ((at(88).take<uint64_t>() & kImageUntouched) == 0)
+    return fail(Errc::kCorrupt, quotedName(path) + " was opened for writing by another program");
   ImageLabel label;
   label.backing = at(at(8).take<uint64_t>()).text(at(16).take<uint32_t>());
   nbd::Reader extensions = at(at(100).take<uint32_t>());
@@ -173,7 +177,8 @@ std::string ImageWriter::header(uint64_t l1At, uint64_t refcountTableAt) const {
   nbd::append(out, l1At);
   nbd::append(out, refcountTableAt);
   nbd::append<uint32_t>(out, (l1At - refcountTableAt) / kImageUnit);
-  out.append(36, 0);              // no internal snapshots, no feature bits
+  out.append(28, 0);  // no internal snapshots, no incompatible or compatible features
+  nbd::append(out, kImageUntouched);
   nbd::append<uint32_t>(out, 4);  // a refcount has 2^4 bits
   nbd::append(out, kImageHeaderBytes);
   return out + extensions + label_.backing;

@@ -18,7 +18,8 @@ struct ImageLabel {
   std::string note;     // stored in a header extension that QEMU ignores
 };
 
-// Errors: kCorrupt if the file is no image of version 3, or ends before its L1 table does.
+// Errors: kCorrupt if the file is no image of version 3, ends before its L1 table does, or was
+// opened for writing by a program such as QEMU.
 Result<ImageLabel> readImageLabel(const std::string& path);
 
 class ImageWriter {
