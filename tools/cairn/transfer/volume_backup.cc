@@ -110,7 +110,8 @@ struct BackupRun {
     }
     if (!base && !request.full)
       std::cerr << "note: "
-                << (note ? "the snapshot of " + quotedName(series.newest()) + " is gone"
+                << (note ? "the snapshot of " + quotedName(series.newest()) +
+                               " is gone, or older than a restore of the metadata"
                          : note.error().message)
                 << "; this backup is a full one\n";
     co_return {};

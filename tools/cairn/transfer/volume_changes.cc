@@ -65,10 +65,12 @@ Task<Result<VolumeState>> findVolumeState(Site& site, std::string volume, std::s
   CO_TRY(found);
   const DiffEntry file({}, volume, attrIn(*found));
   if (!S_ISREG(file.mode) || !inSnapshot(file.ino)) co_return fail(missing);
-  // The inode number includes the snapshot's view, and the generation is random.
+  // The inode number includes the snapshot's view, and the generation is random. A restore of
+  // the metadata can bring back a removed snapshot with other data, so the timeline counts too.
   const std::string id = std::to_string(file.ino.value) + "." +
                          std::to_string(attrIn(*found).getGeneration()) + "." +
-                         std::to_string(file.dataVersion) + "." + std::to_string(file.ctimeNs);
+                         std::to_string(file.dataVersion) + "." + std::to_string(file.ctimeNs) +
+                         "." + std::to_string(site.fs.timeline());
   co_return VolumeState{volume, snapshot, file, id};
 }
 
