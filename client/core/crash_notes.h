@@ -15,7 +15,7 @@ struct CrashFact {
   enum class Kind : uint32_t {
     kNone,
     // client/core
-    kHandle,    // `handle` is open on `ino` with `flags`; the caller's ids are those of its opener
+    kHandle,    // `handle` is open on `ino` with `flags`; `uid` to `pid` identify its opener
     kLocked,    // `handle` holds a file lock, or has lost one
     kUnstored,  // `ino` has acknowledged writes that are not durable, or that have failed
     // client/views

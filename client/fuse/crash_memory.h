@@ -48,7 +48,7 @@ class CrashMemory final : public CrashNotes {
   // Like read(2) of one request from /dev/fuse. The same system call stores the request's first
   // bytes, so a crash cannot lose a request.
   ssize_t readRequest(int fuseFd, std::span<uint8_t> into);
-  // Stores a request that an earlier program has read.
+  // Stores a request that the mount read before a reload or a restart.
   void addRequest(std::string_view request);
   void answered(uint64_t unique);
 

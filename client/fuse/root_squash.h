@@ -1,8 +1,8 @@
-// The option `root_squash`: root's changes are checked and made as those of another user. The
+// The option `root_squash`: the mount checks and makes root's changes with another user's ids. The
 // kernel lets root pass all its checks, so the mount repeats them. One reactor thread.
 //
-// Reading is not checked. That would need refused lookups, and after a failed lookup the kernel
-// invalidates the name for all users (edge.h says why that does harm).
+// Reading is not checked. To check it, the mount would have to refuse lookups. But after a failed
+// lookup the kernel invalidates the name for all users (edge.h says why that does harm).
 #pragma once
 
 #include "client/fuse/edge.h"

@@ -1,8 +1,9 @@
 // A few threads for jobs that block. A job waits either for local resources or for other machines
 // (see `Blocks`). Threads are started when jobs need them. Jobs that wait for other machines may
 // occupy at most `maxThreads` - 1 threads, so one thread is left for local work. If local jobs
-// occupy all threads, the others get one extra thread. An eventfd tells the reactor that jobs have
-// finished. submit() and takeDone() are called on the reactor's thread.
+// occupy all threads, the pool starts one extra thread for the jobs that wait for other machines.
+// An eventfd tells the reactor that jobs have finished. submit() and takeDone() are called on the
+// reactor's thread.
 // Jobs run on a pool thread, with every signal blocked.
 #pragma once
 

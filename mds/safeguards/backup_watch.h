@@ -13,7 +13,8 @@ class BackupWatch {
   BackupWatch(Env& env, Proposer& proposer) : env_(env), proposer_(proposer) {}
 
   void useSettings(const Config& config);
-  // Call when a copy reports that it is up to date. Stores mds.backup_max_lag if that has no value.
+  // Call when a copy reports that it is up to date. If mds.backup_max_lag is not set, sets it to 15
+  // minutes.
   Task<void> noteCopied();
   // 0 if no copy has reported to this leader.
   [[nodiscard]] WallNs copiedNs() const { return copiedNs_; }

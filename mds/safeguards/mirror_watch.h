@@ -22,7 +22,7 @@ class MirrorWatch {
 
  private:
   struct Troubled {
-    std::string problem;  // continues "the mirror of DIR "
+    std::string problem;  // the alert's text after "the mirror of DIR "
     std::string path;     // only of mirrors with an alert of their own
     uint64_t pass = 0;    // the last pass over all ledgers that has found the problem
   };

@@ -18,7 +18,7 @@ class ScrubWatch {
   struct Late {
     TimePoint alertAt;
     Duration limit{};  // the age of the OSD's oldest scrub is above this
-    // The best values since the OSD became late.
+    // The highest `oldestNs` and the lowest `groupsLeft` reported since the OSD became late.
     WallNs oldestNs = 0;
     uint64_t groupsLeft = UINT64_MAX;
   };

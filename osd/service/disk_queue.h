@@ -49,7 +49,7 @@ class DiskQueue {
     AsyncMutex first;
     size_t requests = 0;
   };
-  // The work in flight, as a fraction of the unscaled limit.
+  // The work in flight, as a fraction of the limit for the device class. Ignores `share_`.
   [[nodiscard]] double load() const;
   [[nodiscard]] bool full() const { return load() >= share_; }
   void expireShare();

@@ -34,7 +34,8 @@ struct TreeEntry {
   friend class TreeWalk;
   std::optional<OwnedFd> directory_;
   std::atomic<size_t> unfinished_ = 1;  // the entry itself, and the entries directly below it
-  std::atomic<size_t> users_ = 1;  // of `directory_`: the listing, and the entries yet to be opened
+  // Counts the users of `directory_`: one for the listing, and one per entry yet to be opened.
+  std::atomic<size_t> users_ = 1;
 };
 
 // All methods may be called by several threads at once.

@@ -1,4 +1,5 @@
-// Finds the mappings of all machines by their locks (tools/nbd/owner.h), for `cairn volume ls`.
+// Finds the devices to which volumes are mapped, on all machines, for `cairn volume ls`. Each
+// mapping holds a lock that identifies it (tools/nbd/owner.h).
 #pragma once
 
 #include <map>
@@ -23,8 +24,8 @@ struct MappedVolumes {
   std::map<InodeId, std::vector<Mapped>> found;
   std::set<InodeId> uncertain;  // volumes that may have more mappings than those found
 
-  // True if `device` is known to hold no lock. `device` is a loop device of this machine, and
-  // `volume` is the volume that the path of its backing file names.
+  // True if `device` is known to hold no lock. `device` is a loop device of this machine. `volume`
+  // is the volume found at the path of the device's backing file.
   [[nodiscard]] bool isLost(const std::string& device, InodeId volume) const;
 };
 

@@ -1,8 +1,8 @@
 // `cairn volume iscsi`: serves one volume with tgtd. See cairn-iscsi(7). All calls block.
 //
-// tgtd opens its disk by path, and takes no lock. On the volume's file, it would go on writing
-// after the mount has lost its session and another gateway has taken over. So tgtd gets a mapping
-// (volume_map.h), whose requests all fail once the lock is lost.
+// tgtd opens its disk by path, and takes no lock. If tgtd opened the volume's file, it would go on
+// writing after the mount has lost its session and another gateway has taken over. So tgtd gets a
+// mapping (volume_map.h), whose requests all fail once the lock is lost.
 #pragma once
 
 #include <map>

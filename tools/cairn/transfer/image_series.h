@@ -22,7 +22,8 @@ class ImageSeries {
   [[nodiscard]] const std::string& id() const { return id_; }
   // The file name of the image with the highest number; empty if there is none.
   [[nodiscard]] const std::string& newest() const { return newest_; }
-  // The note of newest(). An error says why no image should be added to its chain.
+  // Checks the chain of backing files of newest(), and returns that image's ImageLabel::note. An
+  // error says why no image should be added to its chain.
   [[nodiscard]] Result<std::string> checkChain() const;
 
   // "NUMBER-TIME" for the next image.

@@ -1,4 +1,4 @@
-// Finds a volume in a snapshot, and the ranges that differ between two such states.
+// Finds a volume in a snapshot, and the ranges of a volume that differ between two snapshots.
 #pragma once
 
 #include "tools/cairn/transfer/site.h"
@@ -9,7 +9,7 @@ namespace cairn::tools::transfer {
 struct VolumeState {
   std::string volume, snapshot;
   DiffEntry file;
-  // One word that tells this state from those in other snapshots of the same name.
+  // Identifies this state, even if another snapshot reuses the name. Contains no spaces.
   std::string id;
 };
 
@@ -22,8 +22,9 @@ struct ChangedRange {
 };
 using RangeSink = std::function<Task<Result<void>>(ChangedRange)>;
 
-// Passes the changes below the size of `after` to `sink`, in ascending order and one at a time.
-// Without `before`, passes all stored data. Fails if one of the snapshots is removed meanwhile.
+// Passes the changed ranges to `sink`, in ascending order and one at a time. Stops at the volume's
+// size in `after`. Without `before`, passes all stored data. Fails if one of the snapshots is
+// removed meanwhile.
 Task<Result<void>> emitVolumeChanges(Site& site, const std::optional<VolumeState>& before,
                                      const VolumeState& after, RangeSink sink);
 

@@ -1,5 +1,6 @@
-// Gives the parts of a multipart upload their places in the upload's *slot file*, whose blocks the
-// object can share. README.md describes the method. One reactor thread.
+// Assigns *slots* to the parts of a multipart upload. A slot is a range of the upload's *slot
+// file*. The completed object can share that file's blocks. README.md describes the method. One
+// reactor thread.
 //
 // Invariant: at most one request ever writes to a slot.
 #pragma once
@@ -26,9 +27,10 @@ Task<Outcome<std::optional<SlotClaim>>> claimSlot(Call& call, Upload upload, uin
 Task<Outcome<void>> publishSlot(Store& store, InodeId upload, uint64_t number, SlotClaim claim,
                                 Record record);
 
-// A quota counts the whole slot file, including unused slots. This frees them: it moves the parts
-// into files of their own, and removes the slot file. Requests that still write to a slot fail.
-// Returns false if no slot is unused, or the copies would not fit. Requires: the upload's lock.
+// A quota counts the whole slot file, including unused slots. This function frees the unused slots:
+// it moves the parts into files of their own, and removes the slot file. Requests that still write
+// to a slot fail. Returns false if no slot is unused, or the copies would not fit. Requires: the
+// upload's lock.
 Task<Outcome<bool>> vacateSlots(Call& call, Attr upload);
 
 }  // namespace cairn::s3

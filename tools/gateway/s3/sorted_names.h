@@ -29,7 +29,7 @@ class SortedNames {
     return found->names;
   }
 
-  // Requires: `directory` was read before `names`.
+  // Requires: the attributes in `directory` were fetched before `names` was listed.
   void keep(const client::Attr& directory, std::string prefix, Names names) {
     size_t total = names->size();
     if (total < kLeastNames || total > kMostNames || find(directory, prefix)) return;
