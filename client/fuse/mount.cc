@@ -45,6 +45,13 @@ void raiseReadahead(Env& env, const std::string& directory, uint64_t bytes) {
                  {{"reason", "this process may not write " + path}});
 }
 
+// Linux reuses a device number at once, but the new device's entry in sysfs has another inode.
+// Returns 0 if sysfs does not show the device.
+ino_t incarnationOf(const std::string& device) {
+  struct stat st{};
+  return ::stat(("/sys/class/bdi/" + device).c_str(), &st) == 0 ? st.st_ino : 0;
+}
+
 // Lazy unmount: the mount leaves the namespace at once, and ends with its last user.
 bool detach(const std::string& directory) {
   if (::umount2(directory.c_str(), UMOUNT_NOFOLLOW | MNT_DETACH) == 0) return true;
@@ -113,6 +120,7 @@ class Ending {
   void watch(FuseEdge& edge, const GivenOptions& given, std::string device) {
     edge_ = &edge;
     device_ = std::move(device);
+    incarnation_ = incarnationOf(device_);
     scope_.spawn(onStop());
     if (given.background && given.retry)
       scope_.spawn(giveUpAfter(std::max(*given.retry, kFirstTry)));
@@ -132,7 +140,7 @@ class Ending {
     limitWait();
     // A view commits some changes at the release. If the filesystem is still mounted, `umount -f`
     // has cut the connection, and a closed file can have a writer that has not begun.
-    if (!closed.empty() && whereMounted(device_).empty())
+    if (!closed.empty() && (whereMounted(device_).empty() || deviceReused()))
       for (auto& handle : closed) co_await fs_.release(std::move(handle));
     Result<void> flushed = co_await fs_.unmount();
     ended_.set();
@@ -148,6 +156,11 @@ class Ending {
                    {{"mount", directory_}});
     stop_.set();
     co_await fs_.abandon();
+  }
+
+  [[nodiscard]] bool deviceReused() const {
+    const ino_t now = incarnationOf(device_);
+    return incarnation_ != 0 && now != 0 && now != incarnation_;
   }
 
   [[nodiscard]] bool serving() const { return edge_ != nullptr && edge_->mounted(); }
@@ -185,6 +198,7 @@ class Ending {
   Event& stop_;
   FuseEdge* edge_ = nullptr;
   std::string device_;
+  ino_t incarnation_ = 0;
   const Progress& progress_;
   bool limited_ = false;
   Event ended_;

@@ -143,8 +143,9 @@ def the_end_of_a_mount_commits_only_closed_keys(cluster, a):
         socket.send_fds(sender, [b"."], [key.fileno()])
     os.kill(process, signal.SIGSTOP)
     holder.close()
-    os.kill(process, signal.SIGCONT)
-    eventually(lambda: not alive(process), "the process of the mount ends")
+    with another_mount(cluster, "next"):  # it usually gets the same device number
+        os.kill(process, signal.SIGCONT)
+        eventually(lambda: not alive(process), "the process of the mount ends")
     equal(read(f"{a}/last"), b"")
 
 
