@@ -1,4 +1,6 @@
 """Multipart uploads that share their blocks. test_s3.py runs this after s3_classes.py has made the pool "cold"."""
+# The harness has no annotations.
+# mypy: allow-untyped-calls
 import base64
 import concurrent.futures
 import contextlib

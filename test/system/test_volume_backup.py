@@ -1,5 +1,7 @@
 #!/usr/bin/env python3
 """Each image of `cairn volume backup` restores its snapshot with qemu-img, and `volume diff` lists exactly the changes."""
+# The harness has no annotations.
+# mypy: allow-untyped-calls
 import fcntl
 import glob
 import json

@@ -1,5 +1,7 @@
 #!/usr/bin/env python3
 """An iSCSI gateway requires CHAP, keeps acknowledged writes, owns its volume, and is fenced when another takes over."""
+# The harness has no annotations.
+# mypy: allow-untyped-calls
 import contextlib
 import ctypes
 import json
