@@ -163,7 +163,6 @@ def rebuilds_directory() -> None:
         told = subprocess.run([CAIRN, *words, "--data", c.data], capture_output=True, text=True, check=False)
         check(re.search(f"doubtful: /single/file.*{reason}", told.stdout), f"fsck names the file: {told.stdout}{told.stderr}")
     check(told.stdout.count("doubtful") == 1, f"no other file has holes: {told.stdout}")
-    shutil.rmtree(single)
 
 
 def moved_files_survive() -> None:
@@ -185,12 +184,13 @@ def moved_files_survive() -> None:
     for size in sizes:
         got = subprocess.check_output(["dd", f"if={moved}/{size}", "iflag=direct", "bs=1M", "status=none"], timeout=60)
         check(got == DATA[:size], f"the moved file of {size} bytes has its data")
-    shutil.rmtree(moved)
 
 
 def frees_objects() -> None:
+    """All removals follow the last rebuild, because a rebuild brings back the chunks that were removed after its point."""
     c.cairn("snapshot", "rm", top, "before")
-    shutil.rmtree(top)
+    for name in ("top", "single", "moved"):
+        shutil.rmtree(f"{c.mount}/{name}")
     eventually(lambda: not objects(), "the bucket is empty", 60)
     with open(f"{c.data}/targets.json", encoding="utf-8") as f:
         address = next(group["targets"][0] for group in json.load(f) if group["labels"]["instance"] == "osd2")
