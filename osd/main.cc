@@ -29,6 +29,9 @@ StoreOptions storeOptions(const Config& config, ObjectStore* bucket) {
   store.signatureOf = deviceSignature;
   store.reserveAgain = reserveAgain;
   store.sizeBytes = config.bytes("osd.size");
+  // The default of osd.size is no request to grow.
+  store.sizeIsChosen = config.source("osd.size") != "default";
+  store.grow = config.boolean("osd.grow");
   store.walBytes = config.bytes("osd.wal_bytes");
   store.cacheBytes = config.bytes("osd.cache_bytes");
   store.reserveBytes = config.bytes("osd.reserve");

@@ -65,7 +65,7 @@ struct StoreOptions {
   // A raw block device that holds the log and the data, instead of the files `block` and `log`.
   // open() needs this option only if the device has moved.
   std::optional<std::string> device;
-  uint64_t sizeBytes = 0;            // total size of the files `block` and `log`; used by create()
+  uint64_t sizeBytes = 0;            // total size of the files `block` and `log`
   uint64_t walBytes = 256 * kMiB;    // size of the log, at least 4 MiB; used by create()
   uint64_t cacheBytes = 256 * kMiB;  // memory limit for cached chunk maps
   // The *reserve*: free space that is kept for overwrites. New data may not use it. The reserve is
@@ -89,6 +89,10 @@ struct StoreOptions {
   // The sizes of the read cache (osd/cache/README.md). A store in a bucket has no such cache.
   uint64_t memoryCacheBytes = 0;
   uint64_t ssdCacheBytes = 0;  // of the file `cache`; only for a store on a device
+  // If true, open() enlarges the store: to fill its device, or else to `sizeBytes` if
+  // `sizeIsChosen`. A store in a file needs `reserveAgain` for that.
+  bool grow = false;
+  bool sizeIsChosen = false;
 };
 
 // Reads for clients may use the cache. Scrubs and repairs must see the disk's own contents.

@@ -28,6 +28,10 @@ constexpr Setting kOsd[] = {
      "Size of the store's file when there is no osd.device. It is preallocated when the store is "
      "created. With osd.bucket: the capacity of the OSD, which takes no space until it is used.",
      Unit::kBytes, "16GiB", 64 * kMi, 1024 * kTi},
+    {"osd.grow",
+     "Whether an existing store grows at the start, to fill osd.device or to reach osd.size. A "
+     "store cannot shrink again. See cairn-osd(8).",
+     Unit::kBool, "false"},
     {"osd.bucket",
      "URL of an S3 bucket that holds the data, with an optional prefix: "
      "https://HOST/BUCKET/PREFIX. "

@@ -278,12 +278,13 @@ Result<void> reserveAgain(const std::string& path, uint64_t bytes, uint64_t spar
   if (creating && errno != ENOENT) return openError(path, errno, false);
   if (!creating && !S_ISREG(st.st_mode)) return {};
   const uint64_t held = creating ? 0 : static_cast<uint64_t>(st.st_blocks) * kStatBlockBytes;
-  if (held >= bytes) return {};
-  const std::string what =
-      "cannot reserve " + sizeText(roundUp(bytes - held, kMiB)) + " for " + path;
+  // st_blocks also counts the file's metadata, so it does not prove that the file is long enough.
+  if (held >= bytes && static_cast<uint64_t>(st.st_size) >= bytes) return {};
+  const uint64_t missing = bytes - std::min(held, bytes);
+  const std::string what = "cannot reserve " + sizeText(roundUp(missing, kMiB)) + " for " + path;
   auto free = freeSpace(creating ? parentOf(path) : path);
   TRY(free);
-  if (*free < bytes - held + spareBytes)
+  if (*free < missing + spareBytes)
     return fail(Errc::kNoSpace, what + ": " + sizeText(*free) + " are free, and " +
                                     sizeText(spareBytes) + " must stay free");
   Opening file(path);

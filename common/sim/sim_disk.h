@@ -10,6 +10,7 @@
 //     whole, in part or not at all.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <list>
@@ -41,6 +42,8 @@ class StoredFile {
 
   [[nodiscard]] const std::string& path() const { return path_; }
   [[nodiscard]] uint64_t size() const { return size_; }
+  // Appends zeros, durably.
+  void extendTo(uint64_t sizeBytes) { size_ = std::max(size_, sizeBytes); }
   // Offsets and lengths are multiples of kBlockSize and inside the file.
   void read(uint64_t offset, MutBytes into) const;
   void write(uint64_t offset, Bytes bytes, bool durable);
@@ -73,7 +76,7 @@ class StoredFile {
     return b.unsynced.empty() ? b.durable : b.unsynced.back().bytes;
   }
   const std::string path_;
-  const uint64_t size_;
+  uint64_t size_;
   std::unordered_map<uint64_t, Block> blocks_;  // blocks ever written; never iterated
   std::set<uint64_t> dirty_;                    // blocks with unsynced versions
   uint64_t version_ = 0;

@@ -14,6 +14,7 @@ osd_sources += files(
   'deferred.cc',
   'discarder.cc',
   'extent_group.cc',
+  'growth.cc',
   'history.cc',
   'history_check.cc',
   'log_move.cc',

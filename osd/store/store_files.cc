@@ -3,30 +3,13 @@
 #include "common/logging/log.h"
 #include "osd/bucket/point_reader.h"
 #include "osd/store/chunk_store.h"
+#include "osd/store/growth.h"
+#include "osd/store/headroom.h"
 #include "osd/store/log_move.h"
 
 namespace cairn::osd {
 
 namespace {
-
-// Metadata is about 1/1000 of the data, twice that while LevelDB compacts. An operator can delete
-// the ballast when the host's file system is full and the store has stopped.
-constexpr uint64_t kBallastShare = 256;
-constexpr uint64_t kMinBallast = 4 * kMiB;
-constexpr uint64_t kMaxBallast = kGiB;
-// Room for LevelDB's log and a compaction, and for an MDS that shares the file system.
-constexpr uint64_t kMetadataRoom = 512 * kMiB;
-
-uint64_t ballastBytes(const Superblock& layout) {
-  return roundUp(std::clamp(layout.sizeBytes / kBallastShare, kMinBallast, kMaxBallast),
-                 kBlockSize);
-}
-
-// The space that optional files leave free. A start that follows the removal of the ballast must
-// not take that space.
-uint64_t bytesToSpare(const Superblock& layout) {
-  return ballastBytes(layout) + kMetadataRoom;
-}
 
 KvOptions kvOptions(Env& env, bool writable) {
   KvOptions o;
@@ -344,7 +327,7 @@ Task<Result<void>> updateFiles(Env& env, const StoreOptions& options, StoreFiles
     auto mended = co_await writeSuperblock(env, *files.file, layout, files.damagedSuperblock->copy);
     if (layout.old || movesLog) CO_TRY(mended);  // never overwrite the only good copy
   }
-  // Upgrade the version before writing anything that an older program would not understand.
+  // The new version or size must be durable before any write depends on it.
   if (layout.old) CO_TRY(co_await writeSuperblocks(env, *files.file, layout));
   if (movesLog) CO_TRY(co_await moveLog(env, options, files, secret));
   if (!layout.ownLogFile()) (void)co_await env.disk.remove(logPath(options));
@@ -515,6 +498,7 @@ Task<Result<StoreFiles>> openStoreFiles(Env& env, StoreOptions options, bool wri
     out.osdId = OsdId(Decoder(*osd).get<uint32_t>());
   else if (osd.error().code != Errc::kNotFound)
     CO_TRY(osd);
+  if (writable) CO_TRY(co_await prepareGrowth(env, options, out));
   const uint64_t localBytes = out.superblock.inBucket ? out.file->size() : out.superblock.sizeBytes;
   CO_TRY(co_await attachBucket(env, options, out, *secret));
   if (writable) attachCache(env, options, out);

@@ -1,5 +1,6 @@
 #include "osd/store/superblock.h"
 
+#include <algorithm>
 #include <cstddef>
 #include <optional>
 #include <utility>
@@ -188,6 +189,12 @@ Task<Result<Superblock>> readSuperblock(Env& env, File& file, const std::string&
     if (s && good && s->hasBlobs != good->hasBlobs) old = s->hasBlobs = good->hasBlobs = true;
     // After an interrupted move of the log, the first copy is the newer one.
     if (s && good) old = std::exchange(s->logMoved, good->logMoved) != good->logMoved || old;
+    // After an interrupted growth, the file has the larger size already.
+    if (s && good && s->sizeBytes != good->sizeBytes) {
+      s->sizeBytes = good->sizeBytes = std::max(s->sizeBytes, good->sizeBytes);
+      s->dataBlocks = good->dataBlocks = std::max(s->dataBlocks, good->dataBlocks);
+      old = true;
+    }
     if (!s) {
       // Report a newer format even if the other copy is readable. Prefer "damaged" to "not found",
       // because it says more.
@@ -202,7 +209,7 @@ Task<Result<Superblock>> readSuperblock(Env& env, File& file, const std::string&
   if (!good) co_return fail(std::move(bad->error));
   if (good->sizeBytes > file.size() && !good->inBucket)
     co_return fail(Errc::kCorrupt, path + " has " + std::to_string(file.size()) +
-                                       " bytes, but the store in it was made with " +
+                                       " bytes, but the store in it needs " +
                                        std::to_string(good->sizeBytes) +
                                        ": it was truncated, or this is another device");
   good->old = old;

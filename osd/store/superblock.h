@@ -1,6 +1,7 @@
 // The superblock lies at the start of a store, and records the store's format, identity and layout.
 // Store::create() writes two copies of it. The copies change only when the store is upgraded to a
-// newer format version, gets a new disk key, stores its first compressed data, or moves its log.
+// newer format version, gets a new disk key, stores its first compressed data, moves its log, or
+// grows.
 #pragma once
 
 #include <optional>
@@ -18,13 +19,13 @@ namespace cairn::osd {
 struct Superblock {
   Uuid store;
   Uuid cluster;
-  uint64_t sizeBytes = 0;  // size of the file or device when the store was created
+  uint64_t sizeBytes = 0;  // the part of the file or device that the store uses
   uint64_t walOffset = 0;  // 0: the log is a file of its own
   uint64_t walBytes = 0;
   uint64_t dataOffset = 0;
   uint64_t dataBlocks = 0;
   // True if the copies on disk need rewriting: a copy has format version 2, or the two copies
-  // differ in `key`, `hasBlobs` or `logMoved` (below). This field is not stored.
+  // differ in their size, `key`, `hasBlobs` or `logMoved` (below). This field is not stored.
   bool old = false;
   std::optional<KeyHeader> key = {};  // set if the store is encrypted
   bool hasBlobs = false;              // true if the store may hold compressed data

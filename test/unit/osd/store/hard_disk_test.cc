@@ -121,12 +121,6 @@ TEST_CASE("hard disk: small writes slow down to the disk's pace, and do not stal
   CHECK(slowest < 1s);
 }
 
-Task<void> openAndClose(Env env, StoreOptions options, bool& opened) {
-  auto store = co_await Store::open(env, std::move(options));
-  opened = store.has_value();
-  if (store) co_await (*store)->close();
-}
-
 TEST_CASE("hard disk: a power loss during a move of the log loses no write") {
   for (const bool outwards : {true, false}) {
     HardDiskHost host;

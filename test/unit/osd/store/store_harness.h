@@ -79,6 +79,12 @@ inline Buffer tagged(BufferPool& pool, uint64_t tag, size_t blocks) {
   return data;
 }
 
+inline Task<void> openAndClose(Env env, StoreOptions options, bool& opened) {
+  auto store = co_await Store::open(env, std::move(options));
+  opened = store.has_value();
+  if (store) co_await (*store)->close();
+}
+
 class StoreHost {
  public:
   explicit StoreHost(uint64_t seed, StoreOptions o = smallStore()) : world(seed), options(o) {

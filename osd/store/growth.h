@@ -1,0 +1,14 @@
+// Enlarges a store while it is opened. The data area is the last part of the file or device, and
+// the list of free blocks is not stored. So only the superblocks change.
+#pragma once
+
+#include "osd/store/chunk_store.h"
+
+namespace cairn::osd {
+
+// Follows StoreOptions::grow. Durably extends the store's file, and updates `files.superblock`,
+// which the caller must then write. If the file cannot be extended, logs a warning and keeps the
+// old size. Requires: `files.file` is not wrapped yet, and `files.kv` is open.
+Task<Result<void>> prepareGrowth(Env& env, const StoreOptions& options, StoreFiles& files);
+
+}  // namespace cairn::osd
