@@ -94,6 +94,7 @@ work_sources += files('cairn/report/archive.cc', 'cairn/report/parts.cc', 'cairn
   'cairn/report/tar.cc')
 
 cairn_sources += files('cairn/cache.cc', 'cairn/daemon_starts.cc', 'cairn/embedded_metrics.cc', 'cairn/mds_group.cc', 'cairn/osd_add.cc',
+                       'cairn/osd_stores.cc',
   'cairn/osd_doubts.cc', 'cairn/osd_selection.cc', 'cairn/sync.cc')
 work_lib = static_library('cairn_work', work_sources, include_directories: root_inc, link_with: walk_lib,
   dependencies: [dep_audit, dep_client_fuse, dep_client_views, dep_curl, dep_http, dep_json, dep_nbd, dep_tierd, dep_xxhash, dep_load],

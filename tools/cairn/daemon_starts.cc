@@ -56,12 +56,11 @@ Result<void> startMds(const Embedded& e, const std::string& name, const Endpoint
 }
 
 Words storageArguments(const Embedded& e, const EmbeddedOsd& o) {
-  if (o.bucket.url.empty())
-    return {"--set", "osd.class=" + o.deviceClass, "--set",
-            "osd.size=" + std::to_string(e.osdBytes)};
-  return {"--set", "osd.bucket=" + o.bucket.url,
-          "--set", "osd.bucket_credentials=" + o.bucket.credentials,
-          "--set", "osd.size=" + std::to_string(o.bucket.bytes)};
+  const Words size{"--set", "osd.size=" + std::to_string(o.bytes != 0 ? o.bytes : e.osdBytes),
+                   "--set", "osd.grow=true"};
+  if (o.bucket.url.empty()) return size + Words{"--set", "osd.class=" + o.deviceClass};
+  return size + Words{"--set", "osd.bucket=" + o.bucket.url, "--set",
+                      "osd.bucket_credentials=" + o.bucket.credentials};
 }
 
 }  // namespace

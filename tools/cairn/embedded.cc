@@ -79,8 +79,8 @@ Result<Embedded> Embedded::load(const std::string& directory) {
     e.osdBytes = j.value("osd_bytes", uint64_t{0});
     for (const auto& o : j.at("osds")) {
       e.osds.push_back({o.at("number"), o.at("port"), o.value("class", "ssd")});
-      if (o.contains("bucket"))
-        e.osds.back().bucket = {o.at("bucket"), nameIn(o, "credentials"), o.at("bytes")};
+      if (o.contains("bucket")) e.osds.back().bucket = {o.at("bucket"), nameIn(o, "credentials")};
+      e.osds.back().bytes = o.value("bytes", uint64_t{0});
     }
   } catch (const nlohmann::json::exception& x) {
     return fail(Errc::kCorrupt, quotedName(file) + ": " + x.what());
@@ -113,9 +113,10 @@ Result<void> Embedded::save() const {
   j["osds"] = nlohmann::json::array();
   for (const auto& o : osds) {
     j["osds"].push_back({{"number", o.number}, {"port", o.port}, {"class", o.deviceClass}});
+    if (o.bytes != 0) j["osds"].back()["bytes"] = o.bytes;
     if (o.bucket.url.empty()) continue;
     j["format"] = kBucketFormat;
-    j["osds"].back().update({{"bucket", closestUtf8(o.bucket.url)}, {"bytes", o.bucket.bytes}});
+    j["osds"].back()["bucket"] = closestUtf8(o.bucket.url);
     setName(j["osds"].back(), "credentials", o.bucket.credentials);
   }
   std::string file = path("embedded.json"), fresh = file + ".new", text = j.dump(2) + "\n";

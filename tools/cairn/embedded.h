@@ -26,7 +26,6 @@ namespace cairn::tools {
 struct EmbeddedBucket {
   std::string url;          // "" if the OSD's data is on the local disk
   std::string credentials;  // an absolute path
-  uint64_t bytes = 0;       // replaces Embedded::osdBytes
 };
 
 struct EmbeddedOsd {
@@ -34,6 +33,7 @@ struct EmbeddedOsd {
   uint16_t port = 0;
   std::string deviceClass = "ssd";
   EmbeddedBucket bucket = {};
+  uint64_t bytes = 0;  // size of its store; 0: Embedded::osdBytes
 };
 
 class Embedded {
@@ -53,7 +53,7 @@ class Embedded {
   std::string mount;      // the mount point; "" if `up` does not mount the cluster
   std::string cluster;    // the cluster's UUID; "" until the MDS has started once
   std::string diskKey;    // the file of disk keys; "" if the cluster is not encrypted
-  uint64_t osdBytes = 0;  // size of each OSD's store
+  uint64_t osdBytes = 0;  // the default size of an OSD's store
 
   // The cluster UUID that is stored in the MDS's data; "" if there is none.
   [[nodiscard]] std::string storedCluster() const;

@@ -6,10 +6,10 @@
 
 #include "tools/cairn/cluster_change.h"
 #include "tools/cairn/command.h"
-#include "tools/cairn/daemon_starts.h"
 #include "tools/cairn/embedded.h"
 #include "tools/cairn/embedded_metrics.h"
 #include "tools/cairn/osd_share.h"
+#include "tools/cairn/osd_stores.h"
 
 namespace cairn::tools {
 
@@ -28,60 +28,6 @@ std::string osdName(uint32_t id) {
   return "osd." + std::to_string(id);
 }
 
-// Finds the embedded daemon of an OSD by its port. Null if the daemon serves a newer OSD: a daemon
-// with a new store keeps its port but gets a new id.
-const EmbeddedOsd* daemonOf(const Embedded& e, const ClusterMap& map, const OsdEntry& osd) {
-  for (const auto& [id, other] : map.osds)
-    if (other.id > osd.id && other.addr == osd.addr) return nullptr;
-  for (const auto& o : e.osds)
-    if (osd.addr.ends_with(":" + std::to_string(o.port))) return &o;
-  return nullptr;
-}
-
-Result<void> rebuildEmbedded(OsdOptions o) {
-  o.target.data = normalPath(o.target.data.empty() ? defaultDataDirectory() : o.target.data);
-  auto lock = EmbeddedLock::take(o.target.data);
-  TRY(lock);
-  auto e = Embedded::load(o.target.data);
-  TRY(e);
-  if (!e->anyMdsRuns())
-    return fail(
-        Errc::kUnavailable,
-        quotedName(e->directory) +
-            ": this cluster is not running; start its other daemons with: cairn up --data " +
-            quotedName(e->directory));
-  ClusterMap map;
-  const auto keepMap = [&](const ClusterView& v) {
-    map = v.map;
-    return Result<void>();
-  };
-  if (withClusterView(o.target, keepMap) != 0) return fail(Errc::kCanceled);  // printed already
-  const OsdEntry* osd = map.osd(OsdId(o.id));
-  const EmbeddedOsd* daemon = osd == nullptr ? nullptr : daemonOf(*e, map, *osd);
-  if (daemon == nullptr || daemon->bucket.url.empty())
-    return fail(Errc::kInvalid, osdName(o.id) + " is not an OSD in a bucket; see: cairn osd ls");
-  if (const auto pid = DaemonProcess(*e, "osd" + std::to_string(daemon->number)).running())
-    return fail(Errc::kBusy,
-                osdName(o.id) + " still runs; stop it first: kill " + std::to_string(*pid));
-  TRY(rebuildStore(*e, *daemon, osd->uuid.text()));
-  return startOsd(*e, *daemon);
-}
-
-void addRebuildCommand(CLI::App& osd, int& exitCode) {
-  auto o = std::make_shared<OsdOptions>();
-  auto* c = osd.add_subcommand("rebuild",
-                               "Rebuild the lost directory of an embedded OSD from its bucket; "
-                               "elsewhere, run cairn-osd --rebuild");
-  c->add_option("--data", o->target.data, "The embedded cluster (default: ~/.local/share/cairn)")
-      ->type_name("DIR");
-  c->add_option("ID", o->id, "Number of the OSD, from `cairn osd ls`")->required();
-  c->callback([o, &exitCode] {
-    const auto done = rebuildEmbedded(*o);
-    if (!done && done.error().code != Errc::kCanceled) printError(done.error());
-    exitCode = done ? 0 : 1;
-  });
-}
-
 bool listed(const ClusterMap& map, OsdId id) {
   for (const auto& [poolId, pool] : map.pools)
     for (const auto& pg : pool.pgs)
@@ -98,7 +44,7 @@ Task<Result<ClusterMap>> fetchMap(MdsConnection& connection) {
 
 // For an embedded cluster, whose daemons this program manages: stops an OSD that holds no more
 // data, and waits until the MDS marks it down.
-Task<Result<void>> retire(Env& env, const Embedded& e, OsdId id) {
+Task<Result<void>> retire(Env& env, Embedded& e, OsdId id) {
   MdsConnection connection(env, e.mdsEndpoints());
   Result<void> outcome;
   const TimePoint deadline = env.reactor.now() + kDownPatience;
@@ -210,7 +156,7 @@ void addOsdAdminCommands(CLI::App& osd, int& exitCode) {
                "and `cairn fsck` lists them");
   rm->callback([o = rmOptions, &exitCode] { exitCode = removeOsd(*o); });
   addRebalanceCommand(osd, exitCode);
-  addRebuildCommand(osd, exitCode);
+  addOsdStoreCommands(osd, exitCode);
 }
 
 }  // namespace cairn::tools

@@ -20,7 +20,7 @@ namespace {
 
 struct OsdAddOptions {
   std::string data, deviceClass = "ssd";
-  std::string bucket, credentials, size = "1TiB";
+  std::string bucket, credentials, size;
   unsigned count = 1;
 };
 
@@ -35,15 +35,15 @@ Result<void> addToEmbedded(const OsdAddOptions& o) {
                 quotedName(directory) +
                     ": this cluster is not running; start it with: cairn up --data " +
                     quotedName(directory));
-  if (o.bucket.empty() && o.credentials.empty())
-    return addRunning(*loaded, o.count, {o.deviceClass});
-  if (o.bucket.empty() || o.credentials.empty())
+  if (o.bucket.empty() != o.credentials.empty())
     return fail(Errc::kInvalid,
                 "give both --bucket URL and --credentials FILE; see cairn-cloud(7)");
-  auto bytes = parseBytes(o.size);
+  if (o.bucket.empty() && o.size.empty()) return addRunning(*loaded, o.count, {o.deviceClass});
+  auto bytes = parseBytes(o.size.empty() ? "1TiB" : o.size);
   TRY(bytes);
   TRY(checkOsdSize(*bytes, "--size"));
-  return addRunning(*loaded, o.count, {"cloud"}, {o.bucket, normalPath(o.credentials), *bytes});
+  if (o.bucket.empty()) return addRunning(*loaded, o.count, {o.deviceClass}, {}, *bytes);
+  return addRunning(*loaded, o.count, {"cloud"}, {o.bucket, normalPath(o.credentials)}, *bytes);
 }
 
 }  // namespace
@@ -80,11 +80,12 @@ Result<void> addOsds(Embedded& e, unsigned wanted, const std::vector<std::string
 }
 
 Result<void> addRunning(Embedded& e, unsigned count, const std::vector<std::string>& classes,
-                        const EmbeddedBucket& bucket) {
+                        const EmbeddedBucket& bucket, uint64_t bytes) {
   for (; count > 0; --count) {
     Embedded before = e;
     TRY(addOsds(e, static_cast<unsigned>(e.osds.size()) + 1, classes));
     e.osds.back().bucket = bucket;
+    e.osds.back().bytes = bytes;
     const EmbeddedOsd added = e.osds.back();
     const std::string name = "osd" + std::to_string(added.number);
     const bool existed = ::access(e.path(name).c_str(), F_OK) == 0;
@@ -133,8 +134,7 @@ void addOsdAddCommand(CLI::App& osd, int& exitCode) {
   c->add_option("--credentials", o->credentials,
                 "The bucket's access key, as in ~/.aws/credentials")
       ->type_name("FILE");
-  c->add_option("--size", o->size, "The capacity of each OSD in the bucket (default: 1TiB)")
-      ->needs("--bucket")
+  c->add_option("--size", o->size, "The size of each (default: as the others; in a bucket, 1TiB)")
       ->type_name("SIZE");
   c->callback([o, &exitCode] {
     const auto added = addToEmbedded(*o);

@@ -18,7 +18,8 @@ Result<uint16_t> newPort(const Embedded& e);
 // Extends the plan to `wanted` OSDs. Does not save the plan or start any OSD.
 Result<void> addOsds(Embedded& e, unsigned wanted, const std::vector<std::string>& classes);
 // Adds `count` OSDs to a running cluster. An OSD that fails to start is dropped from the plan.
+// `bytes` is EmbeddedOsd::bytes.
 Result<void> addRunning(Embedded& e, unsigned count, const std::vector<std::string>& classes,
-                        const EmbeddedBucket& bucket = {});
+                        const EmbeddedBucket& bucket = {}, uint64_t bytes = 0);
 
 }  // namespace cairn::tools

@@ -377,6 +377,8 @@ Result<void> upLocked(const UpOptions& o, const std::string& directory) {
       TRY(size);
       TRY(checkOsdSize(*size, "--osd-size"));
       e.osdBytes = *size;
+    } else if (!o.osdSize.empty() && parseBytes(o.osdSize).value_or(0) > e.osdBytes) {
+      step("--osd-size applies only to a new cluster; to enlarge this one, use: cairn osd grow");
     }
     TRY(makeKey(e, fresh, o.secure));
     // A new directory gets the plan first: a later `up` would refuse other files without it.
