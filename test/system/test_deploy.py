@@ -171,6 +171,14 @@ def grow(site: Site) -> None:
     check([osd["id"] for osd in site.ask("status")["osds"]] == [1, 2, 4], "the disk is replaced")
 
 
+def restart_one_host(site: Site) -> None:
+    before, small = site.invocations(), site.ask("status")["osds"][-1]["bytes_total"]
+    site.change('data = "/srv/new"', 'data = "/srv/new", size = "600MiB", grow = true')
+    site.deploy("restart", "c", "--yes")
+    check(len(before - site.invocations()) == 2, "only the daemons of that host have restarted")
+    check(site.ask("status")["osds"][-1]["bytes_total"] > small, "its OSD has grown")
+
+
 def interrupted_upgrade(site: Site) -> None:
     make_packages(site.hosts.root / "packages", "second")
     before = site.invocations()
@@ -221,6 +229,7 @@ def main() -> None:
     atexit.register(writer.kill)
     wrong_changes(site)
     grow(site)
+    restart_one_host(site)
     interrupted_upgrade(site)
     lose_the_first_host(site, device)
     before = site.invocations()

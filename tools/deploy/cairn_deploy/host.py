@@ -60,6 +60,7 @@ class Host:
         self.uses_dnf = has_dnf and not (has_apt and like_debian)
         self.hostname: str = system["hostname"]
         self.files: dict[str, str] = {}
+        self.restart_requested = False
 
     def connect(self) -> None:
         self.errors = tempfile.TemporaryFile()

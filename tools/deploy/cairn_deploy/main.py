@@ -22,6 +22,7 @@ def parse_arguments() -> argparse.Namespace:
     for name, text in {"init": "print a cluster file for these hosts",
                        "plan": "show the steps that apply would take",
                        "apply": "create, change, upgrade or start the cluster, so that it matches the file",
+                       "restart": "like apply, and also restart the daemons in turn, while the cluster stays in use",
                        "reboot": "reboot the servers one at a time, while the cluster stays in use",
                        "stop": "unmount and stop the whole cluster; the data stays"}.items():
         command = commands.add_parser(name, help=text, description=text[0].upper() + text[1:] + ".")
@@ -33,9 +34,9 @@ def parse_arguments() -> argparse.Namespace:
                                  help="a further small host that lets two servers, or two sites, take over from each other")
             continue
         command.add_argument("file", metavar="FILE", help="the cluster file")
-        if name == "reboot":
+        if name in ("restart", "reboot"):
             command.add_argument("hosts", metavar="HOST", nargs="*", help="only these hosts")
-        if name in ("apply", "reboot"):
+        if name in ("apply", "restart", "reboot"):
             command.add_argument("--allow-pause", action="store_true", help="also restart OSDs that a pool cannot do without")
         if name != "plan":
             command.add_argument("-y", "--yes", action="store_true", help="do not ask before the first step")
@@ -99,19 +100,23 @@ def run(arguments: argparse.Namespace) -> int:
         say(draft(list(dict.fromkeys(arguments.hosts)), arguments.witness, arguments.packages, ssh))
         return 0
     wanted = spec.load(arguments.file)
-    if command == "reboot":
+    if command in ("restart", "reboot"):
         spec.check_known(f"the hosts of {arguments.file}", arguments.hosts, [host.name for host in wanted.hosts])
-    if command in ("plan", "apply"):
+    follows_file = command in ("plan", "apply", "restart")
+    if follows_file:
         for risk in risks(wanted):
             warn(risk)
     plan = Plan(Cluster(wanted, ssh, locked=command != "plan"), getattr(arguments, "allow_pause", False))
+    if command == "restart":
+        for host in plan.cluster.hosts:
+            host.restart_requested = host.name in arguments.hosts or not arguments.hosts
     if command == "reboot":
         steps = power.reboot_steps(plan, arguments.hosts)
     else:
         steps = power.stop_steps(plan) if command == "stop" else plan.steps()
     if steps:
         show(steps)
-        if command in ("plan", "apply"):
+        if follows_file:
             for warning in filter(None, in_parallel(lambda host: firewall_warning(plan, host), plan.cluster.hosts)):
                 warn(warning)
         if command == "plan":

@@ -92,6 +92,8 @@ class Service:
             return "new release"
         if self.changed_files() or self.host.files.get(f"{NOTES}/{self.unit}") == state["InvocationID"]:
             return "new settings"
+        if self.host.restart_requested:
+            return "as requested"
         return "" if state["UnitFileState"] == "enabled" else "not enabled"
 
     def step(self, text: str, run: Callable[[], object]) -> Step:
