@@ -27,7 +27,7 @@ mds:
 osd:
   count: 3 # each needs a node of its own
   shrinkTo: 0 # confirms a lower count
-  size: 100Gi # fixed; the store takes nine tenths, less 1 GiB
+  size: 100Gi # the store takes nine tenths, less 1 GiB; to raise it, see cairn-kubernetes(7)
   storageClass: "" # fixed; empty: the default class
   settings: {} # of [osd] in cairn.conf(5), like {class: hdd}
   resources:

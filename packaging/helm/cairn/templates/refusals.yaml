@@ -55,7 +55,8 @@
       {{- $size := $claim.resources.requests.storage }}
       {{- $class := $claim.storageClassName | default "" }}
       {{- if or (ne (include "cairn.mebibytes" $size) $mebibytes) (ne $class $own.storageClass) }}
-        {{- fail (printf "%s: its volumes cannot change; keep size=%s and storageClass=%q" $role $size $class) }}
+        {{- $growth := eq $role "osd" | ternary ", or see LARGER OSDS in cairn-kubernetes(7)" "" }}
+        {{- fail (printf "%s: its volumes cannot change; keep size=%s and storageClass=%q%s" $role $size $class $growth) }}
       {{- end }}
       {{- if and (eq $role "mds") (gt (int $own.count) 1) (not .template.spec.initContainers) }}
         {{- fail "mds.count: a running server cannot become a group; uninstall, which keeps the data, and install again" }}
