@@ -118,17 +118,17 @@ Task<Outcome<File>> openSlotFile(Call& call, const Upload& upload) {
 }
 
 // Returns nothing if another request may have claimed the slot before.
-Task<Outcome<std::optional<Attr>>> makeStub(Store& store, Attr upload, uint64_t number) {
-  auto stub = co_await store.fs.mknod(upload.ino, claimName(number), S_IFREG | 0600, 0,
-                                      store.makerIn(upload));
-  if (!stub && stub.error().code == Errc::kExists) co_return std::nullopt;
-  if (!stub) co_return uploadFault(stub.error());
+Task<Outcome<std::optional<Attr>>> makePlaceholder(Store& store, Attr upload, uint64_t number) {
+  auto placeholder = co_await store.fs.mknod(upload.ino, claimName(number), S_IFREG | 0600, 0,
+                                             store.makerIn(upload));
+  if (!placeholder && placeholder.error().code == Errc::kExists) co_return std::nullopt;
+  if (!placeholder) co_return uploadFault(placeholder.error());
   // The name is also free after publishSlot() or removeUpload(). Test for them in this order.
   auto part = co_await store.find(upload.ino, std::to_string(number));
   CO_TRY(part);
   auto open = co_await agreedNumber(store, upload.ino, kSlotsXattr);
   CO_TRY(open);
-  if (!*part && *open != 0) co_return *stub;
+  if (!*part && *open != 0) co_return *placeholder;
   (void)co_await store.fs.unlink(upload.ino, claimName(number), store.caller);
   co_return std::nullopt;
 }
@@ -150,7 +150,7 @@ Task<Outcome<std::map<std::string, Record>>> partsInSlots(Store& store, InodeId 
 
 // Afterwards no request can claim or publish a slot.
 Task<Outcome<void>> revokeClaims(Store& store, InodeId upload) {
-  // New requests then make no stub, which the holder of a revoked claim could rename.
+  // New requests then make no placeholder, which the holder of a revoked claim could rename.
   CO_TRY(co_await store.setAttribute(upload, kSlotSizeXattr, "0"));
   CO_TRY(co_await store.setAttribute(upload, kSlotsXattr, ""));
   auto entries = co_await store.entries(upload);
@@ -184,24 +184,24 @@ Task<Outcome<std::optional<SlotClaim>>> claimSlot(Call& call, Upload upload, uin
   auto offset = co_await slotOffset(call.store, upload.directory, number, length);
   CO_TRY(offset);
   if (!*offset) co_return std::nullopt;
-  auto stub = co_await makeStub(call.store, upload.directory, number);
-  CO_TRY(stub);
-  if (!*stub) co_return std::nullopt;
+  auto placeholder = co_await makePlaceholder(call.store, upload.directory, number);
+  CO_TRY(placeholder);
+  if (!*placeholder) co_return std::nullopt;
   auto file = co_await openSlotFile(call, upload);
   CO_TRY(file);
   if (!*file) co_return std::nullopt;
-  co_return SlotClaim{*file, {(*file)->attr.ino, **offset, length}, **stub};
+  co_return SlotClaim{*file, {(*file)->attr.ino, **offset, length}, **placeholder};
 }
 
 Task<Outcome<void>> publishSlot(Store& store, InodeId upload, uint64_t number, SlotClaim claim,
                                 Record record) {
   client::Filesystem& fs = store.fs;
   record.slot = claim.slot;
-  record.stamp = stampOf(claim.stub);
+  record.stamp = stampOf(claim.placeholder);
   auto done = co_await fs.fsync(claim.file->handle);
   if (done)
-    done =
-        co_await fs.setxattr(claim.stub.ino, kRecordXattr, record.encode(), 0, false, store.caller);
+    done = co_await fs.setxattr(claim.placeholder.ino, kRecordXattr, record.encode(), 0, false,
+                                store.caller);
   if (done)
     done = co_await fs.rename(upload, claimName(number), upload, std::to_string(number), 0,
                               store.caller);

@@ -16,7 +16,7 @@ inline constexpr const char* kSlotFile = "data";
 struct SlotClaim {
   File file;  // the slot file
   Slot slot;
-  Attr stub;
+  Attr placeholder;  // the empty file that stands for the part
 };
 
 // Returns nothing if the part must go into a file of its own.

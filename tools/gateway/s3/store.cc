@@ -73,9 +73,9 @@ Task<Outcome<std::optional<Object>>> Store::describe(Attr attr, bool open) {
   auto record = Record::decode(text.value_or(""));
   if (directory && !record) co_return std::nullopt;
   if (directory) object.attr.size = 0;
-  // A stub (slots.h) with a new mtime must not turn into an empty part.
-  const bool stub = record && record->slot && object.attr.size == 0;
-  if (record && (directory || stub || record->stamp == stampOf(object.attr)))
+  // A placeholder (slots.h) with a new mtime must not turn into an empty part.
+  const bool placeholder = record && record->slot && object.attr.size == 0;
+  if (record && (directory || placeholder || record->stamp == stampOf(object.attr)))
     object.record = std::move(*record);
   if (object.record.etag.empty()) object.record.etag = etagWithoutMd5(object.attr);
   co_return object;

@@ -9,7 +9,8 @@ namespace cairn::s3 {
 
 namespace {
 constexpr size_t kUploadIdDigits = 32;
-// A gateway that does not know slots would take stubs for empty parts. It refuses these longer ids.
+// A gateway that does not know slots would take placeholders for empty parts. It refuses these
+// longer ids.
 constexpr size_t kIdDigitsWithSlots = 34;
 }  // namespace
 
@@ -70,7 +71,7 @@ Task<Outcome<void>> removeUpload(Store& store, InodeId work, std::string id) {
   CO_TRY(directory);
   if (!*directory) co_return Outcome<void>{};
   const InodeId upload = (*directory)->ino;
-  // Otherwise a second request could claim a slot whose stub is removed.
+  // Otherwise a second request could claim a slot whose placeholder is removed.
   auto closed = co_await store.fs.removexattr(upload, kSlotsXattr, store.caller);
   if (!closed && closed.error().code != Errc::kNoAttribute && !vanished(closed.error()))
     co_return fail(closed.error());

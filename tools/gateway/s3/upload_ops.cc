@@ -79,7 +79,7 @@ Task<Outcome<Attr>> publishPart(Call& call, PartDraft part, Record record) {
   const InodeId upload = part.upload.directory.ino;
   if (part.claim) {
     CO_TRY(co_await publishSlot(call.store, upload, part.number, *part.claim, std::move(record)));
-    co_return part.claim->stub;
+    co_return part.claim->placeholder;
   }
   auto sealed = co_await call.store.seal(part.file, std::move(record));
   CO_TRY(sealed);
