@@ -454,6 +454,14 @@ constexpr Setting kGateway[] = {
      Unit::kPath, ""},
     {"gateway.hdfs_private_key", "PEM file with the private key of gateway.hdfs_certificate.",
      Unit::kPath, ""},
+    {"gateway.access_log",
+     "File that gets a line of JSON for each request to S3, websites, WebDAV and WebHDFS: see "
+     "cairn-gateway(8). Unset: requests are not logged.",
+     Unit::kPath, ""},
+    {"gateway.usage_names",
+     "How many accounts, and how many buckets, get usage metrics of their own. The others are "
+     "counted together.",
+     Unit::kCount, "500", 0, 10000},
     {"gateway.key",
      "File with the cluster's secret key, as client.key. Unset: the file that the metadata server "
      "names, if root or the user of the gateway owns it.",

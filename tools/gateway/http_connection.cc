@@ -4,6 +4,7 @@
 #include <charconv>
 
 #include "common/base/assert.h"
+#include "common/crypto/secret_file.h"
 
 namespace cairn::gateway {
 
@@ -54,10 +55,12 @@ const char* phraseOf(int status) {
   return "Internal Server Error";
 }
 
-HttpConnection::HttpConnection(Reactor& reactor, Stream& stream, Lobby& lobby)
+HttpConnection::HttpConnection(Reactor& reactor, Stream& stream, Lobby& lobby,
+                               const HttpObserver& observer)
     : Timer(reactor),
       reactor_(reactor),
       stream_(stream),
+      observer_(observer),
       peerHost_(parseEndpoint(stream.peer()).value_or(Endpoint{}).host),
       guest_(lobby, stream.peer(), [this] { stream_.shutdown(); }),
       in_([this](MutBytes into) { return receive(into); }) {}
@@ -83,13 +86,30 @@ Task<Result<void>> HttpConnection::transmit(std::span<const iovec> parts) {
   arm(reactor_.now() + (stopped_ ? kTimeAfterStop : patience_));
   auto sent = co_await stream_.write(parts);
   disarm();
-  if (!sent) reusable_ = false;
+  if (!sent) reusable_ = replied_ = false;
   co_return sent;
 }
 
 Task<Result<void>> HttpConnection::transmit(std::string text) {
   const iovec part{text.data(), text.size()};
   co_return co_await transmit({&part, 1});
+}
+
+Task<Result<void>> HttpConnection::transmitReply(std::span<iovec> parts, size_t bodyBytes) {
+  CO_TRY(co_await transmit(parts));
+  record_.sentBytes += bodyBytes;
+  co_return Result<void>{};
+}
+
+void HttpConnection::beginRequest() {
+  replying_ = replied_ = bodyBegun_ = bodyEnded_ = false;
+  record_ = {.began = reactor_.now()};
+  if (!observer_.idHeader.empty()) record_.id = randomHex(16);
+}
+
+void HttpConnection::endRequest() {
+  record_.complete = replied_;
+  if (observer_.ended) observer_.ended(*this);
 }
 
 Task<Result<HttpHead>> HttpConnection::readHead() {
@@ -106,19 +126,22 @@ Task<Result<HttpHead>> HttpConnection::readHead() {
 }
 
 Task<bool> HttpConnection::nextRequest() {
+  if (!head_.method.empty()) endRequest();
   if (stopped_ || !reusable_ || !replied_) co_return false;
   patience_ = kProgressTime;
   guest_.enter(reactor_.now());
   readDeadline_ = reactor_.now() + (head_.method.empty() ? kProgressTime : kIdleTime);
   auto head = co_await readHead();
   readDeadline_.reset();
-  replying_ = replied_ = bodyBegun_ = bodyEnded_ = false;
+  beginRequest();
   if (!head) {
     head_ = {};
     const Errc code = head.error().code;
-    if (code == Errc::kInvalid || code == Errc::kTooBig)
+    if (code == Errc::kInvalid || code == Errc::kTooBig) {
       co_await reply(code == Errc::kTooBig ? 431 : 400, {{"Content-Type", "text/plain"}},
                      head.error().message + "\n");
+      endRequest();
+    }
     co_return false;
   }
   head_ = std::move(*head);
@@ -174,6 +197,7 @@ Task<Result<size_t>> HttpConnection::read(MutBytes into) {
   CO_TRY(got);
   unread_ -= *got;
   allowed_ -= *got;
+  record_.receivedBytes += *got;
   if (unread_ == 0 && chunked()) CO_TRY(co_await in_.chunkEnd());
   bodyEnded_ = unread_ == 0 && !chunked();
   co_return got;
@@ -182,6 +206,7 @@ Task<Result<size_t>> HttpConnection::read(MutBytes into) {
 std::string HttpConnection::replyHead(int status, const HttpFields& fields,
                                       std::optional<uint64_t> length) {
   replying_ = true;
+  record_.status = status;
   // Some clients misread the next reply if they have waited in vain for "100 Continue".
   const bool expectationMet = bodyBegun_ || head_.field("expect").empty();
   reusable_ = reusable_ && bodyEnded_ && expectationMet && head_.keepAlive && !stopped_;
@@ -189,6 +214,7 @@ std::string HttpConnection::replyHead(int status, const HttpFields& fields,
   for (const HttpField& f : fields) out += f.name + ": " + f.value + "\r\n";
   for (const HttpField& f : std::exchange(extraFields_, {}))
     out += f.name + ": " + f.value + "\r\n";
+  if (!record_.id.empty()) out += observer_.idHeader + ": " + record_.id + "\r\n";
   if (!length)
     out += "Transfer-Encoding: chunked\r\n";
   else if (status != 204 && status != 304)  // RFC 9110, section 8.6
@@ -199,9 +225,9 @@ std::string HttpConnection::replyHead(int status, const HttpFields& fields,
 
 Task<void> HttpConnection::reply(int status, HttpFields fields, std::string body) {
   std::string head = replyHead(status, fields, body.size());
-  const iovec parts[] = {{head.data(), head.size()}, {body.data(), body.size()}};
-  const bool withBody = !body.empty() && head_.method != "HEAD";
-  replied_ = (co_await transmit({parts, withBody ? 2u : 1u})).has_value();
+  if (head_.method == "HEAD") body.clear();
+  iovec parts[] = {{head.data(), head.size()}, {body.data(), body.size()}};
+  replied_ = (co_await transmitReply({parts, body.empty() ? 1u : 2u}, body.size())).has_value();
 }
 
 void HttpConnection::beginReply(int status, HttpFields fields, std::optional<uint64_t> length) {
@@ -225,7 +251,7 @@ Task<Result<void>> HttpConnection::send(std::vector<iovec> parts) {
     parts.push_back({ending, 2});
   }
   if (!before.empty()) parts.insert(parts.begin(), {before.data(), before.size()});
-  co_return co_await transmit(parts);
+  co_return co_await transmitReply(parts, bytes);
 }
 
 Task<void> HttpConnection::endReply() {

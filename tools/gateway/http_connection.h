@@ -2,7 +2,7 @@
 // have any size. A call fails if it waits a minute for the peer.
 //
 // One reactor thread, and one call at a time; only stop() may be called during another call. The
-// stream and the lobby must outlive the connection.
+// stream, the lobby and the observer must outlive the connection.
 #pragma once
 
 #include <optional>
@@ -12,14 +12,23 @@
 #include "common/net/network.h"
 #include "common/reactor/reactor.h"
 #include "tools/gateway/http_input.h"
+#include "tools/gateway/request_record.h"
 
 namespace cairn::gateway {
 
 const char* phraseOf(int status);  // "Not Found" for 404
 
+class HttpConnection;
+
+struct HttpObserver {
+  std::string idHeader = {};  // if set, each reply has this header, with the id of its request
+  // If set, it is called after each request, also after one whose head is invalid.
+  std::function<void(const HttpConnection&)> ended = {};
+};
+
 class HttpConnection final : Timer {
  public:
-  HttpConnection(Reactor& reactor, Stream& stream, Lobby& lobby);
+  HttpConnection(Reactor& reactor, Stream& stream, Lobby& lobby, const HttpObserver& observer);
 
   // Waits for the next request. Returns false if the connection must be closed instead, for
   // example because the previous reply is incomplete.
@@ -37,6 +46,9 @@ class HttpConnection final : Timer {
 
   [[nodiscard]] const std::string& peerHost() const { return peerHost_; }  // a numeric address
   [[nodiscard]] const HttpHead& head() const { return head_; }
+  // Describes the current request. The handler adds the facts that only it knows.
+  RequestRecord& record() { return record_; }
+  [[nodiscard]] const RequestRecord& record() const { return record_; }
   [[nodiscard]] std::optional<uint64_t> contentLength() const;
   [[nodiscard]] bool chunked() const { return !head_.field("transfer-encoding").empty(); }
   // Makes read() fail with kTooBig as soon as the request announces more than `bytes`. Also ends
@@ -67,12 +79,17 @@ class HttpConnection final : Timer {
   Task<Result<size_t>> receive(MutBytes into);
   Task<Result<void>> transmit(std::span<const iovec> parts);
   Task<Result<void>> transmit(std::string text);
+  // `bodyBytes` of the bytes in `parts` belong to the reply's body.
+  Task<Result<void>> transmitReply(std::span<iovec> parts, size_t bodyBytes);
+  void beginRequest();
+  void endRequest();
   Task<Result<HttpHead>> readHead();
   Task<Result<void>> beginChunk();
   std::string replyHead(int status, const HttpFields& fields, std::optional<uint64_t> length);
 
   Reactor& reactor_;
   Stream& stream_;
+  const HttpObserver& observer_;
   const std::string peerHost_;
   Lobby::Guest guest_;
   HttpInput in_;
@@ -82,6 +99,7 @@ class HttpConnection final : Timer {
   bool reusable_ = true;  // another request may follow
 
   HttpHead head_;
+  RequestRecord record_;
   uint64_t allowed_ = 0;  // body bytes that limitBody() still allows
   uint64_t unread_ = 0;   // bytes left in the request's body, or in its current chunk
   bool bodyBegun_ = false, bodyEnded_ = true;

@@ -140,7 +140,8 @@ Task<void> HttpServer::acceptLoop() {
 
 Task<void> HttpServer::serve(std::unique_ptr<Stream> stream) {
   if (!stopped_.isSet()) {
-    const auto connection = connections_.emplace(connections_.end(), env_.reactor, *stream, lobby_);
+    const auto connection =
+        connections_.emplace(connections_.end(), env_.reactor, *stream, lobby_, observer_);
     while (co_await connection->nextRequest()) co_await handler_(*connection);
     co_await connection->discardInput();
     connections_.erase(connection);

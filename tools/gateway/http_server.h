@@ -33,6 +33,8 @@ class HttpServer {
   HttpServer(const HttpServer&) = delete;
   HttpServer& operator=(const HttpServer&) = delete;
 
+  // Call it before start().
+  void observe(HttpObserver observer) { observer_ = std::move(observer); }
   // Errors: kBusy if the port is in use.
   Result<void> start(size_t mostConnections = 512);  // Prometheus opens up to 200
   // Stops all connections (HttpConnection::stop), and waits for their handlers.
@@ -52,6 +54,7 @@ class HttpServer {
   std::string certificateProblem_;  // already logged
   std::unique_ptr<Listener> listener_;
   Lobby lobby_;
+  HttpObserver observer_;
   std::list<HttpConnection> connections_;
   size_t mostConnections_ = 0;
   size_t accepted_ = 0;  // connections that have not ended yet

@@ -9,6 +9,9 @@
 #include "tools/gateway/s3/service.h"
 #include "tools/gateway/service.h"
 #include "tools/gateway/token.h"
+#include "tools/gateway/usage/access_line.h"
+#include "tools/gateway/usage/access_log.h"
+#include "tools/gateway/usage/usage_metrics.h"
 #include "tools/tls/acceptor.h"
 
 namespace cairn::gateway {
@@ -35,6 +38,8 @@ struct Plan {
   hdfs::Service::Options hdfs;
   std::optional<share::Users> hdfsUsers;
   std::string sessionFile;
+  std::string accessLog;
+  size_t usageNames = 0;
 };
 
 Result<void> planViews(const Config& config, Plan& plan) {
@@ -168,15 +173,21 @@ Result<Plan> readPlan(Env& env, const Config& config) {
   if (config.isSet("gateway.website_listen") || config.isSet("gateway.website_domain") ||
       config.isSet("gateway.website_certificate"))
     TRY(planWebsites(config, plan));
+  plan.accessLog = config.text("gateway.access_log");
+  if (!plan.accessLog.empty()) TRY(AccessLog::check(plan.accessLog));
+  plan.usageNames = static_cast<size_t>(config.integer("gateway.usage_names"));
   return plan;
 }
 
-// The servers of all protocols. `plan` must outlive them.
+// The servers of all protocols. `plan` and `accessLog`, which may be null, must outlive them.
 class Servers {
  public:
-  Servers(Env& env, client::Filesystem& fs, Plan& plan)
+  Servers(Env& env, client::Filesystem& fs, Plan& plan, AccessLog* accessLog)
       : plan_(plan),
         fs_(fs),
+        clock_(env.reactor.clock()),
+        accessLog_(accessLog),
+        usage_(env.metrics, plan.usageNames),
         views_(env, fs, plan.httpViews, plan.token),
         http_(env, plan.httpAt,
               wholeBodies(env.reactor, {.admit = std::bind_front(&Service::admit, &views_),
@@ -198,6 +209,10 @@ class Servers {
     if (plan.s3Keys) s3_.emplace(env, fs, plan.s3, *plan.s3Keys);
     if (plan.davUsers) dav_.emplace(env, fs, plan.davRoot, std::move(*plan.davUsers));
     if (plan.hdfsUsers) hdfs_.emplace(env, fs, plan.hdfs, std::move(*plan.hdfsUsers));
+    s3Http_.observe({"x-amz-request-id", std::bind_front(&Servers::report, this, "s3")});
+    websiteHttp_.observe({"x-amz-request-id", std::bind_front(&Servers::report, this, "website")});
+    davHttp_.observe({"X-Request-Id", std::bind_front(&Servers::report, this, "dav")});
+    hdfsHttp_.observe({"X-Request-Id", std::bind_front(&Servers::report, this, "hdfs")});
   }
 
   // Returns the addresses that are served, in the order HTTP, Redis, S3, WebDAV, websites, WebHDFS.
@@ -259,8 +274,16 @@ class Servers {
   }
 
  private:
+  void report(std::string_view protocol, const HttpConnection& http) {
+    usage_.count(protocol, http.record());
+    if (accessLog_) accessLog_->add(accessLine(protocol, http, clock_));
+  }
+
   const Plan& plan_;
   client::Filesystem& fs_;
+  Clock& clock_;
+  AccessLog* const accessLog_;
+  UsageMetrics usage_;
   Service views_;
   HttpServer http_;
   RedisServer redis_;
@@ -272,8 +295,8 @@ class Servers {
   HttpServer hdfsHttp_;
 };
 
-Task<Result<int>> serve(Daemon& daemon, client::Filesystem& fs, Plan& plan) {
-  Servers servers(daemon.env(), fs, plan);
+Task<Result<int>> serve(Daemon& daemon, client::Filesystem& fs, Plan& plan, AccessLog* accessLog) {
+  Servers servers(daemon.env(), fs, plan, accessLog);
   auto addresses = co_await servers.start();
   if (addresses) {
     daemon.setHealth([&servers] { return servers.health(); });
@@ -325,11 +348,15 @@ Task<Result<int>> run(Daemon& daemon) {
   Event ended(daemon.env().reactor);
   TaskScope watch(daemon.env().reactor);
   watch.spawn(endInTime(daemon, **fs, ended));
-  auto served = co_await serve(daemon, **fs, *plan);
+  std::unique_ptr<AccessLog> accessLog;
+  if (!plan->accessLog.empty())
+    accessLog = std::make_unique<AccessLog>(daemon.env(), plan->accessLog);
+  auto served = co_await serve(daemon, **fs, *plan, accessLog.get());
   daemon.stopping().set();  // also if the start has failed
   auto flushed = co_await (*fs)->unmount();
   ended.set();
   co_await watch.join();
+  if (accessLog) co_await accessLog->close();  // last, so that a hung disk cannot keep the session
   CO_TRY(served);
   CO_TRY(flushed);
   co_return served;

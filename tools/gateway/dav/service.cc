@@ -108,14 +108,17 @@ Task<Outcome<Reply>> Service::perform(gateway::HttpConnection& http, const Metho
 Task<Outcome<Reply>> Service::answer(gateway::HttpConnection& http) {
   const gateway::HttpHead& head = http.head();
   const std::string authorization(head.field("authorization"));
+  http.record().login = users_.knownName(authorization);
   auto user = co_await users_.signIn(share::parseLogin(authorization));
   if (!user && !authorization.empty()) ++refused_;  // most clients first ask without a password
   CO_TRY(user);
   http.authenticated();
+  http.record().account = user->name;
   const Method* method = std::ranges::find(kMethods, head.method, &Method::name);
   if (method == std::end(kMethods))
     co_return refuse(405, head.method + " is not supported; the header Allow lists the methods");
-  OpTimer timer(env_.metrics.op("dav_" + gateway::lowerCase(head.method)), env_.reactor.clock());
+  http.record().operation = gateway::lowerCase(head.method);
+  OpTimer timer(env_.metrics.op("dav_" + http.record().operation), env_.reactor.clock());
   auto reply = co_await perform(http, *method, std::move(*user));
   if (reply || (reply.error().status != 500 && reply.error().status != 503))
     timer.ok();
@@ -129,6 +132,7 @@ Task<Outcome<Reply>> Service::answer(gateway::HttpConnection& http) {
 Task<void> Service::serve(gateway::HttpConnection& http) {
   share::setCommonFields(env_, http);
   auto reply = co_await answer(http);
+  if (!reply) http.record().error = gateway::phraseOf(reply.error().status);
   if (!reply && !http.replying()) reply = faultReply(http.head(), reply.error());
   // A fault in the middle of a reply ends the connection, so the client sees a short body.
   if (reply) co_await share::finishReply(http, std::move(*reply));

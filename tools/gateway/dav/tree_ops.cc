@@ -97,6 +97,7 @@ Task<Outcome<Transfer>> beginTransfer(Call& call, bool moves) {
     co_return refuse(400, "the header Destination is missing");
   auto path = parsePath(call.header("destination"), call.header("host"));
   CO_TRY(path);
+  call.http.record().destination = *path;
   const std::string overwrite = gateway::lowerCase(call.header("overwrite"));
   if (!overwrite.empty() && overwrite != "t" && overwrite != "f")
     co_return refuse(400, "the header Overwrite must be T or F");

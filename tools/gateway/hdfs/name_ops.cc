@@ -38,6 +38,7 @@ Task<Outcome<void>> moveEntry(Tree& tree, const Resource& from, const Resource& 
 
 Task<Outcome<void>> moveToDestination(Call& call, bool plain) {
   const std::string destination = call.request.text("destination");
+  call.http.record().destination = destination;
   if (!destination.starts_with('/')) co_return kIllegalArgument("destination must begin with /");
   auto path = share::parsePath(share::urlOf(destination, false), "");
   CO_TRY(path);

@@ -59,11 +59,15 @@ constexpr Operation kOperations[] = {{"append", "POST", appendToFile},
                                      {"setxattr", "PUT", setXattr},
                                      {"truncate", "POST", truncateFile}};
 
+std::string shortName(const Exception& exception) {
+  const std::string name = exception.javaClass;
+  return name.substr(name.rfind('.') + 1);
+}
+
 Reply exceptionReply(const Fault& fault) {
   const Exception exception = exceptionOf(fault);
-  const std::string name = exception.javaClass;
-  Reply reply = jsonReply("RemoteException", {{"exception", name.substr(name.rfind('.') + 1)},
-                                              {"javaClassName", name},
+  Reply reply = jsonReply("RemoteException", {{"exception", shortName(exception)},
+                                              {"javaClassName", exception.javaClass},
                                               {"message", fault.message}});
   reply.status = exception.status;
   if (reply.status == 401) reply.fields.push_back({"WWW-Authenticate", R"(Basic realm="Cairn")"});
@@ -126,10 +130,12 @@ Answer Service::answer(gateway::HttpConnection& http) {
   const gateway::HttpHead& head = http.head();
   auto request = Request::parse(head.path, head.query);
   CO_TRY(request);
+  http.record().login = users_.knownName(head.field("authorization"));
   auto user = co_await signIn(head, *request);
   if (!user) ++refused_;
   CO_TRY(user);
   http.authenticated();
+  http.record().account = user->name;
   if (const std::string other = request->text("doas"); !other.empty() && other != user->name)
     co_return kAccessDenied(user->name + " may not act as another user");
 
@@ -138,6 +144,7 @@ Answer Service::answer(gateway::HttpConnection& http) {
   if (operation == std::end(kOperations))
     co_return kUnsupported("Cairn does not support op=" + request->text("op") +
                            "; see cairn-hadoop(7)");
+  http.record().operation = name;
   if (operation->method != head.method)
     co_return kIllegalArgument(name + " needs the method " + std::string(operation->method));
   const bool changes = head.method != "GET";
@@ -164,6 +171,7 @@ Answer Service::answer(gateway::HttpConnection& http) {
 Task<void> Service::serve(gateway::HttpConnection& http) {
   share::setCommonFields(env_, http);
   auto reply = co_await answer(http);
+  if (!reply) http.record().error = shortName(exceptionOf(reply.error()));
   if (!reply && !http.replying()) reply = exceptionReply(reply.error());
   // A fault in the middle of a reply ends the connection, so the client sees a short body.
   if (reply) co_await share::finishReply(http, std::move(*reply));

@@ -39,6 +39,11 @@ std::unexpected<Fault> gatewayStops() {
   return refuse(kUnavailable, "the gateway is stopping");
 }
 
+void recordSender(gateway::HttpConnection& http, const Account& sender) {
+  http.record().account = sender.name;
+  http.record().roleUser = sender.user;
+}
+
 HttpFields replyFields(Env& env, HttpFields more) {
   more.push_back({"Date", httpDate(env.reactor.wallNow())});
   more.push_back({"Server", "Cairn"});
@@ -46,6 +51,7 @@ HttpFields replyFields(Env& env, HttpFields more) {
 }
 
 Task<void> replyFault(Env& env, gateway::HttpConnection& http, Fault fault) {
+  http.record().error = fault.code.name;
   // A fault in the middle of an object's data ends the connection, so the client sees a short body.
   if (http.replying() && http.head().method == "GET") co_return;
   Xml xml("Error", "");
@@ -272,6 +278,7 @@ Task<Outcome<Object>> Call::copySource(bool withTags) {
       (mark != header.size() && (source->query.size() != 1 || !checkVersionId(id))))
     co_return refuse(kInvalidArgument,
                      "x-amz-copy-source must be BUCKET/KEY or BUCKET/KEY?versionId=ID");
+  http.record().source = source->bucket + '/' + source->key;
   auto found = co_await ruleCache.find(store, root.ino, source->bucket);
   CO_TRY(found);
   if (auto may = rights.check(*found, "GetObject", source->key, !id.empty()); !may)

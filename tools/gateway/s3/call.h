@@ -101,6 +101,9 @@ struct Call {
 
 std::unexpected<Fault> gatewayStops();
 
+// Names an authenticated sender in the record of the current request.
+void recordSender(gateway::HttpConnection& http, const Account& sender);
+
 // The headers of every reply.
 HttpFields replyFields(Env& env, HttpFields more);
 // Sends `fault` as an XML error document. If the reply to a GET has already begun, sends nothing:

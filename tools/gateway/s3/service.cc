@@ -114,10 +114,15 @@ Task<Result<void>> Service::open() {
 }
 
 Task<Outcome<NamedBucket>> Service::findBucket(Exchange& exchange) {
+  gateway::RequestRecord& record = exchange.http.record();
+  record.bucket = exchange.request.bucket;
+  record.key = exchange.request.key;
   auto root = co_await findRoot(exchange.store);
   CO_TRY(root);
   exchange.root = *root;
-  co_return co_await ruleCache_.find(exchange.store, root->ino, exchange.request.bucket);
+  auto named = co_await ruleCache_.find(exchange.store, root->ino, exchange.request.bucket);
+  record.bucketExists = named && named->bucket;
+  co_return named;
 }
 
 Task<Outcome<Sender>> Service::identify(Exchange& exchange) {
@@ -178,12 +183,17 @@ Task<Outcome<void>> Service::answer(gateway::HttpConnection& http, Request parse
     co_return Outcome<void>{};
   }
   if (named) http.setExtraFields(named->rules->cors.fieldsFor(request));
+  http.record().login = knownKeyId(request, credentials_.accounts());
   auto sender = co_await identify(exchange);
   if (!sender) ++refused_;
   CO_TRY(sender);
+  recordSender(http, sender->account);
+  if (request.fromForm) http.record().key = request.key;
   if (!sender->account.anonymous()) http.authenticated();
   auto route = routeOf(request, sender->account.anonymous());
   CO_TRY(route);
+  http.record().operation = (*route)->name;
+  http.record().action = (*route)->action.name;
   OpTimer timer(env_.metrics.op("s3_" + std::string((*route)->name)), env_.reactor.clock());
   Outcome<void> done;
   if (named)

@@ -217,6 +217,13 @@ Outcome<Sender> authenticate(Request& request, const Accounts& accounts, WallNs 
   return sender;
 }
 
+std::string knownKeyId(const Request& request, const Accounts& accounts) {
+  const auto claim = claimOf(request);
+  if (!claim) return {};
+  const std::string id = claim->credential.substr(0, claim->credential.find('/'));
+  return accounts.keys.contains(id) ? id : "";
+}
+
 Outcome<Sender> authenticateForm(const HttpFields& fields, const Accounts& accounts, WallNs now) {
   const auto get = [&fields](const char* name) { return gateway::valueOf(fields, name); };
   if (get("policy").empty() && get("x-amz-signature").empty()) return Sender{};

@@ -46,6 +46,9 @@ struct Sender {
 // `request.headers`. A request without a signature succeeds, with an anonymous account.
 Outcome<Sender> authenticate(Request& request, const Accounts& accounts, WallNs now,
                              const std::string& service = "s3");
+// The access key id that the request presents, if `accounts` has it; otherwise empty. Verifies
+// nothing. Call it before authenticate().
+std::string knownKeyId(const Request& request, const Accounts& accounts);
 // Finds the account that signed the field "policy" of a form. The other fields are not verified
 // here: see access/form.h.
 Outcome<Sender> authenticateForm(const HttpFields& fields, const Accounts& accounts, WallNs now);

@@ -50,14 +50,19 @@ std::optional<Login> makeLogin(std::string_view name, std::string_view password)
   return Login{std::string(name), std::string(password)};
 }
 
-std::optional<Login> parseLogin(std::string_view authorization) {
+std::optional<Login> decodeLogin(std::string_view authorization) {
   constexpr std::string_view kScheme = "basic ";
   if (!gateway::lowerCase(authorization).starts_with(kScheme)) return std::nullopt;
   const std::string pair =
       fromBase64(gateway::withoutBlanks(authorization.substr(kScheme.size()))).value_or("");
   const size_t colon = pair.find(':');
   if (colon == pair.npos) return std::nullopt;
-  return makeLogin(pair.substr(0, colon), pair.substr(colon + 1));
+  return Login{pair.substr(0, colon), pair.substr(colon + 1)};
+}
+
+std::optional<Login> parseLogin(std::string_view authorization) {
+  const auto login = decodeLogin(authorization);
+  return login ? makeLogin(login->name, login->password) : std::nullopt;
 }
 
 Passwords::Passwords(Reactor& reactor)

@@ -19,7 +19,9 @@ struct Login {
 };
 // nullopt if the password cannot match any account.
 std::optional<Login> makeLogin(std::string_view name, std::string_view password);
-// Like makeLogin(), but takes the name and the password from the value of an Authorization header.
+// Takes the name and the password from the value of an Authorization header.
+std::optional<Login> decodeLogin(std::string_view authorization);
+// Calls decodeLogin(), and then makeLogin().
 std::optional<Login> parseLogin(std::string_view authorization);
 
 class Passwords {

@@ -121,6 +121,11 @@ Task<std::optional<UnixIds>> Users::idsOf(std::string unixUser) {
   co_return ids;
 }
 
+std::string Users::knownName(std::string_view authorization) {
+  const auto login = decodeLogin(authorization);
+  return login && accounts().contains(login->name) ? login->name : "";
+}
+
 Task<Outcome<User>> Users::signIn(std::optional<Login> login) {
   auto found = co_await authenticate(*passwords_, file_.content(), std::move(login));
   if (!found && found.error().status == 401)

@@ -57,6 +57,8 @@ class Users {
   Task<Outcome<User>> trust(std::string name);
   // Requires: the caller has authenticated the sender. Errors: 403, as for signIn().
   Task<Outcome<User>> userOf(std::string name, Account account);
+  // The name in an Authorization header, if an account has that name; otherwise empty.
+  std::string knownName(std::string_view authorization);
   const Accounts& accounts() { return file_.content(); }  // valid until the next call or wait
   Result<void> health() { return file_.health(); }
 

@@ -41,14 +41,16 @@ std::string arnOf(const Account& account) {
   return "arn:aws:sts::cairn:assumed-role/" + account.name + '/' + account.policyUser();
 }
 
-Outcome<std::string> callerDocument(Request request, const std::string& body,
-                                    const Accounts& accounts, WallNs now) {
+Outcome<std::string> callerDocument(gateway::HttpConnection& http, Request request,
+                                    const std::string& body, const Accounts& accounts, WallNs now) {
+  http.record().operation = "caller_identity";
   // Unlike for S3, clients sign this hash without sending it.
   if (request.header("x-amz-content-sha256").empty())
     request.headers.push_back(
         {"x-amz-content-sha256", toHex(Digest::of(Digest::Kind::kSha256, body))});
   auto sender = authenticate(request, accounts, now, "sts");
   TRY(sender);
+  recordSender(http, sender->account);
   if (sender->account.anonymous()) return refuse(kAccessDenied, "the request is not signed");
   Xml xml("GetCallerIdentityResponse", kStsNamespace);
   xml.open("GetCallerIdentityResult").add("Arn", arnOf(sender->account));
@@ -89,7 +91,8 @@ bool SignIn::handles(const Request& request) {
          (request.method == "POST" || request.method == "OPTIONS" || request.has("Action"));
 }
 
-Task<Outcome<std::string>> SignIn::exchange(const Request& request, const std::string& from) {
+Task<Outcome<std::string>> SignIn::exchange(const Request& request, gateway::HttpConnection& http) {
+  const std::string& from = http.peerHost();
   auto role = requestedRole(request, credentials_.accounts());
   CO_TRY(role);
   auto seconds = request.limit("DurationSeconds", role->sessionSeconds);
@@ -104,6 +107,7 @@ Task<Outcome<std::string>> SignIn::exchange(const Request& request, const std::s
                   {{"role", role->account.name}, {"reason", user.error().message}, {"from", from}});
   CO_TRY(user);
   role->account.user = *user;
+  recordSender(http, role->account);
   env_.log.info("a user signed in", {{"role", role->account.name},
                                      {"user", printable(*user)},
                                      {"process", role->account.auditName()},
@@ -119,12 +123,13 @@ Task<Outcome<std::string>> SignIn::answer(gateway::HttpConnection& http, Request
   Request merged = request;
   std::ranges::move(posted->query, std::back_inserter(merged.query));
   if (merged.parameter("Action") == "GetCallerIdentity")
-    co_return callerDocument(request, *body, credentials_.accounts(), env_.reactor.wallNow());
+    co_return callerDocument(http, request, *body, credentials_.accounts(), env_.reactor.wallNow());
   if (merged.parameter("Action") != "AssumeRoleWithWebIdentity")
     co_return refuse(kInvalidAction,
                      "of STS, only AssumeRoleWithWebIdentity and GetCallerIdentity are supported");
+  http.record().operation = "sign_in";
   OpTimer timer(env_.metrics.op("s3_sign_in"), env_.reactor.clock());
-  auto granted = co_await exchange(merged, http.peerHost());
+  auto granted = co_await exchange(merged, http);
   if (!granted) ++refused_;
   if (granted || granted.error().code != kProviderUnreachable) timer.ok();
   co_return granted;
@@ -137,6 +142,7 @@ Task<void> SignIn::serve(gateway::HttpConnection& http, Request request) {
     co_return co_await replyPreflight(env_, http, everySite, request);
   http.setExtraFields(everySite.fieldsFor(request));
   const auto document = co_await answer(http, std::move(request));
+  if (!document) http.record().error = document.error().code.name;
   co_await http.reply(
       document ? 200 : document.error().code.status,
       replyFields(env_, {{"Content-Type", "text/xml"}, {"Cache-Control", "no-store"}}),

@@ -24,7 +24,7 @@ class SignIn {
 
  private:
   Task<Outcome<std::string>> answer(gateway::HttpConnection& http, Request request);
-  Task<Outcome<std::string>> exchange(const Request& request, const std::string& from);
+  Task<Outcome<std::string>> exchange(const Request& request, gateway::HttpConnection& http);
 
   Env& env_;
   Credentials& credentials_;

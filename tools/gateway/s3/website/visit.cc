@@ -102,6 +102,7 @@ class Visit {
   }
 
   Task<Outcome<void>> sendErrorDocument(Fault fault) {
+    http_.record().error = fault.code.name;
     auto page = co_await findPublic(website_.errorKey, true);
     if (!page) co_return fail(absentOrPrivate(page.error()) ? fault : page.error());
     HttpFields fields = pageFields(*page);
@@ -161,6 +162,7 @@ Task<Outcome<void>> answerVisit(gateway::HttpConnection& http, const Request& re
 }
 
 Task<void> replyErrorPage(Env& env, gateway::HttpConnection& http, Fault fault) {
+  http.record().error = fault.code.name;
   if (http.replying()) co_return;
   const int status = fault.code.status;
   // The reason of such an error can name the cluster's servers and paths.

@@ -1,0 +1,87 @@
+#include "tools/gateway/usage/access_line.h"
+
+#include <algorithm>
+#include <nlohmann/json.hpp>
+
+#include "common/base/text.h"
+#include "common/logging/log.h"
+
+namespace cairn::gateway {
+
+namespace {
+
+constexpr size_t kMostPathBytes = 2048, kMostWordBytes = 256;
+
+// A client that encodes the '?' of a signed URL sends the query as a part of the path.
+std::string_view withoutSignedQuery(std::string_view path) {
+  const size_t mark = path.find('?');
+  if (mark == path.npos) return path;
+  const std::string rest = lowerCase(path.substr(mark));
+  for (const char* secret : {"signature=", "token=", "delegation="})
+    if (rest.contains(secret)) return path.substr(0, mark + 1);
+  return path;
+}
+
+bool needsNoEscape(char c) {
+  return c >= ' ' && c <= '~' && c != '"' && c != '\\';
+}
+
+class JsonLine {
+ public:
+  void literal(const char* name, std::string_view json) {
+    out_.append(out_.empty() ? "{\"" : ",\"").append(name).append("\":").append(json);
+  }
+  void number(const char* name, std::integral auto value) { literal(name, std::to_string(value)); }
+  void text(const char* name, std::string_view value, size_t mostBytes = kMostWordBytes) {
+    if (value.empty()) return;
+    value = value.substr(0, mostBytes);
+    if (std::ranges::all_of(value, needsNoEscape))  // the library is slow for short texts
+      return literal(name, '"' + std::string(value) + '"');
+    literal(name, nlohmann::json(value).dump(-1, ' ', /*ensure_ascii=*/true,
+                                             nlohmann::json::error_handler_t::replace));
+  }
+  void path(const char* name, std::string_view value) {
+    text(name, withoutSignedQuery(value), kMostPathBytes);
+  }
+  std::string finish() { return std::move(out_) + "}\n"; }
+
+ private:
+  std::string out_;
+};
+
+}  // namespace
+
+std::string accessLine(std::string_view protocol, const HttpConnection& http, Clock& clock) {
+  const HttpHead& head = http.head();
+  const RequestRecord& record = http.record();
+  const Duration took = clock.now() - record.began;
+  JsonLine line;
+  line.text("time", formatUtc(clock.wallNow() - took / 1ns));
+  line.text("request_id", record.id);
+  line.text("protocol", protocol);
+  line.text("client", http.peerHost());
+  line.text("login", record.login);
+  line.text("account", record.account);
+  line.text("role_user", record.roleUser);
+  line.text("method", head.method);
+  line.path("path", percentDecoded(head.path).value_or(head.path));
+  line.text("operation", record.operation);
+  line.text("action", record.action);
+  line.path("bucket", record.bucket);
+  // A '/' in an encoded query can split it between the bucket and the key.
+  if (!record.bucket.contains('?')) line.path("key", record.key);
+  line.path("source", record.source);
+  line.path("destination", record.destination);
+  line.number("status", record.status);
+  line.text("error", record.error);
+  line.literal("complete", record.complete ? "true" : "false");
+  line.number("bytes_in", record.receivedBytes);
+  line.number("bytes_out", record.sentBytes);
+  line.number("duration_us", took / 1us);
+  line.number("delayed_us", record.delayed / 1us);
+  line.text("user_agent", head.field("user-agent"));
+  line.text("forwarded_for", head.field("x-forwarded-for"));
+  return line.finish();
+}
+
+}  // namespace cairn::gateway
