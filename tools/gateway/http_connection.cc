@@ -16,6 +16,20 @@ std::unexpected<Error> serverStops() {
   return fail(Errc::kCanceled, "the gateway is stopping");
 }
 
+// Moves up to `mostBytes` from the start of `parts` to `front`, and returns their number.
+size_t takeFront(std::span<iovec>& parts, size_t mostBytes, std::vector<iovec>& front) {
+  size_t taken = 0;
+  while (!parts.empty() && taken < mostBytes) {
+    iovec& part = parts.front();
+    const size_t bytes = std::min(part.iov_len, mostBytes - taken);
+    front.push_back({part.iov_base, bytes});
+    part = {static_cast<char*>(part.iov_base) + bytes, part.iov_len - bytes};
+    if (part.iov_len == 0) parts = parts.subspan(1);
+    taken += bytes;
+  }
+  return taken;
+}
+
 }  // namespace
 
 const char* phraseOf(int status) {
@@ -96,7 +110,14 @@ Task<Result<void>> HttpConnection::transmit(std::string text) {
 }
 
 Task<Result<void>> HttpConnection::transmitReply(std::span<iovec> parts, size_t bodyBytes) {
-  CO_TRY(co_await transmit(parts));
+  while (pacer_ && bodyBytes != 0 && !parts.empty() && !stopped_) {
+    const size_t step = pacer_->stepBytes(BodyPacer::kSend);
+    if (step == 0) break;
+    std::vector<iovec> front;
+    co_await pacer_->pass(BodyPacer::kSend, takeFront(parts, step, front));
+    CO_TRY(co_await transmit(front));
+  }
+  if (!parts.empty()) CO_TRY(co_await transmit(parts));
   record_.sentBytes += bodyBytes;
   co_return Result<void>{};
 }
@@ -108,6 +129,7 @@ void HttpConnection::beginRequest() {
 }
 
 void HttpConnection::endRequest() {
+  pacer_.reset();
   record_.complete = replied_;
   if (observer_.ended) observer_.ended(*this);
 }
@@ -193,11 +215,14 @@ Task<Result<size_t>> HttpConnection::read(MutBytes into) {
   if (!bodyEnded_ && unread_ == 0) CO_TRY(co_await beginChunk());
   if (bodyEnded_) co_return 0;
   if (unread_ > allowed_) co_return fail(Errc::kTooBig, "the body is too large");
+  const size_t step = pacer_ ? pacer_->stepBytes(BodyPacer::kReceive) : 0;
+  if (step != 0) into = into.first(std::min(into.size(), step));
   auto got = co_await in_.some(into.first(std::min<uint64_t>(into.size(), unread_)));
   CO_TRY(got);
   unread_ -= *got;
   allowed_ -= *got;
   record_.receivedBytes += *got;
+  if (step != 0) co_await pacer_->pass(BodyPacer::kReceive, *got);
   if (unread_ == 0 && chunked()) CO_TRY(co_await in_.chunkEnd());
   bodyEnded_ = unread_ == 0 && !chunked();
   co_return got;

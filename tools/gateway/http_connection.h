@@ -5,6 +5,7 @@
 // stream, the lobby and the observer must outlive the connection.
 #pragma once
 
+#include <memory>
 #include <optional>
 #include <span>
 
@@ -17,6 +18,17 @@
 namespace cairn::gateway {
 
 const char* phraseOf(int status);  // "Not Found" for 404
+
+// Slows down the bodies of one request and of its reply.
+class BodyPacer {
+ public:
+  enum Direction : uint8_t { kReceive, kSend };
+  virtual ~BodyPacer() = default;
+  // The most bytes for the next call of pass(). 0: there is no limit now.
+  virtual size_t stepBytes(Direction direction) = 0;
+  // Waits until `bytes` may pass, or the connection is stopped.
+  virtual Task<void> pass(Direction direction, size_t bytes) = 0;
+};
 
 class HttpConnection;
 
@@ -57,6 +69,8 @@ class HttpConnection final : Timer {
   // Until the current request ends, each call waits for the peer this long, instead of a minute.
   void allowPauses(Duration time) { patience_ = time; }
   void liftTimeLimit() { readDeadline_.reset(); }
+  // The connection destroys the pacer when the current request ends.
+  void pace(std::unique_ptr<BodyPacer> pacer) { pacer_ = std::move(pacer); }
   // Reads at least one byte of the request's body, or returns 0 at its end. Requires: `into` is not
   // empty. Errors: kInvalid for bad syntax, kUnavailable if the peer is gone.
   Task<Result<size_t>> read(MutBytes into);
@@ -100,6 +114,7 @@ class HttpConnection final : Timer {
 
   HttpHead head_;
   RequestRecord record_;
+  std::unique_ptr<BodyPacer> pacer_;
   uint64_t allowed_ = 0;  // body bytes that limitBody() still allows
   uint64_t unread_ = 0;   // bytes left in the request's body, or in its current chunk
   bool bodyBegun_ = false, bodyEnded_ = true;

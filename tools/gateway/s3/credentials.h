@@ -11,6 +11,7 @@
 #include "common/base/result.h"
 #include "common/base/units.h"
 #include "tools/gateway/reloaded_file.h"
+#include "tools/gateway/s3/access/limits.h"
 #include "tools/gateway/s3/events/target.h"
 
 namespace cairn::s3 {
@@ -54,6 +55,7 @@ struct Accounts {
   std::map<std::string, Account> keys;              // by the id of the access key
   std::map<std::string, Role> roles;                // by name
   std::map<std::string, EventTarget> targets = {};  // by name
+  LimitTable limits = {};
 };
 
 // Errors: kInvalid. The message names the line, and never quotes a value.

@@ -1,4 +1,4 @@
-// Parses the file of access keys, roles and targets of events.
+// Parses the file of access keys, roles, limits and targets of events.
 #include <algorithm>
 
 #include "common/net/libcurl.h"
@@ -21,6 +21,7 @@ struct Section {
   std::string id = {};
   Role role = {};  // an access key uses only `role.account`
   std::optional<EventTarget> target = {};
+  GivenLimits limits = {};
   bool isKey = false, isRole = false;
   std::vector<std::string> given = {};  // the names of its settings
 };
@@ -83,6 +84,7 @@ Result<void> setOption(Section& section, std::string_view line) {
     if (!section.target) section.target.emplace();
     return section.target->set(name, value);
   }
+  if (GivenLimits::hasSetting(name)) return section.limits.set(name, value);
   section.isKey |= name.starts_with("aws_");
   Account& account = section.role.account;
   if (name == "aws_access_key_id") return setWord(section.id, name, value);
@@ -133,11 +135,30 @@ Result<void> addTarget(Accounts& accounts, const Section& section) {
   return fail(Errc::kInvalid, "an earlier target has the same name; rename one");
 }
 
+Result<void> addLimits(LimitTable& table, const Section& section) {
+  const std::string& name = section.role.account.name;
+  const bool defaults = name == "limits default";
+  if (!defaults && name != "limits anonymous")
+    return fail(Errc::kInvalid,
+                "this section is neither a key nor a role; put its limits into the section of one, "
+                "or into [limits default] or [limits anonymous]");
+  if (defaults ? table.defaults.has_value() : table.byAccount.contains(""))
+    return fail(Errc::kInvalid, "an earlier section has the same name; join the two");
+  (defaults ? table.defaults.emplace() : table.byAccount[""]) = section.limits;
+  return {};
+}
+
+bool hasOnlyLimits(const Section& section) {
+  if (section.given.empty()) return section.role.account.name.starts_with("limits ");
+  return std::ranges::all_of(section.given, GivenLimits::hasSetting);
+}
+
 Result<void> addSection(Accounts& accounts, const Section& section) {
   const Account& account = section.role.account;
   if (account.name.empty() || account.name.size() > kMaxAccountNameBytes)
     return fail(Errc::kInvalid, "the name in brackets must have 1 to 60 bytes");
   if (section.target) return addTarget(accounts, section);
+  if (hasOnlyLimits(section)) return addLimits(accounts.limits, section);
   if (account.policyOnly && !account.buckets.empty())
     return fail(Errc::kInvalid, "this section has both buckets and policy_only; remove one");
   if (section.isKey && section.isRole)
@@ -147,6 +168,10 @@ Result<void> addSection(Accounts& accounts, const Section& section) {
   if (accounts.roles.contains(account.name) ||
       (section.isRole && std::ranges::any_of(accounts.keys, sameName)))
     return fail(Errc::kInvalid, "an earlier section has the same name; a role needs its own");
+  if (accounts.limits.byAccount.emplace(account.name, section.limits).first->second !=
+      section.limits)
+    return fail(Errc::kInvalid,
+                "an earlier key has the same name, but other limits; give both the same");
   if (section.isRole) {
     TRY(checkRole(section.role));
     accounts.roles.emplace(account.name, section.role);

@@ -31,6 +31,8 @@ Service::Service(Env& env, client::Filesystem& fs, Options options, Credentials 
       options_(std::move(options)),
       credentials_(std::move(credentials)),
       signIn_(env, credentials_),
+      limiter_(env.reactor,
+               [this](const std::string& name) { return credentials_.accounts().limits.of(name); }),
       mds_(env, options_.mds),
       classes_(env.reactor, mds_, options_.storageClasses),
       encryption_(env.reactor, mds_, options_.assumeEncrypted),
@@ -194,6 +196,7 @@ Task<Outcome<void>> Service::answer(gateway::HttpConnection& http, Request parse
   CO_TRY(route);
   http.record().operation = (*route)->name;
   http.record().action = (*route)->action.name;
+  CO_TRY(co_await limiter_.admit(http, sender->account, request.bucket));
   OpTimer timer(env_.metrics.op("s3_" + std::string((*route)->name)), env_.reactor.clock());
   Outcome<void> done;
   if (named)
@@ -225,13 +228,14 @@ Task<Outcome<void>> Service::answerVisitor(gateway::HttpConnection& http) {
   exchange.store.caller.process = Account{}.auditName();
   auto named = co_await findBucket(exchange);
   CO_TRY(named);
+  CO_TRY(co_await limiter_.admit(http, Account{}, exchange.request.bucket));
   co_return co_await answerVisit(http, exchange.request, *named, options_.websiteTls);
 }
 
 Task<void> Service::serveWebsite(gateway::HttpConnection& http) {
   OpTimer timer(env_.metrics.op("s3_website"), env_.reactor.clock());
   auto done = co_await answerVisitor(http);
-  if (done || done.error().code.status < 500)
+  if (done || http.record().overLimit || done.error().code.status < 500)
     timer.ok();
   else
     env_.log.warning("a request to a website failed", {{"host", http.head().field("host")},

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "tools/gateway/form_input.h"
+#include "tools/gateway/s3/access/limiter.h"
 #include "tools/gateway/s3/access/sign_in.h"
 #include "tools/gateway/s3/mds_link.h"
 #include "tools/gateway/s3/routes.h"
@@ -71,6 +72,7 @@ class Service {
   const Options options_;
   Credentials credentials_;
   SignIn signIn_;
+  Limiter limiter_;
   RuleCache ruleCache_;
   MdsLink mds_;
   StorageClasses classes_;

@@ -166,7 +166,7 @@ Task<void> replyErrorPage(Env& env, gateway::HttpConnection& http, Fault fault) 
   if (http.replying()) co_return;
   const int status = fault.code.status;
   // The reason of such an error can name the cluster's servers and paths.
-  if (status >= 500)
+  if (status >= 500 && fault.code != kSlowDown)
     fault.message = "the page cannot be read now; try again, or see the gateway's log";
   HttpFields fields{{"Content-Type", "text/html; charset=utf-8"},
                     {"x-amz-error-code", std::string(fault.code.name)}};
