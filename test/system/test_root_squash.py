@@ -64,8 +64,10 @@ def prepare(top: str, place: tuple[int, int, int, int, str]) -> None:
     for name in ("mine", "spare"):
         os.mknod(f"{top}/{name}")
         os.chown(f"{top}/{name}", USER, USER)
-    for name in ("file", "one", "two", "swapped/", "moved/", "removed/"):
-        (os.mkdir if name.endswith("/") else os.mknod)(f"{top}/d/{name}")
+    for name in ("file", "one", "two"):
+        os.mknod(f"{top}/d/{name}")
+    for name in ("swapped", "moved", "removed"):
+        os.mkdir(f"{top}/d/{name}")
     for name in (*os.listdir(f"{top}/d"), ""):
         os.chown(f"{top}/d/{name}", owner, group)
         os.chmod(f"{top}/d/{name}", entry_mode if name else mode)

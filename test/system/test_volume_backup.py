@@ -7,6 +7,7 @@ import glob
 import json
 import os
 import subprocess
+from collections.abc import Sequence
 
 from harness import CAIRN, SHORT_LEASE, Cluster, check, need, say, sh
 
@@ -14,7 +15,7 @@ need("qemu-img", "qemu-io", "prlimit", "strace")
 KIB, MIB = 1 << 10, 1 << 20
 
 
-def self_checked():
+def self_checked() -> bytes:
     """A random block that ends in its own CRC32C. All such blocks have the same checksum."""
     data, crc = os.urandom(4092), 0xFFFFFFFF
     for byte in data:
@@ -27,25 +28,25 @@ def self_checked():
 with Cluster("volume_backup", osds=3, replicas=2, settings=SHORT_LEASE) as c:
     file, out = f"{c.mount}/.volumes/vm", f"{c.root}/out"
 
-    def run(*words, under=()):
+    def run(*words: str, under: Sequence[str] = ()) -> subprocess.CompletedProcess[str]:
         return subprocess.run([*under, CAIRN, "volume", *words, "--data", c.data],
                               text=True, capture_output=True, timeout=60, check=False)
 
-    def refused(reason, *words):
+    def refused(reason: str, *words: str) -> None:
         done = run(*words)
         check(done.returncode != 0 and reason in done.stderr, f"{words}: {done}")
 
-    def put(offset, data):
+    def put(offset: int, data: bytes) -> None:
         with open(file, "r+b", buffering=0) as f:
             os.pwrite(f.fileno(), data, offset)
 
-    def punch(offset, length):
+    def punch(offset: int, length: int) -> None:
         sh(["fallocate", "--punch-hole", "--offset", str(offset), "--length", str(length), file])
 
-    def own_snapshots():
+    def own_snapshots() -> list[str]:
         return glob.glob(f"{c.mount}/.volumes/.snap/backup-*")
 
-    def backup(kind, *options, source="vm", note=""):
+    def backup(kind: str, *options: str, source: str = "vm", note: str = "") -> tuple[str, int]:
         """Returns the image, and the bytes of data in that image alone."""
         done = run("backup", source, out, *options)
         image = done.stdout.strip()

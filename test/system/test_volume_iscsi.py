@@ -8,6 +8,7 @@ import json
 import os
 import signal
 import subprocess
+from typing import Any
 
 from harness import CAIRN, SHORT_LEASE, Cluster, alive, check, eventually, need, say, sh, skip, write
 
@@ -18,21 +19,21 @@ if not os.access("/dev/loop-control", os.W_OK) or ctypes.CDLL(None).unshare(CLON
 sh(["ip", "link", "set", "lo", "up"])
 
 
-def refused(reason, *command):
+def refused(reason: str, *command: str) -> None:
     done = subprocess.run(command, text=True, capture_output=True, timeout=60, check=False)
     check(done.returncode != 0 and reason in done.stdout + done.stderr, str(done))
 
 
-def qemu_io(url, *requests):
+def qemu_io(url: str, *requests: str) -> list[str]:
     """The cache mode keeps qemu-io from sending flushes."""
     return ["qemu-io", "-f", "raw", "-t", "unsafe", "-d", "unmap", *(f"-c{r}" for r in requests), url]
 
 
-def identity(url):
+def identity(url: str) -> bytes:
     return subprocess.check_output(["iscsi-inq", "-e", "1", "-c", "131", url], timeout=60)
 
 
-def tgtd_of(process):
+def tgtd_of(process: subprocess.Popen[str]) -> int:
     return int(sh(["pgrep", "-P", str(process.pid)]))
 
 
@@ -43,20 +44,20 @@ with Cluster("volume_iscsi", osds=1, replicas=1, settings=SHORT_LEASE) as c, con
     here, there = ["--data", c.data], ["--cluster", address]
     os.mkdir(far)
     c.cairn("mount", address, far, "--log", f"{c.data}/log/far.log")
-    cleanup.callback(subprocess.run, ["umount", "-l", far], capture_output=True, check=False)
+    cleanup.callback(lambda: subprocess.run(["umount", "-l", far], capture_output=True, check=False))
 
-    def command(port, *options, name="Disk_1"):
+    def command(port: int, *options: str, name: str = "Disk_1") -> list[str]:
         return [CAIRN, "volume", "iscsi", name, "--listen", f"127.0.0.1:{port}", "--chap", chap, *options]
 
-    def start(*words, **more):
-        process = cleanup.enter_context(subprocess.Popen(command(*words, **more), text=True, stdout=subprocess.PIPE))
+    def start(port: int, *options: str, **more: str) -> tuple[subprocess.Popen[str], str]:
+        process = cleanup.enter_context(subprocess.Popen(command(port, *options, **more), text=True, stdout=subprocess.PIPE))
         cleanup.callback(process.kill)
-        url = process.stdout.readline().strip()
+        url = process.stdout.readline().strip() if process.stdout else ""
         check(url, "the gateway starts")
         with open(chap, encoding="utf-8-sig") as f:
             return process, url.replace("//", f"//{'%'.join(f.read().split())}@")
 
-    def owners():
+    def owners() -> list[Any]:
         return [owner for v in json.loads(c.admin("volume", "ls", "--json")) for owner in v["attached"]]
 
     say("a gateway listens only where it is told to, and requires the secret")
