@@ -202,6 +202,7 @@ struct Options {
   Predecessor replaces{};
   std::string diskCache = {};  // the directory of the disk cache; empty if there is none
   uint64_t diskCacheBytes = 0;
+  std::shared_ptr<const DiskKeys> diskCacheKeys = {};  // null: the disk cache is not encrypted
   bool makesSnapshots = true;  // if false, mkdir() in `.snap` fails with kPermission
   // The local account that stands for the user of a user key (user_map.h). A program that needs the
   // rights of root leaves this empty; mount() then refuses a user key.

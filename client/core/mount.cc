@@ -183,7 +183,8 @@ WallNs Mount::mdsTimeNs() const {
 
 Task<Result<void>> Mount::openDiskCache() {
   if (options_.diskCache.empty()) co_return Result<void>{};
-  const auto cache = co_await diskCache_.open(options_.diskCache, options_.diskCacheBytes);
+  const auto cache = co_await diskCache_.open(options_.diskCache, options_.diskCacheBytes,
+                                              options_.diskCacheKeys.get());
   if (cache) co_return cache;
   const Error& e = cache.error();
   co_return fail(e.code,

@@ -4,6 +4,7 @@
 #include <bit>
 #include <cstring>
 
+#include "client/disk_cache/cache_file.h"
 #include "common/logging/log.h"
 
 namespace cairn::client {
@@ -22,11 +23,15 @@ constexpr Duration kSummaryInterval = 1s;
 DiskCache::DiskCache(Env& env)
     : env_(env), closing_(env.reactor), transfers_(env.reactor), saver_(env.reactor) {}
 
-Task<Result<void>> DiskCache::open(std::string directory, uint64_t sizeBytes) {
+Task<Result<void>> DiskCache::open(std::string directory, uint64_t sizeBytes,
+                                   const DiskKeys* keys) {
   CAIRN_ASSERT(sizeBytes >= kSegmentBytes, "a disk cache has at least one segment");
   CO_TRY(co_await env_.disk.makeDirectory(directory));
   path_ = directory + "/cairn-disk-cache";
-  CO_TRY(co_await openFile(roundDown(sizeBytes, kSegmentBytes)));
+  auto file =
+      co_await disk_cache::openCacheFile(env_, path_, roundDown(sizeBytes, kSegmentBytes), keys);
+  CO_TRY(file);
+  file_ = std::move(*file);
   stats_.sizeBytes = file_->size();
   segments_.resize(file_->size() / kSegmentBytes);
   for (auto i = static_cast<uint32_t>(segments_.size()); i-- > 0;) unfilled_.push_back(i);
@@ -35,19 +40,6 @@ Task<Result<void>> DiskCache::open(std::string directory, uint64_t sizeBytes) {
   co_await readers.join();
   indexed_ = true;
   saver_.spawn(saveSummaries());
-  co_return Result<void>{};
-}
-
-Task<Result<void>> DiskCache::openFile(uint64_t sizeBytes) {
-  auto file = co_await env_.disk.open(path_, {});
-  if (!file && file.error().code != Errc::kNotFound) co_return fail(file.error());
-  if (file && (*file)->size() != sizeBytes) {
-    file->reset();
-    CO_TRY(co_await env_.disk.remove(path_));
-  }
-  if (!file || !*file) file = co_await env_.disk.open(path_, {.createBytes = sizeBytes});
-  CO_TRY(file);
-  file_ = std::move(*file);
   co_return Result<void>{};
 }
 

@@ -27,9 +27,10 @@ class DiskCache {
   DiskCache(const DiskCache&) = delete;
   DiskCache& operator=(const DiskCache&) = delete;
 
-  // Opens or creates the cache file in `directory`. A cache file of another size is replaced.
-  // Requires: `sizeBytes` is at least one segment. Errors: those of Disk::open().
-  Task<Result<void>> open(std::string directory, uint64_t sizeBytes);
+  // Opens or creates the cache file in `directory`. For `keys` and the errors, see cache_file.h.
+  // Requires: `sizeBytes` is at least one segment.
+  Task<Result<void>> open(std::string directory, uint64_t sizeBytes,
+                          const DiskKeys* keys = nullptr);
   // Waits for the disk, and closes the file. Requires: no read() is in progress.
   Task<void> close();
   // Fails while disk I/O is in progress, that is, while close() would have to wait. The errors are
@@ -65,7 +66,6 @@ class DiskCache {
   // Reads from the cache file, but fails if the disk takes too long.
   Task<Result<void>> readInTime(Buffer into, uint64_t position);
   Task<void> perform(std::shared_ptr<DiskRead> read, Buffer into, uint64_t position);
-  Task<Result<void>> openFile(uint64_t sizeBytes);
   Task<void> loadSummaries(uint32_t first, uint32_t step);
   Task<void> saveSummaries();
   Task<void> store(Key key, disk_cache::Entry entry, Buffer piece);

@@ -1,1 +1,1 @@
-client_sources += files('disk_cache.cc', 'summary.cc')
+client_sources += files('cache_file.cc', 'disk_cache.cc', 'summary.cc')

@@ -219,6 +219,10 @@ constexpr Setting kClient[] = {
     {"client.disk_cache_bytes",
      "Size of the disk cache. The space is reserved at once. A new size empties the cache.",
      Unit::kBytes, "10GiB", 64 * kMi, 8 * kTi},
+    {"client.disk_cache_key",
+     "File with the disk key that encrypts the disk cache; see cairn-cache(7). A new key empties "
+     "the cache. Unset: no encryption.",
+     Unit::kPath, ""},
     {"client.write_buffer_bytes",
      "Unflushed data a mount may hold. Writers wait once it is reached.", Unit::kBytes, "128MiB",
      4 * kMi, 64 * kGi},

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The disk cache of a mount: it outlasts the mount, and never serves old or damaged bytes."""
+"""The disk cache of a mount: it outlasts the mount, and never serves old or damaged bytes. With a key, it stores no plain bytes."""
 import contextlib
 import json
 import mmap
@@ -39,9 +39,9 @@ def cache_options(cluster: Cluster) -> str:
     return f"disk_cache={cluster.root}/cache,disk_cache_bytes=128MiB"
 
 
-def read_all(cluster: Cluster, files: dict[str, bytes]) -> dict[str, int]:
+def read_all(cluster: Cluster, files: dict[str, bytes], more: str = "") -> dict[str, int]:
     """Verifies the files through a new mount, and returns the counters of its cache."""
-    with mounted(cluster, "reader", cache_options(cluster)) as (top, _):
+    with mounted(cluster, "reader", cache_options(cluster) + more) as (top, _):
         for name, data in files.items():
             check(read(f"{top}/{name}") == data, f"{name} has its current bytes")
         return json.loads(cluster.cairn("cache", top, "--json"))
@@ -66,6 +66,18 @@ def write_and_die(cluster: Cluster, files: dict[str, bytes], name: str) -> None:
 def refused(command: list[str], words: str) -> None:
     told = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
     check(told.returncode == 1 and words in told.stderr, f"{command} is refused with '{words}': {told.stderr}")
+
+
+def reveals(path: str, files: dict[str, bytes]) -> bool:
+    """Whether a block of the cache file begins like a summary, or like a block of the files."""
+    starts = {b"CairnDC1"} | {data[at:at + 8] for data in files.values() for at in range(0, len(data), BLOCK)}
+    with open(path, "rb") as cache:
+        return any(block[:8] in starts for block in iter(lambda: cache.read(BLOCK), b""))
+
+
+def flip(path: str, offset: int) -> None:
+    with open(path, "r+b") as cache:
+        os.pwrite(cache.fileno(), bytes([os.pread(cache.fileno(), 1, offset)[0] ^ 1]), offset)
 
 
 with Cluster("disk_cache", osds=1, replicas=1, osd_size="512MiB") as c:
@@ -110,3 +122,23 @@ with Cluster("disk_cache", osds=1, replicas=1, osd_size="512MiB") as c:
     refused(mount_command(c, "other", "disk_cache=/dev/null"), "not a directory")
     with mounted(c, "reader", cache_options(c)):
         refused(mount_command(c, "other", cache_options(c)), "a disk_cache of its own")
+
+    say("with a key, the plain cache is overwritten, and the new one reveals nothing")
+    cache_file, plain, key = f"{c.root}/cache/cairn-disk-cache", f"{c.root}/plain", f"{c.root}/cache.key"
+    keyed = f",disk_cache_key={key}"
+    refused(mount_command(c, "other", cache_options(c) + keyed), "cairn key new --disk")
+    c.cairn("key", "new", "--disk", key)
+    os.link(cache_file, plain)  # keeps the blocks that the mount frees
+    check(reveals(plain, expected), "the plain cache shows the data")
+    check(read_all(c, expected, keyed)["hit_bytes"] == 0, "the cache starts empty")
+    check(not reveals(plain, expected) and not reveals(cache_file, expected), "no plain block is left")
+    refused(mount_command(c, "other", cache_options(c)), "is encrypted")
+    check(read_all(c, expected, keyed)["miss_bytes"] == 0, "the encrypted cache outlasts the mount")
+
+    say("damage and a new key give misses")
+    flip(cache_file, 5 * MIB)
+    check(read_all(c, expected, keyed)["errors"] == 1, "damaged data is noticed")
+    flip(cache_file, 128 * MIB + 40)
+    check(read_all(c, expected, keyed)["hit_bytes"] == 0, "a damaged key header empties the cache")
+    c.cairn("key", "rotate", key)
+    check(read_all(c, expected, keyed)["hit_bytes"] == 0, "so does a new key")

@@ -91,9 +91,12 @@ int mountIt(MountArguments a, const client::GivenOptions& given) {
   // A successor has another working directory.
   std::error_code ignored;
   serving->recipe.configFile = std::filesystem::absolute(a.configFile, ignored);
-  constexpr std::string_view kDiskCache = "client.disk_cache=";
+  const std::pair<std::string, std::string> paths[] = {
+      {"client.disk_cache=", o.filesystem.diskCache},
+      {"client.disk_cache_key=", serving->cacheKeyFile}};
   for (std::string& setting : serving->recipe.settings)
-    if (setting.starts_with(kDiskCache)) setting = std::string(kDiskCache) + o.filesystem.diskCache;
+    for (const auto& [prefix, path] : paths)
+      if (setting.starts_with(prefix)) setting = prefix + path;
   serving->readyFd = a.readyFd;
   if (!a.foreground && a.logFile.empty()) a.logFile = defaultLogFile(o.directory);
   if (!a.logFile.empty()) serving->logFd = openLog(a.logFile);

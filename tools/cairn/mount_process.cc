@@ -18,6 +18,7 @@
 #include "client/views/views.h"
 #include "common/base/text.h"
 #include "common/config/config.h"
+#include "common/crypto/disk_keys.h"
 #include "common/daemon/daemon.h"
 #include "tools/cairn/command.h"
 #include "tools/cairn/exit_note.h"
@@ -72,9 +73,23 @@ void detach(Env& env, Serving& s) {
   announceReady(s.readyFd);
 }
 
+Result<void> readCacheKey(const std::string& file, client::Options& o) {
+  if (file.empty() || o.diskCache.empty()) return {};
+  TRY(checkKeyIsApart(file, o.diskCache));
+  auto keys = DiskKeys::read(file);
+  if (!keys) return fail(keys.error().code, "disk_cache_key: " + keys.error().message);
+  o.diskCacheKeys = std::make_shared<DiskKeys>(std::move(*keys));
+  return {};
+}
+
 Task<Result<void>> serveMount(Env& env, UringReactor& reactor, client::MountOptions options,
                               Serving& serving, Successor& successor) {
   if (serving.predecessor) CO_TRY(serving.predecessor->restoreKey(env));
+  if (const auto read = readCacheKey(serving.cacheKeyFile, options.filesystem); !read) {
+    if (!serving.predecessor) co_return read;
+    env.log.error("the mount goes on without its disk cache", {{"reason", read.error().text()}});
+    options.filesystem.diskCache.clear();
+  }
   Event stop(reactor);
   TaskScope scope(reactor);
   scope.spawn(stopOnSignal(reactor, stop, serving));
@@ -150,6 +165,7 @@ Result<Serving> applyConfig(const MountRecipe& a, client::MountOptions& o) {
   Serving serving{.recipe = a};
   parseLogLevel(config->text("client.log_level"), serving.level);
   serving.keyFile = config->text("client.key");
+  serving.cacheKeyFile = config->text("client.disk_cache_key");
   serving.poll = config->duration("client.poll");
   return serving;
 }
@@ -191,8 +207,9 @@ int tryTakeOver() {
   const auto rest = [&](Env& env, UringReactor&) -> Task<Result<void>> {
     CO_TRY(predecessor.restoreKey(env));
     const std::string config = r.configFile.empty() ? kDefaultConfig : r.configFile;
-    for (const std::string& path : {key, config, o.filesystem.diskCache})
+    for (const std::string& path : {key, config, o.filesystem.diskCache, serving->cacheKeyFile})
       CO_TRY(checkOutsideMount(path, r.directory));
+    CO_TRY(readCacheKey(serving->cacheKeyFile, o.filesystem));
     std::fputs(Predecessor::kPassed, stdout);
     co_return Result<void>{};
   };
@@ -204,7 +221,8 @@ Result<void> checkRestarts(const client::MountOptions& o, const Serving& serving
     return fail(Errc::kInvalid,
                 "the option restart cannot be combined with batch, because programs would not "
                 "learn of the changes that a crash undoes; remove one of the two");
-  for (const std::string& path : {serving.keyFile, serving.recipe.configFile}) {
+  for (const std::string& path :
+       {serving.keyFile, serving.cacheKeyFile, serving.recipe.configFile}) {
     if (path.empty()) continue;
     std::error_code ignored;
     if (path.starts_with("/dev/fd/") || path.starts_with("/proc/self/") || path == "/dev/stdin" ||

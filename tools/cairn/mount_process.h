@@ -15,6 +15,7 @@ struct Serving {
   int readyFd = -1;          // for announceReady(); -1 = no process waits for the mount
   int logFd = -1;            // -1 = stay in the foreground, and log to standard error
   std::string keyFile = {};  // if empty, the servers send the path of the key
+  std::string cacheKeyFile = {};
   Duration poll{};
   bool mounted = false;
   int signal = 0;  // the last signal that has arrived
