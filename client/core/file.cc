@@ -203,7 +203,7 @@ Task<void> File::flush(std::shared_ptr<File> self, DirtyMap::Run run, SessionId 
       self->changedOnDisk(from, to);
       self->state_.stored(to);
     } else if (stored.error().code != Errc::kCanceled) {
-      self->errors_.record(stored.error());
+      self->recordLoss(stored.error());
       // Part of the run may be stored and the rest is lost, so all caches are stale.
       self->changedOnDisk(from, to);
       self->state_.stored(0);
@@ -324,7 +324,7 @@ Task<Result<void>> File::commit(bool sizeOnly, uint64_t maxSize) {
       if (!still) {
         // Any pending changes belong to the next session. loseUnflushed() has recorded the error,
         // unless this commit had already taken all pending changes.
-        if (what.size == 0 && !lossExcused()) errors_.record(still.error());
+        if (what.size == 0 && !lossExcused()) recordLoss(still.error());
         state_.committed(what);  // the mtime of lost data must not hide later times
         co_return still;
       }
@@ -334,7 +334,7 @@ Task<Result<void>> File::commit(bool sizeOnly, uint64_t maxSize) {
       } else {
         // The error is permanent (the inode is gone), so report it on the handles.
         state_.abandonCommit();
-        errors_.record(attr.error());
+        recordLoss(attr.error());
       }
       co_return fail(attr.error());
     }
@@ -430,7 +430,7 @@ void File::loseUnflushed(const std::string& why) {
   // Other clients may overwrite the data that was stored but not committed.
   core_.cache.drop(ino_);
   if (opens == 0) kernel_.dropAtOpen();
-  if (!excused) errors_.record(Error(Errc::kIo, why + ": unflushed data is lost"));
+  if (!excused) recordLoss(Error(Errc::kIo, why + ": unflushed data is lost"));
   flushed_.fire();
 }
 

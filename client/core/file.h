@@ -43,6 +43,7 @@
 
 #include "client/core/block_cache.h"
 #include "client/core/chunk_map.h"
+#include "client/core/client_stats.h"
 #include "client/core/dirty_map.h"
 #include "client/core/error_seq.h"
 #include "client/core/filesystem.h"
@@ -91,6 +92,7 @@ struct Core {
   uint64_t timeline = 0;  // likewise; see Filesystem::timeline()
   FlushRate flushRate{options.writeBufferBytes};
   WideReaders wideReaders{options.cacheBytes / 8 * 7};
+  ClientStats stats = {};
 };
 
 class Handle {
@@ -321,6 +323,11 @@ class File : public std::enable_shared_from_this<File> {
   // Call before a change returns without being durable.
   void countUnsynced();
   void noteUnstored();
+  // Call if acknowledged changes cannot be stored. The handles then report `why`.
+  void recordLoss(Error why) {
+    ++core_.stats.lostWrites;
+    errors_.record(std::move(why));
+  }
 
   // file.cc: flushing and committing
   void kick();

@@ -38,7 +38,7 @@ Task<Result<void>> File::sendHeld(uint64_t upTo) {
     CO_TRY(stillIn(session));  // loseUnflushed() has told the handles
     if (!attr && attr.error().code == Errc::kCanceled) co_return fail(attr.error());
     state_.held().remove(number);
-    if (!attr) errors_.record(attr.error());
+    if (!attr) recordLoss(attr.error());
     CO_TRY(attr);
     state_.learn(*attr);
     if (chown) reservedSize_ = 0;  // other quotas apply now

@@ -167,7 +167,7 @@ void File::changedThrough(const Result<void>& outcome, uint64_t end) {
 // the file since.
 Result<void> File::checkMapping(uint64_t lossesBefore) {
   if (!kernel_.mayBeLost(lossesBefore)) return {};
-  errors_.record(Error(Errc::kIo, "the session expired: changes to mapped pages are lost"));
+  recordLoss(Error(Errc::kIo, "the session expired: changes to mapped pages are lost"));
   noteUnstored();
   return fail(Errc::kIo, "the session expired while the file was mapped");
 }

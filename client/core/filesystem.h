@@ -105,6 +105,7 @@ class Handle;
 // The file's attributes as this client last knew them. They may be stale: no server is asked.
 Attr lastKnownAttr(const Handle& handle);
 
+struct ClientStats;
 struct DiskCacheStats;
 class KernelCache;
 struct QuotaUsage;
@@ -307,6 +308,7 @@ class Filesystem {
   // Fills in `usage` for the user or group in `usage.owner`. Errors: kNotFound if no user or group
   // has a quota.
   virtual Task<Result<void>> ownerUsage(QuotaUsage& usage) = 0;
+  [[nodiscard]] virtual ClientStats stats() const = 0;
   [[nodiscard]] virtual const DiskCacheStats& diskCacheStats() const = 0;
   // Waits while the disk cache is behind with its writes. A cache that falls far behind does not
   // store new data.

@@ -38,6 +38,8 @@ Mount::Mount(Env& env, Options options, MountInfo info)
                   [this] {
                     std::vector<InodeId> written = leases_.all(LeaseMode::kWrite);
                     for (InodeId ino : leases_.all(LeaseMode::kShared)) written.push_back(ino);
+                    ++core_.stats.lostSessions;
+                    if (queue_.size() != 0) ++core_.stats.lostWrites;
                     if (options_.relocks) relocker_.sessionLost();
                     io_.sessionLost();
                     queue_.sessionLost();
@@ -267,13 +269,20 @@ Task<Result<void>> Mount::unmount() {
   co_return flushed;
 }
 
+ClientStats Mount::stats() const {
+  ClientStats now = core_.stats;
+  now.bufferedBytes = budget_.usedBytes();
+  now.cachedBytes = cache_.usedBytes();
+  return now;
+}
+
 Activity Mount::activity() const {
   Activity a = Activity::mine(env_);
   const MetricsRegistry::Sum ops = env_.metrics.allOps();
   a.ops = ops.count;
   a.opsUs = static_cast<uint64_t>(ops.seconds * 1e6);
-  a.readBytes = readBytes_;
-  a.writtenBytes = writtenBytes_;
+  a.readBytes = core_.stats.readBytes;
+  a.writtenBytes = core_.stats.writtenBytes;
   return a;
 }
 

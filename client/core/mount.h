@@ -62,6 +62,7 @@ class Mount final : public Filesystem, private Succession {
   Task<Result<void>> removexattr(InodeId ino, std::string name, Caller caller = {}) override;
   Task<Result<Capacity>> statfs(InodeId ino) override;
   Task<Result<void>> ownerUsage(QuotaUsage& usage) override;
+  [[nodiscard]] ClientStats stats() const override;
   [[nodiscard]] const DiskCacheStats& diskCacheStats() const override { return diskCache_.stats(); }
   Task<void> awaitDiskCache() override { return diskCache_.awaitRoom(); }
   Throttle& throttle() override { return throttle_; }
@@ -186,7 +187,6 @@ class Mount final : public Filesystem, private Succession {
   AccessTimes access_;
   WalkPattern walks_;
   std::optional<TimePoint> openedToReadAt_;
-  uint64_t readBytes_ = 0, writtenBytes_ = 0;
   bool ending_ = false;
   bool reopening_ = options_.resumes;  // until reopenDiskCache() has ended
   Result<void> lost_;                  // an error if abandon() dropped unflushed changes

@@ -114,7 +114,8 @@ Task<Result<std::vector<Buffer>>> Mount::read(std::shared_ptr<Handle> h, uint64_
     parts = co_await h->file->read(*h, offset, length, how);
   if (how.intoPages && h->file->mapped()) leases_.pageShown(h->file->ino());
   if (parts && !how.quiet) access_.read(h->file->attr());
-  for (const Buffer& part : parts ? *parts : std::vector<Buffer>()) readBytes_ += part.size();
+  for (const Buffer& part : parts ? *parts : std::vector<Buffer>())
+    core_.stats.readBytes += part.size();
   co_return parts;
 }
 
@@ -131,7 +132,7 @@ Task<Result<void>> Mount::write(std::shared_ptr<Handle> h, uint64_t offset, Buff
   auto written = co_await h->file->write(*h, offset, std::move(data), how);
   while (!written && repeatable && co_await relocker_.repeats(*h, relocks))
     written = co_await h->file->write(*h, offset, kept.slice(0, bytes), how);
-  if (written) writtenBytes_ += bytes;
+  if (written) core_.stats.writtenBytes += bytes;
   leases_.changed(h->file->ino());
   if (how.intoPages && h->file->shared()) co_await h->file->dropWritten(offset, offset + bytes);
   co_return written;

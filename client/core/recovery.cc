@@ -104,7 +104,7 @@ void File::recover(bool unstored) {
   kernel_.openedToWrite();
   if (mapped()) kernel_.losePages();
   if (!unstored) return;
-  errors_.record(Error(Errc::kIo, "the mount has crashed: unflushed data is lost"));
+  recordLoss(Error(Errc::kIo, "the mount has crashed: unflushed data is lost"));
   noteUnstored();
   if (ino_ == kNoFile)
     core_.env.log.error("the crash may have lost writes to open files of views");

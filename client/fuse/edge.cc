@@ -473,6 +473,7 @@ Task<void> FuseEdge::counted(Task<void> task) {
 Task<int> FuseEdge::outcome(uint64_t unique, OpMetrics& metrics, Task<Result<void>> task) {
   OpTimer timer(metrics, env.reactor.clock());
   Result<void> result = fail(Errc::kBadMessage, "malformed reply from a server");
+  const auto begun = begun_.emplace(begun_.end(), unique, reactor.now());
   bool gone = false;
   onGivenUp[unique] = [&gone] { gone = true; };
   try {
@@ -480,12 +481,22 @@ Task<int> FuseEdge::outcome(uint64_t unique, OpMetrics& metrics, Task<Result<voi
   } catch (const kj::Exception&) {  // `result` already holds the error
   }
   --running_;
+  begun_.erase(begun);
   onGivenUp.erase(unique);
   timer.done(result);
   if (result) co_return 0;
   const int err = errnoOf(result.error().code);
-  if (err == EIO) env.log.warning("I/O error", {{"reason", result.error().text()}});
+  if (err == EIO) {
+    ++ioErrors_;
+    env.log.warning("I/O error", {{"reason", result.error().text()}});
+  }
   co_return err;
+}
+
+Duration FuseEdge::longestWait() const {
+  for (const auto& [unique, at] : begun_)
+    if (!lockWaits.contains(unique)) return reactor.now() - at;
+  return {};
 }
 
 Task<void> FuseEdge::answered(fuse_req_t request, uint64_t unique, OpMetrics& metrics,

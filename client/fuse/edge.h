@@ -166,6 +166,8 @@ class FuseEdge {
     load_.answered(unique, reply);
   }
   Result<TracePipe> addTracer() { return tracers_.add(); }
+  // The age of the oldest running request, other than a wait for a file lock. 0 if there is none.
+  [[nodiscard]] Duration longestWait() const;
 
   // ---- For the operations, that is, the handlers of the kernel's requests ----
   Env& env;
@@ -410,6 +412,8 @@ class FuseEdge {
   TimePoint heldAt_{};
   std::map<uint64_t, std::string> parked_;  // by request id, which grows
   bool clearsSuid_ = false, longSetxattr_ = false;
+  std::list<std::pair<uint64_t, TimePoint>> begun_;  // the requests in run(), oldest first
+  uint64_t& ioErrors_ = env.metrics.counter("mount_io_errors", "Requests that failed with EIO");
   Callers callers_;
   UnderWay underWay_;
   size_t notifying_ = 0;    // calls of notifyOnPool() in progress

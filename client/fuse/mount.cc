@@ -352,7 +352,7 @@ void clearDeadMount(const std::string& directory) {
 }
 
 Task<Result<void>> runMount(Env& env, UringReactor& reactor, MountOptions options, Event& stop,
-                            std::function<void()> onMounted) {
+                            MountProbe& probe, std::function<void()> onMounted) {
   if (!options.predecessor) CO_TRY(checkMountPoint(options.directory));
   if (options.given.background && (!options.subdirectory.empty() || hasConfinedKey(env)))
     co_return fail(Errc::kInvalid,
@@ -376,6 +376,7 @@ Task<Result<void>> runMount(Env& env, UringReactor& reactor, MountOptions option
   const GivenOptions& given = options.given;
   if (options.inFront) *fs = options.inFront(env, std::move(*fs), supplementaryGroups);
 
+  probe.fs = fs->get();
   Ending ending(env, **fs, options.directory, stop, progress);
   Result<InodeId> top;
   if (options.predecessor)
@@ -403,11 +404,14 @@ Task<Result<void>> runMount(Env& env, UringReactor& reactor, MountOptions option
     edge.squashesRootTo = given.squashesRootTo;
     outcome = mountOrTakeOver(edge, options);
     if (outcome) {
+      probe.edge = &edge;
       co_await serveMounted(edge, options, ending, progress, stop, onMounted);
+      probe.edge = nullptr;
       closed = edge.unreleased();
     }
   }
   Result<void> flushed = co_await ending.finish(std::move(closed));
+  probe.fs = nullptr;
   if (!outcome) co_return outcome;
   co_return flushed;
 }

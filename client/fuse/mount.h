@@ -9,6 +9,7 @@
 #include "client/core/credentials.h"
 #include "client/core/filesystem.h"
 #include "client/fuse/mount_options.h"
+#include "client/fuse/mount_probe.h"
 #include "client/fuse/successor_hooks.h"
 #include "common/base/env.h"
 #include "common/base/result.h"
@@ -46,6 +47,6 @@ void clearDeadMount(const std::string& directory);
 // setting `stop`). Then flushes all written data, and ends the MDS session. After a reload,
 // returns with the filesystem still mounted and the session alive (SuccessorHooks::keep).
 Task<Result<void>> runMount(Env& env, UringReactor& reactor, MountOptions options, Event& stop,
-                            std::function<void()> onMounted);
+                            MountProbe& probe, std::function<void()> onMounted);
 
 }  // namespace cairn::client

@@ -5,6 +5,7 @@
 #include <unordered_map>
 #include <unordered_set>
 
+#include "client/core/client_stats.h"
 #include "client/core/kernel_cache.h"
 #include "client/core/succession.h"
 #include "client/views/engine.h"
@@ -50,6 +51,7 @@ class MountedViews final : public Filesystem, private KernelCache, private Succe
     const auto place = places_.find(ino);
     return below_->statfs(place != places_.end() ? place->second.view->directory : ino);
   }
+  [[nodiscard]] ClientStats stats() const override { return below_->stats(); }
   [[nodiscard]] const DiskCacheStats& diskCacheStats() const override {
     return below_->diskCacheStats();
   }

@@ -276,11 +276,45 @@ groups:
           summary: The mirror of {{ $labels.dir }} is {{ $value | humanizeDuration }} behind.
           action: Run `cairn mirror status {{ $labels.dir }}`.
 
+      # Mounts
+
+      - alert: CairnMountDown
+        expr: |
+          (up{job="cairn", daemon="mount"} == 0 or cairn_healthy{daemon="mount"} == 0)
+          unless on (cluster) ALERTS{alertname="CairnNoLeader"}
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The mount {{ $labels.instance }} does not answer, or reaches no metadata server.
+          action: On its machine, run `findmnt -t fuse.cairn`, read the mount's log, and check the network.
+
+      - alert: CairnMountStuck
+        expr: |
+          cairn_mount_oldest_request_seconds > 60
+          unless on (cluster) ALERTS{alertname=~"CairnNoLeader|CairnDataUnavailable"}
+          unless on (cluster, instance) ALERTS{alertname="CairnMountDown"}
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A request to the mount {{ $labels.instance }} has waited for {{ $value | humanizeDuration }}.
+          action: On its machine, run `cairn why PATH` for the file that hangs, and `cairn limit MOUNT`.
+
+      # The loss outlasts its cause, so no alert silences this one. A restart resets the counter, so
+      # the losses of a second crash may show no increase.
+      - alert: CairnMountLostWrites
+        expr: |
+          cairn_mount_lost_writes_total > 0
+          and (changes(cairn_mount_lost_writes_total[1h]) > 0 or changes(cairn_mount_restarts_total[1h]) > 0)
+        labels: {severity: warning}
+        annotations:
+          summary: The mount {{ $labels.instance }} could not store changes that it had buffered.
+          action: Run `cairn status`, and read the mount's log. Check the files that its programs were writing.
+
       # Other daemons
 
       - alert: CairnDaemonUnhealthy
         expr: |
-          (up{job="cairn", daemon!="mds"} == 0 or cairn_healthy{daemon!="mds"} == 0)
+          (up{job="cairn", daemon!~"mds|mount"} == 0 or cairn_healthy{daemon!~"mds|mount"} == 0)
           unless on (cluster) ALERTS{alertname=~"CairnNoLeader|CairnDataUnavailable"}
           unless on (cluster, daemon) label_replace(ALERTS{alertname="CairnOsdDown"}, "daemon", "osd", "", "")
           unless on (cluster, daemon) label_replace(cairn:osds_down_for_maintenance:count, "daemon", "osd", "", "")

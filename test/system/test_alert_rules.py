@@ -26,6 +26,7 @@ MAINTAINED = [series.replace("_up", "_in_maintenance") for series in OSD_UP]
 FREE = ['cairn_mds_pool_free_bytes{pool="a"}', 'cairn_mds_pool_free_bytes{pool="b"}']
 COPIED = "cairn_mds_backup_copied_timestamp_seconds"
 LAG = 'cairn_mirror_lag_seconds{dir="/d"}'
+LOST, RESTARTS = "cairn_mount_lost_writes_total", "cairn_mount_restarts_total"
 
 
 def on(instance: str, values: dict[str, Value]) -> Samples:
@@ -37,13 +38,14 @@ def leader(values: dict[str, Value]) -> Samples:
 
 
 HEALTHY: Samples = {(name, series): 1 for series in ("up", "cairn_healthy")
-                    for name in ("mds1", "mds2", "osd1", "osd2", "tierd1", "gateway1", "nbd1")}
+                    for name in ("mds1", "mds2", "osd1", "osd2", "tierd1", "gateway1", "nbd1", "mount1")}
 HEALTHY |= leader({"cairn_mds_health": 0, "cairn_mds_problems": 0, UNAVAILABLE: 0, DEGRADED: 0, OSD_UP[0]: 1, OSD_UP[1]: 1,
                    FREE[0]: 900, FREE[1]: 900, "cairn_mds_free_bytes": 50 * GIB, "cairn_mds_scrub_age_seconds": 3600})
 HEALTHY |= leader({COPIED: lambda minute: 1 + 60 * (BEFORE + minute)})  # 0 would mean never
 for pool in "ab":
     HEALTHY |= leader({f'cairn_mds_pool_size_bytes{{pool="{pool}"}}': 1000, f'cairn_mds_pool_used_bytes{{pool="{pool}"}}': 50})
 HEALTHY |= on("osd1", {"cairn_osd_bad_blocks": 7}) | on("mirror1", {LAG: 100, 'cairn_mirror_interval_seconds{dir="/d"}': 300})
+HEALTHY |= on("mount1", {LOST: 0, RESTARTS: 0})
 
 
 def dead(*names: str) -> Samples:
@@ -66,7 +68,8 @@ TIER_DUE = on("tierd1", {'cairn_tier_due_bytes{pool="b"}': GIB})
 LAGS = on("mirror1", {LAG: lambda minute: 100 + 60 * minute})
 ERRORS = on("gateway1", dict.fromkeys(['cairn_op_total{op="s3_put"}', 'cairn_op_errors_total{op="s3_put"}'], lambda minute: minute))
 NO_DELETES = on("osd1", {f'cairn_osd_bucket_{name}_total{{method="DELETE"}}': lambda minute: minute for name in ("errors", "requests")})
-CUT_OFF = {(name, "cairn_healthy"): 0 for name in ("mds2", "osd1", "osd2", "tierd1", "gateway1", "nbd1")}
+WAITS = on("mount1", {"cairn_mount_oldest_request_seconds": lambda minute: 60 * minute})
+CUT_OFF = {(name, "cairn_healthy"): 0 for name in ("mds2", "osd1", "osd2", "tierd1", "gateway1", "nbd1", "mount1")}
 HOST_DOWN = dead("osd1", "osd2") | leader({OSD_UP[0]: 0, OSD_UP[1]: 0, DEGRADED: 64}) | PROBLEM
 TAKEOVER = dead("mds1") | {("mds2", series): value for (name, series), value in (HEALTHY | PROBLEM).items() if name == "mds1"}
 
@@ -78,14 +81,14 @@ CASES: list[tuple[str, int, Samples, str]] = [
     ("all daemons restart within a minute", 1, dead(*(name for name, _ in HEALTHY)), ""),
     ("a machine with OSDs reboots", 4, HOST_DOWN, ""),
     ("the targets are missing", 20, dict.fromkeys(HEALTHY), "NotMonitored"),
-    ("the leader dies, and no member takes over", 200, CUT_OFF | dead("mds1") | TIER_DUE | LAGS | ERRORS, "NoLeader"),
+    ("the leader dies, and no member takes over", 200, CUT_OFF | dead("mds1") | TIER_DUE | LAGS | ERRORS | WAITS, "NoLeader"),
     ("the leader runs but does not answer", 40, CUT_OFF | leader({"cairn_healthy": 0}) | PROBLEM, "NoLeader"),
     ("another member takes over", 40, TAKEOVER, "MdsOutOfSync"),
     ("a member falls behind", 40, on("mds2", {"cairn_healthy": 0}) | PROBLEM, "MdsOutOfSync"),
     ("a machine with two OSDs dies", 380, HOST_DOWN | TIER_DUE | NO_SCRUB, "OsdDown"),
     ("a machine is in maintenance", 380, HOST_DOWN | leader(dict.fromkeys(MAINTAINED, 1)) | TIER_DUE | NO_SCRUB, ""),
     ("an OSD dies during the maintenance of another", 40, HOST_DOWN | leader({MAINTAINED[0]: 1}), "OsdDown"),
-    ("too many OSDs die", 40, HOST_DOWN | leader({UNAVAILABLE: 5}) | free(0) | LAGS | ERRORS, "DataUnavailable"),
+    ("too many OSDs die", 40, HOST_DOWN | leader({UNAVAILABLE: 5}) | free(0) | LAGS | ERRORS | WAITS, "DataUnavailable"),
     ("an empty pool lacks OSDs", 40,
      leader({UNAVAILABLE: 64, FREE[0]: 0, 'cairn_mds_pool_used_bytes{pool="a"}': 0}) | PROBLEM, "OtherProblem"),
     ("recovery does not end", 40, leader({DEGRADED: 3}) | PROBLEM, "DataDegraded"),
@@ -118,6 +121,14 @@ CASES: list[tuple[str, int, Samples, str]] = [
     ("the tiering daemon dies", 20, leader({"cairn_mds_tiering_stopped": 1}) | dead("tierd1"), "DaemonUnhealthy"),
     ("quotas are exceeded", 20, leader({"cairn_mds_quotas_exceeded": 2}), "QuotaExceeded"),
     ("a mirror falls behind", 40, LAGS, "MirrorStalled"),
+    ("a mount dies", 20, dead("mount1"), "MountDown"),
+    ("a mount is cut off", 20, on("mount1", {"cairn_healthy": 0}) | WAITS, "MountDown"),
+    ("a request hangs in one mount", 20, WAITS, "MountStuck"),
+    ("a mount dies while another one hangs", 20, on("mount2", {"up": 0}) | WAITS, "MountDown MountStuck"),
+    ("a mount restarts without a loss", 20, on("mount1", {RESTARTS: 1}), ""),
+    ("a mount loses writes", 20, on("mount1", {LOST: 1}), "MountLostWrites"),
+    ("a mount has lost writes long ago", 20, on("mount2", {LOST: 1, RESTARTS: 1}), ""),
+    ("each crash loses one write", 20, on("mount2", {LOST: 1, RESTARTS: lambda minute: minute}), "MountLostWrites"),
     ("a gateway has no session", 40, on("gateway1", {"cairn_healthy": 0}) | ERRORS, "DaemonUnhealthy"),
     ("the daemon of a volume dies", 40, dead("nbd1"), "DaemonUnhealthy"),
     ("Prometheus cannot reach an OSD that is up", 40, dead("osd1"), "DaemonUnhealthy"),

@@ -85,7 +85,7 @@ c.options.append("--metrics")
 with c:
     usual, elsewhere = Path(c.data, "targets.json"), Path(c.root, "local.json")
     first = targets(usual)
-    check(sorted(first) == ["mds", "osd1", "osd2", "tierd"], f"all daemons are listed: {first}")
+    check(sorted(first) == ["mds", "mount", "osd1", "osd2", "tierd"], f"all daemons are listed: {first}")
     check(all(group["targets"][0].startswith("127.0.0.1:") for group in first.values()), "they listen on loopback")
 
     say("the daemons serve all that the alerts and the dashboard name")

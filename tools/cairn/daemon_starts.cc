@@ -136,9 +136,13 @@ Result<void> startTierd(const Embedded& e) {
 }
 
 Result<void> startMount(const Embedded& e) {
+  auto metrics = metricsListen(e, "mount");
+  TRY(metrics);
+  Words settings = commonArguments(e, "client");
+  if (!metrics->empty()) settings = settings + Words{"--set", "client.metrics_listen=" + *metrics};
   step("mounting at " + quotedName(e.mount));
   return DaemonProcess(e, "mount")
-      .start(Words{ownPath(), "mount", "--foreground"} + commonArguments(e, "client") +
+      .start(Words{ownPath(), "mount", "--foreground"} + settings +
                  Words{endpointsText(e.mdsEndpoints()), e.mount},
              kStartSec);
 }

@@ -1,7 +1,6 @@
 #include "tools/cairn/embedded_metrics.h"
 
 #include <netdb.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -15,6 +14,7 @@
 
 #include "common/base/text.h"
 #include "common/daemon/daemon.h"
+#include "tools/cairn/metrics_port.h"
 #include "tools/cairn/output.h"
 #include "tools/cairn/whole_file.h"
 
@@ -71,6 +71,7 @@ std::map<std::string, std::string> daemonKinds(const Embedded& e) {
   std::map<std::string, std::string> kinds{{"tierd", "tierd"}};
   for (const std::string& name : e.mdsNames()) kinds[name] = "mds";
   for (const EmbeddedOsd& osd : e.osds) kinds["osd" + std::to_string(osd.number)] = "osd";
+  if (!e.mount.empty()) kinds["mount"] = "mount";
   return kinds;
 }
 
@@ -90,20 +91,10 @@ nlohmann::json targetsOf(const Embedded& e, const MetricsPlan& plan) {
 }
 
 Result<void> checkOwnAddress(const std::string& address) {
-  addrinfo hints{};
-  hints.ai_flags = AI_NUMERICHOST;
-  hints.ai_socktype = SOCK_STREAM;
-  addrinfo* found = nullptr;
-  bool own = false;
   if (parseEndpoint(Endpoint{address, 1}.text()) &&
       address.find_first_of(".:") != std::string::npos &&  // "9100" would mean 0.0.35.140
-      ::getaddrinfo(address.c_str(), "0", &hints, &found) == 0) {
-    const int fd = ::socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    own = fd >= 0 && ::bind(fd, found->ai_addr, found->ai_addrlen) == 0;
-    if (fd >= 0) ::close(fd);
-    ::freeaddrinfo(found);
-  }
-  if (own) return {};
+      canListen({address, 0}, AI_NUMERICHOST))
+    return {};
   return fail(Errc::kInvalid, "--metrics " + quotedName(address) +
                                   ": not an IP address of this machine; give one without a port, "
                                   "0.0.0.0 for all of them, or off");

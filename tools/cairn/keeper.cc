@@ -27,6 +27,7 @@ namespace {
 
 constexpr const char* kKeeperVariable = "CAIRN_KEEPER_FD";
 constexpr const char* kDepositVariable = "CAIRN_DEPOSIT_FDS";
+constexpr const char* kRestartsVariable = "CAIRN_RESTARTS";
 constexpr size_t kMostDeposited = 32;
 constexpr size_t kMostRestartsAMinute = 10;
 constexpr int kChildCheckMs = 1000;
@@ -98,6 +99,7 @@ class MountKeeper {
       reportAsKeeper("the mount's process " + std::to_string(child_) + " " + cause_ +
                      "; restarting it");
       std::this_thread::sleep_for(kPauseBeforeRestart);
+      ::setenv(kRestartsVariable, std::to_string(restartsByKeeper() + 1).c_str(), 1);
       const auto inChild = fork();
       if (!inChild) return exitCodeOf(fail(inChild.error()));
       if (*inChild) execute(arguments);
@@ -202,6 +204,11 @@ std::optional<int> forkUnderKeeper(char* const* arguments, const std::function<v
 
 void withdrawFromKeeper() {
   (void)depositWithKeeper({});  // fails only if there is no keeper
+}
+
+uint64_t restartsByKeeper() {
+  const char* value = std::getenv(kRestartsVariable);
+  return value != nullptr ? std::strtoull(value, nullptr, 10) : 0;
 }
 
 std::vector<int> inheritedDeposit() {

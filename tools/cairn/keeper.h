@@ -28,5 +28,7 @@ Result<void> depositWithKeeper(std::span<const int> descriptors);
 void withdrawFromKeeper();
 // The deposit, if a keeper has started this program. Otherwise the result is empty.
 std::vector<int> inheritedDeposit();
+// How often the keeper has restarted this mount. A reload keeps the number.
+uint64_t restartsByKeeper();
 
 }  // namespace cairn::tools

@@ -24,6 +24,7 @@
 #include "tools/cairn/exit_note.h"
 #include "tools/cairn/inherited_fds.h"
 #include "tools/cairn/keeper.h"
+#include "tools/cairn/metrics_port.h"
 #include "tools/cairn/utab.h"
 
 namespace cairn::tools {
@@ -90,6 +91,9 @@ Task<Result<void>> serveMount(Env& env, UringReactor& reactor, client::MountOpti
     env.log.error("the mount goes on without its disk cache", {{"reason", read.error().text()}});
     options.filesystem.diskCache.clear();
   }
+  client::MountProbe probe(env.metrics, restartsByKeeper());
+  MetricsPort port(env, serving.metricsAt, [&probe] { return probe.health(); });
+  if (!serving.predecessor) CO_TRY(port.open());
   Event stop(reactor);
   TaskScope scope(reactor);
   scope.spawn(stopOnSignal(reactor, stop, serving));
@@ -112,10 +116,11 @@ Task<Result<void>> serveMount(Env& env, UringReactor& reactor, client::MountOpti
             env.log.error("the mount will not restart after a crash",
                           {{"reason", done.error().text()}});
           }};
-  auto outcome = co_await client::runMount(env, reactor, options, stop, [&] {
+  auto outcome = co_await client::runMount(env, reactor, options, stop, probe, [&] {
     if (serving.predecessor) {
       note.inherit(options.predecessor->getProgram().getExitNoteFd());
       entry.emplace(options.directory).inherit();
+      port.openWhenFree();
       return;
     }
     Result<void> made = note.create(client::deviceOf(options.directory));
@@ -124,6 +129,7 @@ Task<Result<void>> serveMount(Env& env, UringReactor& reactor, client::MountOpti
       env.log.warning("umount will not wait for this mount", {{"reason", made.error().text()}});
     detach(env, serving);
   });
+  co_await port.close();
   if (!successor.kept()) note.finish(outcome);
   reactor.closeSignals();
   co_await scope.join();
@@ -166,6 +172,8 @@ Result<Serving> applyConfig(const MountRecipe& a, client::MountOptions& o) {
   parseLogLevel(config->text("client.log_level"), serving.level);
   serving.keyFile = config->text("client.key");
   serving.cacheKeyFile = config->text("client.disk_cache_key");
+  if (const std::string& at = config->text("client.metrics_listen"); !at.empty())
+    serving.metricsAt = *parseEndpoint(at);  // Config::load() has checked it
   serving.poll = config->duration("client.poll");
   return serving;
 }

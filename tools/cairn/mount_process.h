@@ -16,6 +16,7 @@ struct Serving {
   int logFd = -1;            // -1 = stay in the foreground, and log to standard error
   std::string keyFile = {};  // if empty, the servers send the path of the key
   std::string cacheKeyFile = {};
+  std::optional<Endpoint> metricsAt = {};
   Duration poll{};
   bool mounted = false;
   int signal = 0;  // the last signal that has arrived

@@ -485,8 +485,9 @@ void addUpCommand(CLI::App& app, int& exitCode) {
       ->check([](const std::string& file) { return file.empty() ? "the name is empty" : ""; })
       ->type_name("FILE");
   const auto notEmpty = [](const std::string& text) { return text.empty() ? "it is empty" : ""; };
-  c->add_option("--metrics", o->metrics.address,
-                "Let the daemons serve metrics for Prometheus, on this IP address; or off")
+  c->add_option(
+       "--metrics", o->metrics.address,
+       "Let the daemons and the mount serve metrics for Prometheus, on this IP address; or off")
       ->expected(0, 1)
       ->default_str("127.0.0.1")
       ->type_name("[ADDRESS]");
