@@ -74,6 +74,7 @@ struct TierRequest {
     source @5 :UInt32;          # of a migration: only chunks of this pool move, also in the trash
     near @6 :List(UInt64);      # of a deduplication: for each index, the chunk in whose group the copy is lent. The
                                 # chunks must be in `pool` already. An MDS that does not know this field answers id 0.
+    kept @7 :UInt64;            # move this chunk, which only snapshots hold, and not the file's own. Needs one index.
   }
   struct FinishMove {
     move @0 :UInt64;
@@ -81,9 +82,10 @@ struct TierRequest {
   }
   struct Users {
     # One page of a search for the records that name a pool.
-    enum Kind { none @0; layouts @1; files @2; snapshots @3; }
+    enum Kind { none @0; layouts @1; files @2; snapshots @3; kept @4; }
     pool @0 :UInt32;
-    kind @1 :Kind;              # none: only the counts
+    kind @1 :Kind;              # none: only the counts. kept: `files` lists the chunks that only snapshots hold,
+                                # the oldest of an index first; its entries have only `ino` and `chunks`.
     cursor @2 :Data;            # from the previous page; empty: the first page
   }
 }
@@ -182,6 +184,7 @@ struct TierReply {
     id @0 :UInt64;              # 0: none of the chunks is left to move
     copies @1 :List(TierCopy);
     file @2 :TierEntry;         # after writers have flushed; without name, chunks and policy
+    base @3 :UInt64;            # with `kept`: a similar chunk in the copy's placement group; 0: none
   }
 }
 
@@ -195,6 +198,7 @@ struct TierCommand {
     switchChunks @4 :Switch;
     redo @5 :List(Switch);      # switches that newer metadata made, after a restore
     replacePool @6 :TierReplacePool;
+    switchKept @7 :Switch;      # like switchChunks, for chunks that only snapshots hold
   }
   struct Lend { pool @0 :UInt32; count @1 :UInt32; near @2 :List(UInt64); }  # `near`: as in BeginMove
   struct Switch { ino @0 :UInt64; copies @1 :List(TierCopy); evenInTrash @2 :Bool; }

@@ -59,26 +59,28 @@ Result<void> releaseChunks(OpContext& ctx, capnp::List<uint64_t>::Reader ids) {
   return {};
 }
 
-// The record of the copy's source, if that is still a chunk of the file.
-Result<std::optional<ChunkRecord>> sourceOf(OpContext& ctx, const Inode& file,
-                                            schema::TierCopy::Reader copy) {
-  const uint32_t index = copy.getFrom().getIndex();
-  const ChunkId id(copy.getFrom().getChunk());
-  auto there = ctx.state().chunk(file.ino, index);
+// The source, if that is still a chunk of the file.
+Result<std::optional<KeyedChunk>> liveSource(OpContext& ctx, const Inode& file,
+                                             schema::ChunkRef::Reader from) {
+  const ChunkId id(from.getChunk());
+  auto there = ctx.state().chunk(file.ino, from.getIndex());
   TRY(there);
-  if (!*there || (*there)->id != id || file.condemns(index, id)) return std::nullopt;
-  return there;
+  if (!*there || (*there)->id != id || file.condemns(from.getIndex(), id)) return std::nullopt;
+  return KeyedChunk{keys::chunk(file.ino, from.getIndex()), **there};
+}
+
+Result<std::optional<KeyedChunk>> keptSource(OpContext& ctx, InodeId ino,
+                                             schema::ChunkRef::Reader from) {
+  return TierRecords(ctx.state()).keptAt(ino, from.getIndex(), ChunkId(from.getChunk()));
 }
 
 // No version is kept: snapshots that saw the source see the copy, which has the same birth().
-void putCopy(OpContext& ctx, const Inode& file, const ChunkRecord& old,
-             schema::TierCopy::Reader copy) {
-  const auto to = copy.getTo();
-  ctx.state().txn.put(keys::chunk(file.ino, copy.getFrom().getIndex()),
-                      encodeChunk({.id = ChunkId(to.getChunk()),
-                                   .pool = PoolId(to.getPool()),
-                                   .written = to.getWritten(),
-                                   .first = old.birth()}));
+void putCopy(OpContext& ctx, const KeyedChunk& source, schema::ChunkRef::Reader to) {
+  const ChunkRecord& old = source.record;
+  ctx.state().txn.put(source.key, encodeChunk({.id = ChunkId(to.getChunk()),
+                                               .pool = PoolId(to.getPool()),
+                                               .written = to.getWritten(),
+                                               .first = old.birth()}));
   if (old.spare) discardChunk(ctx, old.spare, old.pool);
 }
 
@@ -90,54 +92,68 @@ Result<Inode*> fileToSwitch(OpContext& ctx, schema::TierCommand::Switch::Reader 
   return ctx.regularFile(ino);
 }
 
-// All copies or none. Errors: kStale (the file is gone), kLeaseLost (its chunks have changed),
-// kReadOnly (see below).
-Result<void> switchChunks(OpContext& ctx, schema::TierCommand::Switch::Reader args) {
-  auto found = fileToSwitch(ctx, args);
-  TRY(found);
-  Inode& file = **found;
+// All copies or none. `file` is null if only snapshots hold the sources. Errors: kLeaseLost (the
+// chunks have changed), kReadOnly (see below).
+Result<void> switchChunks(OpContext& ctx, schema::TierCommand::Switch::Reader args, Inode* file) {
+  const InodeId ino(args.getIno());
   for (auto copy : args.getCopies()) {
-    auto source = sourceOf(ctx, file, copy);
+    auto source =
+        file ? liveSource(ctx, *file, copy.getFrom()) : keptSource(ctx, ino, copy.getFrom());
     TRY(source);
     auto pool = endLoan(ctx, ChunkId(copy.getTo().getChunk()));
     TRY(pool);
     if (!*source || !*pool || pool->value != copy.getTo().getPool())
       return fail(Errc::kLeaseLost, "the file's chunks changed during the copy");
-    const ChunkRecord& old = **source;
+    const ChunkRecord& old = (*source)->record;
     if (!old.written && copy.getTo().getWritten()) {
       // A writer died before it reported this data. A client that still knows the source reads
       // zeros there once it is removed, and no lease tells a reader of a snapshot to look again.
-      if (ctx.isFrozen(file, old.birth()))
+      if (file == nullptr || ctx.isFrozen(*file, old.birth()))
         return fail(Errc::kReadOnly, "a snapshot holds data that its writer never reported");
-      ++file.dataVersion;
-      ctx.touch(file);
+      ++file->dataVersion;
+      ctx.touch(*file);
     }
-    putCopy(ctx, file, old, copy);
+    putCopy(ctx, **source, copy.getTo());
     const Chunk to{copy.getFrom().getIndex(), ChunkId(copy.getTo().getChunk()), *pool,
                    copy.getTo().getWritten()};
-    ctx.state().txn.put(keys::switched(to.id), encodeSwitched({file.ino, old.id, to}));
+    ctx.state().txn.put(keys::switched(to.id), encodeSwitched({ino, old.id, to}));
     discardChunk(ctx, old.id, old.pool);
   }
   return {};
 }
 
+// A chunk that only snapshots held at its move may still be in the chunk map of older metadata.
+Result<std::optional<KeyedChunk>> sourceToRedo(OpContext& ctx, InodeId ino,
+                                               schema::ChunkRef::Reader from) {
+  constexpr uint32_t kKeptMovesRules = 25;
+  auto file = ctx.storedInode(ino);
+  TRY(file);
+  if (*file != nullptr)
+    if (auto live = liveSource(ctx, **file, from); !live || *live) return live;
+  if (ctx.command().getRules() < kKeptMovesRules) return std::nullopt;
+  // A large truncation hides chunks by their low ids, so it would not hide the copy. Such a chunk
+  // must become a version before the switch.
+  auto condemned = ctx.state().chunk(ino, from.getIndex());
+  TRY(condemned);
+  if (const auto& c = *condemned; *file != nullptr && c && c->id.value == from.getChunk())
+    discard(ctx, **file, {from.getIndex(), c->id, c->pool, c->written, false, c->spare, c->first});
+  return keptSource(ctx, ino, from);
+}
+
 // Skips switches that this metadata has made already, and those of chunks that it does not know.
 Result<void> redoSwitch(OpContext& ctx, schema::TierCommand::Switch::Reader args) {
-  auto file = ctx.storedInode(InodeId(args.getIno()));
-  TRY(file);
-  if (*file == nullptr) return {};
   for (auto copy : args.getCopies()) {
-    auto source = sourceOf(ctx, **file, copy);
+    auto source = sourceToRedo(ctx, InodeId(args.getIno()), copy.getFrom());
     TRY(source);
     if (!*source) continue;
-    const ChunkRecord& old = **source;
+    const ChunkRecord& old = (*source)->record;
     const ChunkId id(copy.getTo().getChunk());
     auto lentIn = endLoan(ctx, id);
     TRY(lentIn);
     if (!*lentIn) ctx.countUse(PoolId(copy.getTo().getPool()), {.chunks = 1});
     TRY(skipChunks(ctx, id.value));
     ctx.counters().nextChunk = std::max(ctx.counters().nextChunk, id.value + 1);
-    putCopy(ctx, **file, old, copy);
+    putCopy(ctx, **source, copy.getTo());
     // A pool that is newer than the dump comes back with the map, unless it was removed again.
     if (ctx.cluster().map.pool(old.pool) != nullptr)
       discardChunk(ctx, old.id, old.pool);
@@ -163,8 +179,13 @@ Result<void> tier(OpContext& ctx, schema::TierCommand::Reader command) {
       return lendChunks(ctx, command.getLend());
     case schema::TierCommand::RELEASE:
       return releaseChunks(ctx, command.getRelease());
-    case schema::TierCommand::SWITCH_CHUNKS:
-      return switchChunks(ctx, command.getSwitchChunks());
+    case schema::TierCommand::SWITCH_CHUNKS: {
+      auto file = fileToSwitch(ctx, command.getSwitchChunks());
+      TRY(file);
+      return switchChunks(ctx, command.getSwitchChunks(), *file);
+    }
+    case schema::TierCommand::SWITCH_KEPT:
+      return switchChunks(ctx, command.getSwitchKept(), nullptr);
     case schema::TierCommand::REPLACE_POOL:
       return replacePool(ctx, command.getReplacePool());
     case schema::TierCommand::REDO:

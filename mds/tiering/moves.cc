@@ -134,6 +134,7 @@ Result<void> Moves::checkAllowed(const Move& move) {
   if (move.pausable && (*paused || state_.map().rebalancePaused))
     return fail(Errc::kBusy, "tiering is paused");
   if (state_.mapLost()) return fail(Errc::kBusy, "the metadata is being restored");
+  if (move.kept) return {};
   TRY(checkRecallable(move.ino));
   for (SessionId id : sessions_.mayHold(move.ino))
     if (!sessions_.takesLeases(id))
@@ -149,11 +150,22 @@ Result<void> Moves::checkAllowed(const Move& move) {
   return {};
 }
 
-Result<void> Moves::checkCopies(const Move& move) {
+Result<void> Moves::checkSources(const Move& move) {
+  if (move.kept) {
+    auto source = state_.tiering().keptAt(move.ino, move.from.front().index, move.kept);
+    TRY(source);
+    if (!*source) return fail(Errc::kLeaseLost, "its snapshots were removed during the copy");
+    return {};
+  }
   auto file = state_.inode(move.ino);
   TRY(file);
   if (move.spoiled || file->dataVersion != move.dataVersion)
     return fail(Errc::kLeaseLost, "a client began to write during the copy");
+  return {};
+}
+
+Result<void> Moves::checkCopies(const Move& move) {
+  TRY(checkSources(move));
   const Pool& pool = *state_.map().pool(move.pool);  // lent chunks keep it from being removed
   for (const Chunk& copy : move.to) {
     const PlacementGroup& group = pool.pgs[pool.pgOf(copy.id).value];
@@ -169,6 +181,8 @@ Task<Result<void>> Moves::begin(schema::TierRequest::BeginMove::Reader args, Cal
   if (indexes.size() > tiering::kChunksPerMove) co_return fail(Errc::kInvalid, "too many chunks");
   if (args.hasNear() && args.getNear().size() != indexes.size())
     co_return fail(Errc::kInvalid, "the lists of indexes and of near chunks differ in length");
+  if (args.getKept() != 0 && (indexes.size() != 1 || args.hasNear()))
+    co_return fail(Errc::kInvalid, "a chunk of snapshots needs one index, and no near chunk");
   // A restore could not follow more moves.
   if (flushFailed_) CO_TRY(co_await flushJournal());
   const InodeId ino(args.getIno());
@@ -180,9 +194,12 @@ Task<Result<void>> Moves::begin(schema::TierRequest::BeginMove::Reader args, Cal
   move.pool = PoolId(args.getPool());
   move.source = PoolId(args.getSource());
   for (uint64_t id : args.getNear()) move.near.emplace_back(id);
+  move.kept = ChunkId(args.getKept());
   move.pausable = args.getPausable();
   auto begun = co_await settle(move, args.getHold(), caller);
-  if (begun) begun = co_await lend(move, indexes, reply);
+  if (begun)
+    begun = move.kept ? findKeptSource(move, indexes[0], reply) : findSources(move, indexes, reply);
+  if (begun && !move.from.empty()) begun = co_await lend(move, reply);
   move.inRequest = false;
   move.began = move.heard = env_.reactor.now();
   if (!begun || move.to.empty()) end(move);
@@ -192,6 +209,7 @@ Task<Result<void>> Moves::begin(schema::TierRequest::BeginMove::Reader args, Cal
 // Waits until the writer, if there is one, has flushed and given up its write lease.
 Task<Result<void>> Moves::settle(Move& move, bool hold, Caller& caller) {
   CO_TRY(checkAllowed(move));
+  if (move.kept) co_return Result<void>{};
   // The two claims are entered together: a hold that came later would queue behind the next writer.
   if (hold)
     move.hold.emplace(leases_, holder_, SessionId(), ClaimKind::kChange,
@@ -203,26 +221,48 @@ Task<Result<void>> Moves::settle(Move& move, bool hold, Caller& caller) {
   co_return Result<void>{};
 }
 
-Task<Result<void>> Moves::lend(Move& move, capnp::List<uint32_t>::Reader indexes,
-                               schema::TierReply::Move::Builder reply) {
+Result<void> Moves::findSources(Move& move, capnp::List<uint32_t>::Reader indexes,
+                                schema::TierReply::Move::Builder reply) {
   auto file = state_.inode(move.ino);
-  CO_TRY(file);
+  TRY(file);
   writeTierEntry(*file, reply.initFile());
   move.dataVersion = file->dataVersion;
-  move.epoch = state_.map().epoch;
   for (uint32_t index : indexes) {
     auto found = state_.chunks(move.ino, index, 1);
-    CO_TRY(found);
+    TRY(found);
     const PoolId pool = found->empty() ? PoolId() : found->front().pool;
     if (move.near.empty()) {
       if (!pool || pool == move.pool || (move.source && pool != move.source)) continue;
     } else if (!pool || pool != move.pool) {
-      co_return fail(Errc::kLeaseLost, "the file was truncated, or has moved to another pool");
+      return fail(Errc::kLeaseLost, "the file was truncated, or has moved to another pool");
     }
     move.from.push_back(found->front());
   }
-  if (move.from.empty()) co_return Result<void>{};
+  return {};
+}
 
+// Also chooses the *base*: the next newer version that is in the target pool, which may be the
+// file's own chunk. Without such a version, the next older one serves.
+Result<void> Moves::findKeptSource(Move& move, uint32_t index,
+                                   schema::TierReply::Move::Builder reply) {
+  auto versions = state_.tiering().keptAt(move.ino, index);
+  TRY(versions);
+  const auto source = std::ranges::find(*versions, move.kept, &KeyedChunk::id);
+  if (source == versions->end() || source->record.pool == move.pool) return {};
+  move.from.push_back({index, move.kept, source->record.pool, source->record.written});
+
+  const auto offer = [&](const auto& chunk) {
+    if (move.near.empty() && chunk.pool == move.pool && chunk.written) move.near = {chunk.id};
+  };
+  for (auto newer = source; newer != versions->end(); ++newer) offer(newer->record);
+  if (auto own = state_.chunks(move.ino, index, 1); own && !own->empty()) offer(own->front());
+  for (auto older = source; older != versions->begin();) offer((--older)->record);
+  if (!move.near.empty()) reply.setBase(move.near.front().value);
+  return {};
+}
+
+Task<Result<void>> Moves::lend(Move& move, schema::TierReply::Move::Builder reply) {
+  move.epoch = state_.map().epoch;
   Draft draft(kMaxScarceOsds + kWordsPerCopy + move.near.size());
   const auto& scarce = osds_.scarce();
   if (scarce.contains(move.pool)) writeScarceOsds(scarce.at(move.pool), draft.command());
@@ -278,7 +318,7 @@ Task<Result<void>> Moves::switchChunks(Move& move, Caller& caller) {
   CO_TRY(checkCopies(move));  // spares the clients a needless recall
   CO_TRY(checkAllowed(move));
   std::optional<Leases::Claim> claim;
-  if (!move.hold) {
+  if (!move.hold && !move.kept) {
     claim.emplace(leases_, caller, SessionId(), ClaimKind::kChange,
                   std::initializer_list<InodeId>{move.ino});
     CO_TRY(co_await claim->wait());
@@ -288,7 +328,8 @@ Task<Result<void>> Moves::switchChunks(Move& move, Caller& caller) {
   // A claim does not keep a client without leases from opening the file and learning the old ids.
   const RemovalGate::Guard closed = opens_.enter(move.ino);
   Draft draft((move.to.size() + 1) * kWordsPerCopy);
-  auto command = tierCommandOf(draft).initSwitchChunks();
+  auto tier = tierCommandOf(draft);
+  auto command = move.kept ? tier.initSwitchKept() : tier.initSwitchChunks();
   command.setIno(move.ino.value);
   command.setEvenInTrash(static_cast<bool>(move.source));
   auto copies = command.initCopies(static_cast<uint32_t>(move.to.size()));

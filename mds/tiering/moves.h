@@ -6,7 +6,8 @@
 // the hold lasts, no session gets a lease on the file.
 //
 // Invariant: at the switch, no session has a lease on the file, and no session has held a write
-// lease on the file since the move began.
+// lease on the file since the move began. A chunk that only snapshots hold cannot change, so its
+// move ignores leases.
 #pragma once
 
 #include <map>
@@ -65,7 +66,8 @@ class Moves {
     InodeId ino;
     PoolId pool;
     PoolId source;              // set in a migration: the pool that is being emptied
-    std::vector<ChunkId> near;  // set in a deduplication; see schema::TierRequest::BeginMove
+    std::vector<ChunkId> near;  // each copy goes to the placement group of one of these
+    ChunkId kept;               // set if the one source is held only by snapshots
     bool pausable = false;
     bool inRequest = true;  // true while begin() or finish() runs; only that call may end the move
     bool spoiled = false;   // set if a session gets the write lease after the move has begun
@@ -79,10 +81,13 @@ class Moves {
   Move* waiting(uint64_t id);
   void end(Move& move);
   Result<void> checkAllowed(const Move& move);
+  Result<void> checkSources(const Move& move);
   Result<void> checkCopies(const Move& move);
   Task<Result<void>> settle(Move& move, bool hold, Caller& caller);
-  Task<Result<void>> lend(Move& move, capnp::List<uint32_t>::Reader indexes,
-                          schema::TierReply::Move::Builder reply);
+  Result<void> findSources(Move& move, capnp::List<uint32_t>::Reader indexes,
+                           schema::TierReply::Move::Builder reply);
+  Result<void> findKeptSource(Move& move, uint32_t index, schema::TierReply::Move::Builder reply);
+  Task<Result<void>> lend(Move& move, schema::TierReply::Move::Builder reply);
   Task<Result<void>> switchChunks(Move& move, Caller& caller);
   Task<Result<bool>> journalHasLentChunk();
   Task<Result<void>> redo(std::vector<RestoreJournal::Entry> entries);

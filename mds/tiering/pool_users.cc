@@ -31,7 +31,7 @@ class UsersPage {
   }
 
   Result<void> files() {
-    std::vector<std::pair<Inode, std::vector<Chunk>>> found;
+    Files found;
     TRY(scan(std::string(1, keys::kChunk), [&](auto key, auto value) -> Result<void> {
       auto chunk = decodeChunk(key, value);
       TRY(chunk);
@@ -51,23 +51,20 @@ class UsersPage {
       return {};
     }));
     std::erase_if(found, [](const auto& file) { return file.second.empty(); });
-    auto entries = out_.initFiles(static_cast<uint32_t>(found.size()));
-    for (uint32_t i = 0; i < entries.size(); ++i) {
-      const auto& [file, chunks] = found[i];
-      writeTierEntry(file, entries[i]);
-      auto list = entries[i].initChunks(static_cast<uint32_t>(chunks.size()));
-      for (uint32_t k = 0; k < list.size(); ++k) writeChunkRef(chunks[k], list[k]);
-    }
+    write(found);
     return {};
   }
 
-  Result<void> snapshots() {
+  // With `listChunks`, the page has the chunks in place of the snapshots that hold them.
+  Result<void> snapshots(bool listChunks) {
+    Files found;
     std::set<uint64_t> holders;
     const std::string prefix = keys::versions(std::string(1, keys::kChunk));
     TRY(scan(prefix, [&](auto key, auto value) -> Result<void> {
       auto chunk = decodeChunk(key, value);
       TRY(chunk);
       if (chunk->pool != pool_) return {};
+      const InodeId ino(keys::be64(key, prefix.size()));
       // Follows the version from snapshot to snapshot, as their purges would hand it on. Behind
       // kReads removed snapshots, a holder is found only once some of them are purged.
       const size_t limit = reads_ + kReads;
@@ -76,16 +73,24 @@ class UsersPage {
            reads_ < limit && chunk->birth().value < state_.snapshots.bound(n); ++reads_) {
         if (!state_.snapshots.all.at(n).removed) {
           held = true;
-          if (holders.size() == tiering::kMaxNamedSnapshots) break;
+          if (listChunks || holders.size() == tiering::kMaxNamedSnapshots) break;
           holders.insert(n);
         }
-        auto older = state_.newestBefore(InodeId(keys::be64(key, prefix.size())), n);
+        auto older = state_.newestBefore(ino, n);
         TRY(older);
         n = *older;
       }
       if (held) out_.setHeldChunks(out_.getHeldChunks() + 1);
+      if (!held || !listChunks) return {};
+      if (found.empty() || found.back().first.ino != ino) {
+        ++reads_;  // keeps the reply as small as that of files()
+        found.emplace_back().first.ino = ino;
+      }
+      found.back().second.push_back(
+          {keys::be32(key, prefix.size() + 8), chunk->id, pool_, chunk->written});
       return {};
     }));
+    write(found);
     auto number = holders.begin();
     for (auto entry : out_.initSnapshots(static_cast<uint32_t>(holders.size()))) {
       const Snapshot& snapshot = state_.snapshots.all.at(*number++);
@@ -98,6 +103,17 @@ class UsersPage {
  private:
   // Records read for one page; its last chunk may add as many. Other requests wait meanwhile.
   static constexpr size_t kReads = 1024;
+
+  using Files = std::vector<std::pair<Inode, std::vector<Chunk>>>;
+  void write(const Files& found) {
+    auto entries = out_.initFiles(static_cast<uint32_t>(found.size()));
+    for (uint32_t i = 0; i < entries.size(); ++i) {
+      const auto& [file, chunks] = found[i];
+      writeTierEntry(file, entries[i]);
+      auto list = entries[i].initChunks(static_cast<uint32_t>(chunks.size()));
+      for (uint32_t k = 0; k < list.size(); ++k) writeChunkRef(chunks[k], list[k]);
+    }
+  }
 
   [[nodiscard]] bool isBeingFreed(const Inode& file) const {
     if (file.nlink != 0 || file.trashNames != 0) return false;
@@ -147,7 +163,8 @@ Result<void> TierRecords::usersOfPool(schema::TierRequest::Users::Reader args,
     case Kind::FILES:
       return use.chunks == 0 ? Result<void>{} : page.files();
     case Kind::SNAPSHOTS:
-      return use.chunks == 0 ? Result<void>{} : page.snapshots();
+    case Kind::KEPT:
+      return use.chunks == 0 ? Result<void>{} : page.snapshots(args.getKind() == Kind::KEPT);
   }
   return fail(Errc::kNotSupported, "this metadata server does not know that search");
 }

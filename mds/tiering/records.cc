@@ -144,6 +144,27 @@ Result<void> TierRecords::eachPolicy(InodeId after,
   return failure;
 }
 
+Result<std::vector<KeyedChunk>> TierRecords::keptAt(InodeId ino, uint32_t index) {
+  Result<std::vector<KeyedChunk>> found;
+  if (state_.snapshots.all.empty()) return found;
+  const std::string prefix = keys::versions(keys::chunk(ino, index));
+  TRY(state_.txn.scan(prefix, prefix, [&](std::string_view key, std::string_view value) {
+    if (auto chunk = decodeChunk(key, value))
+      found->push_back({std::string(key), *chunk});
+    else
+      found = fail(std::move(chunk).error());
+    return found.has_value();
+  }));
+  return found;
+}
+
+Result<std::optional<KeyedChunk>> TierRecords::keptAt(InodeId ino, uint32_t index, ChunkId id) {
+  auto all = keptAt(ino, index);
+  TRY(all);
+  const auto it = std::ranges::find(*all, id, &KeyedChunk::id);
+  return it == all->end() ? std::nullopt : std::optional(*it);
+}
+
 Result<bool> TierRecords::paused() {
   auto value = state_.txn.get(keys::kTieringPause);
   TRY(value);

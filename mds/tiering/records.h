@@ -29,6 +29,13 @@ struct Switched {
   Chunk to;
 };
 
+// The record of a chunk with its key: in a chunk map, or of a version (mds/state/versions.h).
+struct KeyedChunk {
+  std::string key;
+  ChunkRecord record;
+  [[nodiscard]] ChunkId id() const { return record.id; }
+};
+
 std::string encodeSwitched(const Switched& switched);
 std::string encodePolicy(const tiering::Policy& policy);
 Result<tiering::Policy> decodePolicy(std::string_view key, std::string_view value);
@@ -48,6 +55,10 @@ class TierRecords {
   // false.
   Result<void> eachPolicy(InodeId after, const std::function<bool(tiering::Policy)>& visit);
   Result<bool> paused();
+  // The chunks at one index that only snapshots hold, the oldest first. The file may be gone.
+  Result<std::vector<KeyedChunk>> keptAt(InodeId ino, uint32_t index);
+  // The one of them that has this id, if any.
+  Result<std::optional<KeyedChunk>> keptAt(InodeId ino, uint32_t index, ChunkId id);
   // The ids of all lent chunks, in ascending order.
   Result<std::vector<ChunkId>> lent();
   // Returns the Switched records that the journal may still lack, in order of the copies' chunk

@@ -20,7 +20,7 @@ Task<Result<void>> prepareGrowth(Env& env, const StoreOptions& options, StoreFil
     return Result<void>();
   };
   if (!wanted || wanted->sizeBytes < layout.sizeBytes)
-    co_return keepSize("a store cannot shrink; replace this OSD by a smaller one");
+    co_return keepSize("a store cannot shrink, so the lower osd.size is ignored");
   if (wanted->sizeBytes == layout.sizeBytes) co_return {};
   if (!options.grow) co_return keepSize("osd.grow is not set");
 

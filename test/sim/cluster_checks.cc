@@ -14,7 +14,7 @@
 namespace cairn::sim::test {
 namespace {
 
-// A chunk that a file has.
+// A chunk that a file or a snapshot has.
 struct Known {
   InodeId ino;
   PoolId pool;
@@ -60,6 +60,10 @@ std::map<ChunkId, Known> knownChunks(mds::StateMachine& state) {
   std::ranges::sort(files);  // hard links: once
   files.erase(std::ranges::unique(files).begin(), files.end());
   for (InodeId ino : files) addChunks(state, ino, out);
+  const auto kept = state.keptChunks(InodeId(), 0, SIZE_MAX);
+  REQUIRE(kept.has_value());
+  for (const mds::FileChunk& c : *kept)
+    CHECK(out.emplace(c.chunk.id, Known{c.ino, c.chunk.pool, kChunkSize}).second);
   return out;
 }
 

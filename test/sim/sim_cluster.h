@@ -55,6 +55,7 @@ struct ClusterOptions {
   size_t parallel = 0;     // likewise, for Options::parallelWrites
   bool relocks = false;    // for all mounts
   Duration outageGrace{};
+  bool journal = false;  // if true, the MDS keeps the journal of moves, which a restore redoes
 };
 
 class SimCluster {

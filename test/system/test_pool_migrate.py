@@ -140,11 +140,16 @@ def migrate_in_use() -> bytes:
 
 def remove_pool() -> None:
     refused(1, "cairn pool migrate default", "pool", "rm", "default")
+    dry = migrate("--snapshots", "--dry-run")
+    check(dry["moved"]["snapshot_chunks"] == 1 and dry["removable"], f"{dry}")
+    with open(tree / ".snap/second/dropped", "rb", buffering=0) as reader:
+        check(reader.read(BLOCK) == DATA[:BLOCK], "the mount has learned the old chunk")
+        check("cairn pool rm default" in c.admin(*MIGRATE, "--snapshots"), "the pool is still in use")
+        c.admin("pool", "rm", "default")
+        check(reader.read() == DATA[BLOCK:], "an open file of a snapshot has changed")
     for name in ("plain", "dropped"):
         check((tree / ".snap/first" / name).read_bytes() == DATA, f"{name} has changed in the snapshot")
     c.cairn("snapshot", "rm", tree, "first", "second")
-    check("cairn pool rm default" in c.admin(*MIGRATE), "the pool is still in use")
-    c.admin("pool", "rm", "default")
 
 
 def use_old_layouts() -> None:

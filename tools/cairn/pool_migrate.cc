@@ -23,7 +23,7 @@ struct Options {
   Target target;
   std::string from, to;
   unsigned sharePercent = tiering::Mover::Options().sharePercent;
-  bool dryRun = false, json = false;
+  bool dryRun = false, json = false, snapshots = false;
 };
 
 struct Report {
@@ -44,12 +44,16 @@ std::string chunksText(uint64_t n) {
 std::string usersText(const PoolUsers& u) {
   return formatBytes(u.bytes) + " in " + chunksText(u.chunks) + ", " + std::to_string(u.layouts) +
          (u.layouts == 1 ? " layout, " : " layouts, ") + std::to_string(u.policies) +
-         (u.policies == 1 ? " rule or pin" : " rules and pins");
+         (u.policies == 1 ? " rule or pin" : " rules and pins") +
+         (u.keptChunks == 0 ? "" : ", " + chunksText(u.keptChunks) + " of snapshots");
 }
 
 nlohmann::json usersJson(const PoolUsers& u) {
-  return {
-      {"policies", u.policies}, {"layouts", u.layouts}, {"chunks", u.chunks}, {"bytes", u.bytes}};
+  return {{"policies", u.policies},
+          {"layouts", u.layouts},
+          {"chunks", u.chunks},
+          {"bytes", u.bytes},
+          {"snapshot_chunks", u.keptChunks}};
 }
 
 void printAsJson(const Options& o, const Report& r) {
@@ -94,8 +98,9 @@ void printAsText(const Options& o, const Report& r) {
     std::cout << "    " << shownName(path) << ": " << printable(why) << "\n";
   if (!r.allFailures()) std::cout << "    (further files are not listed)\n";
   if (r.left.heldChunks != 0)
-    std::cout << "  " << chunksText(r.left.heldChunks)
-              << " that only snapshots hold, until these expire or are removed:\n";
+    std::cout << "  " << chunksText(r.left.heldChunks) << " that only snapshots hold; "
+              << (o.snapshots ? "" : "add --snapshots, or ")
+              << "wait until these expire, or remove them:\n";
   for (const auto& [directory, name] : r.snapshots)
     std::cout << "    cairn snapshot rm " << shownName("MOUNT" + directory) << " "
               << shownName(name) << "\n";
@@ -110,6 +115,7 @@ Task<Result<Report>> reportOf(Migration& migration, bool dryRun) {
   if (dryRun) {
     std::swap(report.moved, report.left.users);
     report.left.unfreedChunks = 0;
+    if (report.moved.keptChunks != 0) report.left = {};
   }
   for (const auto& [ino, error] : migration.failures()) {
     auto path = co_await migration.pathOf(ino);
@@ -131,6 +137,9 @@ Task<void> showProgress(const Migration& migration, const std::optional<PoolUser
     const PoolUsers& done = migration.done();
     if (!total)
       std::cerr << "\rfound " << chunksText(migration.left().users.chunks);
+    else if (done.keptChunks != 0)
+      std::cerr << "\r" << done.keptChunks << " of "
+                << chunksText(std::max(done.keptChunks, total->keptChunks)) << " of snapshots";
     else
       std::cerr << "\r" << done.layouts << " layouts, " << done.chunks << " of "
                 << chunksText(std::max(done.chunks, total->chunks)) << ", "
@@ -155,7 +164,7 @@ Task<Result<void>> work(Reactor& reactor, Migration& migration, bool dryRun) {
   over.set();
   co_await scope.join();
   if (!done && done.error().code == Errc::kNotSupported)
-    done.error().message = "the metadata server is too old to migrate pools: update cairn-mds";
+    done.error().message = "the metadata server is too old for this migration: update cairn-mds";
   co_return done;
 }
 
@@ -165,7 +174,7 @@ Task<Result<void>> run(Link& link, const Options& o) {
     if (link.map().poolByName(name) == nullptr)
       co_return fail(Errc::kNotFound, "there is no pool '" + name + "'; see: cairn pool ls");
   Migration migration(link, link.map().poolByName(o.from)->id, link.map().poolByName(o.to)->id,
-                      o.sharePercent);
+                      o.sharePercent, o.snapshots);
   CO_TRY(co_await work(link.env().reactor, migration, o.dryRun));
   auto report = co_await reportOf(migration, o.dryRun);
   CO_TRY(report);
@@ -195,6 +204,7 @@ void addPoolMigrate(CLI::App& pool, int& exitCode) {
   c->add_option("OLD", o->from, "The pool to empty")->required();
   c->add_option("NEW", o->to, "The pool that takes its place")->required();
   c->add_flag("--dry-run", o->dryRun, "Only check, and show what would move and what would stay");
+  c->add_flag("--snapshots", o->snapshots, "Also move the data that only snapshots hold");
   c->add_option("--share", o->sharePercent,
                 "While clients are active, copy for this share of the time (default: 10)")
       ->check(CLI::Range(1, 100))

@@ -36,10 +36,27 @@ class ChunkCopy {
   // that check passes, share() adds `original` to `checked`.
   Task<Result<void>> share(ChunkId original, std::unordered_set<ChunkId>& checked,
                            uint32_t pieceBytes, Step step);
+  // Like run(), but the copy shares the blocks that are equal in the source and in `base`. That
+  // chunk may change or vanish at any time. Requires: it is in the copy's placement group.
+  // If `base` is damaged, the copy shares nothing. As in share(), its redundant data is checked
+  // unless it is in `checked`. A successful call adds the copy to `checked`.
+  Task<Result<void>> derive(ChunkId base, std::unordered_set<ChunkId>& checked, uint32_t pieceBytes,
+                            Step step);
   [[nodiscard]] const ChunkPlace& target() const { return to_; }
 
  private:
   Task<Result<void>> write(const ChunkPiece& piece, uint32_t offset);
+  // `from` and `to` count from the start of the piece, which lies at `offset` of the chunk.
+  Task<Result<void>> writeRange(const ChunkPiece& piece, uint32_t offset, uint32_t from,
+                                uint32_t to);
+  Task<Result<InMessage>> zeroRange(uint32_t offset, uint32_t length);
+  Task<Result<void>> verify(uint32_t offset, const std::vector<uint32_t>& crcs);
+  Task<Result<InMessage>> cloneFrom(ChunkId other);
+  // The same range of the source and of the copy, which is a clone.
+  Task<Result<std::pair<ChunkPiece, ChunkPiece>>> readBoth(uint32_t at, uint32_t length);
+  // Changes the blocks of the copy in which `present` differs from `wanted`.
+  Task<Result<void>> patch(const ChunkPiece& wanted, const ChunkPiece& present, uint32_t offset);
+  Task<Result<void>> cloneAndPatch(ChunkId base, uint32_t pieceBytes, Step step);
 
   Link& link_;
   const ChunkPlace from_;

@@ -59,6 +59,7 @@ struct Move {
   Reason reason = Reason::kAge;
   uint8_t lowPercent = 0;  // the low mark of the file's rule (Rule::lowPercent)
   bool urgent = false;     // true if the move frees space in a pool that is above its high mark
+  bool kept = false;  // true if only snapshots hold the chunks; several may have the same index
 };
 
 // The index of the last stage for which the file is old enough and large enough at `now`.

@@ -66,6 +66,7 @@ Task<Result<void>> Migration::count(Page page) {
     if (entry.getUncounted()) left_.doubtfulBytes += bytes;
   }
   left_.heldChunks += page.getHeldChunks();
+  if (snapshots_) left_.users.keptChunks = left_.heldChunks;
   for (auto s : page.getSnapshots())
     if (left_.snapshots.size() < kMaxNamedSnapshots)
       left_.snapshots.emplace(s.getDirectory(),
@@ -141,6 +142,31 @@ Task<Result<void>> Migration::changeLayouts(Page page) {
 Task<Result<void>> Migration::moveFiles(Page page) {
   std::vector<Move> moves;
   for (auto entry : page.getFiles()) moves.push_back(moveOf(entry));
+  co_return co_await moveAll(std::move(moves));
+}
+
+// Each version becomes a clone of the next newer one, so the newest must move first. The next page
+// may have newer versions of this page's last index. So that index is postponed to the next page.
+Task<Result<void>> Migration::moveKept(Page page) {
+  std::vector<Move> moves = std::exchange(postponed_, {});
+  for (auto entry : page.getFiles()) {
+    if (!moves.empty() && moves.back().file.ino.value == entry.getIno())
+      moves.back().file.addChunks(entry.getChunks(), 1);
+    else
+      moves.emplace_back(moveOf(entry)).kept = true;
+  }
+  if (!moves.empty() && page.getCursor().size() != 0) {
+    const uint32_t last = moves.back().file.chunks.back().index;
+    postponed_ = {moves.back()};
+    std::erase_if(postponed_[0].file.chunks, [&](const auto& c) { return c.index != last; });
+    std::erase_if(moves.back().file.chunks, [&](const auto& c) { return c.index == last; });
+  }
+  for (Move& move : moves) std::ranges::reverse(move.file.chunks);
+  co_return co_await moveAll(std::move(moves));
+}
+
+Task<Result<void>> Migration::moveAll(std::vector<Move> moves) {
+  uint64_t& movedChunks = !moves.empty() && moves[0].kept ? done_.keptChunks : done_.chunks;
   std::optional<Error> failed;
   Result<void> usable;  // fails if the cause of a failure concerns further files too
   const auto done = [&](const Move& move, const Result<void>& outcome) {
@@ -150,18 +176,18 @@ Task<Result<void>> Migration::moveFiles(Page page) {
     // The mover reports a retryable error only after kCommandPatience.
     usable = failed->retryable() ? outcome : checkPools();
   };
-  const auto moved = [this](std::span<const FileChunk> chunks) {
-    done_.chunks += chunks.size();
+  const auto moved = [&](std::span<const FileChunk> chunks) {
+    movedChunks += chunks.size();
     for (const FileChunk& chunk : chunks) done_.bytes += chunk.bytes;
   };
-  const uint64_t before = done_.chunks;
+  const uint64_t before = movedChunks;
   Mover mover(link_, stop_,
               {.sharePercent = sharePercent_,
                .wanted = [&] { return usable.has_value(); },
                .done = done,
                .moved = moved});
   co_await mover.run(moves);
-  if (failed && failed->code == Errc::kNoSpace && done_.chunks == before) co_return fail(*failed);
+  if (failed && failed->code == Errc::kNoSpace && movedChunks == before) co_return fail(*failed);
   co_return usable;
 }
 
@@ -192,6 +218,7 @@ Task<Result<void>> Migration::run() {
       CO_TRY(co_await search(Kind::LAYOUTS, &Migration::changeLayouts));
     } while (done_.layouts != changed);
     CO_TRY(co_await search(Kind::FILES, &Migration::moveFiles));
+    if (snapshots_) CO_TRY(co_await search(Kind::KEPT, &Migration::moveKept));
     CO_TRY(co_await survey());
     // Writers add chunks until the layouts have changed, so the first round may gain nothing.
     if (left_.users.count() >= before && !first) co_return Result<void>{};

@@ -12,7 +12,8 @@ namespace cairn::tiering {
 // The things that a migration can change or move.
 struct PoolUsers {
   uint64_t policies = 0, layouts = 0, chunks = 0, bytes = 0;
-  [[nodiscard]] uint64_t count() const { return policies + layouts + chunks; }
+  uint64_t keptChunks = 0;  // only snapshots hold them; they are not in `chunks` and `bytes`
+  [[nodiscard]] uint64_t count() const { return policies + layouts + chunks + keptChunks; }
 };
 
 // Everything that keeps a pool from being removed.
@@ -28,13 +29,15 @@ struct PoolSurvey {
 
 class Migration {
  public:
-  // `link` must outlive this object. `sharePercent`: see Pacer.
-  Migration(Link& link, PoolId from, PoolId to, unsigned sharePercent)
+  // `link` must outlive this object. `sharePercent`: see Pacer. With `snapshots`, the chunks that
+  // only snapshots hold move too.
+  Migration(Link& link, PoolId from, PoolId to, unsigned sharePercent, bool snapshots)
       : link_(link),
         reactor_(link.env().reactor),
         from_(from),
         to_(to),
         sharePercent_(sharePercent),
+        snapshots_(snapshots),
         stop_(reactor_) {}
 
   // Surveys the old pool, and changes nothing. Errors: kInvalid (a rule names both pools), and
@@ -65,6 +68,8 @@ class Migration {
   Task<Result<void>> replaceIn(std::span<const uint64_t> inodes, uint64_t& counter);
   Task<Result<void>> changeLayouts(Page page);
   Task<Result<void>> moveFiles(Page page);
+  Task<Result<void>> moveKept(Page page);
+  Task<Result<void>> moveAll(std::vector<Move> moves);
   Task<Result<void>> awaitFreeing();
   [[nodiscard]] Move moveOf(schema::TierEntry::Reader entry) const;
   [[nodiscard]] Result<void> checkPools() const;
@@ -73,9 +78,11 @@ class Migration {
   Reactor& reactor_;
   const PoolId from_, to_;
   const unsigned sharePercent_;
+  const bool snapshots_;
   Event stop_;  // never set: the process may end at any moment
   PoolSurvey left_;
   std::vector<uint64_t> policies_;  // the inodes whose rule or pin names the old pool
+  std::vector<Move> postponed_;     // see moveKept()
   PoolUsers done_;
   std::map<InodeId, Error> failures_;
 };

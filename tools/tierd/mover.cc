@@ -114,8 +114,8 @@ Task<Result<void>> Mover::moveFile(const Move& move, Turn& turn) {
   for (std::span<const FileChunk> left = move.file.chunks; !left.empty();) {
     co_await take(turn, move);
     if (!wanted()) co_return fail(Errc::kCanceled);
-    const bool hold = lost >= kCopiesBeforeHold;
-    const size_t count = hold || singly ? 1 : chunksPerBatch(move);
+    const bool hold = lost >= kCopiesBeforeHold && !move.kept;
+    const size_t count = hold || singly || move.kept ? 1 : chunksPerBatch(move);
     Batch batch{move, turn, left.first(std::min(count, left.size())), hold};
     auto done = co_await moveBatch(batch);
     const Errc code = done ? Errc::kOk : done.error().code;
@@ -156,6 +156,7 @@ Task<Result<void>> Mover::moveBatch(Batch& batch) {
     args.setIno(batch.move.file.ino.value);
     args.setPool(batch.move.to.pool.value);
     if (migrates) args.setSource(batch.chunks.front().pool.value);
+    if (batch.move.kept) args.setKept(batch.chunks.front().id.value);
     args.setHold(batch.hold);
     args.setPausable(options_.daemon);
     auto indexes = args.initIndexes(static_cast<uint32_t>(batch.chunks.size()));
@@ -192,6 +193,8 @@ Task<Result<void>> Mover::copyAndSwitch(Batch& batch, schema::TierReply::Move::R
         static_cast<uint32_t>(pacer_.clientsBusy() && !batch.hold ? kMiB : kMaxIoBytes);
     if (shares(batch.move))
       copied = co_await copies[i].share(batch.chunks[i].original, checked_, pieceBytes, next);
+    else if (begun.getBase() != 0)
+      copied = co_await copies[i].derive(ChunkId(begun.getBase()), checked_, pieceBytes, next);
     else
       copied = co_await copies[i].run(pieceBytes, next);
   }

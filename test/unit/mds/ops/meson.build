@@ -4,4 +4,4 @@ mds_state_tests += files('accessed_test.cc', 'acl_test.cc', 'alloc_chunks_test.c
   'link_test.cc', 'make_test.cc', 'map_found_test.cc', 'osd_register_test.cc', 'osd_state_test.cc', 'pool_create_test.cc',
   'purge_test.cc', 'rebalance_pause_test.cc', 'release_orphan_test.cc', 'remove_chunks_test.cc', 'remove_test.cc', 'remove_xattr_test.cc',
   'rename_test.cc', 'session_end_test.cc', 'session_open_test.cc', 'set_layout_test.cc', 'setattr_test.cc',
-  'setxattr_test.cc', 'shards_test.cc', 'started_test.cc', 'tail_cleaned_test.cc', 'tail_doubted_test.cc')
+  'setxattr_test.cc', 'shards_test.cc', 'started_test.cc', 'tail_cleaned_test.cc', 'tail_doubted_test.cc', 'tier_test.cc')
