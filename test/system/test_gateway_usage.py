@@ -11,6 +11,7 @@ import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
+from urllib.parse import quote
 
 from dav_tools import PASSWORD, basic
 from harness import Cluster, check, eventually, say
@@ -76,7 +77,8 @@ def each_request_gets_a_line_without_secrets() -> None:
         ask("s3", link): dict(operation="get", status=200, error=None, bytes_out=5),
         ask("s3", link + "0"): dict(login="tenant1", account=None, status=403, error="SignatureDoesNotMatch"),
         ask("s3", link.replace("tenant1", PASSWORD)): dict(login=None, error="InvalidAccessKeyId"),
-        ask("s3", link.replace("?", "%3F")): dict(key=key + "?"),
+        **{ask("s3", link.replace("?", wrong)): dict(account=None) for wrong in ("%3F", "&", "%%3F")},
+        ask("s3", quote(quote(link))): dict(account=None),
         ask("s3", f"/?Action=AssumeRoleWithWebIdentity&WebIdentityToken={PASSWORD}"): dict(operation="sign_in", status=403),
         ask("s3", "/", "nonsense"): dict(status=400, method=None),
         ask("website", "/%ff", host="missing"): dict(protocol="website", bucket="missing", key="\ufffd", status=404),

@@ -12,13 +12,16 @@ namespace {
 
 constexpr size_t kMostPathBytes = 2048, kMostWordBytes = 256;
 
-// A client that encodes the '?' of a signed URL sends the query as a part of the path.
+// If a client encodes the '?' of a signed URL, or writes '&' for it, the query becomes a part of
+// the path. Cuts such a path after the name of its first secret parameter.
 std::string_view withoutSignedQuery(std::string_view path) {
-  const size_t mark = path.find('?');
-  if (mark == path.npos) return path;
-  const std::string rest = lowerCase(path.substr(mark));
-  for (const char* secret : {"signature=", "token=", "delegation="})
-    if (rest.contains(secret)) return path.substr(0, mark + 1);
+  const size_t query = path.find_first_of("?&%");
+  if (query == path.npos) return path;
+  const std::string lower = lowerCase(path);
+  for (const std::string_view name : {"credential", "signature", "token", "delegation"})
+    for (const char* equals : {"=", "%3d", "%253d"})
+      if (const size_t at = lower.find(std::string(name) + equals, query); at != lower.npos)
+        path = path.substr(0, at + name.size());
   return path;
 }
 
@@ -69,7 +72,7 @@ std::string accessLine(std::string_view protocol, const HttpConnection& http, Cl
   line.text("action", record.action);
   line.path("bucket", record.bucket);
   // A '/' in an encoded query can split it between the bucket and the key.
-  if (!record.bucket.contains('?')) line.path("key", record.key);
+  if (withoutSignedQuery(record.bucket) == record.bucket) line.path("key", record.key);
   line.path("source", record.source);
   line.path("destination", record.destination);
   line.number("status", record.status);
