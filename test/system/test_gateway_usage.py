@@ -93,14 +93,16 @@ def each_request_gets_a_line_without_secrets() -> None:
 
 
 def usage_has_a_bounded_number_of_series() -> None:
+    ask("s3", "/two")  # a refused stranger adds no name
     for number in range(10):
         os.mkdir(f"{c.mount}/s3/more{number}")
-        last = ask("s3", f"/more{number}")
-    logged(last)
+        admin.head_bucket(Bucket=f"more{number}")
+    logged(ask("website", "/", host="one"))
     now = metrics()
     check(now['gateway_account_received_bytes_total{protocol="s3",account="tenant"}'] == 5, "the upload counts for its key")
     buckets = {name.split('"')[3]: count for name, count in now.items() if name.startswith("gateway_bucket_requests")}
-    check(len(buckets) == 9 and buckets["(other)"] == 3 and "missing" not in buckets, f"{buckets}")
+    check(len(buckets) == 9 and buckets["(other)"] == 4 and not buckets.keys() & {"missing", "two"}, f"{buckets}")
+    check('gateway_bucket_requests_total{protocol="website",bucket="one"}' in now, "a name counts once for all protocols")
 
 
 def a_full_disk_loses_only_whole_lines() -> None:
@@ -137,7 +139,7 @@ def a_hung_disk_stalls_no_request() -> None:
 def a_limit_slows_only_its_key_and_can_be_lifted() -> None:
     with begin("s3", presigned("large")) as slow:
         refused("SlowDown", tenant.list_buckets)
-        check(metrics()['gateway_account_over_limit_total{protocol="s3",account="tenant"}'] == 1, "the refusal is counted")
+        eventually(lambda: metrics()['gateway_account_over_limit_total{protocol="s3",account="tenant"}'] == 1, "the refusal is counted")
         check(admin.get_object(Bucket="one", Key="large")["Body"].read() == LARGE, "an exception has no limit")
         write_keys("")
         check(slow.read() == LARGE, "the running download follows the file")

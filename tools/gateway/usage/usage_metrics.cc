@@ -14,16 +14,12 @@ void UsageMetrics::Counters::add(const RequestRecord& record) {
   sentBytes += record.sentBytes;
 }
 
-UsageMetrics::Counters& UsageMetrics::countersOf(Table& table, std::string_view protocol,
-                                                 std::string_view name) {
-  const std::string first = metricLabel("protocol", protocol) + ',';
-  std::string labels = first + metricLabel(table.kind, name);
-  if (table.byLabels.size() >= mostNames_ && !table.byLabels.contains(labels))
-    labels = first + metricLabel(table.kind, "(other)");
-  if (const auto known = table.byLabels.find(labels); known != table.byLabels.end())
-    return known->second;
+UsageMetrics::Counters& UsageMetrics::countersOf(ByProtocol& series, const std::string& kind,
+                                                 std::string_view name, std::string_view protocol) {
+  if (const auto known = series.find(protocol); known != series.end()) return known->second;
+  const std::string labels = metricLabel("protocol", protocol) + ',' + metricLabel(kind, name);
   const auto counter = [&](const char* what, const char* help) -> uint64_t& {
-    return metrics_.counter("gateway_" + table.kind + '_' + what, help, labels);
+    return metrics_.counter("gateway_" + kind + '_' + what, help, labels);
   };
   const Counters added{
       counter("requests", "Requests that have ended"),
@@ -32,13 +28,25 @@ UsageMetrics::Counters& UsageMetrics::countersOf(Table& table, std::string_view 
       counter("over_limit", "Requests that a limit has refused"),
       counter("received_bytes", "Bytes in the bodies of requests"),
       counter("sent_bytes", "Bytes in the bodies of replies")};
-  return table.byLabels.emplace(labels, added).first->second;
+  return series.emplace(protocol, added).first->second;
+}
+
+void UsageMetrics::countIn(Table& table, const std::string& name, std::string_view protocol,
+                           const RequestRecord& record) {
+  // A stranger who probes private buckets must not use up the names.
+  const bool mayAdd = !record.account.empty() || record.status < 400;
+  if ((mayAdd && table.named.size() < mostNames_) || table.named.contains(name))
+    countersOf(table.named[name], table.kind, name, protocol).add(record);
+  else
+    countersOf(table.others, table.kind, "(other)", protocol).add(record);
 }
 
 void UsageMetrics::count(std::string_view protocol, const RequestRecord& record) {
-  countersOf(accounts_, protocol, record.account.empty() ? "(anonymous)" : record.account)
-      .add(record);
-  if (record.bucketExists) countersOf(buckets_, protocol, record.bucket).add(record);
+  if (record.account.empty())
+    countersOf(anonymous_, accounts_.kind, "(anonymous)", protocol).add(record);
+  else
+    countIn(accounts_, record.account, protocol, record);
+  if (record.bucketExists) countIn(buckets_, record.bucket, protocol, record);
 }
 
 }  // namespace cairn::gateway

@@ -1,5 +1,4 @@
-// Counts requests and bytes for each account and each bucket. Only authenticated accounts and
-// existing buckets get series, so strangers cannot add any. One reactor thread.
+// Counts requests and bytes for each account and each bucket. One reactor thread.
 #pragma once
 
 #include "common/metrics/metrics.h"
@@ -21,15 +20,21 @@ class UsageMetrics {
     uint64_t &requests, &clientErrors, &serverErrors, &overLimit, &receivedBytes, &sentBytes;
     void add(const RequestRecord& record);
   };
+  using ByProtocol = std::map<std::string, Counters, std::less<>>;
   struct Table {
     std::string kind;
-    std::map<std::string, Counters> byLabels = {};
+    std::map<std::string, ByProtocol> named = {};
+    ByProtocol others = {};
   };
-  Counters& countersOf(Table& table, std::string_view protocol, std::string_view name);
+  void countIn(Table& table, const std::string& name, std::string_view protocol,
+               const RequestRecord& record);
+  Counters& countersOf(ByProtocol& series, const std::string& kind, std::string_view name,
+                       std::string_view protocol);
 
   MetricsRegistry& metrics_;
   const size_t mostNames_;
   Table accounts_{"account"}, buckets_{"bucket"};
+  ByProtocol anonymous_;
 };
 
 }  // namespace cairn::gateway
