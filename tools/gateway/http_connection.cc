@@ -76,7 +76,11 @@ HttpConnection::HttpConnection(Reactor& reactor, Stream& stream, Lobby& lobby,
       stream_(stream),
       observer_(observer),
       peerHost_(parseEndpoint(stream.peer()).value_or(Endpoint{}).host),
-      guest_(lobby, stream.peer(), [this] { stream_.shutdown(); }),
+      guest_(lobby, stream.peer(),
+             [this] {
+               evicted_ = true;
+               stream_.shutdown();
+             }),
       in_([this](MutBytes into) { return receive(into); }) {}
 
 void HttpConnection::stop() {

@@ -26,7 +26,7 @@ class BodyPacer {
   virtual ~BodyPacer() = default;
   // The most bytes for the next call of pass(). 0: there is no limit now.
   virtual size_t stepBytes(Direction direction) = 0;
-  // Waits until `bytes` may pass, or the connection is stopped.
+  // Waits until `bytes` may pass, or the connection is stopped or evicted.
   virtual Task<void> pass(Direction direction, size_t bytes) = 0;
 };
 
@@ -52,6 +52,8 @@ class HttpConnection final : Timer {
   // A handler that sends a long body must test stopped().
   void stop();
   [[nodiscard]] bool stopped() const { return stopped_; }
+  // The server has closed the connection, and a new one waits until the handler returns.
+  [[nodiscard]] bool evicted() const { return evicted_; }
   // Call this before closing the stream. Closing it with unread bytes would reset the connection,
   // and the peer would lose the last reply.
   Task<void> discardInput();
@@ -110,6 +112,7 @@ class HttpConnection final : Timer {
   bool stopped_ = false, receiving_ = false;
   std::optional<TimePoint> readDeadline_;  // if set, replaces `patience_` for reads
   Duration patience_{};
+  bool evicted_ = false;
   bool reusable_ = true;  // another request may follow
 
   HttpHead head_;

@@ -31,7 +31,8 @@ class Limiter::Ticket final : public gateway::BodyPacer {
     const bool waits = tokens.spare() < count;
     const TimePoint since = limiter_.reactor_.now();
     // All requests name the same file, so they are served in order of arrival.
-    (void)co_await tokens.take(count, InodeId{}, [this] { return http_.stopped(); });
+    (void)co_await tokens.take(count, InodeId{},
+                               [this] { return http_.stopped() || http_.evicted(); });
     if (waits) http_.record().delayed += limiter_.reactor_.now() - since;
   }
 
@@ -49,11 +50,12 @@ void Limiter::refresh(Tenant& tenant) {
   const auto follow = [](client::TokenBucket& tokens, uint64_t rate) {
     if (tokens.rate() != rate) tokens.setRate(rate);
   };
-  const Limits limits = lookup_(tenant.account);
-  follow(tenant.requests, limits.rates.requestsPerSec);
-  follow(tenant.read, limits.rates.readBytesPerSec);
-  follow(tenant.write, limits.rates.writeBytesPerSec);
-  tenant.mostRunning = limits.concurrency;
+  const auto limits = lookup_(tenant.account);
+  if (!limits) return;  // removing a key must not speed up its running transfers
+  follow(tenant.requests, limits->rates.requestsPerSec);
+  follow(tenant.read, limits->rates.readBytesPerSec);
+  follow(tenant.write, limits->rates.writeBytesPerSec);
+  tenant.mostRunning = limits->concurrency;
 }
 
 // After an idle second, a tenant has as many tokens as a new one.

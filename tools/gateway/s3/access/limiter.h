@@ -13,8 +13,8 @@ namespace cairn::s3 {
 
 class Limiter {
  public:
-  // Returns the current limits of an account.
-  using Lookup = std::function<Limits(const std::string& account)>;
+  // Returns the current limits of an account, or nullopt if it was removed.
+  using Lookup = std::function<std::optional<Limits>(const std::string& account)>;
   Limiter(Reactor& reactor, Lookup lookup) : reactor_(reactor), lookup_(std::move(lookup)) {}
 
   // Waits up to a second for the turn of the connection's request, and makes the connection pace

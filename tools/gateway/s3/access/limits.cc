@@ -30,8 +30,9 @@ Result<void> GivenLimits::set(const std::string& name, const std::string& value)
   return {};
 }
 
-Limits LimitTable::of(const std::string& account) const {
+std::optional<Limits> LimitTable::of(const std::string& account) const {
   const auto found = byAccount.find(account);
+  if (found == byAccount.end() && !account.empty()) return std::nullopt;
   const GivenLimits own = found == byAccount.end() ? GivenLimits{} : found->second;
   const GivenLimits common = defaults.value_or(GivenLimits{});
   const auto choose = [&](auto limit, uint64_t absent = 0) {
@@ -40,7 +41,7 @@ Limits LimitTable::of(const std::string& account) const {
   const client::RateLimits rates{choose(&GivenLimits::read), choose(&GivenLimits::write),
                                  choose(&GivenLimits::requests)};
   const bool hasRate = rates != client::RateLimits{};
-  return {rates, choose(&GivenLimits::concurrency, hasRate ? kConcurrencyWithRates : 0)};
+  return Limits{rates, choose(&GivenLimits::concurrency, hasRate ? kConcurrencyWithRates : 0)};
 }
 
 }  // namespace cairn::s3

@@ -30,7 +30,8 @@ struct LimitTable {
   std::optional<GivenLimits> defaults = {};
   std::map<std::string, GivenLimits> byAccount = {};  // the name "" is for unsigned requests
 
-  [[nodiscard]] Limits of(const std::string& account) const;
+  // Returns nullopt for an unknown key or role.
+  [[nodiscard]] std::optional<Limits> of(const std::string& account) const;
 };
 
 }  // namespace cairn::s3

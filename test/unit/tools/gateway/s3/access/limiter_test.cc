@@ -11,22 +11,28 @@ namespace {
 
 // A server that returns each request's body. The path names the user of a role.
 struct LimitedEcho {
+  static constexpr size_t kConnections = 64;
   sim::SimWorld world{7};
   sim::SimNode& node = world.addNode("server");
   Env env = node.env();
   Limits limits;
-  Limiter limiter{env.reactor, [this](const std::string&) { return limits; }};
+  TimePoint removedAt = TimePoint::max();  // of the role
+  Limiter limiter{env.reactor, [this](const std::string&) {
+                    return env.reactor.now() < removedAt ? std::optional(limits) : std::nullopt;
+                  }};
   gateway::HttpServer server{
       env, {"0.0.0.0", 80}, [this](gateway::HttpConnection& http) { return serve(http); }};
   size_t served = 0, refused = 0;
+  TimePoint lastArrival;
 
-  LimitedEcho() { REQUIRE(server.start()); }
+  LimitedEcho() { REQUIRE(server.start(kConnections)); }
   ~LimitedEcho() {
     CHECK(world.await(node, server.close()));
     CHECK(world.drain(node));
   }
 
   Task<void> serve(gateway::HttpConnection& http) {
+    lastArrival = env.reactor.now();
     const Account sender{.name = "role", .user = http.head().path};
     if (!co_await limiter.admit(http, sender, "")) co_return co_await http.reply(503, {});
     auto body = co_await gateway::wholeBody(http, kGiB);
@@ -89,6 +95,19 @@ TEST_CASE_FIXTURE(LimitedEcho, "a request that ends makes room for another") {
   run("aa", 32 * kKiB);
   CHECK(served == 5);
   CHECK(refused == 1);
+}
+
+TEST_CASE_FIXTURE(LimitedEcho, "a transfer keeps its limit when its account is removed") {
+  limits.rates.readBytesPerSec = 100 * kKiB;
+  removedAt = env.reactor.now() + 1s;
+  CHECK(run("a", 600 * kKiB) == doctest::Approx(6).epsilon(0.05));
+}
+
+TEST_CASE_FIXTURE(LimitedEcho, "new connections do not wait for the turns of evicted ones") {
+  limits.rates.readBytesPerSec = 8 * kKiB;  // a turn every 32 s
+  const TimePoint since = env.reactor.now();
+  run(std::string(kConnections + 8, 'a'), 16 * kKiB);
+  CHECK((lastArrival - since) / 1.0s < 3.5);
 }
 
 }  // namespace

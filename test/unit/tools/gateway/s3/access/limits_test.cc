@@ -19,12 +19,13 @@ TEST_CASE("a section replaces only those default limits that it names") {
                     "[limits anonymous]\nrequest_limit = 2\nconcurrency_limit = 0\n");
   REQUIRE(accounts);
   const LimitTable& table = accounts->limits;
-  CHECK(table.of("plain").rates == client::RateLimits{kMiB, 0, 9});
-  CHECK(table.of("plain").concurrency == 128);
-  CHECK(table.of("free").rates == client::RateLimits{});
-  CHECK(table.of("free").concurrency == 0);
-  CHECK(table.of("").rates == client::RateLimits{kMiB, 0, 2});
-  CHECK(table.of("").concurrency == 0);
+  CHECK(table.of("plain")->rates == client::RateLimits{kMiB, 0, 9});
+  CHECK(table.of("plain")->concurrency == 128);
+  CHECK(table.of("free")->rates == client::RateLimits{});
+  CHECK(table.of("free")->concurrency == 0);
+  CHECK(table.of("")->rates == client::RateLimits{kMiB, 0, 2});
+  CHECK(table.of("")->concurrency == 0);
+  CHECK(!table.of("removed"));
 }
 
 TEST_CASE("limits that would not apply as written are refused") {
