@@ -27,7 +27,7 @@ Task<Result<void>> DiskCache::open(std::string directory, uint64_t sizeBytes,
                                    const DiskKeys* keys) {
   CAIRN_ASSERT(sizeBytes >= kSegmentBytes, "a disk cache has at least one segment");
   CO_TRY(co_await env_.disk.makeDirectory(directory));
-  path_ = directory + "/cairn-disk-cache";
+  path_ = disk_cache::cacheFileIn(directory);
   auto file =
       co_await disk_cache::openCacheFile(env_, path_, roundDown(sizeBytes, kSegmentBytes), keys);
   CO_TRY(file);

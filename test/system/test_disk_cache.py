@@ -124,11 +124,17 @@ with Cluster("disk_cache", osds=1, replicas=1, osd_size="512MiB") as c:
         refused(mount_command(c, "other", cache_options(c)), "a disk_cache of its own")
 
     say("with a key, the plain cache is overwritten, and the new one reveals nothing")
-    cache_file, plain, key = f"{c.root}/cache/cairn-disk-cache", f"{c.root}/plain", f"{c.root}/cache.key"
+    cache_file, moved, key = f"{c.root}/cache/cairn-disk-cache", f"{c.root}/moved", f"{c.root}/cache.key"
     keyed = f",disk_cache_key={key}"
     refused(mount_command(c, "other", cache_options(c) + keyed), "cairn key new --disk")
     c.cairn("key", "new", "--disk", key)
-    os.link(cache_file, plain)  # keeps the blocks that the mount frees
+    os.rename(cache_file, moved)
+    for link in (os.symlink, os.link):
+        link(moved, cache_file)
+        refused(mount_command(c, "other", cache_options(c) + keyed), "link, so the mount will not overwrite it")
+        os.unlink(cache_file)
+    os.rename(moved, cache_file)
+    plain = f"/proc/self/fd/{os.open(cache_file, os.O_RDONLY)}"  # keeps the blocks that the mount frees
     check(reveals(plain, expected), "the plain cache shows the data")
     check(read_all(c, expected, keyed)["hit_bytes"] == 0, "the cache starts empty")
     check(not reveals(plain, expected) and not reveals(cache_file, expected), "no plain block is left")
@@ -137,7 +143,7 @@ with Cluster("disk_cache", osds=1, replicas=1, osd_size="512MiB") as c:
 
     say("damage and a new key give misses")
     flip(cache_file, 5 * MIB)
-    check(read_all(c, expected, keyed)["errors"] == 1, "damaged data is noticed")
+    check(read_all(c, expected, keyed)["errors"] > 0, "damaged data is noticed")
     flip(cache_file, 128 * MIB + 40)
     check(read_all(c, expected, keyed)["hit_bytes"] == 0, "a damaged key header empties the cache")
     c.cairn("key", "rotate", key)

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <signal.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -14,6 +15,7 @@
 #include <map>
 #include <optional>
 
+#include "client/disk_cache/cache_file.h"
 #include "client/fuse/mount_table.h"
 #include "client/views/views.h"
 #include "common/base/text.h"
@@ -74,9 +76,27 @@ void detach(Env& env, Serving& s) {
   announceReady(s.readyFd);
 }
 
+// A mount with a key overwrites an old cache file. That must not destroy any other data.
+Result<void> checkOwnCacheFile(const std::string& path) {
+  struct stat st{};
+  if (::lstat(path.c_str(), &st) != 0) return {};  // opening the cache reports any problem
+  const char* flaw = nullptr;
+  if (!S_ISREG(st.st_mode))
+    flaw = S_ISLNK(st.st_mode) ? "is a symbolic link" : "is not a regular file";
+  else if (st.st_nlink > 1)
+    flaw = "has another hard link";
+  else if (st.st_uid != ::geteuid())
+    flaw = "belongs to another user";
+  if (flaw == nullptr) return {};
+  return fail(Errc::kInvalid,
+              "disk cache: " + quotedName(path) + " " + flaw +
+                  ", so the mount will not overwrite it; remove it, or choose another disk_cache");
+}
+
 Result<void> readCacheKey(const std::string& file, client::Options& o) {
   if (file.empty() || o.diskCache.empty()) return {};
   TRY(checkKeyIsApart(file, o.diskCache));
+  TRY(checkOwnCacheFile(client::disk_cache::cacheFileIn(o.diskCache)));
   auto keys = DiskKeys::read(file);
   if (!keys) return fail(keys.error().code, "disk_cache_key: " + keys.error().message);
   o.diskCacheKeys = std::make_shared<DiskKeys>(std::move(*keys));
@@ -302,7 +322,8 @@ int serveMountInBackground(const client::MountOptions& options, Serving serving)
   }
   if (pid == 0) {
     serving.readyFd = ready[1];
-    closeAllBut({serving.readyFd, serving.logFd, descriptorNamed(serving.keyFile)});
+    closeAllBut({serving.readyFd, serving.logFd, descriptorNamed(serving.keyFile),
+                 descriptorNamed(serving.cacheKeyFile)});
     _exit(serveMountHere(options, std::move(serving)));
   }
   ::close(ready[1]);
