@@ -255,8 +255,7 @@ constexpr Setting kClient[] = {
     pollSetting("client.poll"),
     {"client.metrics_listen",
      "Address and port of a mount's /metrics and /healthz; see cairn-monitoring(7). Each mount of "
-     "a "
-     "host needs its own port. Empty: none.",
+     "a host needs its own port. Empty: none.",
      Unit::kEndpoint, ""},
     {"client.log_level", "Lowest level of the messages that are logged.", Unit::kChoice, "info", 0,
      0, kLogLevels},

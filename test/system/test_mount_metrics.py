@@ -53,17 +53,21 @@ with Cluster("mount_metrics", osds=1, replicas=1, osd_size="512MiB", settings=SH
         eventually(lambda: (top / name).exists() and (top / name).stat().st_size == 2, "the data is written")
         check(metric("mount_buffered_bytes") > 0, "it is buffered")
 
-    say("a new mount refuses a busy port")
+    say("a new mount refuses a busy port, unless the port comes from a file that mounts may share")
     top.mkdir()
     c.cairn("key", "new", "--disk", key)
     address = configure()
     mount = [CAIRN, "mount", c.status()["mds"][0]["addr"], str(top), "--log", f"{c.data}/log/watched.log", "--config", str(config),
              "-o", "restart,flush_age=600s,write_limit=4MiB,disk_cache=cache,disk_cache_bytes=64MiB,disk_cache_key=cache.key"]
-    with socket.create_server(address):
-        told = subprocess.run(mount, cwd=c.root, capture_output=True, text=True, timeout=60, check=False)
-    check(told.returncode == 1 and re.search("metrics_listen: .* is in use", told.stderr), str(told))
-    sh(mount, cwd=c.root)
     cleanup.callback(lambda: subprocess.run(["umount", "-l", top], capture_output=True, check=False))
+    with socket.create_server(address):
+        for more, code in ((["--set", f"client.metrics_listen={address[0]}:{address[1]}"], 1), ([], 0)):
+            told = subprocess.run(mount + more, cwd=c.root, capture_output=True, text=True, timeout=60, check=False)
+            check(told.returncode == code and re.search("metrics_listen: .* is in use", told.stderr), str(told))
+    first = mount_pid()
+    sh(["umount", top])
+    eventually(lambda: not alive(first), "the mount without metrics ends")
+    sh(mount, cwd=c.root)
 
     say("it counts requests, bytes, misses and waits")
     write(f"{c.mount}/theirs", DATA)

@@ -103,6 +103,16 @@ Result<void> readCacheKey(const std::string& file, client::Options& o) {
   return {};
 }
 
+// Mounts share a configuration file, so its port may belong to another mount. This mount does not
+// wait for that port: it would hide the other mount's end from Prometheus.
+Result<void> openFirstPort(MetricsPort& port, const Serving& serving) {
+  const auto opened = port.open();
+  if (opened || serving.needsMetrics) return opened;
+  printError(
+      Error(opened.error().code, "the mount goes on without metrics: " + opened.error().message));
+  return {};
+}
+
 Task<Result<void>> serveMount(Env& env, UringReactor& reactor, client::MountOptions options,
                               Serving& serving, Successor& successor) {
   if (serving.predecessor) CO_TRY(serving.predecessor->restoreKey(env));
@@ -113,7 +123,7 @@ Task<Result<void>> serveMount(Env& env, UringReactor& reactor, client::MountOpti
   }
   client::MountProbe probe(env.metrics, restartsByKeeper());
   MetricsPort port(env, serving.metricsAt, [&probe] { return probe.health(); });
-  if (!serving.predecessor) CO_TRY(port.open());
+  if (!serving.predecessor) CO_TRY(openFirstPort(port, serving));
   Event stop(reactor);
   TaskScope scope(reactor);
   scope.spawn(stopOnSignal(reactor, stop, serving));
@@ -194,6 +204,7 @@ Result<Serving> applyConfig(const MountRecipe& a, client::MountOptions& o) {
   serving.cacheKeyFile = config->text("client.disk_cache_key");
   if (const std::string& at = config->text("client.metrics_listen"); !at.empty())
     serving.metricsAt = *parseEndpoint(at);  // Config::load() has checked it
+  serving.needsMetrics = overrides.contains("client.metrics_listen");
   serving.poll = config->duration("client.poll");
   return serving;
 }

@@ -17,6 +17,7 @@ struct Serving {
   std::string keyFile = {};  // if empty, the servers send the path of the key
   std::string cacheKeyFile = {};
   std::optional<Endpoint> metricsAt = {};
+  bool needsMetrics = false;  // the command line gave `metricsAt`
   Duration poll{};
   bool mounted = false;
   int signal = 0;  // the last signal that has arrived
