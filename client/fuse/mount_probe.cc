@@ -55,8 +55,8 @@ void MountProbe::publishCaches() {
 void MountProbe::publishLimits() {
   const auto limit = [this](const char* name, const LimitStats& s) {
     const std::string label = metricLabel("limit", name);
-    metrics_.counter("mount_limit_wait_microseconds",
-                     "Time that requests have waited for the limit", label) = s.waitedUs;
+    metrics_.counter("mount_limit_wait_seconds", "Time that requests have waited for the limit",
+                     label) = s.waitedUs / 1'000'000;
     setGauge("mount_limit_waiting", "Requests that wait for the limit", s.waiting, label);
   };
   const ThrottleStats data = fs->throttle().stats();

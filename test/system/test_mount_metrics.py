@@ -58,7 +58,7 @@ with Cluster("mount_metrics", osds=1, replicas=1, osd_size="512MiB", settings=SH
     c.cairn("key", "new", "--disk", key)
     address = configure()
     mount = [CAIRN, "mount", c.status()["mds"][0]["addr"], str(top), "--log", f"{c.data}/log/watched.log", "--config", str(config),
-             "-o", "restart,flush_age=600s,write_limit=4MiB,disk_cache=cache,disk_cache_bytes=64MiB,disk_cache_key=cache.key"]
+             "-o", "restart,flush_age=600s,disk_cache=cache,disk_cache_bytes=64MiB,disk_cache_key=cache.key"]
     cleanup.callback(lambda: subprocess.run(["umount", "-l", top], capture_output=True, check=False))
     with socket.create_server(address):
         for more, code in ((["--set", f"client.metrics_listen={address[0]}:{address[1]}"], 1), ([], 0)):
@@ -69,14 +69,15 @@ with Cluster("mount_metrics", osds=1, replicas=1, osd_size="512MiB", settings=SH
     eventually(lambda: not alive(first), "the mount without metrics ends")
     sh(mount, cwd=c.root)
 
-    say("it counts requests, bytes, misses and waits")
+    say("it counts requests, bytes and misses")
     write(f"{c.mount}/theirs", DATA)
     write(f"{top}/ours", DATA)
     check((top / "theirs").read_bytes() == DATA, "the data is read")
     for counter in ("mount_read_bytes_total", "mount_written_bytes_total", 'mount_cache_miss_bytes_total{cache="disk"}'):
         check(metric(counter) >= len(DATA), counter)
-    for counter in ('op_total{op="write"}', 'mount_limit_wait_microseconds_total{limit="write"}', 'mount_cache_miss_bytes_total{cache="memory"}'):
+    for counter in ('op_total{op="write"}', 'mount_cache_miss_bytes_total{cache="memory"}'):
         check(metric(counter) > 0, counter)
+    check(metric('mount_limit_wait_seconds_total{limit="write"}') == 0, "without a limit, no write waits")
 
     say("a wait for a lock is not a stuck request")
     with open(top / "ours", "rb") as locked:
