@@ -84,9 +84,10 @@ nlohmann::json targetsOf(const Embedded& e, const MetricsPlan& plan) {
   const std::string host = everywhere ? Daemon::hostName() : plan.address;
   auto groups = nlohmann::json::array();
   for (const auto& [name, kind] : daemonKinds(e))
-    groups.push_back(
-        {{"targets", {Endpoint{host, plan.ports.at(name)}.text()}},
-         {"labels", {{"cluster", clusterLabel(e)}, {"daemon", kind}, {"instance", name}}}});
+    if (plan.ports.contains(name))
+      groups.push_back(
+          {{"targets", {Endpoint{host, plan.ports.at(name)}.text()}},
+           {"labels", {{"cluster", clusterLabel(e)}, {"daemon", kind}, {"instance", name}}}});
   return groups;
 }
 
@@ -140,7 +141,9 @@ Result<MetricsPlan> askedPlan(const Embedded& e, MetricsPlan plan, const Metrics
 
 // A daemon keeps its port, unless the cluster has since chosen that port for a new daemon.
 Result<void> assignPorts(const Embedded& e, MetricsPlan& plan) {
-  const auto kinds = daemonKinds(e);
+  auto kinds = daemonKinds(e);
+  // A mount that an older release has started serves no metrics. Listing it would fire an alert.
+  if (!plan.ports.contains("mount") && DaemonProcess(e, "mount").running()) kinds.erase("mount");
   std::set<uint16_t> taken(e.mdsPorts.begin(), e.mdsPorts.end());
   for (const EmbeddedOsd& osd : e.osds) taken.insert(osd.port);
   std::erase_if(plan.ports, [&](const auto& entry) {
