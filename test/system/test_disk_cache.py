@@ -1,5 +1,7 @@
 #!/usr/bin/env python3
 """The disk cache of a mount: it outlasts the mount, and never serves old or damaged bytes. With a key, it stores no plain bytes."""
+# The harness has no annotations.
+# mypy: allow-untyped-calls
 import contextlib
 import json
 import mmap
@@ -44,7 +46,7 @@ def read_all(cluster: Cluster, files: dict[str, bytes], more: str = "") -> dict[
     with mounted(cluster, "reader", cache_options(cluster) + more) as (top, _):
         for name, data in files.items():
             check(read(f"{top}/{name}") == data, f"{name} has its current bytes")
-        return json.loads(cluster.cairn("cache", top, "--json"))
+        return dict(json.loads(cluster.cairn("cache", top, "--json")))
 
 
 def write_and_die(cluster: Cluster, files: dict[str, bytes], name: str) -> None:
@@ -129,8 +131,8 @@ with Cluster("disk_cache", osds=1, replicas=1, osd_size="512MiB") as c:
     refused(mount_command(c, "other", cache_options(c) + keyed), "cairn key new --disk")
     c.cairn("key", "new", "--disk", key)
     os.rename(cache_file, moved)
-    for link in (os.symlink, os.link):
-        link(moved, cache_file)
+    for kind in ("--symbolic", "--physical"):
+        subprocess.run(["ln", kind, moved, cache_file], check=True)
         refused(mount_command(c, "other", cache_options(c) + keyed), "link, so the mount will not overwrite it")
         os.unlink(cache_file)
     os.rename(moved, cache_file)

@@ -61,8 +61,8 @@ with Cluster("mount_metrics", osds=1, replicas=1, osd_size="512MiB", settings=SH
              "-o", "restart,flush_age=600s,disk_cache=cache,disk_cache_bytes=64MiB,disk_cache_key=cache.key"]
     cleanup.callback(lambda: subprocess.run(["umount", "-l", top], capture_output=True, check=False))
     with socket.create_server(address):
-        for more, code in ((["--set", f"client.metrics_listen={address[0]}:{address[1]}"], 1), ([], 0)):
-            told = subprocess.run(mount + more, cwd=c.root, capture_output=True, text=True, timeout=60, check=False)
+        for command, code in ((mount + ["--set", f"client.metrics_listen={address[0]}:{address[1]}"], 1), (mount, 0)):
+            told = subprocess.run(command, cwd=c.root, capture_output=True, text=True, timeout=60, check=False)
             check(told.returncode == code and re.search("metrics_listen: .* is in use", told.stderr), str(told))
     first = mount_pid()
     sh(["umount", top])
