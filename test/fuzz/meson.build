@@ -9,7 +9,8 @@ foreach name, parser : {
   'proof_fuzz': dep_proof,
   's3_access_fuzz': dep_s3,
   's3_fuzz': dep_s3,
-  'stream_fuzz': declare_dependency(sources: files('../../tools/cairn/transfer/stream.cc'), dependencies: dep_xxhash),
+  'stream_fuzz': declare_dependency(sources: files('../../tools/cairn/transfer/stream.cc',
+    '../../tools/cairn/transfer/resume_point.cc'), dependencies: dep_xxhash),
   'timeseries_fuzz': dep_gateway,
 }
   executable(name, name + '.cc', include_directories: root_inc, dependencies: [parser, dep_common],

@@ -1,11 +1,13 @@
-// Any bytes as a snapshot stream, and as one step: a fuzzer cannot guess the checksums.
+// Any bytes as a snapshot stream, a token and one step: a fuzzer cannot guess the checksums.
 #include "common/base/assert.h"
-#include "tools/cairn/transfer/stream.h"
+#include "common/base/text.h"
+#include "tools/cairn/transfer/resume_point.h"
 
 using namespace cairn::tools::transfer;
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string_view bytes(reinterpret_cast<const char*>(data), size);
+  (void)ResumePoint::parse(cairn::toHex(bytes));
   const auto step = decodeStep(bytes);
   if (step) {
     CAIRN_ASSERT(decodeStep(encodeStep(*step)).value() == *step, "a step survives its encoding");

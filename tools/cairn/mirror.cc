@@ -8,6 +8,8 @@
 #include "common/config/config.h"
 #include "common/mirror/records.h"
 #include "tools/cairn/mirror/commands.h"
+#include "tools/cairn/parsed_option.h"
+#include "tools/cairn/transfer/stream_io.h"
 
 namespace cairn::tools::mirror {
 
@@ -30,13 +32,6 @@ void parseTarget(Arguments& args, const std::string& text) {
         quotedName(text) + " is not valid; write DIR, or HOST:/DIR with an absolute path");
 }
 
-void parseRate(Arguments& args, const std::string& text) {
-  auto rate = parseBytes(text);
-  if (!rate || (*rate != 0 && *rate < kKiB))
-    throw CLI::ValidationError("--bwlimit", "give at least 1KiB, such as 10MiB, or 0 for no limit");
-  args.rateBytesPerSec = *rate;
-}
-
 void addDuration(CLI::App& c, const char* flag, std::optional<Duration>& value, const char* help) {
   auto parse = [flag, &value](const std::string& text) {
     auto duration = parseDuration(text);
@@ -52,19 +47,16 @@ std::string notBlank(const std::string& text) {
 }
 
 void addSettings(CLI::App& c, Arguments& a) {
-  auto add = [&](const char* flag, const char* type, const char* help,
-                 std::function<void(const std::string&)> take) {
-    return c.add_option_function<std::string>(flag, take, help)->type_name(type);
-  };
-  add("TARGET", "[HOST:]DIR", "New directory on a mount of the other cluster",
-      std::bind_front(parseTarget, std::ref(a)));
+  c.add_option_function<std::string>("TARGET", std::bind_front(parseTarget, std::ref(a)),
+                                     "New directory on a mount of the other cluster")
+      ->type_name("[HOST:]DIR");
   addDuration(c, "--every", a.every, "Interval between rounds (default: 5min)");
   c.add_option_function<int>(
        "--keep", [&a](int n) { a.keep = n; },
        "Number of the mirror's snapshots to keep on each side (default: 12)")
       ->check(CLI::Range(1, 1000));
-  add("--bwlimit", "SIZE", "Most bytes to send in a second (default: 0, no limit)",
-      std::bind_front(parseRate, std::ref(a)));
+  addParsed(c, "--bwlimit", "SIZE", a.rateBytesPerSec, transfer::parseRate,
+            "Most bytes to send in a second (default: 0, no limit)");
 }
 
 void addRunnerOptions(CLI::App& c, Arguments& a) {

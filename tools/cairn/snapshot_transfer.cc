@@ -9,6 +9,7 @@
 
 #include "common/base/snapshot_inodes.h"
 #include "common/base/text.h"
+#include "tools/cairn/parsed_option.h"
 
 namespace cairn::tools::transfer {
 
@@ -39,7 +40,9 @@ Result<void> splitSource(Request& request) {
 Result<void> checkUsage(Invocation& call) {
   if (call.action == sendSnapshot && ::isatty(STDOUT_FILENO))
     return fail(Errc::kInvalid, "the output is a terminal; send the stream to a file or a pipe");
-  if (call.action == receiveSnapshot && ::isatty(STDIN_FILENO))
+  const bool reads =
+      call.action == receiveSnapshot && !call.request.printsToken && !call.request.aborts;
+  if (reads && ::isatty(STDIN_FILENO))
     return fail(Errc::kInvalid, "the input is a terminal; take the stream from a file or a pipe");
   if (call.action == sendSnapshot || call.action == cloneSnapshot) return splitSource(call.request);
   return {};
@@ -108,6 +111,14 @@ int runTransfer(Invocation& call) {
                     call.target.keyFile());
 }
 
+// `receive --token` prints nothing if the stream must start anew.
+Result<std::optional<ResumePoint>> parseResume(const std::string& token) {
+  if (token.empty()) return std::nullopt;
+  auto point = ResumePoint::parse(token);
+  TRY(point);
+  return *point;
+}
+
 }  // namespace
 
 int runOnSnapshot(const Target& target, const std::string& source, const Work& work) {
@@ -135,12 +146,21 @@ void addCommands(CLI::App& snapshot, int& exitCode) {
          "--since", [r](const std::string& name) { r->since = name; },
          "Send only the changes since this snapshot, which the receiver has")
         ->type_name("NAME");
+    addParsed(*c, "--resume", "TOKEN", r->resume, parseResume,
+              "Send only what an interrupted receive lacks");
+    addParsed(*c, "--bwlimit", "SIZE", r->rateBytesPerSec, parseRate,
+              "Most bytes to send in a second (default: 0, no limit)");
+    c->add_flag("--progress", r->showsProgress, "Show the progress on standard error");
   }
   {
     auto [c, r] = add("receive", "Apply a stream from standard input, and take its snapshot",
                       receiveSnapshot);
     c->add_option("NEWDIR", r->to.path, "New directory on a mount, or one with the stream's base")
         ->required();
+    auto* token =
+        c->add_flag("--token", r->printsToken, "Only print the token of an interrupted receive");
+    c->add_flag("--abort", r->aborts, "Only discard what an interrupted receive has kept")
+        ->excludes(token);
   }
   {
     auto [c, r] =

@@ -127,6 +127,7 @@ Task<Result<void>> Link::readMessages() {
     auto body = co_await read(length);
     CO_TRY(body);
     if (kind == kFailure) co_return fail(Errc::kCanceled, "on the target: " + printable(*body));
+    if (kind == kHeartbeat && !body->empty()) hint_ = *body;
     if (kind == kHeartbeat) continue;
     co_await inboxRoom_.acquire();
     inbox_.push({kind, std::move(*body)});

@@ -35,6 +35,9 @@ class Link {
   // Returns the body of the next message, which must have this kind.
   Task<Result<std::string>> expect(Kind kind);
 
+  // The last body that a heartbeat has carried. Older releases ignore such a body.
+  [[nodiscard]] const std::string& hint() const { return hint_; }
+
   // Breaks the link. Current and later calls fail with `reason`.
   void abort(Error reason);
   // The reason why the link is broken, if it is.
@@ -56,6 +59,7 @@ class Link {
   const int in_, out_;
   const Duration timeout_;
   bool greeted_ = false;
+  std::string hint_;
   std::optional<Error> fault_;
   Event broken_{reactor_};
   AsyncMutex writing_{reactor_};

@@ -3,11 +3,13 @@
 #include <fcntl.h>
 
 #include <iostream>
+#include <sstream>
 
 #include "common/base/text.h"
 #include "common/config/config.h"
 #include "tools/cairn/mirror/side.h"
 #include "tools/cairn/output.h"
+#include "tools/cairn/transfer/tree_changes.h"
 
 namespace cairn::tools::mirror {
 
@@ -19,6 +21,7 @@ struct Report {
   Progress progress;
   std::chrono::seconds lag{};
   std::string problem;
+  std::optional<transfer::Coverage> round = {};  // of a running or interrupted round
 };
 
 Task<Result<bool>> hasRunner(Ledger& ledger) {
@@ -66,6 +69,8 @@ void printAsJson(const std::string& dir, const Report& r) {
   if (r.source && !s.path.empty()) {
     setName(j, "target", s.target());
     j["bytes_sent"] = p.bytes;
+    j["round_done_bytes"] = r.round ? Json(r.round->doneBytes) : Json();
+    j["round_total_bytes"] = r.round ? Json(r.round->totalBytes) : Json();
     j["every_seconds"] = s.every / 1s;
     j["timeout_seconds"] = s.timeout / 1s;
     j["keep"] = s.keep;
@@ -90,6 +95,7 @@ void printAsText(const Report& r) {
              (s.rateBytesPerSec == 0 ? "" : ", at most " + formatBytes(s.rateBytesPerSec) + "/s"));
     line("runner", r.running ? "running" : "not running");
     line("sent", formatBytes(p.bytes) + " in the latest stream");
+    if (r.round) line("progress", r.round->text());
   }
   if (p.syncedNs != 0)
     line("lag", formatDuration(r.lag) + " (in sync as of " + timeText(p.syncedNs) + ")");
@@ -119,6 +125,10 @@ Task<Result<void>> reportAt(const Arguments& args, Site& site, Directory dir) {
                 *progress,
                 std::chrono::floor<std::chrono::seconds>(lag),
                 ""};
+  auto coverage = co_await ledger->get(kCoverageNote);
+  CO_TRY(coverage);
+  if (transfer::Coverage c; std::istringstream(*coverage) >> c.doneBytes >> c.totalBytes)
+    report.round = c;
   report.problem = problemOf(report, args.maxLag);
   if (args.json)
     printAsJson(dir.path, report);

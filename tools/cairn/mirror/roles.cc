@@ -4,6 +4,7 @@
 
 #include "common/base/text.h"
 #include "tools/cairn/mirror/side.h"
+#include "tools/cairn/transfer/spool.h"
 #include "tools/cairn/transfer/tree_update.h"
 
 namespace cairn::tools::mirror {
@@ -87,6 +88,7 @@ Task<Result<std::string>> restoreLastComplete(Ledger& ledger, std::string mirror
 Task<Result<void>> becomeSource(bool asIs, Ledger& ledger) {
   auto member = co_await load<Membership>(ledger);
   CO_TRY(member);
+  CO_TRY(co_await transfer::discardSpool(ledger));
   std::string state = "its files are unchanged";
   if (member->role == Role::kTarget && !asIs) {
     auto name = co_await restoreLastComplete(ledger, member->id);
@@ -136,7 +138,8 @@ Task<Result<void>> becomeTarget(Ledger& ledger) {
                                           "be a base; let the source make a new directory");
   }
   if (member->role == Role::kNone || member->role == Role::kSource) {
-    CO_TRY(co_await clearNotes(ledger, {kResyncNote, kSendingNote, Progress::kNote}));
+    CO_TRY(
+        co_await clearNotes(ledger, {kResyncNote, kSendingNote, kCoverageNote, Progress::kNote}));
     CO_TRY(co_await store(ledger, Membership{Role::kDemoted, member->id}));
   }
   CO_TRY(co_await ledger.set(kFenceNote, ""));
@@ -166,8 +169,9 @@ Task<Result<void>> forget(Ledger& ledger) {
     co_return fail(Errc::kBusy,
                    quotedName(ledger.dir.path) +
                        " holds an interrupted round; first undo it with: cairn mirror promote");
-  CO_TRY(co_await clearNotes(ledger, {Settings::kNote, Progress::kNote, kSendingNote, kResyncNote,
-                                      Membership::kNote, kFenceNote}));
+  CO_TRY(co_await transfer::discardSpool(ledger));
+  CO_TRY(co_await clearNotes(ledger, {Settings::kNote, Progress::kNote, kSendingNote, kCoverageNote,
+                                      kResyncNote, Membership::kNote, kFenceNote}));
   std::cout << quotedName(ledger.dir.path)
             << " has left its mirror; its files and snapshots stay\n";
   co_return {};

@@ -7,10 +7,16 @@
 
 namespace cairn::tools::mirror {
 
+// What a round has done, also if it has failed.
+struct Attempt {
+  bool resumed = false;  // it continued an earlier round, so it lacks the changes since then
+  uint64_t sentBytes = 0;
+};
+
 // Brings the target up to date. Returns the name of the snapshot that was sent, or "" if nothing
 // had changed. When the call returns, the sent snapshot is durable on the target. Requires: the
 // caller holds the ledger's lock.
 Task<Result<std::string>> sendRound(Ledger& ledger, Link& link, std::string mirrorId,
-                                    Settings settings);
+                                    Settings settings, Attempt& attempt);
 
 }  // namespace cairn::tools::mirror

@@ -40,6 +40,8 @@ class Runner {
  private:
   static Error stopped() { return Error(Errc::kInterrupted, "a signal has stopped the round"); }
 
+  static bool isLinkLoss(Errc code) { return code == Errc::kUnavailable || code == Errc::kTimeout; }
+
   Task<void> watchSignals(TaskScope& scope) {
     if (co_await reactor_.nextSignal() == 0) co_return;
     stop_.set();
@@ -62,7 +64,7 @@ class Runner {
     CO_TRY(file);
     auto done = co_await fs.lock(file->handle, kRunnerLock, nullptr);
     if (done)
-      done = co_await (args_.once ? round(ledger) : repeat(ledger));
+      done = co_await (args_.once ? catchUp(ledger) : repeat(ledger));
     else if (failedWith(done, Errc::kWouldBlock))
       done =
           fail(Errc::kBusy, quotedName(ledger.dir.path) +
@@ -96,12 +98,14 @@ class Runner {
         used = *settings;
         const Duration every = settings->inRange() ? settings->every : Settings().every;
         due = reactor_.now() + every;
-        if (auto done = co_await round(ledger)) {
+        if (auto done = co_await catchUp(ledger)) {
           retry = kFirstRetry;
         } else if (replaced_) {
           co_return done;
         } else {
           printError(done.error());
+          // A link that drops once a day must not add up to a long delay.
+          if (attempt_.sentBytes != 0 && isLinkLoss(done.error().code)) retry = kFirstRetry;
           retry = std::min(retry, every);
           due = reactor_.now() + std::exchange(retry, 2 * retry);
         }
@@ -133,7 +137,15 @@ class Runner {
     co_return {};
   }
 
+  // After a success, the target has all changes that were made before the call.
+  Task<Result<void>> catchUp(Ledger& ledger) {
+    CO_TRY(co_await round(ledger));
+    if (attempt_.resumed) CO_TRY(co_await round(ledger));
+    co_return {};
+  }
+
   Task<Result<void>> round(Ledger& ledger) {
+    attempt_ = {};
     CO_TRY(co_await checkSource(ledger));
     auto done = co_await checkPath(ledger.dir);
     if (done)
@@ -190,14 +202,14 @@ class Runner {
     auto remote = Remote::start(args_, settings->timeout);
     CO_TRY(remote);
     link_.emplace(reactor_, remote->in, remote->out, settings->timeout);
-    auto sent = co_await sendRound(ledger, *link_, member->id, *settings);
+    auto sent = co_await sendRound(ledger, *link_, member->id, *settings, attempt_);
     const Errc fault = link_->fault() ? link_->fault()->code : Errc::kOk;
     co_await link_->close();
     link_.reset();
     const std::string said =
         printable(co_await remote->finish(reactor_, fault == Errc::kTimeout ? 0s : 10s));
     if (sent) co_return co_await announce(ledger, *sent);
-    if (fault != Errc::kUnavailable && fault != Errc::kTimeout) co_return fail(sent.error());
+    if (!isLinkLoss(fault)) co_return fail(sent.error());
     co_return fail(fault, quotedName(settings->target()) + ": " + sent.error().message +
                               (said.empty() ? "" : " (" + said + ")"));
   }
@@ -209,8 +221,8 @@ class Runner {
       std::cerr << "cairn: the target was rolled back; its snapshot " << quotedName(kept_)
                 << " keeps the earlier state\n";
     if (!sent.empty())
-      std::cout << "sent " << printable(sent) << " (" << formatBytes(progress->bytes) << ")"
-                << std::endl;
+      std::cout << (attempt_.resumed ? "sent the rest of " : "sent ") << printable(sent) << " ("
+                << formatBytes(progress->bytes) << ")" << std::endl;
     else if (args_.once)
       std::cout << "no changes since " << printable(progress->snapshot) << std::endl;
     co_return {};
@@ -222,6 +234,7 @@ class Runner {
   Event stop_{reactor_}, ended_{reactor_};
   const TimePoint started_ = reactor_.now();
   std::optional<Link> link_;  // during a round
+  Attempt attempt_;           // of the latest round
   std::string kept_;          // the last Progress::kept that was announced
   bool replaced_ = false;     // true once the path has named another directory
 };

@@ -5,10 +5,12 @@
 #include <algorithm>
 #include <filesystem>
 
+#include "common/base/codec.h"
 #include "common/base/text.h"
 #include "tools/cairn/mirror/link.h"
 #include "tools/cairn/mirror/side.h"
 #include "tools/cairn/transfer/commands.h"
+#include "tools/cairn/transfer/spool.h"
 #include "tools/cairn/transfer/tree_update.h"
 
 namespace cairn::tools::mirror {
@@ -34,10 +36,12 @@ class TargetRound {
     auto found = co_await site.fs.lookup(to_.parent, to_.name);
     if (failedWith(found, Errc::kNotFound))
       co_return co_await transfer::makeTree(
-          site, to_, [&](Directory tree) { return receiveFirst(site, tree); });
+          site, to_, [&](transfer::Stage stage) { return receiveFirst(site, stage); }, timeout_);
     CO_TRY(found);
     const Directory dir{to_.path, found->ino};
     CO_TRY(co_await checkRole(site, dir));  // a refusal need not wait for the lock
+    // A kill at the end of the first round leaves the stage. It must not stop this round.
+    (void)co_await transfer::discardStage(site, to_);
     // The process of the previous round may not have noticed yet that its link is dead.
     co_return co_await Ledger::hold(site, dir, std::bind_front(&TargetRound::update, this),
                                     timeout_);
@@ -91,14 +95,28 @@ class TargetRound {
     return [this] { return link_.expect(Link::kData); };
   }
 
-  Task<Result<void>> receiveFirst(Site& site, Directory tree) {
-    CO_TRY(co_await link_.send(Link::kAgreement, encode(Agreement())));
-    CO_TRY(co_await link_.expect(Link::kStream));
+  Task<Result<void>> sendAgreement(Result<std::string> token) {
+    CO_TRY(token);
+    if (!token->empty()) CO_TRY(co_await link_.send(Link::kHeartbeat, *token));
+    co_return co_await link_.send(Link::kAgreement, encode(agreement_));
+  }
+
+  // A resumed round brings the state of the time at which it first began.
+  void backdate(std::string_view age) {
+    startNs_ -= static_cast<WallNs>(std::min<uint64_t>(codec::Decoder(age).varint(), startNs_));
+  }
+
+  Task<Result<void>> receiveFirst(Site& site, transfer::Stage stage) {
+    CO_TRY(co_await sendAgreement(co_await stage.token()));
+    auto age = co_await link_.expect(Link::kStream);
+    CO_TRY(age);
+    backdate(*age);
     transfer::StreamInput input(site, streamBytes());
     CO_TRY(co_await input.start());
     if (input.base) co_return unexpectedMessage();
-    CO_TRY(co_await transfer::fillFromStream(site, input, tree));
-    auto ledger = co_await Ledger::open(site, tree);
+    auto tree = co_await transfer::fillFromStream(input, stage);
+    CO_TRY(tree);
+    auto ledger = co_await Ledger::open(site, *tree);
     CO_TRY(ledger);
     CO_TRY(co_await store(*ledger, Membership{Role::kTarget, offer_.id}));
     co_return co_await complete(*ledger, input.snapshot.name);
@@ -127,10 +145,12 @@ class TargetRound {
     auto next = co_await link_.receive();
     CO_TRY(next);
     if (next->kind == Link::kIdle) {
+      CO_TRY(co_await transfer::discardSpool(ledger));
       if (flagsLifted_) CO_TRY(co_await transfer::restoreFlags(ledger, *base));
       co_return co_await complete(ledger, base->name);
     }
     if (next->kind != Link::kStream) co_return unexpectedMessage();
+    backdate(next->body);
     transfer::StreamInput input(ledger.site, streamBytes());
     CO_TRY(co_await input.start());
     auto id = co_await Ledger::identify(ledger.site, *base);
@@ -187,7 +207,7 @@ class TargetRound {
       if (isOwnSnapshot(offer_.id, s.name)) agreement_.current = s.name == base;
       if (s.name.starts_with(transfer::kKeptPrefix)) agreement_.kept = s.name;
     }
-    co_return co_await link_.send(Link::kAgreement, encode(agreement_));
+    co_return co_await sendAgreement(co_await transfer::spoolToken(ledger));
   }
 
   Task<Result<void>> complete(Ledger& ledger, const std::string& snapshot) {

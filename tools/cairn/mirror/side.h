@@ -26,6 +26,7 @@ using transfer::Snapshot;
 inline constexpr const char* kFenceNote = "mirror.fence";
 inline constexpr const char* kResyncNote = "mirror.resync";
 inline constexpr const char* kSendingNote = "mirror.sending";
+inline constexpr const char* kCoverageNote = "mirror.coverage";
 
 // `cairn mirror run` holds this lock on the ledger's file. The lock does not conflict with
 // Ledger::hold().

@@ -56,8 +56,11 @@ class Applier {
   Task<Result<void>> run(StepSource source) {
     auto top = co_await fs_.getattr(top_.ino);
     CO_TRY(top);
-    nodes_[kTopNode] = {
-        .name = top_.path, .type = S_IFDIR, .attr = *top, .original = before_, .unfinished = true};
+    nodes_[kTopNode] = {.name = top_.path,
+                        .type = S_IFDIR,
+                        .attr = *top,
+                        .original = before_,
+                        .unfinished = !applied_.resumed};
     auto done = co_await source(std::bind_front(&Applier::put, this));
     co_await running_.join();
     bool unfinished = !slots_.empty() || !postponed_.empty();
@@ -99,7 +102,7 @@ class Applier {
   Task<Result<void>> protectNodes() {
     for (const auto& [node, flags] : flags_.protects()) {
       if ((!S_ISREG(typeOf(node)) && !S_ISDIR(typeOf(node))) ||
-          !applied_.finished.contains(nodes_.at(node).attr.ino))
+          (!applied_.resumed && !applied_.finished.contains(nodes_.at(node).attr.ino)))
         co_return illFormed("it protects a node that is no finished file or directory");
       flags_.want(nodes_.at(node).attr.ino, flags, pathOf(&nodes_.at(node)));
     }
@@ -170,6 +173,7 @@ class Applier {
       case Step::kRemove:
         break;
       case Step::kLink:
+      case Step::kSync:
       case Step::kXattr:
         valid = nodes_.contains(step.node);
         break;
@@ -187,7 +191,7 @@ class Applier {
     auto turn = co_await order_.lock(step.node, step.node + 1, true);
     Result<void> done;
     if (site_.expired)
-      done = fail(Errc::kSessionExpired, "this command was silent for too long; run it again");
+      done = checkSession(site_);
     else if (!error_ && hasPlace(step))
       done = co_await changeName(step, nodes_.at(step.parent).attr);
     else if (!error_)
@@ -349,6 +353,10 @@ class Applier {
   }
 
   Task<Result<void>> changeInode(const Step& step, Node& node) {
+    if (step.kind == Step::kSync) {
+      if (node.file) CO_TRY(co_await fs_.fsync(node.file));
+      co_return checkSoleWriter(node);
+    }
     if (S_ISREG(node.type) && !node.file) {
       auto file = co_await fs_.open(node.attr.ino, O_WRONLY, false, caller_);
       CO_TRY(file);

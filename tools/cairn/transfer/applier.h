@@ -11,7 +11,8 @@ namespace cairn::tools::transfer {
 
 // The changes that applySteps() has made so far.
 struct Applied {
-  bool began = false;  // if false, the tree is unchanged
+  bool began = false;    // if false, the tree is unchanged
+  bool resumed = false;  // set by the caller: an earlier stream may have finished any node
   // The attributes that kFinish has given to each inode. If an earlier rollback has restored
   // inodes, the caller adds their attributes to this map before it calls applySteps().
   std::map<InodeId, Stat> finished;

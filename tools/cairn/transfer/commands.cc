@@ -1,11 +1,16 @@
 #include "tools/cairn/transfer/commands.h"
 
+#include <unistd.h>
+
 #include <iostream>
 
 #include "common/base/text.h"
+#include "common/config/config.h"
 #include "tools/cairn/output.h"
 #include "tools/cairn/snapshot_list.h"
 #include "tools/cairn/transfer/applier.h"
+#include "tools/cairn/transfer/checkpoints.h"
+#include "tools/cairn/transfer/spool.h"
 #include "tools/cairn/transfer/tree_changes.h"
 #include "tools/cairn/transfer/tree_update.h"
 
@@ -13,8 +18,8 @@ namespace cairn::tools::transfer {
 
 namespace {
 
-// Names a snapshot in the stream, and returns its top.
-Task<Result<InodeId>> announce(Site& site, Directory dir, Step step, StreamOutput& output) {
+// Names a snapshot in the stream, and returns its top. Adds the id to `step`.
+Task<Result<InodeId>> announce(Site& site, Directory dir, Step& step, StreamOutput& output) {
   auto snapshot = co_await findSnapshot(site, dir, step.name);
   CO_TRY(snapshot);
   auto id = co_await Ledger::identify(site, *snapshot);
@@ -43,13 +48,26 @@ Task<Result<void>> takeFirst(Step sent, Ledger& ledger) {
   co_return {};
 }
 
-Task<Result<void>> fillFromSnapshot(Site& site, InodeId top, Directory tree) {
+Task<Result<void>> fillFromSnapshot(Site& site, InodeId top, Stage stage) {
+  auto tree = co_await stage.startTree();
+  CO_TRY(tree);
   auto attr = co_await site.fs.getattr(top);
   CO_TRY(attr);
-  CO_TRY(co_await choosePool(site, tree.ino, attr->pool));
+  CO_TRY(co_await choosePool(site, tree->ino, attr->pool));
   Applied applied;
-  co_return co_await applySteps(site, tree, treeChanges(site, {}, top, Reach::kSameCluster),
+  co_return co_await applySteps(site, *tree, treeChanges(site, {}, top, Reach::kSameCluster),
                                 applied, {.sets = false});
+}
+
+Task<Result<void>> checkpointTree(Stage stage, StepSink applier, const ResumePoint& point) {
+  for (const auto& [node, end] : point.open) CO_TRY(co_await applier({Step::kSync, node}));
+  CO_TRY(co_await applier({Step::kSync, kTopNode}));
+  co_return co_await stage.checkpoint(point.token());
+}
+
+Task<Result<void>> receiveTree(StreamInput& input, Stage stage) {
+  CO_TRY(co_await fillFromStream(input, stage));
+  co_return {};
 }
 
 // A full receive that is killed just after its rename leaves the top without its flags.
@@ -65,9 +83,7 @@ Task<Result<void>> completeTop(Site& site, client::Attr top, InodeId received) {
 
 Task<Result<void>> receiveFull(Site& site, Destination to, StreamInput& input) {
   auto dir = co_await site.fs.lookup(to.parent, to.name);
-  if (!dir)
-    co_return co_await makeTree(site, to,
-                                [&](Directory tree) { return fillFromStream(site, input, tree); });
+  if (!dir) co_return co_await makeTree(site, to, std::bind_front(receiveTree, std::ref(input)));
   auto received = co_await findAnnounced(site, {to.path, dir->ino}, input.snapshot);
   if (!received)
     co_return fail(Errc::kExists, quotedName(to.path) +
@@ -75,12 +91,20 @@ Task<Result<void>> receiveFull(Site& site, Destination to, StreamInput& input) {
                                       "directory, or send with --since");
   CO_TRY(co_await input.verify());
   CO_TRY(co_await completeTop(site, *dir, received->top));
-  co_return co_await makeTree(site, to, {});
+  co_return co_await discardStage(site, to);
 }
 
 Task<Result<void>> receiveChanges(StreamInput& input, Ledger& ledger) {
   auto received = co_await findAnnounced(ledger.site, ledger.dir, input.snapshot);
-  if (received) co_return co_await input.verify();
+  if (received) {
+    CO_TRY(co_await input.verify());
+    // A receiver that is killed just after its snapshot leaves the spool.
+    auto token = co_await spoolToken(ledger);
+    CO_TRY(token);
+    const auto point = ResumePoint::parse(*token);
+    if (point && point->snapshotId != input.snapshot.data) co_return {};
+    co_return co_await discardSpool(ledger);
+  }
   if (!failedWith(received, Errc::kNotFound)) CO_TRY(received);
   auto base = co_await findAnnounced(ledger.site, ledger.dir, *input.base);
   if (failedWith(base, Errc::kNotFound))
@@ -92,36 +116,7 @@ Task<Result<void>> receiveChanges(StreamInput& input, Ledger& ledger) {
   co_return co_await updateTree(ledger, *base, input);
 }
 
-}  // namespace
-
-Task<Result<void>> fillFromStream(Site& site, StreamInput& input, Directory tree) {
-  Applied applied;
-  CO_TRY(co_await applySteps(site, tree, std::bind_front(&StreamInput::drain, &input), applied));
-  co_return co_await Ledger::hold(site, tree, std::bind_front(takeFirst, input.snapshot));
-}
-
-Task<Result<void>> sendSnapshot(Site& site, const Request& request) {
-  return writeStream(site, request, standardOutput(site.env.reactor));
-}
-
-Task<Result<void>> writeStream(Site& site, const Request& request, ByteSink sink) {
-  StreamOutput output(site.env.reactor, std::move(sink));
-  auto after =
-      co_await announce(site, request.dir, {.kind = Step::kSnapshot, .name = request.name}, output);
-  CO_TRY(after);
-  Result<InodeId> before;
-  if (request.since)
-    before =
-        co_await announce(site, request.dir, {.kind = Step::kBase, .name = *request.since}, output);
-  CO_TRY(before);
-  const StepSource changes = treeChanges(site, *before, *after, Reach::kAnyCluster);
-  CO_TRY(co_await changes(std::bind_front(&StreamOutput::put, &output)));
-  co_return co_await output.put({.kind = Step::kEnd});
-}
-
-Task<Result<void>> receiveSnapshot(Site& site, const Request& request) {
-  const Destination& to = request.to;
-  CO_TRY(checkSnapshotRight(site, to.path));
+Task<Result<void>> receiveStream(Site& site, Destination to) {
   StreamInput input(site, standardInput(site.env.reactor));
   CO_TRY(co_await input.start());
   if (input.base) {
@@ -138,6 +133,130 @@ Task<Result<void>> receiveSnapshot(Site& site, const Request& request) {
   }
   std::cout << shownName(to.path + "/.snap/" + input.snapshot.name) << "\n";
   co_return {};
+}
+
+// Returns an empty string if `to` has no interrupted receive.
+Task<Result<std::string>> findToken(Site& site, Destination to) {
+  auto dir = co_await site.fs.lookup(to.parent, to.name);
+  if (failedWith(dir, Errc::kNotFound)) co_return co_await stageToken(site, to);
+  CO_TRY(dir);
+  auto ledger = co_await Ledger::open(site, {to.path, dir->ino});
+  if (failedWith(ledger, Errc::kNotFound)) co_return "";
+  CO_TRY(ledger);
+  co_return co_await spoolToken(*ledger);
+}
+
+Task<Result<void>> printToken(Site& site, Destination to) {
+  auto token = co_await findToken(site, to);
+  CO_TRY(token);
+  if (token->empty())
+    std::cerr << "cairn: " << quotedName(to.path) << " has no receive to resume\n";
+  else
+    std::cout << printable(*token) << "\n";
+  co_return {};
+}
+
+Task<Result<void>> abortReceive(Site& site, Destination to) {
+  CO_TRY(co_await discardStage(site, to));
+  auto dir = co_await site.fs.lookup(to.parent, to.name);
+  if (failedWith(dir, Errc::kNotFound)) co_return {};
+  CO_TRY(dir);
+  co_return co_await Ledger::hold(site, {to.path, dir->ino}, discardSpool);
+}
+
+// Writes a stream to standard output, and its progress to standard error.
+struct SendMeter {
+  Reactor& reactor;
+  const bool shown;
+  const bool inPlace = ::isatty(STDERR_FILENO) != 0;
+  const ByteSink output = standardOutput(reactor);
+  Coverage coverage = {};
+  uint64_t sentBytes = 0;
+  TimePoint lastShown = reactor.now();
+
+  Task<Result<void>> put(std::string_view bytes) {
+    CO_TRY(co_await output(bytes));
+    sentBytes += bytes.size();
+    if (reactor.now() - lastShown >= (inPlace ? 1s : 10s)) show(inPlace ? "\r" : "\n");
+    co_return {};
+  }
+
+  void show(const char* end) {
+    lastShown = reactor.now();
+    if (shown && sentBytes != 0)
+      std::cerr << (inPlace ? "\33[K" : "") + coverage.text() + ", " + formatBytes(sentBytes) +
+                       " sent" + end;
+  }
+};
+
+}  // namespace
+
+Task<Result<Directory>> fillFromStream(StreamInput& input, Stage stage) {
+  Site& site = stage.site;
+  auto token = co_await stage.token();
+  CO_TRY(token);
+  CO_TRY(admitStream(input, *token, stage.dir.path));
+  auto tree = co_await (input.resumed ? stage.resumeTree() : stage.startTree());
+  CO_TRY(tree);
+  Applied applied;
+  applied.resumed = input.resumed.has_value();
+  const StepSource steps = [&](StepSink applier) {
+    return drainWithCheckpoints(site, input, applier,
+                                std::bind_front(checkpointTree, stage, applier));
+  };
+  CO_TRY(co_await applySteps(site, *tree, steps, applied));
+  CO_TRY(co_await Ledger::hold(site, *tree, std::bind_front(takeFirst, input.snapshot)));
+  co_return tree;
+}
+
+Task<Result<void>> sendSnapshot(Site& site, const Request& request) {
+  SendMeter meter{site.env.reactor, request.showsProgress};
+  auto done =
+      co_await writeStream(site, request, std::bind_front(&SendMeter::put, &meter), meter.coverage);
+  meter.show("\n");
+  co_return done;
+}
+
+Task<Result<void>> writeStream(Site& site, const Request& request, ByteSink sink,
+                               Coverage& coverage) {
+  Reactor& reactor = site.env.reactor;
+  StreamOutput output(reactor, paced(reactor, request.rateBytesPerSec, std::move(sink)));
+  const std::optional<ResumePoint>& resume = request.resume;
+  Step snapshot{.kind = Step::kSnapshot, .name = request.name};
+  auto after = co_await announce(site, request.dir, snapshot, output);
+  CO_TRY(after);
+  Step base{.kind = Step::kBase, .name = request.since.value_or(resume ? resume->base : "")};
+  Result<InodeId> before;
+  if (request.since || !base.name.empty())
+    before = co_await announce(site, request.dir, base, output);
+  CO_TRY(before);
+  if (resume && !resume->sameSnapshots(ResumePoint::atStart(snapshot, base)))
+    co_return fail(
+        Errc::kStale,
+        "the token belongs to another stream, that of a snapshot " + quotedName(resume->snapshot) +
+            (resume->base.empty() ? "" : " since " + quotedName(resume->base)) +
+            "; check the names, and if a snapshot was taken anew, send the whole stream again");
+  if (resume) CO_TRY(co_await output.put({.kind = Step::kResume, .data = resume->token()}));
+  const StepSource changes =
+      treeChanges(site, *before, *after, Reach::kAnyCluster, resume, &coverage);
+  CO_TRY(co_await changes(std::bind_front(&StreamOutput::put, &output)));
+  co_return co_await output.put({.kind = Step::kEnd});
+}
+
+Task<Result<void>> receiveSnapshot(Site& site, const Request& request) {
+  const Destination& to = request.to;
+  if (request.printsToken) co_return co_await printToken(site, to);
+  CO_TRY(checkSnapshotRight(site, to.path));
+  if (request.aborts) co_return co_await abortReceive(site, to);
+  auto done = co_await receiveStream(site, to);
+  if (done) co_return {};
+  const auto token = co_await findToken(site, to);
+  if (const auto point = ResumePoint::parse(token.value_or("")))
+    done.error().message +=
+        ". The part received so far is kept. Discard it with `cairn snapshot receive --abort " +
+        quotedName(to.path) + "`, or send only the rest: cairn snapshot send " +
+        quotedName("DIR@" + point->snapshot) + " --resume " + *token;
+  co_return done;
 }
 
 Task<Result<void>> cloneSnapshot(Site& site, const Request& request) {

@@ -66,6 +66,7 @@ struct FileComparison {
   const uint64_t node;
   const Reach reach;
   const StepSink& sink;
+  const uint64_t skipBytes;
   FileState before = {}, after = {};
 
   Task<Result<void>> run(const EntryPair& file) {
@@ -77,6 +78,7 @@ struct FileComparison {
     for (const auto& [start, chunk] : after.chunks) {
       const bool existed = before.chunks.contains(start);
       const uint64_t end = after.chunkEnd(start);
+      if (end <= skipBytes) continue;
       // A write or a move to another pool changes the id of a chunk, but a truncation does not. So
       // equal ids prove equal bytes only below both sizes.
       if (existed && before.chunks[start] == chunk && end <= before.size) continue;
@@ -97,7 +99,9 @@ struct FileComparison {
   }
 
   Task<Result<void>> punch(uint64_t offset, uint64_t length) {
-    return sink({.kind = Step::kPunch, .node = node, .offset = offset, .length = length});
+    if (offset + length <= skipBytes) co_return {};
+    co_return co_await sink(
+        {.kind = Step::kPunch, .node = node, .offset = offset, .length = length});
   }
 
   Task<Result<void>> compareChunk(uint64_t start) {
@@ -110,7 +114,7 @@ struct FileComparison {
     for (auto [from, to] : holes.intervals())
       if (from < after.size) CO_TRY(co_await punch(from, to - from));
     for (auto [from, to] : has->intervals())
-      for (uint64_t at = from; at < to; at += kMaxStepData)
+      for (uint64_t at = std::max(from, skipBytes); at < to; at += kMaxStepData)
         CO_TRY(co_await compareBlocks(at, std::min(kMaxStepData, to - at), *had));
     co_return {};
   }
@@ -138,9 +142,9 @@ struct FileComparison {
 }  // namespace
 
 Task<Result<void>> emitFileChanges(Site& site, const EntryPair& file, uint64_t node, Reach reach,
-                                   const StepSink& sink) {
+                                   const StepSink& sink, uint64_t skipBytes) {
   if (file.after->size == 0) co_return {};
-  FileComparison comparison{site, node, reach, sink};
+  FileComparison comparison{site, node, reach, sink, roundDown(skipBytes, kBlockSize)};
   auto done = co_await comparison.run(file);
   for (const FileState* state : {&comparison.before, &comparison.after})
     if (state->handle) co_await site.fs.release(state->handle);

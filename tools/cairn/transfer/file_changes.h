@@ -14,8 +14,9 @@ enum class Reach { kAnyCluster, kSameCluster };
 // Passes the differences to `sink`, as kPunch, kWrite and kShare steps. `node` is the number by
 // which the steps refer to the file.
 // Writes come in ascending order, each after all punches below it.
+// The blocks below `skipBytes` are neither read nor changed.
 // Requires: both states of `file` are in snapshots.
 Task<Result<void>> emitFileChanges(Site& site, const EntryPair& file, uint64_t node, Reach reach,
-                                   const StepSink& sink);
+                                   const StepSink& sink, uint64_t skipBytes = 0);
 
 }  // namespace cairn::tools::transfer

@@ -81,8 +81,7 @@ Task<Result<std::string>> Ledger::get(std::string note) {
 }
 
 Task<Result<void>> Ledger::set(std::string note, std::string value) {
-  if (site.expired)
-    co_return fail(Errc::kSessionExpired, "this command was silent for too long; run it again");
+  CO_TRY(checkSession(site));
   if (!value.empty())
     co_return co_await site.fs.setxattr(file_, xattrOfNote(note), value, 0, false,
                                         client::ownCaller());

@@ -1,9 +1,9 @@
 // Makes a directory tree that appears whole or not at all. The tree is built in a private directory
-// beside the destination, and then renamed. If the command is killed, the private directory stays.
-// The next command with the same destination removes the private directory.
+// beside the destination, its stage, and then renamed. The stage stays if the command is killed, or
+// fails after a checkpoint. The next command with the same destination resumes or removes it.
 #pragma once
 
-#include "tools/cairn/transfer/site.h"
+#include "tools/cairn/transfer/stage.h"
 
 namespace cairn::tools::transfer {
 
@@ -14,12 +14,16 @@ struct Destination {
   std::string name;
 };
 
-// Writes the contents of the new tree into an empty directory.
-using FillTree = std::function<Task<Result<void>>(Directory)>;
+// Starts or resumes the tree of a stage, and writes its contents.
+using FillTree = std::function<Task<Result<void>>(Stage)>;
 
-// Makes the tree `to`. If `fill` is empty, the call only cleans up after a killed command.
-// Errors: kExists if `to` exists; kBusy if another command is making it; kInvalid if it would be
-// inside a view; any error of `fill`.
-Task<Result<void>> makeTree(Site& site, Destination to, FillTree fill);
+// Makes the tree `to`. If `fill` is empty, the call only removes the stage.
+// Errors: kExists if `to` exists; kBusy if another command is still making it after `patience`;
+// kInvalid if it would be inside a view; any error of `fill`.
+Task<Result<void>> makeTree(Site& site, Destination to, FillTree fill, Duration patience = 0s);
+// Removes the stage of `to`, if it has one.
+Task<Result<void>> discardStage(Site& site, Destination to);
+// See Stage::token().
+Task<Result<std::string>> stageToken(Site& site, Destination to);
 
 }  // namespace cairn::tools::transfer

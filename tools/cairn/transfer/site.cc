@@ -46,6 +46,11 @@ Task<Result<void>> withSite(Env& env, std::vector<Endpoint> servers, std::string
   co_return done ? ended : done;
 }
 
+Result<void> checkSession(const Site& site) {
+  if (!site.expired) return {};
+  return fail(Errc::kSessionExpired, "this command was silent for too long; run it again");
+}
+
 Task<Result<Snapshot>> findSnapshot(Site& site, Directory dir, std::string name) {
   const Error missing(Errc::kNotFound, quotedName(dir.path) + " is in no snapshot " +
                                            quotedName(name) + "; see: cairn snapshot ls");
@@ -151,8 +156,7 @@ Task<Result<void>> removeEntry(Site& site, InodeId dir, std::string name) {
 }
 
 Task<Result<void>> setFlags(Site& site, InodeId ino, Protection flags) {
-  if (site.expired)
-    co_return fail(Errc::kSessionExpired, "this command was silent for too long; run it again");
+  CO_TRY(checkSession(site));
   co_return co_await site.fs.protect(ino, flags, client::ownCaller());
 }
 

@@ -23,6 +23,9 @@ struct Site {
 Task<Result<void>> withSite(Env& env, std::vector<Endpoint> servers, std::string title,
                             std::function<Task<Result<void>>(Site&)> work);
 
+// Fails with kSessionExpired if the site has lost its locks.
+Result<void> checkSession(const Site& site);
+
 using OpenFile = std::shared_ptr<client::Handle>;
 // Consumes steps. Calls may overlap; the sink handles them in the order in which they started.
 using StepSink = std::function<Task<Result<void>>(Step)>;

@@ -12,7 +12,7 @@ namespace cairn::tools::transfer {
 namespace {
 
 constexpr std::string_view kStreamMagic = "CAIRNSND";
-constexpr uint64_t kPlainVersion = 1, kFlagsVersion = 2;
+constexpr uint64_t kPlainVersion = 1, kFlagsVersion = 2, kResumedVersion = 3;
 constexpr size_t kWord = 8;  // the size of the magic, the version, a length and a checksum
 constexpr uint64_t kMaxStepBytes = kMaxStepData + kKiB;
 
@@ -55,6 +55,8 @@ int fieldsOf(Step::Kind kind) {
     case Step::kLift:
     case Step::kProtect:
       return kNode | kFlags;
+    case Step::kResume:
+      return kData;
     default:
       return 0;
   }
@@ -109,7 +111,7 @@ std::string encodeStep(const Step& step) {
 Result<Step> decodeStep(std::string_view body) {
   codec::Decoder in(body);
   Step step{.kind = static_cast<Step::Kind>(in.u8())};
-  if (step.kind < Step::kSnapshot || step.kind > Step::kProtect)
+  if (step.kind < Step::kSnapshot || step.kind > Step::kResume)
     return illFormed("a step has an unknown kind");
   const int fields = fieldsOf(step.kind);
   if (fields & kNode) step.node = in.varint();
@@ -140,7 +142,7 @@ Result<Step> decodeStep(std::string_view body) {
 }
 
 std::string StreamEncoder::add(const Step& step) {
-  const uint64_t version = withFlags_ ? kFlagsVersion : kPlainVersion;
+  const uint64_t version = resumed_ ? kResumedVersion : withFlags_ ? kFlagsVersion : kPlainVersion;
   const std::string opening = checksum_ ? "" : std::string(kStreamMagic) + asWord(version);
   const std::string body = encodeStep(step);
   checksum_ = checksumOf(body, checksum_.value_or(0));
@@ -157,10 +159,11 @@ Result<void> StreamDecoder::takeOpening() {
     return fail(Errc::kBadMessage,
                 "the input is not a snapshot stream; make one with: cairn snapshot send");
   const uint64_t version = wordAt(rest(), kWord);
-  if (version != kPlainVersion && version != kFlagsVersion)
+  if (version < kPlainVersion || version > kResumedVersion)
     return fail(Errc::kVersion, "the stream has the unknown version " + std::to_string(version) +
                                     "; update cairn on this machine");
-  mayDeclare_ = version == kFlagsVersion;
+  mayDeclare_ = version >= kFlagsVersion;
+  awaitsResume_ = version == kResumedVersion;
   used_ = 2 * kWord;
   return {};
 }
@@ -180,8 +183,11 @@ Result<std::optional<Step>> StreamDecoder::next() {
   if ((step->kind == Step::kSnapshot) != (steps_ == 0) ||
       (step->kind == Step::kBase && steps_ != 1))
     return illFormed("its snapshots are not named at its start");
+  if (step->kind > Step::kBase &&
+      (step->kind == Step::kResume) != std::exchange(awaitsResume_, false))
+    return illFormed("its token is missing or in a wrong place");
   if (step->declaresFlags() && !mayDeclare_) return illFormed("it declares flags in a wrong place");
-  mayDeclare_ &= step->namesSnapshot() || step->declaresFlags();
+  mayDeclare_ &= step->isHeader() || step->declaresFlags();
   ++steps_;
   used_ += 2 * kWord + length;
   checksum_ = checksum;

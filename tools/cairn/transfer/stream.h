@@ -39,6 +39,8 @@ struct Step {
     kKeep,
     kLift,
     kProtect,
+    kResume,
+    kSync,   // makes the writes to a file durable; for a directory, awaits all steps; never encoded
     kShare,  // shares a range of blocks with the file `source`; never encoded
   };
   Kind kind = kEnd;
@@ -52,7 +54,9 @@ struct Step {
   PoolId pool = {};     // for kMake; never encoded
   bool operator==(const Step&) const = default;
 
-  [[nodiscard]] bool namesSnapshot() const { return kind == kSnapshot || kind == kBase; }
+  [[nodiscard]] bool isHeader() const {
+    return kind == kSnapshot || kind == kBase || kind == kResume;
+  }
   [[nodiscard]] bool declaresFlags() const { return kind >= kKeep && kind <= kProtect; }
 };
 
@@ -64,13 +68,18 @@ std::unexpected<Error> illFormed(const std::string& reason);
 
 class StreamEncoder {
  public:
-  // Only a stream `withFlags` may declare flags. Older receivers refuse such a stream.
-  explicit StreamEncoder(bool withFlags = false) : withFlags_(withFlags) {}
+  // Only a stream `withFlags` may declare flags, and only a `resumed` one has kResume. Older
+  // receivers refuse such streams.
+  explicit StreamEncoder(bool withFlags = false, bool resumed = false)
+      : withFlags_(withFlags), resumed_(resumed) {}
   // Encodes `step`, and returns the bytes to append to the stream.
   std::string add(const Step& step);
+  // That of the last frame. With it, another encoder can continue the stream.
+  [[nodiscard]] uint64_t checksum() const { return checksum_.value_or(0); }
+  void continueAfter(uint64_t checksum) { checksum_ = checksum; }
 
  private:
-  const bool withFlags_;
+  const bool withFlags_, resumed_;
   std::optional<uint64_t> checksum_;
 };
 
@@ -91,7 +100,7 @@ class StreamDecoder {
   uint64_t used_ = 0;     // decoded bytes that are still in `buffer_`
   uint64_t dropped_ = 0;  // decoded bytes that were removed from `buffer_`
   uint64_t checksum_ = 0, steps_ = 0;
-  bool mayDeclare_ = false, ended_ = false;
+  bool mayDeclare_ = false, awaitsResume_ = false, ended_ = false;
 };
 
 }  // namespace cairn::tools::transfer

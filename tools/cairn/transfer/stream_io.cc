@@ -2,6 +2,8 @@
 
 #include <unistd.h>
 
+#include "common/config/config.h"
+
 namespace cairn::tools::transfer {
 
 namespace {
@@ -36,6 +38,27 @@ Task<T> onPoolThread(Reactor& reactor, std::function<T()> work) {
   co_return result;
 }
 
+struct PacedSink {
+  Reactor& reactor;
+  uint64_t rateBytesPerSec;
+  ByteSink sink;
+  TimePoint paidUntil = {};
+
+  Task<Result<void>> operator()(std::string_view bytes) {
+    while (!bytes.empty()) {
+      const std::string_view piece = bytes.substr(0, rateBytesPerSec / 10);
+      const Duration cost = Duration(1s) * piece.size() / rateBytesPerSec;
+      // After a pause, the stream may catch up by a tenth of a second at most.
+      const TimePoint now = reactor.now();
+      paidUntil = std::max(paidUntil, now - 100ms) + cost;
+      if (paidUntil > now) co_await sleepFor(reactor, paidUntil - now);
+      CO_TRY(co_await sink(piece));
+      bytes.remove_prefix(piece.size());
+    }
+    co_return {};
+  }
+};
+
 }  // namespace
 
 ByteSink standardOutput(Reactor& reactor) {
@@ -48,15 +71,26 @@ ByteSource standardInput(Reactor& reactor) {
   return [&reactor] { return onPoolThread<Result<std::string>>(reactor, readInput); };
 }
 
+Result<uint64_t> parseRate(const std::string& text) {
+  auto rate = parseBytes(text);
+  if (rate && (*rate == 0 || *rate >= kKiB)) return *rate;
+  return fail(Errc::kInvalid, "give at least 1KiB, such as 10MiB, or 0 for no limit");
+}
+
+ByteSink paced(Reactor& reactor, uint64_t rateBytesPerSec, ByteSink sink) {
+  if (rateBytesPerSec == 0) return sink;
+  return PacedSink{reactor, rateBytesPerSec, std::move(sink)};
+}
+
 Task<Result<void>> StreamOutput::put(Step step) {
   auto lock = co_await writing_.lock();
-  if (step.namesSnapshot()) {
-    names_.push_back(std::move(step));
+  if (step.isHeader()) {
+    header_.push_back(std::move(step));
     co_return {};
   }
   if (!encoder_) {
-    encoder_.emplace(step.declaresFlags());
-    for (const Step& name : names_) buffer_ += encoder_->add(name);
+    encoder_.emplace(step.declaresFlags(), header_.back().kind == Step::kResume);
+    for (const Step& first : header_) buffer_ += encoder_->add(first);
   }
   buffer_ += encoder_->add(step);
   if (buffer_.size() < 64 * kKiB && step.kind != Step::kEnd) co_return {};
@@ -72,8 +106,6 @@ Task<Result<std::string>> StreamInput::read() {
   else
     bytes = co_await source_();
   CO_TRY(bytes);
-  if (!started_) head_ += *bytes;
-  if (copy_) CO_TRY(co_await writeBytes(site_, copy_, offset_, *bytes));
   offset_ += bytes->size();
   co_return bytes;
 }
@@ -99,7 +131,13 @@ Task<Result<void>> StreamInput::start() {
     base = next_;
     CO_TRY(co_await advance());
   }
-  started_ = true;
+  if (next_->kind == Step::kResume) {
+    auto point = ResumePoint::parse(next_->data);
+    if (!point || !point->sameSnapshots(ResumePoint::atStart(snapshot, base)))
+      co_return illFormed("its token does not fit its snapshots");
+    resumed = std::move(*point);
+    CO_TRY(co_await advance());
+  }
   co_return {};
 }
 
@@ -113,16 +151,6 @@ Task<Result<void>> StreamInput::drain(StepSink sink) {
 
 Task<Result<void>> StreamInput::verify() {
   return drain(dropStep);
-}
-
-Task<Result<uint64_t>> StreamInput::save(OpenFile file) {
-  CO_TRY(co_await writeBytes(site_, file, 0, head_));
-  copy_ = file;
-  auto whole = co_await verify();
-  copy_.reset();
-  CO_TRY(whole);
-  CO_TRY(co_await site_.fs.flush(file));
-  co_return offset_;
 }
 
 }  // namespace cairn::tools::transfer

@@ -1,6 +1,7 @@
 // Writes and reads streams of steps.
 #pragma once
 
+#include "tools/cairn/transfer/resume_point.h"
 #include "tools/cairn/transfer/site.h"
 
 namespace cairn::tools::transfer {
@@ -13,6 +14,11 @@ using ByteSource = std::function<Task<Result<std::string>>()>;
 ByteSink standardOutput(Reactor& reactor);
 ByteSource standardInput(Reactor& reactor);
 
+// Parses the value of --bwlimit.
+Result<uint64_t> parseRate(const std::string& text);
+// Passes at most `rateBytesPerSec` on to `sink`; 0 is no limit. Calls must not overlap.
+ByteSink paced(Reactor& reactor, uint64_t rateBytesPerSec, ByteSink sink);
+
 class StreamOutput {
  public:
   StreamOutput(Reactor& reactor, ByteSink sink) : sink_(std::move(sink)), writing_(reactor) {}
@@ -22,7 +28,7 @@ class StreamOutput {
  private:
   ByteSink sink_;
   AsyncMutex writing_;
-  std::vector<Step> names_;  // they wait for the next step, which decides the version
+  std::vector<Step> header_;  // it waits for the next step, which decides the version
   std::optional<StreamEncoder> encoder_;
   std::string buffer_;
 };
@@ -32,17 +38,17 @@ class StreamInput {
   StreamInput(Site& site, ByteSource source) : site_(site), source_(std::move(source)) {}
   StreamInput(Site& site, OpenFile file) : site_(site), file_(std::move(file)) {}
 
-  // Reads the first steps, and sets `snapshot` and `base`. Call this first.
+  // Reads the first steps, and sets `snapshot`, `base` and `resumed`. Call this first.
   Task<Result<void>> start();
   // Passes the remaining steps to `sink`, except kEnd. Fails if the stream is damaged or cut off.
   Task<Result<void>> drain(StepSink sink);
   // Like drain(), but drops the steps.
   Task<Result<void>> verify();
-  // Like verify(), but also copies the whole stream into `file`. Returns the size of the stream.
-  Task<Result<uint64_t>> save(OpenFile file);
+  [[nodiscard]] uint64_t bytesRead() const { return offset_; }
 
   Step snapshot;
   std::optional<Step> base;  // the snapshot that the changes start from; unset in a full stream
+  std::optional<ResumePoint> resumed;  // the stream lacks the steps before this point
 
  private:
   Task<Result<void>> advance();
@@ -50,10 +56,8 @@ class StreamInput {
 
   Site& site_;
   ByteSource source_;
-  OpenFile file_, copy_;
+  OpenFile file_;
   uint64_t offset_ = 0;
-  std::string head_;  // the bytes that start() has read
-  bool started_ = false;
   StreamDecoder decoder_;
   std::optional<Step> next_;  // unset at the end of the input
 };

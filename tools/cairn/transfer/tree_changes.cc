@@ -6,6 +6,7 @@
 #include "client/views/documents/document_file.h"
 #include "client/views/views.h"
 #include "common/base/snapshot_inodes.h"
+#include "common/config/config.h"
 
 namespace cairn::tools::transfer {
 
@@ -14,25 +15,39 @@ namespace {
 // Emits the steps in the order that FORMAT.md explains.
 class TreeEmitter {
  public:
-  TreeEmitter(Site& site, InodeId top, Reach reach, StepSink sink)
-      : site_(site), top_(liveOf(top)), reach_(reach), sink_(std::move(sink)) {}
+  TreeEmitter(Site& site, InodeId top, Reach reach, StepSink sink, Coverage& coverage)
+      : site_(site),
+        top_(liveOf(top)),
+        reach_(reach),
+        sink_(std::move(sink)),
+        coverage_(coverage) {}
 
-  Task<Result<void>> run(const std::vector<EntryPair>& pairs) {
+  Task<Result<void>> run(const std::vector<EntryPair>& pairs,
+                         const std::optional<ResumePoint>& resume) {
     if (reach_ == Reach::kSameCluster) spareProtected(pairs);
     plan(pairs);
     const std::vector<const DiffEntry*> found = entriesToFind();
-    CO_TRY(co_await declareFlags(found));
-    for (const DiffEntry* entry : found) CO_TRY(co_await emit(named(Step::kFind, *entry)));
-    CO_TRY(co_await takeNames());
-    CO_TRY(co_await placeNames());
+    declareFlags(found);
+    for (const DiffEntry* entry : found) opening_.push_back(named(Step::kFind, *entry));
+    takeNames();
+    placeNames();
+    for (const EntryPair* file : files_) coverage_.totalBytes += file->after->size;
+    if (resume) CO_TRY(skipTo(*resume));
+    for (Step& step : std::exchange(opening_, {})) CO_TRY(co_await emit(std::move(step)));
     CO_TRY(co_await client::views::documents::forEach(
         site_.env.reactor, files_.size(), [this](size_t i) { return emitFile(*files_[i]); }));
     for (const DiffEntry* name : links_) CO_TRY(co_await emit(named(Step::kLink, *name)));
-    for (const DiffEntry* dir : directories_) CO_TRY(co_await finish(*dir));
+    for (const DiffEntry* dir : directories_) CO_TRY(co_await finish(*dir, sink_));
     co_return {};
   }
 
  private:
+  // A file whose steps are being emitted.
+  struct FileTurn {
+    std::shared_ptr<Event> previousBegun, begun;
+    uint64_t doneBytes = 0;
+  };
+
   [[nodiscard]] uint64_t nodeOf(InodeId ino) const {
     return liveOf(ino) == top_ ? kTopNode : liveOf(ino).value;
   }
@@ -117,23 +132,21 @@ class TreeEmitter {
     return found;
   }
 
-  Task<Result<void>> declareFlags(std::vector<const DiffEntry*> found) {
+  void declareFlags(std::vector<const DiffEntry*> found) {
     if (topPair_->before) found.push_back(&*topPair_->before);
     for (const DiffEntry* entry : found)
-      CO_TRY(co_await declare(changed_.contains(nodeOf(entry->ino)) ? Step::kLift : Step::kKeep,
-                              *entry));
-    for (const EntryPair* file : files_) CO_TRY(co_await declare(Step::kProtect, *file->after));
-    for (const DiffEntry* dir : directories_) CO_TRY(co_await declare(Step::kProtect, *dir));
-    co_return {};
+      declare(changed_.contains(nodeOf(entry->ino)) ? Step::kLift : Step::kKeep, *entry);
+    for (const EntryPair* file : files_) declare(Step::kProtect, *file->after);
+    for (const DiffEntry* dir : directories_) declare(Step::kProtect, *dir);
   }
 
-  Task<Result<void>> declare(Step::Kind kind, const DiffEntry& entry) {
-    if (!entry.protection.any()) co_return {};
-    co_return co_await emit(
-        {.kind = kind, .node = nodeOf(entry.ino), .flags = entry.protection.flags});
+  void declare(Step::Kind kind, const DiffEntry& entry) {
+    if (entry.protection.any())
+      opening_.push_back(
+          {.kind = kind, .node = nodeOf(entry.ino), .flags = entry.protection.flags});
   }
 
-  Task<Result<void>> takeNames() {
+  void takeNames() {
     // Files are removed first, because kDetach needs room for one inode in the quota.
     std::vector<const EntryPair*> removedFiles, others;
     for (const EntryPair* p : old_)
@@ -144,47 +157,122 @@ class TreeEmitter {
       if (pair->after && pair->after->place == pair->before->place) continue;
       Step step = named(pair->after ? Step::kDetach : Step::kRemove, *pair->before);
       if (pair->after) step.node = slots_.emplace(pair, slots_.size()).first->second;
-      CO_TRY(co_await emit(std::move(step)));
+      opening_.push_back(std::move(step));
     }
-    co_return {};
   }
 
-  Task<Result<void>> placeNames() {
+  void placeNames() {
     for (const EntryPair* pair : new_) {
-      if (!pair->before && S_ISDIR(pair->after->mode)) CO_TRY(co_await make(*pair->after));
+      if (!pair->before && S_ISDIR(pair->after->mode)) opening_.push_back(makeStep(*pair->after));
       if (!slots_.contains(pair)) continue;
       Step step = named(Step::kAttach, *pair->after);
       step.node = slots_[pair];
-      CO_TRY(co_await emit(std::move(step)));
+      opening_.push_back(std::move(step));
     }
-    co_return {};
   }
 
-  Task<Result<void>> make(const DiffEntry& entry) {
+  [[nodiscard]] Step makeStep(const DiffEntry& entry) const {
     Step step = named(Step::kMake, entry);
     step.stat.mode = entry.mode & S_IFMT;
     step.rdev = entry.rdev;
     if (S_ISREG(entry.mode) || S_ISDIR(entry.mode)) step.pool = entry.pool;
-    if (S_ISLNK(entry.mode)) {
-      auto target = co_await site_.fs.readlink(entry.ino);
-      CO_TRY(target);
-      step.data = std::move(*target);
+    return step;
+  }
+
+  [[nodiscard]] Step finishStep(const DiffEntry& entry) const {
+    return {.kind = Step::kFinish,
+            .node = nodeOf(entry.ino),
+            .stat = statOf(entry),
+            .atimeNs = entry.atimeNs};
+  }
+
+  // Takes the items before `point` out of the plan. The receiver of a full stream has forgotten
+  // its nodes, so the plan finds those again that later steps can refer to.
+  Result<void> skipTo(const ResumePoint& point) {
+    const bool full = point.base.empty();
+    ResumePoint passed{.base = point.base};
+    const auto skips = [&](const Step& item) {
+      if (passed.items == point.items) return false;
+      passed.pass(item);
+      return true;
+    };
+    for (Step& step : std::exchange(opening_, {})) {
+      const bool skipped = skips(step);
+      if (skipped && step.kind == Step::kMake) step.kind = Step::kFind;
+      if (full || !skipped) opening_.push_back(std::move(step));
     }
-    co_return co_await emit(std::move(step));
+    for (const EntryPair* file : std::exchange(files_, {})) {
+      const DiffEntry& entry = *file->after;
+      const bool begun = skips(finishStep(entry));
+      const auto open = point.open.find(nodeOf(entry.ino));
+      const bool finished = begun && open == point.open.end();
+      if (!finished) files_.push_back(file);
+      if (!begun) continue;
+      if (!finished) resumedAt_.insert(*open);
+      coverage_.doneBytes += finished ? entry.size : open->second;
+      if (full && (!finished || entry.nlink > 1 || entry.protection.any()))
+        opening_.push_back(named(Step::kFind, entry));
+    }
+    for (const DiffEntry* name : std::exchange(links_, {}))
+      if (!skips(named(Step::kLink, *name))) links_.push_back(name);
+    for (const DiffEntry* dir : std::exchange(directories_, {}))
+      if (!skips(finishStep(*dir))) directories_.push_back(dir);
+    if (passed.items == point.items && passed.digest == point.digest && resumedAt_ == point.open)
+      return {};
+    return fail(Errc::kStale,
+                "the interrupted stream came from another copy of the snapshot, or from another "
+                "release; send the whole stream again");
   }
 
   Task<Result<void>> emitFile(const EntryPair& file) {
-    const DiffEntry& entry = *file.after;
-    if (!file.before) CO_TRY(co_await make(entry));
-    if (S_ISREG(entry.mode)) {
-      auto done = co_await emitFileChanges(site_, file, nodeOf(entry.ino), reach_,
-                                           std::bind_front(&TreeEmitter::emit, this));
-      if (!done) co_return fail(sinkFailed_ ? done.error() : errorAt(entry.path, done.error()));
-    }
-    co_return co_await finish(entry);
+    FileTurn turn{lastBegun_, std::make_shared<Event>(site_.env.reactor)};
+    lastBegun_ = turn.begun;
+    auto done = co_await emitFileSteps(file, turn);
+    if (!done && !fileError_) fileError_ = done.error();
+    if (done) cover(turn, file.after->size);
+    turn.begun->set();
+    co_return done;
   }
 
-  Task<Result<void>> finish(const DiffEntry& entry) {
+  Task<Result<void>> emitFileSteps(const EntryPair& file, FileTurn& turn) {
+    const DiffEntry& entry = *file.after;
+    const uint64_t node = nodeOf(entry.ino);
+    const StepSink sink = std::bind_front(&TreeEmitter::emitInTurn, this, std::ref(turn));
+    if (resumedAt_.contains(node)) {
+      turn.doneBytes = resumedAt_.at(node);
+    } else if (!file.before) {
+      Step step = makeStep(entry);
+      if (S_ISLNK(entry.mode)) {
+        auto target = co_await site_.fs.readlink(entry.ino);
+        CO_TRY(target);
+        step.data = std::move(*target);
+      }
+      CO_TRY(co_await sink(std::move(step)));
+    }
+    if (S_ISREG(entry.mode)) {
+      auto done = co_await emitFileChanges(site_, file, node, reach_, sink, turn.doneBytes);
+      if (!done) co_return fail(sinkFailed_ ? done.error() : errorAt(entry.path, done.error()));
+    }
+    co_return co_await finish(entry, sink);
+  }
+
+  // In a stream, the files begin in the order of the plan, because a resume point only counts them.
+  Task<Result<void>> emitInTurn(FileTurn& turn, Step step) {
+    if (turn.previousBegun && reach_ == Reach::kAnyCluster) co_await turn.previousBegun->wait();
+    if (fileError_) co_return fail(*fileError_);
+    const Step::Kind kind = step.kind;
+    const uint64_t end = step.offset + step.data.size();
+    CO_TRY(co_await emit(std::move(step)));
+    if (kind == Step::kWrite) cover(turn, end);
+    if (kind != Step::kXattr) turn.begun->set();
+    co_return {};
+  }
+
+  void cover(FileTurn& turn, uint64_t end) {
+    coverage_.doneBytes += end - std::exchange(turn.doneBytes, end);
+  }
+
+  Task<Result<void>> finish(const DiffEntry& entry, const StepSink& sink) {
     const uint64_t node = nodeOf(entry.ino);
     Result<std::vector<std::string>> names;
     if (entry.hasXattrs) names = co_await site_.fs.listxattr(entry.ino);
@@ -193,16 +281,16 @@ class TreeEmitter {
       if (name.starts_with(client::kViewRecord)) continue;
       auto value = co_await site_.fs.getxattr(entry.ino, name);
       CO_TRY(value);
-      CO_TRY(co_await emit({.kind = Step::kXattr, .node = node, .name = name, .data = *value}));
+      CO_TRY(co_await sink({.kind = Step::kXattr, .node = node, .name = name, .data = *value}));
     }
-    co_return co_await emit(
-        {.kind = Step::kFinish, .node = node, .stat = statOf(entry), .atimeNs = entry.atimeNs});
+    co_return co_await sink(finishStep(entry));
   }
 
   Site& site_;
   const InodeId top_;
   const Reach reach_;
   const StepSink sink_;
+  Coverage& coverage_;
   bool sinkFailed_ = false;
   const EntryPair* topPair_ = nullptr;
   std::set<InodeId> spared_;
@@ -212,13 +300,21 @@ class TreeEmitter {
   std::vector<const EntryPair*> files_;  // one name of each touched inode that is no directory
   std::vector<const DiffEntry*> links_, directories_;
   std::map<const EntryPair*, uint64_t> slots_;
+  std::vector<Step> opening_;               // the steps before those of `files_`
+  std::map<uint64_t, uint64_t> resumedAt_;  // as ResumePoint::open
+  std::shared_ptr<Event> lastBegun_;
+  std::optional<Error> fileError_;  // the first one
 };
 
 Task<Result<void>> emitTreeChanges(Site& site, InodeId before, InodeId after, Reach reach,
+                                   std::optional<ResumePoint> resume, Coverage* coverage,
                                    StepSink sink) {
+  Coverage unused;
   auto pairs = co_await pairEntries(site.mds, before, after);
   Result<void> done;
-  if (pairs) done = co_await TreeEmitter(site, after, reach, std::move(sink)).run(*pairs);
+  if (pairs)
+    done = co_await TreeEmitter(site, after, reach, std::move(sink), coverage ? *coverage : unused)
+               .run(*pairs, resume);
   // This runs after a success too, because a freed chunk can look like a hole.
   for (InodeId top : {before, after}) {
     if (!top) continue;
@@ -234,8 +330,15 @@ Task<Result<void>> emitTreeChanges(Site& site, InodeId before, InodeId after, Re
 
 }  // namespace
 
-StepSource treeChanges(Site& site, InodeId before, InodeId after, Reach reach) {
-  return std::bind_front(emitTreeChanges, std::ref(site), before, after, reach);
+std::string Coverage::text() const {
+  const double share = totalBytes == 0 ? 1 : double(doneBytes) / double(totalBytes);
+  return std::to_string(static_cast<int>(100 * share)) + "% of " + formatBytes(totalBytes);
+}
+
+StepSource treeChanges(Site& site, InodeId before, InodeId after, Reach reach,
+                       std::optional<ResumePoint> resume, Coverage* coverage) {
+  return std::bind_front(emitTreeChanges, std::ref(site), before, after, reach, std::move(resume),
+                         coverage);
 }
 
 Stat statOf(const DiffEntry& entry) {

@@ -2,13 +2,21 @@
 #pragma once
 
 #include "tools/cairn/transfer/file_changes.h"
+#include "tools/cairn/transfer/resume_point.h"
 
 namespace cairn::tools::transfer {
 
+// How far the steps have come through the changed files. Holes and unchanged blocks count too.
+struct Coverage {
+  uint64_t doneBytes = 0, totalBytes = 0;
+  [[nodiscard]] std::string text() const;
+};
+
 // Produces the steps that turn `before` into `after`. If `before` is unset, the steps start from an
 // empty directory. The returned StepSource fails with kStale if one of the snapshots is removed
-// meanwhile.
-StepSource treeChanges(Site& site, InodeId before, InodeId after, Reach reach);
+// meanwhile, or if its steps do not lead to the point `resume`. It keeps `coverage` up to date.
+StepSource treeChanges(Site& site, InodeId before, InodeId after, Reach reach,
+                       std::optional<ResumePoint> resume = {}, Coverage* coverage = nullptr);
 
 Stat statOf(const DiffEntry& entry);
 

@@ -1,6 +1,5 @@
 #include "tools/cairn/transfer/tree_update.h"
 
-#include <fcntl.h>
 #include <xxhash.h>
 
 #include <iostream>
@@ -9,8 +8,8 @@
 #include "common/base/snapshot_inodes.h"
 #include "common/base/text.h"
 #include "common/config/config.h"
-#include "common/mirror/ledger_names.h"
 #include "tools/cairn/transfer/applier.h"
+#include "tools/cairn/transfer/spool.h"
 #include "tools/cairn/transfer/tree_changes.h"
 
 namespace cairn::tools::transfer {
@@ -215,15 +214,6 @@ Task<Result<Touched>> startFrom(Ledger& ledger, const Snapshot& base) {
   co_return co_await restoreTree(ledger, base);
 }
 
-Task<Result<void>> saveStream(Site& site, InodeId dir, StreamInput& input, OpenFile file) {
-  auto size = co_await input.save(file);
-  CO_TRY(size);
-  auto room = co_await site.fs.statfs(dir);
-  CO_TRY(room);
-  if (std::max(room->bytesFree, room->roomIfPurged) >= *size) co_return {};
-  co_return fail(Errc::kNoSpace, "the stream needs " + formatBytes(2 * *size) + " of free space");
-}
-
 Task<Result<void>> applySaved(Ledger& ledger, const Snapshot& base, OpenFile file) {
   Site& site = ledger.site;
   StreamInput input(site, file);
@@ -317,20 +307,9 @@ Task<Result<void>> rollBackTree(Ledger& ledger, Snapshot snapshot) {
 }
 
 Task<Result<void>> updateTree(Ledger& ledger, Snapshot base, StreamInput& input) {
-  Site& site = ledger.site;
   CO_TRY(co_await startFrom(ledger, base));  // a refusal should come before a long transfer
-  auto place = co_await site.fs.getattr(ledger.dir.ino);
-  if (place && place->protection.immutable()) place = co_await site.fs.lookup(kRootInode, kLedgers);
-  CO_TRY(place);
-  auto file = co_await site.fs.tmpfile(place->ino, 0600, ownMaker(), O_RDWR);
-  if (!file) co_return fail(errorAt(ledger.dir.path, file.error()));
-  auto done = co_await saveStream(site, ledger.dir.ino, input, file->handle);
-  if (done)
-    done = co_await applySaved(ledger, base, file->handle);
-  else
-    done = fail(errorAt(ledger.dir.path, done.error()));
-  co_await site.fs.release(file->handle);
-  co_return done;
+  co_return co_await withSpooled(ledger, input,
+                                 std::bind_front(applySaved, std::ref(ledger), std::cref(base)));
 }
 
 }  // namespace cairn::tools::transfer

@@ -1,0 +1,21 @@
+// Decides when a receiver takes a checkpoint: a durable state from which a stream can be resumed.
+#pragma once
+
+#include "tools/cairn/transfer/stream_io.h"
+
+namespace cairn::tools::transfer {
+
+// Makes all steps before the point durable, and then stores the point's token.
+using TakeCheckpoint = std::function<Task<Result<void>>(const ResumePoint&)>;
+
+// Like input.drain(), but calls `take` from time to time, and when the input ends or breaks. A
+// short stream gets no checkpoint.
+Task<Result<void>> drainWithCheckpoints(Site& site, StreamInput& input, StepSink sink,
+                                        TakeCheckpoint take);
+
+// Call before the first step. `token` is that of the last checkpoint of `path`, or empty.
+// Errors: kStale if the stream resumes at another point.
+Result<void> admitStream(const StreamInput& input, const std::string& token,
+                         const std::string& path);
+
+}  // namespace cairn::tools::transfer

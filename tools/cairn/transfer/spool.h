@@ -1,0 +1,20 @@
+// The spool of a directory is the file that stores an incremental stream until it is applied. It
+// outlives an interrupted receive, so that the stream can be resumed.
+// All calls except spoolToken() require the ledger's lock.
+#pragma once
+
+#include "tools/cairn/transfer/ledger.h"
+#include "tools/cairn/transfer/stream_io.h"
+
+namespace cairn::tools::transfer {
+
+using UseSpool = std::function<Task<Result<void>>(OpenFile)>;
+
+// Stores the rest of `input`, and passes the whole, verified stream to `use`. Then empties the
+// spool, unless a resumed stream could overcome the error. Requires: input.start() was called.
+Task<Result<void>> withSpooled(Ledger& ledger, StreamInput& input, UseSpool use);
+// Returns an empty string if the spool has no checkpoint.
+Task<Result<std::string>> spoolToken(Ledger& ledger);
+Task<Result<void>> discardSpool(Ledger& ledger);
+
+}  // namespace cairn::tools::transfer
