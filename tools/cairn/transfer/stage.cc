@@ -62,7 +62,8 @@ Task<Result<std::string>> snapshotStage(const Stage& stage, std::string prefix) 
   co_return name;
 }
 
-// Returns the tree as the last checkpoint shows it. Errors: kNotFound.
+// Returns the tree as the last checkpoint shows it.
+// Errors: kNotFound; kBusy or kStale if a receiver replaces the checkpoint meanwhile.
 Task<Result<Snapshot>> lastCheckpoint(const Stage& stage) {
   auto tree = co_await stage.site.fs.lookup(stage.dir.ino, kStagedTree);
   CO_TRY(tree);
@@ -72,7 +73,17 @@ Task<Result<Snapshot>> lastCheckpoint(const Stage& stage) {
   for (auto s : snapshots->entries)
     if (!s.getRemoved() && nameText(s.getName()).starts_with(kCheckpointPrefix))
       last = nameText(s.getName());
-  co_return co_await findSnapshot(stage.site, {stage.dir.path, tree->ino}, last);
+  auto found = co_await findSnapshot(stage.site, stage.dir, last);
+  // With an empty token, a script would start anew, and so discard the tree.
+  if (failedWith(found, Errc::kNotFound) && !last.empty())
+    co_return fail(Errc::kBusy,
+                   quotedName(stage.dir.path) + ": a receive is still running; wait for its end");
+  CO_TRY(found);
+  auto kept = co_await stage.site.fs.lookup(found->top, kStagedTree);
+  CO_TRY(kept);
+  if (liveOf(kept->ino) != tree->ino) co_return fail(Errc::kNotFound);
+  found->top = kept->ino;
+  co_return found;
 }
 
 // Undoes the steps of a killed receiver and the changes of other programs alike.
