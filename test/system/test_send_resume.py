@@ -27,10 +27,14 @@ def rest(name: str) -> bytes:
     return snapshot(f"send src@{name} --resume {token()}")
 
 
-def check_copy(source: str) -> None:
-    same(fingerprint(source), fingerprint("copy"), "the copy")
+def check_no_leftovers() -> None:
     check(not token() and not glob.glob(".cairn-partial.*"), "a checkpoint is left")
     check(not any(map(os.path.getsize, glob.glob(f"{c.mount}/.transfers/stream.*"))), "a spool is left")
+
+
+def check_copy(source: str) -> None:
+    same(fingerprint(source), fingerprint("copy"), "the copy")
+    check_no_leftovers()
 
 
 def big_stream(name: str, options: str = "") -> bytes:
@@ -85,6 +89,13 @@ def killed_and_changed() -> None:
     os.truncate(f"{c.mount}/.transfers/stream.{os.stat('copy').st_ino}", MIB)
     snapshot("receive copy", rest("b"), "stored earlier has changed")
     check_copy("src/.snap/a")
+
+    snapshot("receive copy", stream[:KEPT], "--resume")
+    snapshot("receive --abort other")
+    check(token(), "the spool of an existing directory is discarded")
+    sh("rmdir copy/.snap/a && rm -r copy")
+    snapshot("receive --abort copy")
+    check_no_leftovers()
 
 
 def replaced_snapshot() -> None:

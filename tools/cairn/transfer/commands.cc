@@ -159,7 +159,7 @@ Task<Result<void>> printToken(Site& site, Destination to) {
 Task<Result<void>> abortReceive(Site& site, Destination to) {
   CO_TRY(co_await discardStage(site, to));
   auto dir = co_await site.fs.lookup(to.parent, to.name);
-  if (failedWith(dir, Errc::kNotFound)) co_return {};
+  if (failedWith(dir, Errc::kNotFound)) co_return co_await discardOrphanedSpools(site);
   CO_TRY(dir);
   co_return co_await Ledger::hold(site, {to.path, dir->ino}, discardSpool);
 }
@@ -196,6 +196,7 @@ Task<Result<Directory>> fillFromStream(StreamInput& input, Stage stage) {
   auto token = co_await stage.token();
   CO_TRY(token);
   CO_TRY(admitStream(input, *token, stage.dir.path));
+  (void)co_await discardOrphanedSpools(site);  // it only makes room
   auto tree = co_await (input.resumed ? stage.resumeTree() : stage.startTree());
   CO_TRY(tree);
   Applied applied;

@@ -2,6 +2,9 @@
 
 #include <fcntl.h>
 
+#include <charconv>
+
+#include "client/views/state_directory.h"
 #include "common/base/codec.h"
 #include "common/config/config.h"
 #include "common/mirror/ledger_names.h"
@@ -13,6 +16,7 @@ namespace cairn::tools::transfer {
 namespace {
 
 constexpr const char* kSpooledNote = "spooled";
+constexpr std::string_view kSpoolPrefix = "stream.";
 
 // A checkpoint of the spool.
 struct Spooled {
@@ -30,7 +34,7 @@ Task<Result<Spooled>> loadSpooled(Ledger& ledger) {
 
 Task<Result<client::Attr>> findSpool(Ledger& ledger, bool create) {
   client::Filesystem& fs = ledger.site.fs;
-  const std::string name = "stream." + ledgerName(ledger.dir.ino);
+  const std::string name = std::string(kSpoolPrefix) + ledgerName(ledger.dir.ino);
   auto all = co_await fs.lookup(kRootInode, kLedgers);
   CO_TRY(all);
   auto file = co_await fs.lookup(all->ino, name);
@@ -48,14 +52,20 @@ Task<Result<void>> resizeSpool(Site& site, client::Attr file, uint64_t size) {
   co_return {};
 }
 
+// Requires: `file` is empty.
+Task<Result<void>> usePoolOf(Site& site, client::Attr file, InodeId dir) {
+  auto attr = co_await site.fs.getattr(dir);
+  CO_TRY(attr);
+  if (file.pool == attr->pool) co_return {};
+  co_return co_await choosePool(site, file.ino, attr->pool);
+}
+
 Task<Result<OpenFile>> openSpool(Ledger& ledger, uint64_t size) {
   Site& site = ledger.site;
   auto attr = co_await findSpool(ledger, true);
   CO_TRY(attr);
   CO_TRY(co_await resizeSpool(site, *attr, size));
-  auto dir = co_await site.fs.getattr(ledger.dir.ino);
-  CO_TRY(dir);
-  if (size == 0 && attr->pool != dir->pool) CO_TRY(co_await choosePool(site, attr->ino, dir->pool));
+  if (size == 0) CO_TRY(co_await usePoolOf(site, *attr, ledger.dir.ino));
   auto file = co_await site.fs.open(attr->ino, O_RDWR, false, client::ownCaller());
   CO_TRY(file);
   co_return file->handle;
@@ -170,7 +180,30 @@ Task<Result<void>> discardSpool(Ledger& ledger) {
   auto file = co_await findSpool(ledger, false);
   if (failedWith(file, Errc::kNotFound)) co_return {};
   CO_TRY(file);
-  co_return co_await resizeSpool(ledger.site, *file, 0);
+  CO_TRY(co_await resizeSpool(ledger.site, *file, 0));
+  // The file outlives its directory, and would prevent the removal of that directory's pool.
+  co_return co_await usePoolOf(ledger.site, *file, kRootInode);
+}
+
+Task<Result<void>> discardOrphanedSpools(Site& site) {
+  auto all = co_await site.fs.lookup(kRootInode, kLedgers);
+  if (failedWith(all, Errc::kNotFound)) co_return {};
+  CO_TRY(all);
+  auto entries = co_await client::views::namesIn(site.fs, all->ino);
+  CO_TRY(entries);
+  for (const client::DirEntry& entry : *entries) {
+    const std::string& name = entry.name;
+    if (!name.starts_with(kSpoolPrefix)) continue;
+    InodeId ino;
+    std::from_chars(name.data() + kSpoolPrefix.size(), name.data() + name.size(), ino.value);
+    auto file = co_await site.fs.getattr(entry.ino);
+    CO_TRY(file);
+    if (!ino || file->size == 0) continue;
+    auto dir = co_await site.fs.getattr(ino);
+    if (!failedWith(dir, Errc::kStale)) CO_TRY(dir);
+    if (!dir || dir->nlink == 0) CO_TRY(co_await Ledger::hold(site, {name, ino}, discardSpool));
+  }
+  co_return {};
 }
 
 }  // namespace cairn::tools::transfer

@@ -1,6 +1,6 @@
 // The spool of a directory is the file that stores an incremental stream until it is applied. It
 // outlives an interrupted receive, so that the stream can be resumed.
-// All calls except spoolToken() require the ledger's lock.
+// withSpooled() and discardSpool() require the ledger's lock.
 #pragma once
 
 #include "tools/cairn/transfer/ledger.h"
@@ -16,5 +16,7 @@ Task<Result<void>> withSpooled(Ledger& ledger, StreamInput& input, UseSpool use)
 // Returns an empty string if the spool has no checkpoint.
 Task<Result<std::string>> spoolToken(Ledger& ledger);
 Task<Result<void>> discardSpool(Ledger& ledger);
+// Empties the spools of all directories that were removed.
+Task<Result<void>> discardOrphanedSpools(Site& site);
 
 }  // namespace cairn::tools::transfer
