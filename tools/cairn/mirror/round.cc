@@ -99,6 +99,7 @@ class SourceRound {
   }
 
   Task<Result<void>> forgetSending() {
+    attempt_.unfinished.clear();
     CO_TRY(co_await ledger_.set(kCoverageNote, ""));
     co_return co_await ledger_.set(kSendingNote, "");
   }
@@ -120,6 +121,7 @@ class SourceRound {
   }
 
   Task<Result<void>> sendRest(Snapshot snapshot, std::string base) {
+    attempt_.unfinished = snapshot.name;
     const WallNs ageNs = std::max<WallNs>(0, site_.fs.mdsTimeNs() - snapshot.timeNs);
     const auto point = transfer::ResumePoint::parse(link_.hint());
     CO_TRY(point);

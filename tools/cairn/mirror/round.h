@@ -11,6 +11,7 @@ namespace cairn::tools::mirror {
 struct Attempt {
   bool resumed = false;  // it continued an earlier round, so it lacks the changes since then
   uint64_t sentBytes = 0;
+  std::string unfinished = {};  // the resumed snapshot, if the next round would resume it again
 };
 
 // Brings the target up to date. Returns the name of the snapshot that was sent, or "" if nothing

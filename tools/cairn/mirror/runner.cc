@@ -137,6 +137,16 @@ class Runner {
     co_return {};
   }
 
+  // A resumed round sends an old snapshot. So it goes on failing after a large or unreadable
+  // file has been removed from the source.
+  [[nodiscard]] Error withWayOut(const Error& error, const Directory& dir) const {
+    if (attempt_.unfinished.empty() || error.code == Errc::kInterrupted) return error;
+    return Error(error.code, (error.message.empty() ? error.text() : error.message) +
+                                 ". The next round resumes the same snapshot. To start anew with "
+                                 "the present files, run on the source: cairn snapshot rm " +
+                                 quotedName(dir.path) + " " + quotedName(attempt_.unfinished));
+  }
+
   // After a success, the target has all changes that were made before the call.
   Task<Result<void>> catchUp(Ledger& ledger) {
     CO_TRY(co_await round(ledger));
@@ -209,7 +219,7 @@ class Runner {
     const std::string said =
         printable(co_await remote->finish(reactor_, fault == Errc::kTimeout ? 0s : 10s));
     if (sent) co_return co_await announce(ledger, *sent);
-    if (!isLinkLoss(fault)) co_return fail(sent.error());
+    if (!isLinkLoss(fault)) co_return fail(withWayOut(sent.error(), ledger.dir));
     co_return fail(fault, quotedName(settings->target()) + ": " + sent.error().message +
                               (said.empty() ? "" : " (" + said + ")"));
   }
