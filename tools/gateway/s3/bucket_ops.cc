@@ -57,7 +57,9 @@ Task<Outcome<void>> listBuckets(Call& call) {
   const Rights rights{call.rights.account, plain, call.rights.address, call.rights.tls};
   std::map<std::string, WallNs> created;
   for (const Store::Entry& entry : *entries) {
-    if (entry.type != DT_DIR) continue;
+    // XML cannot carry control characters, and this reply has no URL encoding.
+    if (entry.type != DT_DIR || std::ranges::any_of(entry.name, [](uint8_t c) { return c < ' '; }))
+      continue;
     auto found = co_await call.ruleCache.find(call.store, call.root.ino, entry.name);
     CO_TRY(found);
     if (found->bucket && (rights.account.mayUse(entry.name) || rights.check(*found, "ListBucket")))
