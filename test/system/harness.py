@@ -9,6 +9,7 @@ import json
 import os
 import shutil
 import signal
+import socket
 import stat
 import subprocess
 import sys
@@ -103,6 +104,15 @@ def need(*programs):
     for program in programs:
         if shutil.which(program) is None:
             skip(f"{program} is not installed; tools/install-deps installs it")
+
+
+def reserved_port() -> int:
+    """A port of 127.0.0.1 for a server. A bound socket keeps other tests from it until this test ends."""
+    holder = socket.socket()
+    atexit.register(holder.close)
+    holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    holder.bind(("127.0.0.1", 0))
+    return int(holder.getsockname()[1])
 
 
 def write(path, data):

@@ -6,7 +6,6 @@ import http.client
 import json
 import os
 import resource
-import socket
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
@@ -14,7 +13,7 @@ from typing import Any
 from urllib.parse import quote
 
 from dav_tools import PASSWORD, basic
-from harness import Cluster, check, eventually, say
+from harness import Cluster, check, eventually, reserved_port, say
 from s3_tools import command, connect, refused
 
 LARGE = os.urandom(1 << 20) * 16  # takes 4 minutes at the lowest limit
@@ -162,8 +161,7 @@ with Cluster("gateway-usage", osds=1, replicas=1) as c:
     write_keys("read_limit = 64KiB\nconcurrency_limit = 1")
     write_secret("users", f"ann {PASSWORD} root\n")
     log = Path(c.root, "access.log")
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        ports = {"metrics": f"127.0.0.1:{free.getsockname()[1]}"}
+    ports = {"metrics": f"127.0.0.1:{reserved_port()}"}
     shares = {f"{protocol}_{name}": value for protocol in ("dav", "hdfs")
               for name, value in (("root", "/s3"), ("users", f"{c.root}/users"), ("listen", "127.0.0.1:0"))}
     with subprocess.Popen(command(c, access_log=str(log), usage_names="8", metrics_listen=ports["metrics"],

@@ -13,25 +13,17 @@ import socket
 import subprocess
 from pathlib import Path
 
-from harness import CAIRN, SHORT_LEASE, Cluster, alive, check, eventually, say, sh, write
+from harness import CAIRN, SHORT_LEASE, Cluster, alive, check, eventually, reserved_port, say, sh, write
 
 MIB = 1 << 20
 DATA = os.urandom(2 * MIB)
-
-
-def reserve(stack: contextlib.ExitStack) -> tuple[str, int]:
-    """A bound socket keeps other tests from the port, but lets a server listen there."""
-    holder = stack.enter_context(socket.socket())
-    holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-    holder.bind(("127.0.0.1", 0))
-    return "127.0.0.1", holder.getsockname()[1]
 
 
 with Cluster("mount_metrics", osds=1, replicas=1, osd_size="512MiB", settings=SHORT_LEASE) as c, contextlib.ExitStack() as cleanup:
     top, config, key = Path(c.root, "watched"), Path(c.root, "client.conf"), Path(c.root, "cache.key")
 
     def configure() -> tuple[str, int]:
-        host, port = reserve(cleanup)
+        host, port = "127.0.0.1", reserved_port()
         config.write_text(f'[client]\nmetrics_listen = "{host}:{port}"\n', encoding="ascii")
         return host, port
 
