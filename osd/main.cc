@@ -29,7 +29,7 @@ StoreOptions storeOptions(const Config& config, ObjectStore* bucket) {
   store.signatureOf = deviceSignature;
   store.reserveAgain = reserveAgain;
   store.sizeBytes = config.bytes("osd.size");
-  // The default of osd.size is no request to grow.
+  // A store grows to osd.size only if that setting was given explicitly.
   store.sizeIsChosen = config.source("osd.size") != "default";
   store.grow = config.boolean("osd.grow");
   store.walBytes = config.bytes("osd.wal_bytes");

@@ -89,8 +89,8 @@ struct StoreOptions {
   // The sizes of the read cache (osd/cache/README.md). A store in a bucket has no such cache.
   uint64_t memoryCacheBytes = 0;
   uint64_t ssdCacheBytes = 0;  // of the file `cache`; only for a store on a device
-  // If true, open() enlarges the store: to fill its device, or else to `sizeBytes` if
-  // `sizeIsChosen`. A store in a file needs `reserveAgain` for that.
+  // If true, open() enlarges the store. A store on a device grows to fill the device. Any other
+  // store grows to `sizeBytes`, but only if `sizeIsChosen`. Growing a file needs `reserveAgain`.
   bool grow = false;
   bool sizeIsChosen = false;
 };

@@ -14,7 +14,8 @@ namespace {
 
 using OwnedFile = std::unique_ptr<cairn::File>;
 
-// The size tells the two kinds apart, so damage cannot make an encrypted file look plain.
+// A file's size shows whether it is encrypted, so damaged contents cannot make an encrypted file
+// look plain.
 bool hasKeyBlock(const cairn::File& file) {
   return file.size() % kSegmentBytes == kBlockSize;
 }

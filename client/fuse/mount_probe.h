@@ -20,7 +20,7 @@ class MountProbe {
 
   [[nodiscard]] Result<void> health() const;
 
-  // runMount() sets each of these while the object exists.
+  // runMount() sets each of these pointers for as long as its target exists.
   Filesystem* fs = nullptr;
   const FuseEdge* edge = nullptr;
 

@@ -68,8 +68,8 @@ class AuditArchive {
   // file has expired. Files expire oldest first, until the remaining files total at most `bytes`. A
   // file also expires if its newest record is older than the time `oldestUs`. A wrong clock can
   // give a file a future date (after `nowUs`). Such a file expires if the files after it are dated
-  // before `oldestUs`. Their dates could be wrong too, so they count only if they span at least a
-  // day. The newest file never expires.
+  // before `oldestUs`. Those later files could be misdated too, so this rule applies only if their
+  // dates span at least a day. The newest file never expires.
   uint64_t firstToKeep(uint64_t bytes, int64_t oldestUs, int64_t nowUs);
   // Normally returns `nowUs`. If the times in the files show that the clock jumped ahead within the
   // last day, returns a time from before the jump. A long period without records also counts as a

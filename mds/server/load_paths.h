@@ -12,8 +12,8 @@
 
 namespace cairn::mds {
 
-// Like Inode::parent, but a file in a snapshot gets its directory in that snapshot. `snapshots` is
-// the result of StateMachine::snapshots().
+// Returns Inode::parent. For a file in a snapshot, returns the parent as that snapshot shows it.
+// `snapshots` is the result of StateMachine::snapshots().
 InodeId shownParent(StateMachine& state, const std::vector<Snapshot>& snapshots,
                     const Inode& inode);
 
@@ -24,7 +24,8 @@ class LoadPaths {
   std::vector<std::string> of(StateMachine& state, const std::vector<InodeId>& inodes);
 
  private:
-  // Lists `dir` until all `wanted` inodes have names, and subtracts the entries from `budget`.
+  // Lists `dir` until all `wanted` inodes have names, or `budget` is 0. Subtracts the number of
+  // listed entries from `budget`.
   void search(StateMachine& state, InodeId dir, std::set<InodeId> wanted, size_t& budget);
 
   std::map<InodeId, std::string> names_;

@@ -122,7 +122,8 @@ Result<void> switchChunks(OpContext& ctx, schema::TierCommand::Switch::Reader ar
   return {};
 }
 
-// A chunk that only snapshots held at its move may still be in the chunk map of older metadata.
+// Restored metadata may still have the source in the file's chunk map, even if only snapshots held
+// the source when it moved.
 Result<std::optional<KeyedChunk>> sourceToRedo(OpContext& ctx, InodeId ino,
                                                schema::ChunkRef::Reader from) {
   constexpr uint32_t kKeptMovesRules = 25;
@@ -131,8 +132,8 @@ Result<std::optional<KeyedChunk>> sourceToRedo(OpContext& ctx, InodeId ino,
   if (*file != nullptr)
     if (auto live = liveSource(ctx, **file, from); !live || *live) return live;
   if (ctx.command().getRules() < kKeptMovesRules) return std::nullopt;
-  // A large truncation hides chunks by their low ids, so it would not hide the copy. Such a chunk
-  // must become a version before the switch.
+  // A large truncation hides only chunks with ids below a bound, and the copy has a higher id. So a
+  // hidden source must become a version before the switch.
   auto condemned = ctx.state().chunk(ino, from.getIndex());
   TRY(condemned);
   if (const auto& c = *condemned; *file != nullptr && c && c->id.value == from.getChunk())

@@ -29,7 +29,8 @@ struct Switched {
   Chunk to;
 };
 
-// The record of a chunk with its key: in a chunk map, or of a version (mds/state/versions.h).
+// A chunk's record and its database key. The record is an entry of a chunk map, or a version
+// (mds/state/versions.h).
 struct KeyedChunk {
   std::string key;
   ChunkRecord record;

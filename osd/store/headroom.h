@@ -14,8 +14,8 @@ inline uint64_t ballastBytes(const Superblock& layout) {
   return roundUp(std::clamp<uint64_t>(layout.sizeBytes / kShare, 4 * kMiB, kGiB), kBlockSize);
 }
 
-// The space that optional files leave free. A start that follows the removal of the ballast must
-// not take that space.
+// The space that must stay free when the store creates an optional file or extends a file. It
+// includes the ballast's size, so that a start does not take back the space of a removed ballast.
 inline uint64_t bytesToSpare(const Superblock& layout) {
   // Room for LevelDB's log and a compaction, and for an MDS that shares the file system.
   constexpr uint64_t kMetadataRoom = 512 * kMiB;

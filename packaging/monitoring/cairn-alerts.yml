@@ -300,7 +300,7 @@ groups:
           action: On its machine, run `cairn why PATH` for the file that hangs, and `cairn limit MOUNT`.
 
       # The loss outlasts its cause, so no alert silences this one. A restart resets the counter, so
-      # the losses of a second crash may show no increase.
+      # it may have the same value after a second crash. The rule therefore checks restarts too.
       - alert: CairnMountLostWrites
         expr: |
           cairn_mount_lost_writes_total > 0

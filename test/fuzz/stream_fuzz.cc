@@ -1,4 +1,5 @@
-// Any bytes as a snapshot stream, a token and one step: a fuzzer cannot guess the checksums.
+// Decodes arbitrary bytes as a snapshot stream and as a token. Also decodes them as a single step,
+// because a fuzzer cannot guess a stream's checksums.
 #include "common/base/assert.h"
 #include "common/base/text.h"
 #include "tools/cairn/transfer/resume_point.h"

@@ -92,7 +92,7 @@ def each_request_gets_a_line_without_secrets() -> None:
 
 
 def usage_has_a_bounded_number_of_series() -> None:
-    ask("s3", "/two")  # a refused stranger adds no name
+    ask("s3", "/two")  # a refused anonymous request gives the bucket no series
     for number in range(10):
         os.mkdir(f"{c.mount}/s3/more{number}")
         admin.head_bucket(Bucket=f"more{number}")

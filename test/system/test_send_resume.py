@@ -56,7 +56,7 @@ def random_cuts() -> None:
             snapshot("receive copy", stream[:cut], "--resume")
             missing, stream = len(stream) - cut, rest(name)
             check(len(stream) < missing + MIB + 65536, "received data is sent again")
-            # Each frame is as likely to be cut as a large one.
+            # A small frame is as likely to be cut as a large one.
             sizes = [16 + len(body) for body in bodies_of(stream)]
             frame = dice.randrange(len(sizes)) if left > 1 else len(sizes) - 1
             cut = 16 + sum(sizes[:frame]) + dice.randrange(sizes[frame])

@@ -104,7 +104,8 @@ Result<void> readCacheKey(const std::string& file, client::Options& o) {
 }
 
 // Mounts share a configuration file, so its port may belong to another mount. This mount does not
-// wait for that port: it would hide the other mount's end from Prometheus.
+// wait for that port. If it took the port over, Prometheus would not see that the other mount
+// ended.
 Result<void> openFirstPort(MetricsPort& port, const Serving& serving) {
   const auto opened = port.open();
   if (opened || serving.needsMetrics) return opened;

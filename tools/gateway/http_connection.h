@@ -52,7 +52,8 @@ class HttpConnection final : Timer {
   // A handler that sends a long body must test stopped().
   void stop();
   [[nodiscard]] bool stopped() const { return stopped_; }
-  // The server has closed the connection, and a new one waits until the handler returns.
+  // True if the server has closed this connection to make room for a new one. The new connection
+  // waits until this connection's handler returns.
   [[nodiscard]] bool evicted() const { return evicted_; }
   // Call this before closing the stream. Closing it with unread bytes would reset the connection,
   // and the peer would lose the last reply.

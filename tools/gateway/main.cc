@@ -179,7 +179,7 @@ Result<Plan> readPlan(Env& env, const Config& config) {
   return plan;
 }
 
-// The servers of all protocols. `plan` and `accessLog`, which may be null, must outlive them.
+// The servers of all protocols. `plan` and `accessLog` must outlive them. `accessLog` may be null.
 class Servers {
  public:
   Servers(Env& env, client::Filesystem& fs, Plan& plan, AccessLog* accessLog)

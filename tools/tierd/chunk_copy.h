@@ -38,8 +38,8 @@ class ChunkCopy {
                            uint32_t pieceBytes, Step step);
   // Like run(), but the copy shares the blocks that are equal in the source and in `base`. That
   // chunk may change or vanish at any time. Requires: it is in the copy's placement group.
-  // If `base` is damaged, the copy shares nothing. As in share(), its redundant data is checked
-  // unless it is in `checked`. A successful call adds the copy to `checked`.
+  // If `base` is damaged, the copy shares nothing. As in share(), the clone's redundant data is
+  // checked unless `base` is in `checked`. A successful call adds the copy to `checked`.
   Task<Result<void>> derive(ChunkId base, std::unordered_set<ChunkId>& checked, uint32_t pieceBytes,
                             Step step);
   [[nodiscard]] const ChunkPlace& target() const { return to_; }

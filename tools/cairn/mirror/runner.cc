@@ -104,7 +104,7 @@ class Runner {
           co_return done;
         } else {
           printError(done.error());
-          // A link that drops once a day must not add up to a long delay.
+          // Resets the delay. Otherwise even a link that drops once a day would keep doubling it.
           if (attempt_.sentBytes != 0 && isLinkLoss(done.error().code)) retry = kFirstRetry;
           retry = std::min(retry, every);
           due = reactor_.now() + std::exchange(retry, 2 * retry);

@@ -40,7 +40,8 @@ class TargetRound {
     CO_TRY(found);
     const Directory dir{to_.path, found->ino};
     CO_TRY(co_await checkRole(site, dir));  // a refusal need not wait for the lock
-    // A kill at the end of the first round leaves the stage. It must not stop this round.
+    // A kill at the end of the first round leaves the stage. A failure to remove the stage must not
+    // stop this round.
     (void)co_await transfer::discardStage(site, to_);
     // The process of the previous round may not have noticed yet that its link is dead.
     co_return co_await Ledger::hold(site, dir, std::bind_front(&TargetRound::update, this),
@@ -101,7 +102,7 @@ class TargetRound {
     co_return co_await link_.send(Link::kAgreement, encode(agreement_));
   }
 
-  // A resumed round brings the state of the time at which it first began.
+  // A resumed round sends an old snapshot, so its start time moves back by that snapshot's `age`.
   void backdate(std::string_view age) {
     startNs_ -= static_cast<WallNs>(std::min<uint64_t>(codec::Decoder(age).varint(), startNs_));
   }

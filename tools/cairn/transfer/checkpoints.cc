@@ -43,7 +43,7 @@ struct CheckpointSchedule {
     if (point == stored || point.open.size() > kMaxOpenInToken) co_return {};
     CO_TRY(co_await take(point));
     stored = point;
-    dueBytes = UINT64_MAX;  // only time makes a further one due
+    dueBytes = UINT64_MAX;  // later checkpoints depend only on the time
     due = site.env.reactor.now() + kCheckpointInterval;
     co_return {};
   }

@@ -172,7 +172,7 @@ Task<Result<std::string>> spoolToken(Ledger& ledger) {
   co_return spooled->token;
 }
 
-// The empty file stays, because a trash would collect one for each receive.
+// Empties the file but keeps it. If each receive removed its spool, they would pile up in a trash.
 Task<Result<void>> discardSpool(Ledger& ledger) {
   auto token = co_await spoolToken(ledger);
   CO_TRY(token);
@@ -181,7 +181,8 @@ Task<Result<void>> discardSpool(Ledger& ledger) {
   if (failedWith(file, Errc::kNotFound)) co_return {};
   CO_TRY(file);
   CO_TRY(co_await resizeSpool(ledger.site, *file, 0));
-  // The file outlives its directory, and would prevent the removal of that directory's pool.
+  // The spool outlives the receiving directory. If the spool stayed in that directory's pool, the
+  // pool could not be removed.
   co_return co_await usePoolOf(ledger.site, *file, kRootInode);
 }
 

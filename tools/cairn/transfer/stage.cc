@@ -24,7 +24,7 @@ Task<Result<void>> removeStaged(Site& site, InodeId dir, client::DirEntry file, 
   co_return co_await removeEntry(site, dir, file.name);
 }
 
-// Adds the lifted flags of files with several names to `linked`.
+// Clears chattr(1) flags before each removal. Saves the flags of hard-linked files in `linked`.
 Task<Result<void>> removeAll(Site& site, InodeId parent, std::string name, InodeId dir,
                              FlagMap& linked) {
   CO_TRY(co_await liftStaged(site, dir));
@@ -101,7 +101,7 @@ Task<Result<void>> undoSince(const Stage& stage, Directory tree, InodeId checkpo
   for (const EntryPair& pair : *pairs) {
     if (!pair.after || !pair.touched()) continue;
     touched = true;
-    // A mere count of a sparse file's blocks touches it too, and needs no message.
+    // touched() is also true if a sparse file's blocks were only counted. That needs no message.
     if (pair.differs || pair.before->ctimeNs != pair.after->ctimeNs) changed = pair.after->path;
     if (pair.after->protection.any()) rules.own[liveOf(pair.after->ino)] = pair.after->protection;
   }

@@ -16,12 +16,12 @@ struct Stage {
   Task<Result<void>> clear() const;
   // Like clear(), but then makes an empty tree.
   Task<Result<Directory>> startTree() const;
-  // Returns the tree to its last checkpoint. Requires: token() is not empty.
+  // Rolls the tree back to its last checkpoint. Requires: token() is not empty.
   Task<Result<Directory>> resumeTree() const;
 
   // Replaces the last checkpoint. Requires: all changes of the tree are durable.
   Task<Result<void>> checkpoint(std::string token) const;
-  // That of the last checkpoint. Empty if there is none, or if its tree is gone.
+  // The token of the last checkpoint. Empty if there is none, or if its tree is gone.
   Task<Result<std::string>> token() const;
 };
 

@@ -187,7 +187,7 @@ class TreeEmitter {
   }
 
   // Takes the items before `point` out of the plan. The receiver of a full stream has forgotten
-  // its nodes, so the plan finds those again that later steps can refer to.
+  // its nodes, so the plan gets a kFind step for each existing node that later steps can refer to.
   Result<void> skipTo(const ResumePoint& point) {
     const bool full = point.base.empty();
     ResumePoint passed{.base = point.base};

@@ -6,7 +6,7 @@
 
 namespace cairn::tools::transfer {
 
-// How far the steps have come through the changed files. Holes and unchanged blocks count too.
+// The progress of a stream, in bytes of the changed files. Holes and unchanged blocks count too.
 struct Coverage {
   uint64_t doneBytes = 0, totalBytes = 0;
   [[nodiscard]] std::string text() const;

@@ -150,7 +150,8 @@ Task<Outcome<std::map<std::string, Record>>> partsInSlots(Store& store, InodeId 
 
 // Afterwards no request can claim or publish a slot.
 Task<Outcome<void>> revokeClaims(Store& store, InodeId upload) {
-  // New requests then make no placeholder, which the holder of a revoked claim could rename.
+  // A slot size of 0 stops new requests from making placeholders. Otherwise the holder of a revoked
+  // claim could rename a new request's placeholder.
   CO_TRY(co_await store.setAttribute(upload, kSlotSizeXattr, "0"));
   CO_TRY(co_await store.setAttribute(upload, kSlotsXattr, ""));
   auto entries = co_await store.entries(upload);

@@ -96,7 +96,7 @@ Task<void> AccessLog::writeBatches() {
     const std::string batch = std::exchange(queued_, {});
     std::string_view rest = batch;
     Result<void> done;
-    // With kHere, a hung disk could keep a thread from the checksums of uploads.
+    // With kHere, a hung disk could block a thread that uploads need for their checksums.
     co_await offloaded(env_.reactor, [&] { done = appendLines(path_, rest); }, Blocks::kElsewhere);
     written_ += countLines(batch) - countLines(rest);
     if (!done) drop(countLines(rest), done.error().message);

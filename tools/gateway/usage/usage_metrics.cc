@@ -33,7 +33,7 @@ UsageMetrics::Counters& UsageMetrics::countersOf(ByProtocol& series, const std::
 
 void UsageMetrics::countIn(Table& table, const std::string& name, std::string_view protocol,
                            const RequestRecord& record) {
-  // A stranger who probes private buckets must not use up the names.
+  // A failed anonymous request adds no name, so probing private buckets cannot fill the table.
   const bool mayAdd = !record.account.empty() || record.status < 400;
   if ((mayAdd && table.named.size() < mostNames_) || table.named.contains(name))
     countersOf(table.named[name], table.kind, name, protocol).add(record);

@@ -30,7 +30,7 @@ class Limiter::Ticket final : public gateway::BodyPacer {
   Task<void> take(client::TokenBucket& tokens, uint64_t count) {
     const bool waits = tokens.spare() < count;
     const TimePoint since = limiter_.reactor_.now();
-    // All requests name the same file, so they are served in order of arrival.
+    // All requests pass the same InodeId, so the TokenBucket serves them in order of arrival.
     (void)co_await tokens.take(count, InodeId{},
                                [this] { return http_.stopped() || http_.evicted(); });
     if (waits) http_.record().delayed += limiter_.reactor_.now() - since;
