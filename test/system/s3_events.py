@@ -11,7 +11,7 @@ import time
 from pathlib import Path
 from typing import Any
 
-from harness import Cluster, check, eventually, say, sh
+from harness import Cluster, check, eventually, reserved_port, say, sh
 from s3_tools import Gateway, gateway, refused
 from s3_webhook import Webhook, rule
 
@@ -26,8 +26,7 @@ class Site:
         self.top.mkdir()
         self.good, self.flaky, self.secure = Webhook(), Webhook(), Webhook(certificate)
         self.silent = socket.create_server(("127.0.0.1", 0))
-        with socket.create_server(("127.0.0.1", 0)) as free:
-            self.metrics = f"127.0.0.1:{free.getsockname()[1]}"
+        self.metrics = f"127.0.0.1:{reserved_port()}"
         hung = f"http://127.0.0.1:{self.silent.getsockname()[1]}"
         targets = {"good": self.good.url, "flaky": self.flaky.url, "untrusted": self.secure.url,
                    "secure": f"{self.secure.url}\nwebhook_token = sesame\nwebhook_ca = {certificate[0]}\nbuckets = private",

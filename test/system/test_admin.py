@@ -12,7 +12,7 @@ import signal
 import socket
 import subprocess
 
-from harness import BUILD, CAIRN, CAIRN_MDS, Cluster, check, eventually, say, sh, write
+from harness import BUILD, CAIRN, CAIRN_MDS, Cluster, check, eventually, reserved_port, say, sh, write
 from nbd_client import Client
 
 # Not UTF-8, a command to a terminal, a line feed, a quote.
@@ -174,8 +174,7 @@ def mds_restart(c):
 
         def daemon(name, *settings):
             """The port of its metrics, and the addresses that it serves."""
-            with socket.create_server(("127.0.0.1", 0)) as free:
-                port = free.getsockname()[1]
+            port = reserved_port()
             settings += (f"mds={c.status()['mds'][0]['addr']}", f"metrics_listen=127.0.0.1:{port}", "log_level=error")
             process = start(f"{BUILD}/tools/{name}/cairn-{name}", *(f"--set={name}.{s}" for s in settings))
             return port, await_line(process, "ready ").split()[1:]

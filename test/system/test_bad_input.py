@@ -10,7 +10,7 @@ import struct
 import subprocess
 import threading
 
-from harness import CAIRN, CAIRN_MDS, CAIRN_OSD, Cluster, check, eventually, say, sh, write
+from harness import CAIRN, CAIRN_MDS, CAIRN_OSD, Cluster, check, eventually, reserved_port, say, sh, write
 
 FLAT = ["--set", "mds.metrics_listen="]
 ROOT = os.geteuid() == 0
@@ -334,8 +334,7 @@ with Cluster("bad-input", osds=1, replicas=1, osd_size="512MiB") as c:
     c.status()
 
     say("garbage on the port of the metrics")
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        metrics = f"127.0.0.1:{free.getsockname()[1]}"
+    metrics = f"127.0.0.1:{reserved_port()}"
     read_end, write_end = os.pipe()
     with subprocess.Popen([CAIRN_MDS, "--set", f"mds.data={d}/mds3", "--set", "mds.listen=127.0.0.1:0", "--set", "mds.log_bytes=16MiB",
                            "--set", f"mds.metrics_listen={metrics}", "--ready-fd", str(write_end)], pass_fds=[write_end],

@@ -7,7 +7,6 @@ import json
 import os
 import re
 import shutil
-import socket
 import ssl
 import subprocess
 import sys
@@ -16,21 +15,16 @@ import threading
 from collections.abc import Iterator
 from pathlib import Path
 
-from harness import BUILD, CAIRN, CAIRN_MDS, SETTINGS, check, check_reports, eventually, need, say, sh
+from harness import BUILD, CAIRN, CAIRN_MDS, SETTINGS, check, check_reports, eventually, need, reserved_port, say, sh
 
 SOURCE = Path(__file__).resolve().parents[2]
 CHART, MANIFESTS = SOURCE / "packaging/helm/cairn", SOURCE / "packaging/kubernetes"
 DRIVER = sorted((CHART / "templates/csi").iterdir())
-reservations: list[socket.socket] = []
 processes: list[subprocess.Popen[bytes]] = []
 
 
 def free_address() -> str:
-    """The kernel gives the port to no other test, but a daemon can listen on it."""
-    reservations.append(held := socket.socket())
-    held.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-    held.bind(("127.0.0.1", 0))
-    return f"127.0.0.1:{held.getsockname()[1]}"
+    return f"127.0.0.1:{reserved_port()}"
 
 
 @contextlib.contextmanager

@@ -6,11 +6,10 @@ import http.client
 import json
 import os
 import re
-import socket
 import subprocess
 from pathlib import Path
 
-from harness import BUILD, CAIRN, Cluster, check, eventually, say, write
+from harness import BUILD, CAIRN, Cluster, check, eventually, reserved_port, say, write
 from nbd_client import Client
 
 MONITORING = Path(__file__).resolve().parents[2] / "packaging/monitoring"
@@ -72,8 +71,7 @@ def refused(cluster: Cluster, *options: str, why: str) -> None:
 
 def start(stack: contextlib.ExitStack, kind: str, *words: str) -> dict:
     """Starts a daemon that `cairn up` does not list. The last word gets the address for its metrics."""
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        address = f"127.0.0.1:{free.getsockname()[1]}"
+    address = f"127.0.0.1:{reserved_port()}"
     process = stack.enter_context(subprocess.Popen([*words[:-1], words[-1] + address], stdout=subprocess.PIPE, text=True))
     stack.callback(process.terminate)
     check(process.stdout.readline().startswith(("ready", "sent")), f"{words} starts")

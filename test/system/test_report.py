@@ -6,12 +6,11 @@ import os
 import re
 import shutil
 import signal
-import socket
 import stat
 import subprocess
 import tarfile
 
-from harness import CAIRN, SETTINGS, Cluster, check, eventually, say, sh, write
+from harness import CAIRN, SETTINGS, Cluster, check, eventually, reserved_port, say, sh, write
 
 PASSWORD = "correct-horse"
 
@@ -45,8 +44,7 @@ with c:
     say("keys lie in their own files, and where a user's slip can put them")
     c.admin("key", "create", "laptop", f"{c.data}/laptop.conf")
     c.admin("volume", "create", "vm", "1MiB")
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        port = free.getsockname()[1]
+    port = reserved_port()
     c.admin("volume", "export", "vm", "--listen", f"127.0.0.1:{port}", "--tls-psk", f"{c.data}/keys.psk")
     lines = sh(["grep", "-hv", "^#", f"{c.data}/key", f"{c.root}/disk.key", f"{c.data}/laptop.conf", f"{c.data}/keys.psk"]).split()
     keys = [bytes.fromhex(line.rsplit(":", 1)[1]) for line in lines]
