@@ -74,7 +74,8 @@ struct TierRequest {
     source @5 :UInt32;          # of a migration: only chunks of this pool move, also in the trash
     near @6 :List(UInt64);      # of a deduplication: for each index, the chunk in whose group the copy is lent. The
                                 # chunks must be in `pool` already. An MDS that does not know this field answers id 0.
-    kept @7 :UInt64;            # move this chunk, which only snapshots hold, and not the file's own. Needs one index.
+    kept @7 :UInt64;            # move this chunk, which only snapshots hold, and not the file's own.
+                                # `indexes` must then have exactly one entry.
   }
   struct FinishMove {
     move @0 :UInt64;
@@ -84,8 +85,8 @@ struct TierRequest {
     # One page of a search for the records that name a pool.
     enum Kind { none @0; layouts @1; files @2; snapshots @3; kept @4; }
     pool @0 :UInt32;
-    kind @1 :Kind;              # none: only the counts. kept: `files` lists the chunks that only snapshots hold,
-                                # the oldest of an index first; its entries have only `ino` and `chunks`.
+    kind @1 :Kind;              # none: only the counts. kept: `files` lists the chunks that only snapshots hold.
+                                # Its entries have only `ino` and `chunks`. Chunks are sorted by index, then oldest first.
     cursor @2 :Data;            # from the previous page; empty: the first page
   }
 }

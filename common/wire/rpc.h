@@ -152,7 +152,7 @@ class RpcPeer {
   virtual void disconnect() = 0;
 };
 
-// The RpcServer keeps one for each connection. RpcHandler::screen() records its checks in it.
+// State of one connection, in which RpcHandler::screen() records its checks. The RpcServer owns it.
 using ScreenMemo = std::optional<int64_t>;
 
 // The interface that a daemon implements. Calls arrive on the reactor's thread; many run at once.
@@ -168,8 +168,8 @@ class RpcHandler {
     (void)peer;
     co_return Result<void>{};
   }
-  // Called only for a peer with a client key: before its hello can close an older connection, and
-  // before each of its requests. An error is sent as the reply.
+  // Called only for a peer with a client key, at its hello and before each of its requests. An
+  // error is sent as the reply. A refused hello does not close the peer's older connection.
   virtual Result<void> screen(const RpcPeer&, ScreenMemo&) { return {}; }
   // `request` and `peer` live until the task ends. The returned message or Error is sent as the
   // reply.
