@@ -35,7 +35,7 @@ TEST_CASE("moves: a redone switch of a condemned chunk serves the snapshot, and 
   CHECK(mds.inode(f).chunkCount == 0);
   CHECK(mds->keptChunks(f, source.index - 1, 1)->at(0).chunk.id == moved);
   CHECK(mds.garbage().at(0).chunk == source.id);
-  mds.sound();
+  CHECK(mds->verify().empty());
 }
 
 }  // namespace cairn::mds::statetest
