@@ -7,6 +7,7 @@
 #include <set>
 
 #include "common/erasure/erasure_code.h"
+#include "mds/tiering/records.h"
 #include "mds/trash/table.h"
 #include "osd/service/erasure/shard_ids.h"
 #include "osd/service/erasure/shard_layout.h"
@@ -229,6 +230,8 @@ void checkDrained(SimCluster& cluster) {
   auto drained = [&] {
     why = std::to_string(state.counts().garbage) + " chunks of garbage";
     if (state.counts().garbage != 0) return false;
+    why = "copies of unfinished moves";
+    if (!state.tiering().lent().value().empty()) return false;
     why = "entries in the trash";
     for (const auto& [dir, bin] : state.trash().bins())
       if (bin.entries != 0) return false;
