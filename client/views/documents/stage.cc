@@ -149,13 +149,18 @@ Task<Result<std::vector<Stage::Move>>> Stage::unfinished(kv::Transaction& stored
 }
 
 Task<Result<void>> Stage::readPending(kv::Transaction& stored) {
-  if (pendingRead_) co_return {};
+  if (!pendingRead_) CO_TRY(co_await findPending(stored));
+  pendingRead_ = true;
+  co_return {};
+}
+
+Task<Result<void>> Stage::findPending(kv::Transaction& stored) {
   auto staged = co_await listDirectory();
   CO_TRY(staged);
   auto moves = co_await unfinished(stored, *staged);
   CO_TRY(moves);
+  pending_.clear();
   for (const Move& move : *moves) pending_[move.name] = move.file;
-  pendingRead_ = true;
   co_return {};
 }
 
@@ -167,6 +172,15 @@ std::optional<std::pair<InodeId, std::string>> Stage::locate(std::string name) c
 }
 
 Task<Result<void>> Stage::recover(kv::Transaction& stored, std::shared_ptr<Handle> lock) {
+  const auto done = co_await finishLastTurn(stored, std::move(lock));
+  if (!done && done.error().code == Errc::kReadOnly)
+    CO_TRY(co_await findPending(stored));
+  else
+    pending_.clear();
+  co_return done;
+}
+
+Task<Result<void>> Stage::finishLastTurn(kv::Transaction& stored, std::shared_ptr<Handle> lock) {
   auto left = co_await listDirectory();
   CO_TRY(left);
   CO_TRY(co_await kv::Store::assign(unfinished(stored, *left), prepared_));

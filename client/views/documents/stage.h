@@ -40,7 +40,7 @@ class Stage final : public kv::SideEffects {
   // A snapshot may be taken after a commit is stored, but before its renames and unlinks are done.
   // The snapshot is read-only, so its readers treat these *pending* changes as done. readPending()
   // finds these changes; only its first successful call does any work. Requires: the collection is
-  // in a snapshot.
+  // in a snapshot. In a read-only directory, recover() finds the pending changes.
   Task<Result<void>> readPending(kv::Transaction& stored);
   // The new file of each name with a pending change, or 0 for a removal.
   [[nodiscard]] const std::map<std::string, InodeId, std::less<>>& pending() const {
@@ -76,6 +76,8 @@ class Stage final : public kv::SideEffects {
   // from that set.
   Task<Result<std::vector<Move>>> unfinished(kv::Transaction& stored,
                                              std::set<std::string>& staged);
+  Task<Result<void>> findPending(kv::Transaction& stored);
+  Task<Result<void>> finishLastTurn(kv::Transaction& stored, std::shared_ptr<Handle> lock);
   Task<Result<void>> findDirectory();
   // Returns the names of the staged files, and adds the notes to `notes_`.
   Task<Result<std::set<std::string>>> listDirectory();

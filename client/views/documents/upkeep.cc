@@ -194,8 +194,9 @@ Task<void> Collection::upkeep() {
   const auto done = co_await workOffBacklog();
   upkeepError_ = done ? "" : done.error().text();
   if (done || closing_.isSet()) co_return;
-  env.log.warning("the background work of a collection failed",
-                  {{"inode", directory.value}, {"reason", upkeepError_}});
+  if (done.error().code != Errc::kReadOnly)
+    env.log.warning("the background work of a collection failed",
+                    {{"inode", directory.value}, {"reason", upkeepError_}});
   co_await closing_.waitFor(kUpkeepPause);
 }
 

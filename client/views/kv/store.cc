@@ -75,14 +75,14 @@ Task<void> Store::work() {
 
 Task<void> Store::serveReads() {
   const Requests batch = std::exchange(reads_, {});
-  auto current = co_await catchUp();
+  auto current = co_await catchUp(true);
   for (Request* request : batch) {
     while (current) {
       const uint64_t sequence = map_.sequence();
       Transaction reading = begin();
       request->outcome = co_await request->step(reading);
       if (sequence == map_.sequence()) break;
-      current = co_await catchUp();
+      current = co_await catchUp(true);
     }
     if (!current) request->outcome = current;
     request->done.set();
@@ -143,7 +143,7 @@ Task<Result<void>> Store::commit(Transaction& turn) {
   co_return {};
 }
 
-Task<Result<void>> Store::catchUp() {
+Task<Result<void>> Store::catchUp(bool onlyReads) {
   CO_TRY(co_await map_.refresh());
   if (effects_ == nullptr || applied_ == map_.sequence()) co_return {};
   // The last writer is still at work, has finished, or has died. The lock waits out the first case.
@@ -153,7 +153,10 @@ Task<Result<void>> Store::catchUp() {
   }
   const uint64_t sequence = map_.sequence();
   Transaction stored = begin();
-  CO_TRY(co_await effects_->recover(stored, locked_->handle));
+  applied_.reset();
+  const auto recovered = co_await effects_->recover(stored, locked_->handle);
+  if (!recovered && onlyReads && recovered.error().code == Errc::kReadOnly) co_return {};
+  CO_TRY(recovered);
   applied_ = sequence;
   co_return {};
 }
@@ -189,7 +192,8 @@ Task<void> Store::unlock() {
 Task<void> Store::compact() {
   auto done = co_await map_.compact();
   if (!done) nextCompaction_ = env_.reactor.now() + kCompactionPause;
-  if (!done && !closed_ && done.error().code != Errc::kWouldBlock)
+  if (!done && !closed_ && done.error().code != Errc::kWouldBlock &&
+      done.error().code != Errc::kReadOnly)
     env_.log.warning("the compaction of a view failed", {{"reason", done.error().text()}});
   compacting_ = false;
 }

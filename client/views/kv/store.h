@@ -31,6 +31,7 @@ class SideEffects {
   virtual Task<Result<void>> apply(std::shared_ptr<Handle> lock) = 0;
   // Completes the side effects that prepare() recorded in the last stored turn. If prepare() ran
   // for a turn that was never stored, also undoes the work of that prepare() call.
+  // After the error kReadOnly, reads go on, and each of them calls recover() again.
   virtual Task<Result<void>> recover(Transaction& stored, std::shared_ptr<Handle> lock) = 0;
 
  protected:
@@ -93,7 +94,7 @@ class Store {
   Task<void> serveWrites();
   Task<void> serveActions();
   Task<Result<void>> commit(Transaction& turn);
-  Task<Result<void>> catchUp();
+  Task<Result<void>> catchUp(bool onlyReads = false);
   Task<Result<void>> lock();
   Task<void> unlock();
   Task<void> compact();
