@@ -201,6 +201,8 @@ class File : public std::enable_shared_from_this<File> {
   // Changes any attributes. A new size truncates or extends the file, under the write lease.
   Task<Result<Attr>> setattr(AttrChange change);
   Task<Result<void>> protect(Protection protection, Caller caller);
+  // True if the file lay below a read-only directory when it got its last write lease.
+  [[nodiscard]] bool readOnly() const { return state_.server().readOnly; }
   // Fails if the file's protection forbids these flags of open(2).
   [[nodiscard]] Result<void> allowsOpen(int flags) const;
   // Defers the change: attr() shows it at once, but it is sent to the MDS only after the buffered
@@ -382,7 +384,8 @@ class File : public std::enable_shared_from_this<File> {
   Task<void> reportProgress(SessionId session);
 
   // file_protect.cc
-  [[nodiscard]] Protection protection() const { return state_.server().protection; }
+  // Requires: a write lease.
+  [[nodiscard]] Protection protection() const;
   // Fails if the file's protection forbids a write at `offset`. If the refused data is already in
   // the kernel's page cache, also drops the file's pages.
   Result<void> allowsWrite(uint64_t offset, const Writing& how);

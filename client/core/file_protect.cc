@@ -33,10 +33,16 @@ Task<Result<void>> File::protect(Protection protection, Caller caller) {
   }
 }
 
+Protection File::protection() const {
+  return readOnly() ? Protection{Protection::kReadOnly} : state_.server().protection;
+}
+
+// For a read-only directory, the MDS refuses the open.
 Result<void> File::allowsOpen(int flags) const {
   if ((flags & (O_ACCMODE | O_TRUNC)) == O_RDONLY) return {};
   const bool appends = (flags & (O_APPEND | O_TRUNC)) == O_APPEND;
-  return appends ? protection().allowsAdding() : protection().allowsChanging();
+  const Protection own = state_.server().protection;
+  return appends ? own.allowsAdding() : own.allowsChanging();
 }
 
 // A descriptor without O_APPEND may be older than the flag. It can go on writing at the end.

@@ -190,7 +190,7 @@ Task<Result<bool>> FileTable::openThere(std::shared_ptr<File> file, int flags) {
   // Skip the request if the file is already open at the MDS and the cached state is current.
   // With a user key, only the MDS can tell whether a closed file may be opened again.
   const bool closing = closing_.contains(file->ino()) && !core_.mds.users().hasUser();
-  if ((ahead || closing || file->handles != 0) &&
+  if ((ahead || closing || file->handles != 0) && !(write && file->readOnly()) &&
       file->currentUnder(write ? LeaseMode::kWrite : LeaseMode::kRead))
     co_return true;
   if (!write && (flags & O_TRUNC) == 0 && loadCached(*file)) {

@@ -211,6 +211,8 @@ struct Options {
   RateLimits limits = {};      // at the start; Filesystem::throttle() changes them
   uint64_t metadataLimit = 0;  // requests a second; 0: no limit
   bool obeysClusterLimits = false;
+  // If true, and the key has the role admin, this client may change read-only directories.
+  bool ignoresReadOnly = false;
   // If set, the data of reads comes from the copy that is nearest to this location.
   std::optional<Location> readNear = {};
 };

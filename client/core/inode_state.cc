@@ -5,9 +5,14 @@
 namespace cairn::client {
 
 void InodeState::learn(const ServerAttr& a) {
+  // `readOnly` describes a lease, so only the grant of a write lease replaces it.
+  if (!loaded_ || a.lease == LeaseMode::kWrite || a.lease == LeaseMode::kShared)
+    server_.readOnly = a.readOnly;
   // Answers may overtake each other.
   if (loaded_ && a.changeVersion < server_.changeVersion) return;
+  const bool readOnly = server_.readOnly;
   server_ = a;
+  server_.readOnly = readOnly;
   if (!loaded_) dataVersion_ = a.dataVersion;
   if (a.dataVersion == dataVersion_) dataCtimeNs_ = a.ctimeNs;
   loaded_ = true;

@@ -71,6 +71,7 @@ ServerAttr readAttr(schema::Attr::Reader a) {
     out.lease = a.getLease() == schema::Lease::READ ? LeaseMode::kRead : LeaseMode::kWrite;
   out.bare = a.getBare();
   out.underQuota = a.getUnderQuota();
+  out.readOnly = a.getReadOnly();
   out.ownerQuotas = a.getOwnerQuotas();
   out.pass = a.getPass();
   out.sparse = a.getSparse();
@@ -105,6 +106,7 @@ void writeAttr(const ServerAttr& a, schema::Attr::Builder out) {
   out.setChangeVersion(a.changeVersion);
   out.setBare(a.bare);
   out.setUnderQuota(a.underQuota);
+  out.setReadOnly(a.readOnly);
   out.setOwnerQuotas(a.ownerQuotas);
   out.setSparse(a.sparse);
   if (a.blocks) out.setBlocks(*a.blocks + 1);

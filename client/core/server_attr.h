@@ -18,6 +18,7 @@ struct ServerAttr : Attr {
   bool mayExtend = false;    // a shared lease allows writes past the end of the file
   bool bare = false;         // no extended attributes, no access control list
   bool underQuota = false;   // true if the file needs reserved quota to grow (file_quota.cc)
+  bool readOnly = false;     // true if the write lease allows no change (mds/readonly/README.md)
   bool ownerQuotas = false;  // true if a quota may refuse a new owner or group
   // True if the file may have holes inside its chunks, or space reserved past its end.
   bool sparse = false;

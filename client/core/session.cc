@@ -48,6 +48,11 @@ uint64_t weightOf(schema::MdsRequest::Reader r) {
   return m.isMake() || m.isLink() || m.isRemove() || m.isRename() || m.isSetxattr() ||
          m.isRemovexattr() || (m.isSetattr() && m.getSetattr().getHeldNs() == 0);
 }
+
+schema::ReadOnlyRule readOnlyRule(const Options& options) {
+  return options.ignoresReadOnly ? schema::ReadOnlyRule::EXEMPT : schema::ReadOnlyRule::OBEYS;
+}
+
 }  // namespace
 
 Session::Session(Env& env, const Options& options, MountInfo info, Event& stop, Hooks hooks)
@@ -125,6 +130,7 @@ Task<Result<void>> Session::reclaim(RpcClient& client) {
     reclaim.setLeases(true);
     reclaim.setSnapshots(true);
     reclaim.setProtection(true);
+    reclaim.setReadOnly(readOnlyRule(options_));
     reclaim.setLapses(true);
     reclaim.setSerial(held.serial);
     auto reply = co_await client.callNow(std::move(message), kReclaimTimeout);
@@ -332,6 +338,7 @@ Task<Result<void>> Session::openNew(Duration patience) {
     open.setLeases(true);
     open.setSnapshots(true);
     open.setProtection(true);
+    open.setReadOnly(readOnlyRule(options_));
     open.setReplaces(options_.replaces.session.value);
     open.setReplacesPid(options_.replaces.pid);
   };

@@ -10,6 +10,8 @@ namespace cairn {
 
 struct Protection {
   static constexpr uint8_t kImmutable = 1, kAppendOnly = 2, kAll = 3;
+  // The file lies below a read-only directory. This flag is neither stored nor sent.
+  static constexpr uint8_t kReadOnly = 128;
   uint8_t flags = 0;  // as on the wire
 
   [[nodiscard]] bool any() const { return flags != 0; }
@@ -22,12 +24,15 @@ struct Protection {
 
   // For a change that only adds bytes at the end of a file, or a name to a directory.
   [[nodiscard]] Result<void> allowsAdding() const {
+    if ((flags & kReadOnly) != 0)
+      return fail(Errc::kReadOnly, "the directory is read-only; see `cairn readonly ls`");
     if (immutable()) return fail(Errc::kPermission, "it is immutable; `chattr -i` lifts that");
     return {};
   }
   // For any other change.
   [[nodiscard]] Result<void> allowsChanging() const {
-    if (!appendOnly() || immutable()) return allowsAdding();
+    TRY(allowsAdding());
+    if (!appendOnly()) return {};
     return fail(Errc::kPermission, "it is append-only; `chattr -a` lifts that");
   }
 };

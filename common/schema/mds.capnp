@@ -69,6 +69,7 @@ struct MdsRequest {
     alerts @64 :Void;               # from administrators -> alerts
     plan @65 :Plan;                 # from administrators; changes nothing -> plan
     load @66 :AnyPointer;           # from administrators: LoadRequest (load.capnp) -> load
+    readOnlyDirs @67 :UInt64;       # from administrators: one page of those with a higher inode number -> readOnlyDirs
   }
   caller @39 :Caller;       # of a change, for the audit trail
   snapshotsFrom @41 :UInt64;  # snapshots: asks for one page, starting at this snapshot number; 0: all in one reply
@@ -146,6 +147,7 @@ struct Reclaim {
   protection @8 :Bool;      # likewise
   shared @9 :List(UInt64);  # those of `write` whose lease is shared
   lapses @10 :Bool;         # the client drops all its read leases when its map lease runs out
+  readOnly @11 :ReadOnlyRule;  # as in SessionOpen, for an MDS that has restarted
 }
 
 # Leases: see LEASES.md.
@@ -392,6 +394,8 @@ struct Mutation {
     osdDevices @65 :OsdDevices;     # from the leader: what a heartbeat has reported
     historyAdd @66 :HistoryAdd;     # from the leader
     keySet @67 :KeySet;             # like keyCreate; also from the leader, to expire a key
+    readonlySet @68 :ReadOnlyChange;    # from administrators
+    readonlyUnset @69 :ReadOnlyChange;  # from administrators -> readOnlyDirs: the nearest one above, if there is one
   }
 }
 
@@ -549,6 +553,24 @@ struct SessionOpen {
   replaces @6 :UInt64;      # a session whose process the client knows to be dead: it is expired at once (LEASES.md)
   replacesPid @7 :UInt32;   # that process
   protection @8 :Bool;      # the client's writes respect Attr.protection. Others may only read protected files.
+  readOnly @9 :ReadOnlyRule;
+}
+
+enum ReadOnlyRule {
+  # How a client treats read-only directories (mds/readonly/README.md).
+  unaware @0;               # it gets no write lease below them
+  obeys @1;                 # its writes respect Attr.readOnly
+  exempt @2;                # it may change them if its key has the role admin, and obeys otherwise
+}
+
+struct ReadOnlyChange {
+  dir @0 :UInt64;
+}
+
+struct ReadOnlyDir {
+  dir @0 :UInt64;
+  path @1 :Data;
+  sinceNs @2 :Int64;
 }
 
 struct SessionEnd {
@@ -812,6 +834,7 @@ struct MdsReply {
     alerts @53 :AlertList;
     plan @54 :Types.ClusterMap;   # the map after all moves
     load @55 :AnyPointer;         # LoadPage (load.capnp)
+    readOnlyDirs @56 :List(ReadOnlyDir);  # ascending; empty after the last page
   }
   takesOpens @45 :Bool;       # reclaim: on this connection, the MDS accepts MdsRequest.opened
   shared @47 :Bool;           # lease: the reply grants a shared lease, and Attr.lease is `none`

@@ -45,6 +45,7 @@ struct Attr {
   pass @28 :UInt64;           # for a user key, except for directories: see MdsRequest.pass
   protection @29 :UInt8;      # Protect.flags
   expiredWriter @30 :UInt64;  # the last session that expired with the write lease on this file; 0: none is known
+  readOnly @31 :Bool;         # only with a write or shared lease: the holder must not change the file
 }
 
 enum Lease {

@@ -5,6 +5,7 @@
 #include "common/base/access_time.h"
 #include "common/base/reserved_names.h"
 #include "mds/ops/limits.h"
+#include "mds/readonly/records.h"
 #include "mds/state/record_version.h"
 #include "mds/state/state.h"
 
@@ -133,9 +134,11 @@ Result<void> ExpiryRules::drop(const Inode& inode) {
 }
 
 // True at and below a view, an S3 bucket, `.volumes` and `.cairn`. Their files belong to programs
-// that keep indexes, versions or locks for them.
+// that keep indexes, versions or locks for them. Also true at and below a read-only directory.
 Result<bool> ExpiryRules::isExempt(InodeId dir) {
-  for (uint32_t depth = 0; dir != kRootInode; ++depth) {
+  for (uint32_t depth = 0;; ++depth) {
+    auto readOnly = ReadOnlyRecords(state_).contains(dir);
+    if (!readOnly || *readOnly || dir == kRootInode) return readOnly;
     auto inode = state_.inode(dir);
     TRY(inode);
     auto work = state_.dentry(dir, kBucketWorkName);
@@ -148,7 +151,6 @@ Result<bool> ExpiryRules::isExempt(InodeId dir) {
     }
     dir = (*inode)->parent;
   }
-  return false;
 }
 
 Result<ExpiryRule> ExpiryRules::ruleFor(const Inode& dir, schema::ExpirySet::Reader args,
@@ -159,8 +161,9 @@ Result<ExpiryRule> ExpiryRules::ruleFor(const Inode& dir, schema::ExpirySet::Rea
   TRY(exempt);
   if (*exempt)
     return fail(Errc::kInvalid,
-                "nothing expires in views, S3 buckets, .volumes and .cairn; use the retention of "
-                "the view, or lifecycle rules of the bucket");
+                "nothing expires in views, S3 buckets, .volumes, .cairn and read-only directories; "
+                "use the retention of the view, lifecycle rules of the bucket, or "
+                "`cairn readonly unset`");
   auto old = own(dir.ino);
   TRY(old);
   ExpiryRule rule{dir.ino, args.getAfterSec(), args.getIgnoreReads(), args.getDirsFrom(), now, now};
@@ -214,8 +217,10 @@ Result<WallNs> ExpiryRules::dueNs(const ExpiryTerms& terms, const Inode& entry) 
     return kNever;
   auto ownRule = hasOwn(entry.ino);
   TRY(ownRule);
+  auto readOnly = ReadOnlyRecords(state_).contains(entry.ino);
+  TRY(readOnly);
   const auto isTop = [&](const auto& key) { return key.second.realm == entry.ino; };
-  if (*ownRule || entry.view || state_.quotas.find(entry.ino) != nullptr ||
+  if (*ownRule || *readOnly || entry.view || state_.quotas.find(entry.ino) != nullptr ||
       state_.snapshots.shownOf(entry.ino) ||
       std::ranges::any_of(state_.cluster.map.keys.all, isTop))
     return kNever;

@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 
 #include "common/base/assert.h"
+#include "mds/ops/limits.h"
 
 namespace cairn::mds {
 
@@ -145,6 +146,21 @@ Result<Inode*> OpContext::child(Inode& dir, std::string_view name) {
                                     " names inode " + std::to_string((*entry)->ino.value) +
                                     ", which does not exist");
   return inode;
+}
+
+Result<bool> OpContext::isBelow(const Inode& dir, const Inode& ancestor) {
+  const Inode* at = &dir;
+  for (uint32_t depth = 0; depth < ops::kMaxDepth; ++depth) {
+    if (at->ino == ancestor.ino) return true;
+    if (at->ino == kRootInode) return false;
+    auto up = storedInode(at->parent);
+    TRY(up);
+    if (*up == nullptr)
+      return fail(Errc::kCorrupt, "directory " + std::to_string(at->ino.value) +
+                                      " has a parent that does not exist");
+    at = *up;
+  }
+  return fail(Errc::kTooManyLinks);
 }
 
 Result<bool> OpContext::hasEntry(const Inode& dir, std::string_view name) {

@@ -109,6 +109,9 @@ class OpContext {
   // The inode that `name` refers to in `dir`; nullptr if `dir` has no such entry.
   Result<Inode*> child(Inode& dir, std::string_view name);
   Result<bool> hasEntry(const Inode& dir, std::string_view name);
+  // True if `dir` is `ancestor` or lies below it. Any user can nest directories without limit, so
+  // the walk to the root fails with kTooManyLinks after kMaxDepth steps.
+  Result<bool> isBelow(const Inode& dir, const Inode& ancestor);
   // attach() adds a directory entry, and detach() removes one. Both update the directory's counts
   // of entries and subdirectories. The caller updates times and the child's nlink. attach() also
   // sets the child's parent, or clears it for a file with several names.

@@ -138,6 +138,10 @@ Result<void> dispatch(OpContext& ctx) {
       return expiryTick(ctx, m.getExpiryTick());
     case Kind::EXPIRY_USED:
       return expiryUsed(ctx, m.getExpiryUsed());
+    case Kind::READONLY_SET:
+      return readOnlySet(ctx, m.getReadonlySet());
+    case Kind::READONLY_UNSET:
+      return readOnlyUnset(ctx, m.getReadonlyUnset());
     case Kind::TRASH_SET:
       return trashSet(ctx, m.getTrashSet());
     case Kind::TRASH_RESTORE:

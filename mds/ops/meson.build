@@ -8,4 +8,4 @@ mds_sources += files('accessed.cc', 'acl.cc', 'alloc_chunks.cc', 'bootstrap.cc',
   'snapshot_create.cc', 'snapshot_purge.cc', 'snapshot_remove.cc', 'snapshot_revived.cc', 'snapshot_schedule.cc', 'started.cc',
   'tail_cleaned.cc', 'tail_doubted.cc', 'unlink.cc', 'xattrs.cc')
 mds_sources += files('history_add.cc', 'snapshot_lock.cc')
-mds_sources += files('trash_purge.cc', 'trash_restore.cc', 'trash_set.cc')
+mds_sources += files('read_only.cc', 'trash_purge.cc', 'trash_restore.cc', 'trash_set.cc')

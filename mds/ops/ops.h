@@ -61,6 +61,8 @@ Result<void> snapshotUnlock(OpContext& ctx, schema::SnapshotCreate::Reader args)
 Result<void> snapshotSchedule(OpContext& ctx, schema::SnapshotSchedule::Reader args);
 Result<void> fillParents(OpContext& ctx, schema::FillParents::Reader args);
 Result<void> snapshotPurge(OpContext& ctx, schema::SnapshotPurge::Reader args);
+Result<void> readOnlySet(OpContext& ctx, schema::ReadOnlyChange::Reader args);
+Result<void> readOnlyUnset(OpContext& ctx, schema::ReadOnlyChange::Reader args);
 Result<void> trashSet(OpContext& ctx, schema::TrashSet::Reader args);
 Result<void> trashRestore(OpContext& ctx, schema::TrashRestore::Reader args);
 Result<void> trashPurge(OpContext& ctx, schema::TrashPurge::Reader args);

@@ -18,26 +18,9 @@ namespace {
 
 enum Flag : uint32_t { kNoReplace = 1, kExchange = 2, kWhiteout = 4, kAllFlags = 7 | kRenameParks };
 
-// True if `dir` is `ancestor` or lies below it. Directories have one parent, so this walks to the
-// root. Any user can nest directories without limit, so the walk fails at kMaxDepth.
-Result<bool> isBelow(OpContext& ctx, const Inode& dir, const Inode& ancestor) {
-  const Inode* at = &dir;
-  for (uint32_t depth = 0; depth < kMaxDepth; ++depth) {
-    if (at->ino == ancestor.ino) return true;
-    if (at->ino == kRootInode) return false;
-    auto up = ctx.storedInode(at->parent);
-    TRY(up);
-    if (*up == nullptr)
-      return fail(Errc::kCorrupt, "directory " + std::to_string(at->ino.value) +
-                                      " has a parent that does not exist");
-    at = *up;
-  }
-  return fail(Errc::kTooManyLinks);
-}
-
 Result<void> refuseLoop(OpContext& ctx, const Inode& moved, const Inode& from, const Inode& to) {
   if (!moved.isDirectory() || from.ino == to.ino) return {};
-  auto below = isBelow(ctx, to, moved);
+  auto below = ctx.isBelow(to, moved);
   TRY(below);
   if (*below) return fail(Errc::kLoop);
   return {};

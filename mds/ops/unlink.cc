@@ -6,6 +6,7 @@
 #include "mds/expiry/rules.h"
 #include "mds/ops/chunk_map.h"
 #include "mds/ops/xattrs.h"
+#include "mds/readonly/records.h"
 #include "mds/tiering/ops.h"
 #include "mds/trash/entries.h"
 
@@ -126,6 +127,7 @@ Result<void> freeContents(OpContext& ctx, Inode& inode, size_t& budget) {
   ctx.dropInode(inode);
   if (inode.isDirectory()) ctx.changeBin(inode.ino).setting = TrashBin::Setting::kUnset;
   TRY(ExpiryRules(ctx.state()).drop(inode));
+  if (inode.isDirectory()) TRY(ReadOnlyRecords(ctx.state()).remove(inode.ino));
   return dropPolicy(ctx, inode.ino);
 }
 

@@ -314,6 +314,12 @@ Result<void> admitMutation(MdsRequest::Reader request, Role role) {
       TRY(checkKeyTerms(KeyTerms::read(m.getKeySet().getTerms())));
       needsSession = false;
       break;
+    case Mutation::READONLY_SET:
+    case Mutation::READONLY_UNSET:
+      TRY(only(role, Role::ADMIN, "administrators"));
+      (void)(m.isReadonlySet() ? m.getReadonlySet() : m.getReadonlyUnset()).getDir();
+      needsSession = false;
+      break;
     case Mutation::TRASH_SET:
       TRY(only(role, Role::ADMIN, "administrators"));
       (void)m.getTrashSet().getDir();
@@ -490,6 +496,7 @@ Result<void> admit(MdsRequest::Reader request, Role role) {
     case MdsRequest::LOAD:
     case MdsRequest::EXPIRY_RULES:
     case MdsRequest::EXPIRY_LIST:
+    case MdsRequest::READ_ONLY_DIRS:
     case MdsRequest::TRASH_BINS:
     case MdsRequest::SNAPSHOTS:
     case MdsRequest::SNAPSHOT_SCHEDULES:

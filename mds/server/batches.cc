@@ -80,7 +80,7 @@ bool Server::isDelegable(const Inode& inode) {
   const QuotaTable& quotas = state_.quotas();
   return !inode.realm && farFromLimits(quotas, quotas.inside(inode)) &&
          placed_.contains(inode.pool) && !state_.trail().watched(inode) &&
-         !(inode.isDirectory() && mayBeInView(state_, inode));
+         !readOnly_.covers(inode.ino) && !(inode.isDirectory() && mayBeInView(state_, inode));
 }
 
 Result<OutMessage> Server::delegate(SessionId session, capnp::List<uint64_t>::Reader inodes) {

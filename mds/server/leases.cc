@@ -279,8 +279,9 @@ void Leases::describe(SessionId session, const Inode& inode, schema::Attr::Build
   attr.setExpiredWriter(dataFences_.writerOf(inode.ino).value);
   attr.setWatched(watched && watched(inode));
   if (addQuotas) addQuotas(inode, attr);
-  if (table_.held(session, inode.ino) == LeaseMode::kWrite)
-    attr.setTailUnclean(inode.tailUncleanFor(session));
+  if (table_.held(session, inode.ino) != LeaseMode::kWrite) return;
+  attr.setTailUnclean(inode.tailUncleanFor(session));
+  attr.setReadOnly(readOnly && !sessions_.ignoresReadOnly(session) && readOnly(inode.ino));
 }
 
 // The checks keep grant() from falling back to a read lease, of which the client would not learn.

@@ -212,6 +212,8 @@ class Leases {
   // A hook that computes Attr.watched: whether the audit trail records each open of the inode for
   // reading. If the hook is not set, no inode is watched.
   std::function<bool(const Inode&)> watched;
+  // A hook that tells whether a file lies below a read-only directory. May be empty.
+  std::function<bool(InodeId)> readOnly;
   // A hook that adds the flags for the quotas of users and groups to an Attr. May be empty.
   std::function<void(const Inode&, schema::Attr::Builder)> addQuotas;
 

@@ -35,6 +35,7 @@ mds_sources += files(
   'proposer.cc',
   'queries.cc',
   'reach.cc',
+  'read_only.cc',
   'realm_guard.cc',
   'requests.cc',
   'rekey.cc',

@@ -198,6 +198,7 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
   if (search_.lasts() && isOfOsds(m)) co_return co_await searched(m, peer);
   if (m.isGroupReport()) co_return co_await groupReport(m, peer);
   if (m.isSnapshotCreate()) co_return co_await snapshotCreate(request, peer);
+  if (m.isReadonlySet() || m.isReadonlyUnset()) co_return co_await changeReadOnly(request, peer);
   if (isInSnapshotList(m)) co_return co_await changeSnapshots(request, peer);
   std::vector<NameLocks::Guard> locks;
   if (m.isOsdRegister()) {
@@ -290,6 +291,9 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
     moving = std::move(*moves);
   }
   // From here on, wait only for the log.
+  if (!repeated && !sessions_.ignoresReadOnly(session) &&
+      !state_.remembers(session, request.getSeq()))
+    CO_TRY(readOnly_.check(m, victim));
   RemovalGate::Guard removal;
   std::vector<SessionId> openBy;
   if (victim) {
@@ -344,6 +348,7 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
     forgetSession(peer);
     peerAt_.at(&peer)->session = opened;
     peerOf_[opened] = &peer;
+    noteReadOnlyRule(opened, m.getSessionOpen().getReadOnly(), peer);
   }
   if (m.isOsdRegister()) peerAt_.at(&peer)->osd = OsdId{static_cast<uint32_t>(idOf(*reply))};
   if (victim) forgetIfGone(victim);
@@ -364,7 +369,9 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
     CO_TRY(co_await announceWatch(callerOf(peer)));
   }
   if (!takesLeases) co_return answerOf(*reply);
-  const bool forWriting = m.isMake() && m.getMake().getOpen();
+  // A repeated request may be older than a read-only directory.
+  const bool forWriting =
+      m.isMake() && m.getMake().getOpen() && !(repeated && readOnly_.covers(changed.directory));
   auto answer = answerWithLeases(*reply, session, repeated,
                                  forWriting ? LeaseMode::kWrite : LeaseMode::kRead);
   // UserGuard does not check the directories that a repeated request names.

@@ -83,6 +83,10 @@ std::string_view mutationName(Mutation::Which which) {
       return "quota_set";
     case Mutation::QUOTA_REMOVE:
       return "quota_remove";
+    case Mutation::READONLY_SET:
+      return "readonly_set";
+    case Mutation::READONLY_UNSET:
+      return "readonly_unset";
     case Mutation::TRASH_SET:
       return "trash_set";
     case Mutation::CONFIG_SET:
@@ -217,6 +221,8 @@ std::string_view operationName(MdsRequest::Reader request) {
       return "quota_return";
     case MdsRequest::TRASH_LIST:
       return "trash_list";
+    case MdsRequest::READ_ONLY_DIRS:
+      return "read_only_dirs";
     case MdsRequest::TRASH_BINS:
       return "trash_bins";
     default:

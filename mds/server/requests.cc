@@ -134,6 +134,8 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
                           key.isOfUser() ? userKeyOf(key)->user.uid : request.getCaller().getUid());
     case MdsRequest::TRASH_BINS:
       co_return listTrashBins(state_, InodeId{request.getTrashBins()});
+    case MdsRequest::READ_ONLY_DIRS:
+      co_return readOnly_.page(InodeId{request.getReadOnlyDirs()});
     case MdsRequest::CONFIG:
       co_return settings_.report(OsdId(request.getConfig()), options_.id, log_->group());
     case MdsRequest::DISKS:
@@ -314,7 +316,7 @@ Task<Result<OutMessage>> Server::resolve(MdsRequest::Reader request, RpcPeer& pe
 Task<Result<OutMessage>> Server::open(MdsRequest::Reader request, RpcPeer& peer) {
   const SessionId session{request.getSession()};
   const InodeId ino{request.getOpen().getIno()};
-  if (request.getOpen().getWrite()) CO_TRY(checkMayWrite(session, ino));
+  if (request.getOpen().getWrite()) CO_TRY(checkWriteOpen(session, ino));
   co_await removals_.passed(ino);
   MaybeClaim claim;
   auto inode = state_.inode(ino);
@@ -331,7 +333,7 @@ Task<Result<OutMessage>> Server::open(MdsRequest::Reader request, RpcPeer& peer)
   if (!sessions_.alive(session)) co_return fail(Errc::kSessionExpired);
   CO_TRY(inode);
   CO_TRY(recheckUser(request, peer));
-  if (request.getOpen().getWrite()) CO_TRY(checkMayWrite(session, ino));  // again after the waits
+  if (request.getOpen().getWrite()) CO_TRY(checkWriteOpen(session, ino));  // again after the waits
   // Only sessions that already hold an unlinked inode may open it.
   if (inode->nlink == 0 && sessions_.surelyNotHolding(session, ino)) co_return fail(Errc::kStale);
   CO_TRY(sessions_.mayOpen(session, ino));
@@ -427,6 +429,7 @@ Result<OutMessage> Server::reclaim(SessionId session, schema::Reclaim::Reader re
       reclaim.getLeases() || reclaim.getRead().size() != 0 || reclaim.getWrite().size() != 0;
   if (reclaim.getSnapshots()) sessions_.knowsSnapshots(session);
   if (reclaim.getProtection()) sessions_.knowsProtection(session);
+  noteReadOnlyRule(session, reclaim.getReadOnly(), peer);
   uint64_t& serial = peerAt_.at(&peer)->reclaimSerial;
   sessions_.reclaim(session, open, leases, false);
   serial = leases_.reclaim(session, reclaim, serial, [&](InodeId ino) {

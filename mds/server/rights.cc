@@ -95,6 +95,8 @@ KeyRole roleForMutation(schema::Mutation::Reader m) {
     case Kind::SNAPSHOT_SCHEDULE:
     case Kind::QUOTA_SET:
     case Kind::QUOTA_REMOVE:
+    case Kind::READONLY_SET:
+    case Kind::READONLY_UNSET:
     case Kind::TRASH_SET:
     case Kind::CONFIG_SET:
     case Kind::CONFIG_UNSET:
@@ -186,6 +188,7 @@ KeyRole roleNeeded(schema::MdsRequest::Reader request) {
     case Kind::QUOTAS:
     case Kind::OWNER_QUOTAS:
     case Kind::TRASH_LIST:
+    case Kind::READ_ONLY_DIRS:
     case Kind::TRASH_BINS:
     case Kind::EXPIRY_RULES:
     case Kind::EXPIRY_LIST:

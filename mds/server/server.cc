@@ -79,6 +79,7 @@ Server::Server(Env& env, StateMachine& state, ServerOptions options)
   };
   auditor_ = std::make_unique<Auditor>(env, state, proposer_, options_.directory + "/audit",
                                        options_.audit);
+  leases_.readOnly = [this](InodeId ino) { return readOnly_.covers(ino); };
   leases_.watched = [&trail = state.trail()](const Inode& inode) { return trail.watched(inode); };
   tiering_ = std::make_unique<TierService>(
       env, state, proposer_, leases_, sessions_, removals_, osds_, journal_,
@@ -123,6 +124,7 @@ Task<Result<void>> Server::start(CommandLog& log) {
   auto jumped = co_await proposer_.propose(std::move(started));
   CO_TRY(jumped);
   if (state_.mapLost()) CO_TRY(co_await beginTimeline());
+  CO_TRY(readOnly_.load());
   CO_TRY(co_await tiering_->start());
   if (state_.mapLost()) CO_TRY(co_await removedSnapshots_.renameRevived());
   const TimePoint now = env_.reactor.now();

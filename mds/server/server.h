@@ -29,6 +29,7 @@
 #include "mds/history/service.h"
 #include "mds/log/command_log.h"
 #include "mds/quota/service.h"
+#include "mds/readonly/guard.h"
 #include "mds/safeguards/backup_watch.h"
 #include "mds/safeguards/mirror_watch.h"
 #include "mds/safeguards/scrub_watch.h"
@@ -249,6 +250,13 @@ class Server final : public RpcHandler {
   Answer snapshotChunks(schema::SnapshotPlace::Reader after);
   Task<Answer> snapshotChanges(schema::SnapshotChanges::Reader args, RpcPeer& peer);
   Result<void> checkMayWrite(SessionId session, InodeId ino);
+  // Returns when all writes under `freeze` are committed, and no more can follow. `outcome` is for
+  // the error message, as in "no snapshot was taken". Errors: kBusy.
+  Task<Result<void>> stopWriters(Leases::Freeze& freeze, std::string outcome);
+  // read_only.cc
+  Task<Answer> changeReadOnly(schema::MdsRequest::Reader request, RpcPeer& peer);
+  void noteReadOnlyRule(SessionId session, schema::ReadOnlyRule rule, RpcPeer& peer);
+  Result<void> checkWriteOpen(SessionId session, InodeId ino);
   Task<Answer> reach(schema::Reach::Reader sender);  // reach.cc
   // key_checks.cc. These six functions require that the key has just passed checkKey().
   [[nodiscard]] InodeId realmOf(const Credential& key) const;  // 0 if the key has no realm
@@ -343,6 +351,7 @@ class Server final : public RpcHandler {
   DiskService disks_{env_, state_, proposer_};
   HistoryService history_{env_, state_, proposer_, [this] { return healthWithWarnings(); }};
   TrashExpiry trash_{env_, state_, proposer_, osds_};
+  ReadOnlyGuard readOnly_{state_};
   OpenFileMarker marker_{env_, state_, proposer_, sessions_};
   ExpiryService expiry_{env_, state_, proposer_,
                         [this](const DueName& due) { return removeExpired(due); }};

@@ -22,6 +22,7 @@
 #include "common/base/result.h"
 #include "common/base/units.h"
 #include "common/cluster/activity.h"
+#include "common/schema/mds.capnp.h"
 #include "mds/server/open_table.h"
 
 namespace cairn::mds {
@@ -41,11 +42,12 @@ class Sessions {
   };
   struct State {
     TimePoint heard;
-    bool leases = false;                    // the client answers recalls, so it may hold leases
-    bool snapshots = false;                 // the client never overwrites a frozen chunk
-    bool protection = false;                // the client's writes respect Attr.protection
-    bool lapses = false;                    // the client drops its read leases after a silence
-    bool refused = false;                   // see refuse()
+    bool leases = false;      // the client answers recalls, so it may hold leases
+    bool snapshots = false;   // the client never overwrites a frozen chunk
+    bool protection = false;  // the client's writes respect Attr.protection
+    bool lapses = false;      // the client drops its read leases after a silence
+    bool refused = false;     // see refuse()
+    schema::ReadOnlyRule readOnly = {};
     std::optional<Activity> activity = {};  // nullopt: no report since this MDS started
     std::optional<Absence> absent = {};
   };
@@ -80,6 +82,17 @@ class Sessions {
   }
   void knowsProtection(SessionId id) {
     if (auto it = sessions_.find(id); it != sessions_.end()) it->second.protection = true;
+  }
+  void setReadOnlyRule(SessionId id, schema::ReadOnlyRule rule) {
+    if (auto it = sessions_.find(id); it != sessions_.end()) it->second.readOnly = rule;
+  }
+  [[nodiscard]] bool knowsReadOnly(SessionId id) const {
+    const State* s = find(id);
+    return s != nullptr && s->readOnly != schema::ReadOnlyRule::UNAWARE;
+  }
+  [[nodiscard]] bool ignoresReadOnly(SessionId id) const {
+    const State* s = find(id);
+    return s != nullptr && s->readOnly == schema::ReadOnlyRule::EXEMPT;
   }
   [[nodiscard]] bool respectsProtection(SessionId id) const {
     const State* s = find(id);

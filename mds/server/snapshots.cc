@@ -82,6 +82,28 @@ Result<InodeId> Server::checkSnapshot(const Wanted& wanted, bool repeated) {
   return source->ino;
 }
 
+Task<Result<void>> Server::stopWriters(Leases::Freeze& freeze, std::string outcome) {
+  CO_TRY(co_await freeze.flush());
+  auto closed = co_await freeze.close(kWritersWait);
+  CO_TRY(closed);
+  if (!*closed) {
+    std::string who = "a client";
+    for (const auto& debtor : leases_.table().debtors())
+      for (const SessionInfo& s : state_.sessions())
+        if (s.id == debtor.session) who = "the mount " + s.mount + " on " + s.host;
+    co_return fail(Errc::kBusy, who + " has not written back a file within " +
+                                    std::to_string(kWritersWait / 1s) + " s, so " + outcome +
+                                    "; try again, or unmount it");
+  }
+  auto fenced = co_await freeze.until(
+      [&] { return osds_.adopted() >= state_.fenceEpoch() && freeze.still(); }, kWritersWait);
+  CO_TRY(fenced);
+  if (!*fenced)
+    co_return fail(Errc::kBusy, "an OSD does not know yet that a client has expired, so " +
+                                    outcome + "; try again");
+  co_return {};
+}
+
 // The snapshot contains every write made before the request arrived. Before the command is ordered,
 // clients have written back and returned their write leases, and expired clients are fenced at
 // every OSD. If write B began after write A completed and B is in the snapshot, so is A. Returns
@@ -100,25 +122,7 @@ Task<Result<uint64_t>> Server::takeSnapshot(Wanted wanted, Caller& caller,
   Leases::Freeze freeze(leases_, caller, [&](InodeId ino) {
     return ino == dir || state_.maybeBelow(ino, *source).value_or(true);
   });
-  CO_TRY(co_await freeze.flush());
-  auto closed = co_await freeze.close(kWritersWait);
-  CO_TRY(closed);
-  if (!*closed) {
-    std::string who = "a client";
-    for (const auto& debtor : leases_.table().debtors())
-      for (const SessionInfo& s : state_.sessions())
-        if (s.id == debtor.session) who = "the mount " + s.mount + " on " + s.host;
-    co_return fail(Errc::kBusy, who + " has not written back a file within " +
-                                    std::to_string(kWritersWait / 1s) +
-                                    " s, so no snapshot was taken; try again, or unmount it");
-  }
-  auto fenced = co_await freeze.until(
-      [&] { return osds_.adopted() >= state_.fenceEpoch() && freeze.still(); }, kWritersWait);
-  CO_TRY(fenced);
-  if (!*fenced)
-    co_return fail(Errc::kBusy,
-                   "an OSD does not know yet that a client has expired, so no snapshot was taken; "
-                   "try again");
+  CO_TRY(co_await stopWriters(freeze, "no snapshot was taken"));
 
   if (name.empty()) name = nameAt(env_.reactor.wallNow());
   Draft draft(64 + (name.size() + wanted.file.size()) / 8 + 2 * request.getAnswered().size() +
@@ -288,11 +292,12 @@ Result<OutMessage> Server::snapshots(std::vector<Snapshot> all, uint64_t pageFro
   return out;
 }
 
-// An older client would overwrite protected files, or frozen chunks.
+// An older client would overwrite protected or read-only files, or frozen chunks.
 Result<void> Server::checkMayWrite(SessionId session, InodeId ino) {
   if (viewOf(ino) != 0) return fail(Errc::kReadOnly, "snapshots are read-only");
   if (!sessions_.respectsProtection(session))
     if (auto inode = state_.inode(ino)) TRY(inode->protection.allowsChanging());
+  if (!sessions_.knowsReadOnly(session)) TRY(readOnly_.check(ino));
   if (sessions_.replacesFrozen(session)) return {};
   auto frozen = state_.holdsFrozen(ino);
   TRY(frozen);

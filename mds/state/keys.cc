@@ -225,6 +225,9 @@ std::string expiryRules() {
 std::string expiryMark(InodeId ino) {
   return Key(kExpiry).sub('m').u64(ino.value).take();
 }
+std::string readOnly(InodeId dir) {
+  return Key(kReadOnly).u64(dir.value).take();
+}
 std::string schedules() {
   return Key(kVersion).sub('t').take();
 }

@@ -22,7 +22,7 @@ namespace keys {
 inline constexpr char kInode = 'I', kDentry = 'D', kChunk = 'C', kXattr = 'X', kOrphan = 'O',
                       kGarbage = 'G', kSession = 'S', kReply = 'R', kMap = 'M', kPoolUse = 'U',
                       kCounters = 'N', kVersion = 'V', kDentriesEnd = 'E', kQuota = 'Q',
-                      kTrash = 'T', kExpiry = 'Y', kHistory = 'H';
+                      kTrash = 'T', kExpiry = 'Y', kHistory = 'H', kReadOnly = 'W';
 
 std::string inode(InodeId ino);
 std::string dentry(InodeId parent, uint64_t cookie, std::string_view name);
@@ -85,6 +85,8 @@ std::string trashQueue();             // prefix
 std::string expiryRule(InodeId dir);
 std::string expiryRules();  // prefix
 std::string expiryMark(InodeId ino);
+
+std::string readOnly(InodeId dir);
 
 // Snapshots and versions. A *version* is an old value of a record, kept because a snapshot shows
 // that value (versions.h). `last` is the number of the newest snapshot that shows the version. The

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "mds/expiry/rules.h"
+#include "mds/readonly/records.h"
 #include "mds/state/keys.h"
 #include "mds/state/machine.h"
 #include "mds/state/versions.h"
@@ -216,6 +217,10 @@ Result<std::vector<Orphan>> Machine::orphans(InodeId after, size_t limit) {
     out.push_back({it->first, it->second, state_.condemned.contains(it->first)});
   }
   return out;
+}
+
+ReadOnlyRecords Machine::readOnly() {
+  return ReadOnlyRecords(state_);
 }
 
 ExpiryRules Machine::expiry() {

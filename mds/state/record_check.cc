@@ -91,6 +91,8 @@ Result<void> checkRecord(std::string_view key, std::string_view value) {
     case keys::kExpiry:
       if (key.starts_with(keys::expiryRules())) return outcome(decodeExpiryRule(key, value));
       return outcome(decodeNumber(key, value));
+    case keys::kReadOnly:
+      return outcome(decodeNumber(key, value));
     case keys::kHistory:
       return outcome(decodeHistoryEvent(key, value));
     case keys::kTiering:

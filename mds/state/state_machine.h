@@ -55,7 +55,7 @@ class AuditTrail;
 // of an MDS group refuse each other if their versions differ, and apply() refuses a command of a
 // higher version. A new release must not change the result of an existing command, because it
 // replays older releases' commands: after a crash, to catch up with a group, and in a restore.
-inline constexpr uint32_t kCommandRules = 25;
+inline constexpr uint32_t kCommandRules = 26;
 
 struct Dentry {
   std::string name;
@@ -181,6 +181,7 @@ class ExpiryRules;
 class OwnerTable;
 class QuotaTable;
 class TierRecords;
+class ReadOnlyRecords;
 class TrashTable;
 
 class StateMachine {
@@ -297,6 +298,8 @@ class StateMachine {
   virtual TrashTable& trash() = 0;
   // For queries only (mds/expiry/rules.h).
   virtual ExpiryRules expiry() = 0;
+  // For queries only (mds/readonly/records.h).
+  virtual ReadOnlyRecords readOnly() = 0;
   // The values of `cairn config set`, sorted by name.
   virtual Result<StoredSettings> settings() = 0;
 

@@ -104,6 +104,10 @@ class Verifier {
           with(decodeNumber(key, value), needsInode);
         break;
       }
+      case keys::kReadOnly:
+        with(decodeNumber(key, value),
+             [&](auto&) { inodes_.try_emplace(InodeId(keys::be64(key, 1))); });
+        break;
       case keys::kHistory:
         with(decodeHistoryEvent(key, value), [](auto&) {});
         break;

@@ -54,6 +54,7 @@ class BatchRun : public Load {
   }
   void check(size_t expectedLosses = 0) {
     CHECK(lostSessions == expectedLosses);
+    CHECK(readOnlyErrors == 0);
     unmountAll();
     checkAtRest(Equality::kBelowSize);
   }
@@ -62,6 +63,7 @@ class BatchRun : public Load {
   size_t instant = 0;       // changes that waited for no server
   size_t instantNames = 0;  // changes of names that waited for no server; needs `batch`
   size_t lostSessions = 0;
+  size_t readOnlyErrors = 0;  // of the agents; a test that expects some resets this count
 
  private:
   Task<Result<void>> counted(size_t m, InodeId in, PathStep step) {
@@ -86,7 +88,10 @@ class BatchRun : public Load {
         using enum Errc;
         const std::set usual{kNotFound, kExists, kNotDirectory, kIsDirectory,
                              kNotEmpty, kStale,  kLoop,         kPermission};
-        if (!done && !usual.contains(done.error().code)) failure_ = done.error().text();
+        if (!done && done.error().code == kReadOnly)
+          ++readOnlyErrors;
+        else if (!done && !usual.contains(done.error().code))
+          failure_ = done.error().text();
       }
     }
     --agents_;

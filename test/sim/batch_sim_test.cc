@@ -54,6 +54,31 @@ TEST_CASE("batches: three mounts change one tree under faults, and no batch is r
   });
 }
 
+TEST_CASE("batches: a read-only tree keeps all accepted changes, and takes no others") {
+  forSeeds(2, [](uint64_t seed) {
+    ClusterOptions options = BatchRun::kUsual;
+    options.audit = true;  // its index finds the directories of hard links
+    BatchRun run(seed, options);
+    SimWorld& world = run.cluster.world;
+    for (size_t m : {0, 0, 0, 1, 1, 2}) run.startAgent(m, 30);
+    const auto intoBurst = [&] {
+      return run.go(2400ms - world.elapsed() % 1200ms + upTo(world, 30ms));
+    };
+    while (intoBurst()) {
+      run.cluster.administer([&](auto m) { m.initReadonlySet().setDir(run.top.value); });
+      const std::string frozen = run.tree(BatchRun::kPlain);
+      if (world.chance(0.3)) killDaemon(run);
+      intoBurst();
+      for (size_t m : {0, 1, 2}) REQUIRE(run.tree(m) == frozen);
+      run.cluster.administer([&](auto m) { m.initReadonlyUnset().setDir(run.top.value); });
+    }
+    run.finish();
+    CHECK(std::exchange(run.readOnlyErrors, 0) > 0);
+    run.must({{PathStep::kWrite, "last", "x"}});
+    run.check();
+  });
+}
+
 TEST_CASE("batches: a crash leaves a prefix of the changes, with all that were synced") {
   forSeeds(4, [](uint64_t seed) {
     BatchRun run(seed);

@@ -98,6 +98,7 @@ mds::MdsOptions SimCluster::mdsOptions() const {
   o.server.sessionTimeout = 60s;
   o.server.outageGrace = options_.outageGrace;
   o.server.gcInterval = 200ms;
+  o.server.audit.on = options_.audit;
   if (options_.journal) o.server.backup = {.directory = "backup", .interval = {}};
   return o;
 }

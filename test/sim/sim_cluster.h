@@ -56,6 +56,7 @@ struct ClusterOptions {
   bool relocks = false;    // for all mounts
   Duration outageGrace{};
   bool journal = false;  // if true, the MDS keeps the journal of moves, which a restore redoes
+  bool audit = false;    // if true, a single MDS keeps the audit trail; a group always does
 };
 
 class SimCluster {

@@ -15,6 +15,7 @@ import subprocess
 import sys
 import time
 import zlib
+from collections.abc import Callable
 
 BUILD = os.path.abspath(sys.argv[1]) if len(sys.argv) > 1 else os.path.abspath("build")
 CAIRN = os.path.join(BUILD, "tools/cairn")
@@ -89,6 +90,15 @@ def eventually(condition, what, seconds=30.0):
         waited = time.monotonic() - began
         check(waited < seconds, f"not within {seconds} s: {what}")
         time.sleep(0.05 if waited < 1 else 0.2)  # many conditions start a process, and tests share the CPUs
+
+
+def error_of(action: Callable[..., object], *arguments: object) -> int | None:
+    """Returns the errno with which the action fails."""
+    try:
+        action(*arguments)
+    except OSError as error:
+        return error.errno
+    return None
 
 
 def check_reports():

@@ -9,18 +9,10 @@ import json
 import os
 import signal
 import subprocess
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 
-from harness import CAIRN, SHORT_LEASE, Cluster, check, fingerprint, same, say, sh, write
-
-
-def error_of(action: Callable[[], object]) -> int | None:
-    try:
-        action()
-    except OSError as error:
-        return error.errno
-    return None
+from harness import CAIRN, SHORT_LEASE, Cluster, check, error_of, fingerprint, same, say, sh, write
 
 
 def fresh(name: str) -> Path:

@@ -112,6 +112,7 @@ int main(int argc, char** argv) {
   addSnapshotCommand(app, exitCode);
   mirror::addCommand(app, exitCode);
   addQuotaCommand(app, exitCode);
+  addReadOnlyCommand(app, exitCode);
   addTrashCommand(app, exitCode);
   addExpireCommand(app, exitCode);
   tier::addCommand(app, exitCode);

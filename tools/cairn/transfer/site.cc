@@ -34,6 +34,7 @@ Task<Result<void>> withSite(Env& env, std::vector<Endpoint> servers, std::string
   options.mds = servers;
   options.readaheadBytes = 2 * kMiB;  // many files are read at once
   options.access.when = client::AccessPolicy::When::kNever;
+  options.ignoresReadOnly = true;
   auto fs =
       co_await client::Filesystem::mount(env, options, {title, Daemon::hostName(), Daemon::pid()});
   CO_TRY(fs);

@@ -95,13 +95,14 @@ class Store:
         self.volumes.write(volume)
 
     def remove_volume(self, volume: Record) -> None:
-        """If chattr(1) protects a file, or a snapshot in the volume is locked, fails and leaves the volume whole."""
+        """If a file is protected or read-only, or a snapshot in the volume is locked, fails and leaves the volume whole."""
         self._check_unprotected(volume)
         if volume.ready:
             # The MDS cannot list the snapshots of a subtree, and it scans all snapshots for each .snap that is read.
             # So one list of all is cheapest. Its paths begin at the filesystem's root, which may lie above the mount.
             self._check_unlocked(["--cluster", self._servers],
                                  lambda directory, _: f"/{self._site.directory}/trees/{volume.id}/" in directory)
+            self._check_writable(volume)
         try:
             self._remove_volume(volume)
         except PermissionError:
@@ -134,6 +135,11 @@ class Store:
             if each.get("locked_until") and wanted(each["dir"], each["name"]):
                 raise Failure(Code.FAILED_PRECONDITION, f"the snapshot {each['name']!r} of {each['dir']!r} is locked; "
                               "wait for the end of the lock, or lift it with: cairn snapshot unlock")
+
+    def _check_writable(self, volume: Record) -> None:
+        for each in json.loads(self._cairn("readonly", "ls", "--json", "--cluster", self._servers)):
+            if f"/{self._site.directory}/trees/{volume.id}/" in each["dir"] + "/":
+                raise Failure(Code.FAILED_PRECONDITION, f"{each['dir']!r} is read-only; lift that with: cairn readonly unset")
 
     def _check_unprotected(self, volume: Record) -> None:
         with contextlib.suppress(FileNotFoundError), open_below(self._trees, volume.id) as tree:

@@ -112,7 +112,8 @@ Task<Outcome<File>> EventQueue::tryLock() {
   CO_TRY(all);
   auto attr = co_await ensureQueueEntry(*store_, *all, kEventLockFile, S_IFREG);
   CO_TRY(attr);
-  auto opened = co_await fs.open(attr->ino, O_RDONLY | O_NOATIME, false, store_->caller);
+  // In a read-only directory this open fails. An event that cannot be removed must not be sent.
+  auto opened = co_await fs.open(attr->ino, O_WRONLY, false, store_->caller);
   CO_TRY(opened);
   const File file = store_->own(std::move(*opened));
   const uint64_t byte = directory_.ino.value;

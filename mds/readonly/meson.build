@@ -1,0 +1,1 @@
+mds_sources += files('guard.cc', 'records.cc')
