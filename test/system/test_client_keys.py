@@ -9,11 +9,11 @@ import os
 import signal
 import subprocess
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from harness import CAIRN, Cluster, alive, check, eventually, say, sh, write
+from harness import CAIRN, Cluster, alive, check, error_of, eventually, say, sh, write
 
 DATA = os.urandom(100_000)
 
@@ -29,14 +29,6 @@ def listed() -> dict[str, Any]:
 def refused(says: str, *words: str) -> None:
     r = subprocess.run([CAIRN, *words, "--data", c.data], capture_output=True, text=True, timeout=60, check=False)
     check(r.returncode == 1 and says in r.stderr, f"{words} should say {says!r}: {r}")
-
-
-def error_of(action: Callable[[], object]) -> int | None:
-    try:
-        action()
-    except OSError as e:
-        return e.errno
-    return None
 
 
 @contextlib.contextmanager
@@ -103,8 +95,10 @@ def transfers() -> None:
     too_weak("snapshot", "receive", target, "--key", stream=changes)
     too_weak(*run)
     too_weak("mirror", "promote", target, "--key")
+    too_weak("mirror", "promote", target, "--as-is", "--key")
     c.cairn(*run, key("ops"))
     check(os.listdir(target) == ["new"], "the target accepts rounds after a refused promotion")
+    c.cairn("readonly", "unset", target, "--key", key("ops"))
     c.cairn("mirror", "promote", target, "--as-is", "--key", key("laptop"))
 
 

@@ -65,6 +65,10 @@ def sync(top: str = "src") -> None:
     same(fingerprint("src"), fingerprint(COPY), "the two sides")
 
 
+def writable(top: str) -> bool:
+    return subprocess.run(["touch", top], capture_output=True, check=False).returncode == 0
+
+
 def link(fault: str, *options: str) -> None:
     set_target("src", f"localhost:{os.getcwd()}/{COPY}", "--keep=1", *options)
     run_words["src"] += ["--rsh", f"sh {near.root}/shell {fault}", "--remote-cairn", CAIRN]
@@ -196,6 +200,7 @@ def seeded_and_full() -> None:
     check(snapshots("src") == snapshots(COPY), f"failed rounds leave snapshots: {snapshots(COPY)}")
     check(status()["bytes_sent"] < 8 * KIB, "the seed is not used")
     mirror("rm", COPY)
+    check(writable(COPY), "a former target is read-only")
     once(fails="does not belong")
 
 
@@ -204,6 +209,7 @@ def failover() -> None:
     link("good")
     sync()
     complete = fingerprint(COPY)
+    check(not writable(COPY), "a new target is writable")
     kill_while_applying("unsent")
     mirror("rm", COPY, fails="interrupted round")
     mirror("promote", COPY)
@@ -218,6 +224,8 @@ def failover() -> None:
     sync(COPY)
     check(glob.glob("src/.snap/before-rollback-*/unsent"), "the unsent changes are lost")
     check(status(COPY)["bytes_sent"] < 8 * KIB, "the failback is a full copy")
+    check(not writable("src"), "a demoted directory is writable")
+    near.cairn("readonly", "unset", "src")
     write("src/mine", b"mine")
     once(COPY, fails="has changed since")  # a resync allows one rollback
 

@@ -193,6 +193,7 @@ def mirror_and_failback() -> None:
     for script, top in (("true", "src"), ("chattr +i plain", "src"), ("chattr -R -i fixed", "copy")):
         run(script, top)
         mirror_round("src", "copy")
+    sh([CAIRN, "readonly", "unset", "copy"])
     run("echo early >>logs/log", "copy")
     refusal = subprocess.run([CAIRN, "mirror", "promote", "copy"], capture_output=True, check=False)
     check(refusal.returncode == 1 and b"logs/log: it is append-only" in refusal.stderr, f"the promotion: {refusal}")

@@ -4,6 +4,7 @@
 
 #include "common/base/text.h"
 #include "tools/cairn/mirror/side.h"
+#include "tools/cairn/read_only.h"
 #include "tools/cairn/transfer/spool.h"
 #include "tools/cairn/transfer/tree_update.h"
 
@@ -85,6 +86,27 @@ Task<Result<std::string>> restoreLastComplete(Ledger& ledger, std::string mirror
   co_return newest->name;
 }
 
+// Fails if the directory is read-only, and this process's key cannot change that.
+Task<Result<void>> checkMayUnprotect(Site& site, Directory dir) {
+  if (transfer::checkSnapshotRight(site, dir.path)) co_return {};
+  auto isSet = co_await isSetReadOnly(site.mds, dir.ino);
+  CO_TRY(isSet);
+  if (!*isSet) co_return {};
+  co_return fail(
+      Errc::kPermission,
+      quotedName(dir.path) + " is read-only; to make it writable, use a key with the role admin");
+}
+
+Task<Result<void>> unprotect(Ledger& ledger) {
+  CO_TRY(co_await checkMayUnprotect(ledger.site, ledger.dir));
+  auto done = co_await unsetReadOnly(ledger.site.mds, ledger.dir.ino);
+  if (failedWith(done, Errc::kReadOnly))
+    std::cerr << "cairn: " << quotedName(ledger.dir.path) << ": " << done.error().message << "\n";
+  else if (!failedWith(done, Errc::kNotSupported) && !failedWith(done, Errc::kPermission))
+    co_return done;
+  co_return {};
+}
+
 Task<Result<void>> becomeSource(bool asIs, Ledger& ledger) {
   auto member = co_await load<Membership>(ledger);
   CO_TRY(member);
@@ -104,6 +126,8 @@ Task<Result<void>> becomeSource(bool asIs, Ledger& ledger) {
   CO_TRY(co_await clearNotes(ledger, {kResyncNote, Progress::kNote}));
   CO_TRY(co_await store(ledger, Membership{Role::kSource, member->id}));
   CO_TRY(co_await ledger.set(kFenceNote, ""));
+  // This step is last, so that a repeated promotion cannot roll back the writes of programs.
+  CO_TRY(co_await unprotect(ledger));
   std::cout << quotedName(ledger.dir.path) << " is now a source; " << state << "\n";
   co_return {};
 }
@@ -115,13 +139,10 @@ Task<Result<void>> promoteAt(bool asIs, Site& site, Directory dir) {
   CO_TRY(member);
   if (member->role == Role::kSource) {
     std::cout << quotedName(dir.path) << " is a source already\n";
-    co_return {};
+    co_return co_await unprotect(*ledger);
   }
-  if (member->role == Role::kTarget && !asIs) {
-    auto allowed = transfer::checkSnapshotRight(site, dir.path);
-    if (!allowed) allowed.error().message += ", or add --as-is to keep the files as they are";
-    CO_TRY(allowed);
-  }
+  if (member->role == Role::kTarget && !asIs) CO_TRY(transfer::checkSnapshotRight(site, dir.path));
+  CO_TRY(co_await checkMayUnprotect(site, dir));
   CO_TRY(co_await ledger->set(kFenceNote, "1"));
   co_return co_await afterRound(site, dir, std::bind_front(becomeSource, asIs));
 }
@@ -137,13 +158,17 @@ Task<Result<void>> becomeTarget(Ledger& ledger) {
                                           " belongs to no mirror, and has no snapshot that could "
                                           "be a base; let the source make a new directory");
   }
+  auto guarded = co_await setReadOnly(ledger.site.mds, ledger.dir.ino);
+  if (!failedWith(guarded, Errc::kNotSupported) && !failedWith(guarded, Errc::kPermission))
+    CO_TRY(guarded);
   if (member->role == Role::kNone || member->role == Role::kSource) {
     CO_TRY(
         co_await clearNotes(ledger, {kResyncNote, kSendingNote, kCoverageNote, Progress::kNote}));
     CO_TRY(co_await store(ledger, Membership{Role::kDemoted, member->id}));
   }
   CO_TRY(co_await ledger.set(kFenceNote, ""));
-  std::cout << quotedName(ledger.dir.path) << " is now a target; let no program write to it\n";
+  std::cout << quotedName(ledger.dir.path) << " is now a target"
+            << (guarded ? ", and read-only\n" : "; let no program write to it\n");
   co_return {};
 }
 
@@ -169,6 +194,9 @@ Task<Result<void>> forget(Ledger& ledger) {
     co_return fail(Errc::kBusy,
                    quotedName(ledger.dir.path) +
                        " holds an interrupted round; first undo it with: cairn mirror promote");
+  auto member = co_await load<Membership>(ledger);
+  CO_TRY(member);
+  if (member->role != Role::kSource) CO_TRY(co_await unprotect(ledger));
   CO_TRY(co_await transfer::discardSpool(ledger));
   CO_TRY(co_await clearNotes(ledger, {Settings::kNote, Progress::kNote, kSendingNote, kCoverageNote,
                                       kResyncNote, Membership::kNote, kFenceNote}));

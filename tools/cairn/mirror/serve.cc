@@ -9,6 +9,7 @@
 #include "common/base/text.h"
 #include "tools/cairn/mirror/link.h"
 #include "tools/cairn/mirror/side.h"
+#include "tools/cairn/read_only.h"
 #include "tools/cairn/transfer/commands.h"
 #include "tools/cairn/transfer/spool.h"
 #include "tools/cairn/transfer/tree_update.h"
@@ -120,6 +121,8 @@ class TargetRound {
     auto ledger = co_await Ledger::open(site, *tree);
     CO_TRY(ledger);
     CO_TRY(co_await store(*ledger, Membership{Role::kTarget, offer_.id}));
+    auto guarded = co_await setReadOnly(site.mds, tree->ino);
+    if (!failedWith(guarded, Errc::kNotSupported)) CO_TRY(guarded);
     co_return co_await complete(*ledger, input.snapshot.name);
   }
 
