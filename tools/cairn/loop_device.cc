@@ -99,6 +99,7 @@ Result<std::string> attachLoop(int fd, bool readOnly,
     // Another process has taken the device, or is releasing it again.
     if ((errno != EBUSY && errno != ENXIO) || tries == kTries)
       return fail(loopError(errno, device));
+    if (holder) holder->reset();  // an exclusive open would block the device's owner
   }
 }
 
