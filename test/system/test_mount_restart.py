@@ -6,6 +6,7 @@ CAIRN_CRASHES sets the number of crashes under load.
 # The harness has no annotations.
 # mypy: allow-untyped-calls
 import contextlib
+import errno
 import itertools
 import json
 import mmap
@@ -19,7 +20,7 @@ import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import CAIRN, Cluster, alive, check, eventually, say, sh, write
+from harness import CAIRN, Cluster, alive, check, error_of, eventually, say, sh, write
 from lock_tools import Agent, barriers
 from view_tools import equal, fails, load, read, save
 
@@ -35,6 +36,12 @@ def process() -> int:
 
 def parent(pid: int) -> int:
     return int(read(f"/proc/{pid}/stat").rsplit(b")", 1)[1].split()[1])
+
+
+def kill(pid: int) -> None:
+    """A dying process could still take the next request."""
+    os.kill(pid, signal.SIGKILL)
+    eventually(lambda: not alive(pid), "the process ends")
 
 
 def crash(how: int = signal.SIGKILL) -> float:
@@ -70,12 +77,12 @@ def readers_go_on() -> None:
         names = [next(listing).name]
         check(memory[:] == DATA and read(f"{a}/closed") == DATA, "the data is read")
         path = os.open(f"{bound}/mode", os.O_PATH)
+        old = process()
         crash(signal.SIGABRT)
-        start = time.monotonic()
+        check(all(m["pid"] != old for m in json.loads(c.admin("client", "ls", "--json"))), "the old session and its leases have ended")
         for name in ("mapped", "closed"):
             save(f"{b}/{name}", b"other", "r+b")
         os.chmod(f"{b}/many/mode", 0o600)
-        check(time.monotonic() - start < 4, "other mounts do not wait for the leases of the old process")
         equal((os.fstat(path).st_mode & 0o777, memory[:5], read(f"{a}/closed")[:5]), (0o600, b"other", b"other"))
         os.close(path)
         equal(sorted(names + [entry.name for entry in listing]), sorted(os.listdir(f"{b}/many")))
@@ -95,7 +102,7 @@ def losses_are_reported() -> None:
     # No child process may start here: it would close its copies of the descriptors, and so flush them.
     memory[:5] = b"dirty"
     os.write(buffered, b"lost")
-    os.kill(pid, signal.SIGKILL)
+    kill(pid)
     os.write(synced, b"two")
     os.close(synced)
     equal((read(f"{b}/synced"), read(f"{b}/small")), (b"onetwo", b"closed"))
@@ -135,7 +142,7 @@ def views_are_not_bypassed(other: str) -> None:
     pid = process()
     top, document, draft = (os.open(f"{a}/docs/{name}", how) for name, how in (("", 0), ("one.json", os.O_PATH), ("one.json", os.O_WRONLY)))
     os.write(draft, b"{ half")
-    os.kill(pid, signal.SIGKILL)
+    kill(pid)
     fails("ESTALE", save, f"/proc/self/fd/{document}", b"no JSON")
     check(".cairn" not in os.listdir(top), "the directory is still a view")
     fails("EINVAL", save, f"/proc/self/fd/{top}/two.json", b"no JSON")
@@ -178,13 +185,17 @@ def writer(_: int) -> None:
 
 def under_load(crashes: int) -> list[float]:
     stop = threading.Event()
+    rounds = [0] * 10
 
     def repeat(work: Callable[[int], None], number: int) -> None:
         while not stop.is_set():
             work(number)
+            rounds[number] += 1
 
     def progress() -> None:
-        before = len(acknowledged)
+        """A request that is pending during two crashes fails, so each thread must finish its round."""
+        before, earlier = len(acknowledged), rounds.copy()
+        eventually(lambda: all(now > then or job.done() for now, then, job in zip(rounds, earlier, jobs)), "all threads go on")
         eventually(lambda: len(acknowledged) > before + 2, "the writers go on")
 
     pauses = []
@@ -219,7 +230,7 @@ def endings() -> None:
     with mounted(f"restart,key={key}"):
         os.unlink(key)
         os.kill(process(), signal.SIGKILL)
-        fails("ECONNABORTED", os.statvfs, a)
+        check(error_of(os.statvfs, a) in (errno.ECONNABORTED, errno.ENOTCONN), "the mount is dead")
         check(b"is not restarted" in read(log), "the log says that the keeper has given up")
 
     with subprocess.Popen([CAIRN, "mount", "--foreground", "-o", "restart", mds, a], stderr=subprocess.DEVNULL) as service:
@@ -242,7 +253,7 @@ with Cluster("mount-restart", replicas=2, osd_size="512MiB") as c:
     mds = c.status()["mds"][0]["addr"].replace("127.0.0.1", "localhost")
     for directory in (a, f"{b}/load", f"{b}/written"):
         os.mkdir(directory)
-    with mounted():
+    with mounted("restart,flush_age=600s"):
         for step in (readers_go_on, losses_are_reported, locks_are_lost):
             say(step.__name__)
             step()

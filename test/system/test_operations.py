@@ -8,11 +8,11 @@ import os
 import resource
 import signal
 import subprocess
-import sys
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import BUILD, CAIRN, SHORT_LEASE, Cluster, alive, check, eventually, say, sh, skip, write
+from booted_hosts import hide_other_mounts
+from harness import CAIRN, SHORT_LEASE, Cluster, alive, check, eventually, say, sh, skip, write
 
 
 def refused(c: Cluster, *words: str) -> str:
@@ -132,8 +132,7 @@ def unmount(c: Cluster, at: str, pid: int, killed: bool) -> None:
 
 if os.getuid() != 0:
     skip("umount waits only for the mounts of root")
-if sys.argv[-1] != "unshared":
-    os.execvp("unshare", ["unshare", "--mount", sys.executable, sys.argv[0], BUILD, "unshared"])
+hide_other_mounts()
 with Cluster("operations", osd_size="512MiB", settings=SHORT_LEASE) as cluster:
     install_helper(cluster)
     maintenance(cluster)

@@ -8,7 +8,7 @@ import signal
 import subprocess
 from pathlib import Path
 
-from harness import CAIRN, SHORT_LEASE, Cluster, check, eventually, say
+from harness import CAIRN, SHORT_LEASE, Cluster, eventually, say
 
 
 def start(*words: str) -> subprocess.Popen[bytes]:
@@ -23,6 +23,10 @@ def wait_told(part: str, kind: str, text: str) -> None:
         lines = Path(c.root, "notify.out").read_text().split("\n")[:-1]
         return any(alert["kind"] == kind and text in alert["text"] for line in lines for alert in json.loads(line)[part])
     eventually(found, f"{part}: {kind}: {text}")
+
+
+def wait_notice(text: str) -> None:
+    eventually(lambda: any(text in notice for notice in c.status()["notices"]), f"the status says: {text}")
 
 
 c = Cluster("safeguards", osds=2, replicas=2, osd_size="512MiB", settings=SHORT_LEASE)
@@ -45,8 +49,8 @@ with c, contextlib.ExitStack() as running:
         c.admin("config", "set", *setting)
     alerts = {"mirror": "/home has no runner", "metadata-backup": "the copy of the metadata", "scrub-overdue": "osd.1"}
     for name, says in alerts.items():
+        wait_notice(says)
         wait_told("begun", name, says)
-        check(any(says in notice for notice in c.status()["notices"]), f"the status has a notice for {name}")
 
     say("all three return")
     c.up()

@@ -11,6 +11,7 @@ import stat
 import subprocess
 from collections.abc import Iterator
 
+from booted_hosts import hide_other_mounts
 from harness import BUILD, REPORTS, alive, check, check_reports, eventually, need, say, sh, skip
 
 USER = 65534
@@ -34,7 +35,7 @@ def desktop() -> Iterator[None]:
     """A private mount namespace in which the user has a home, the programs, and /dev/fuse as udev sets it up."""
     if not os.path.exists("/dev/fuse") or ctypes.CDLL(None).unshare(CLONE_NEWNS) != 0:
         skip("needs /dev/fuse and a mount namespace: run as root")
-    sh(["mount", "--make-rprivate", "/"])
+    hide_other_mounts()
     os.chdir(BUILD)  # the build directory may lie below /mnt
     home = "system/unprivileged"
     shutil.rmtree(home, ignore_errors=True)
@@ -95,7 +96,7 @@ with desktop():
 
     say("with the option restart, a killed mount comes back")
     user(f"cairn mount -o restart {address} second")
-    (crashing,) = (m["pid"] for m in json.loads(user("cairn client ls --json")) if m["mount"].endswith("/second") and alive(m["pid"]))
+    _, crashing = max((m["id"], m["pid"]) for m in json.loads(user("cairn client ls --json")) if m["mount"].endswith("/second"))
     user(f"{{ kill -9 {crashing}; cmp original -; }} < second/file; fusermount3 -u second")
 
     say("a killed mount is cleared away and replaced")

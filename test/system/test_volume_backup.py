@@ -9,7 +9,7 @@ import os
 import subprocess
 from collections.abc import Sequence
 
-from harness import CAIRN, SHORT_LEASE, Cluster, check, need, say, sh
+from harness import CAIRN, SHORT_LEASE, Cluster, check, eventually, need, say, sh
 
 need("qemu-img", "qemu-io", "prlimit", "strace")
 KIB, MIB = 1 << 10, 1 << 20
@@ -39,6 +39,7 @@ with Cluster("volume_backup", osds=3, replicas=2, settings=SHORT_LEASE) as c:
     def put(offset: int, data: bytes) -> None:
         with open(file, "r+b", buffering=0) as f:
             os.pwrite(f.fileno(), data, offset)
+            os.fsync(f.fileno())
 
     def punch(offset: int, length: int) -> None:
         sh(["fallocate", "--punch-hole", "--offset", str(offset), "--length", str(length), file])
@@ -92,6 +93,7 @@ with Cluster("volume_backup", osds=3, replicas=2, settings=SHORT_LEASE) as c:
 
     say("a move to an erasure code changes nothing, and an export's writes and discards are found")
     c.admin("pool", "create", "stripes", "--ec", "2+1")
+    eventually(c.whole, "the new pool is ready")
     c.admin("pool", "migrate", "default", "stripes")
     check(backup("incr")[1] == 0, "no data")
     uri = c.admin("volume", "export", "vm").split()[0]
