@@ -36,6 +36,22 @@ osd:
   tolerations: []
   priorityClassName: system-cluster-critical
 
+s3:
+  enabled: false # true: gateways at https://s3.NAMESPACE.svc
+  replicas: 2
+  keysSecret: "" # has the file credentials of cairn-s3-access(7); empty: cairn-s3, with a generated key
+  tlsSecret: "" # has tls.crt and tls.key; empty: cairn-s3-tls, with a generated certificate
+  directory: s3 # of the buckets, at the top of the filesystem
+  role: confined # of the gateways' key; mount: for a directory that has files; admin: also for lifecycle transitions
+  settings: {} # of [gateway] in cairn.conf(5), like {s3_domain: s3.example.org}
+  drainSeconds: 30 # how long a pod that ends waits for its clients
+  serviceType: ClusterIP # or NodePort, or LoadBalancer
+  serviceAnnotations: {}
+  resources:
+    requests: {cpu: 100m, memory: 512Mi}
+  nodeSelector: {}
+  tolerations: []
+
 notify:
   secret: "" # has the url of a webhook, and a key with the role monitor; empty: no notifications
   options: [] # of `cairn notify`, like [--name=lab, --delay=5min]

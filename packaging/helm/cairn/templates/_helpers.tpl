@@ -40,11 +40,30 @@ securityContext:
   seccompProfile: {{ toJson .Values.cluster.seccompProfile }}
 {{- end }}
 
-{{/* The fields that the containers with pod.py share. More entries of `env` may follow. */}}
-{{- define "cairn.container" -}}
+{{/* For (SECTION SETTINGS): more entries of a container's `args`. */}}
+{{- define "cairn.settings" }}
+{{- range $key, $value := last . }}
+            - {{ kindIs "string" $value | ternary $value (toJson $value) | printf "--set=%s.%s=%s" (first $) $key | quote }}
+{{- end }}
+{{- end }}
+
+{{/* For (AUTHORITY SUBJECT HOSTS): the data of a Secret, as JSON, with a new certificate for these hosts and 127.0.0.1. */}}
+{{- define "cairn.certificate" }}
+{{- $authority := genCA (first .) 36500 }}
+{{- $own := genSignedCert (index . 1) (list "127.0.0.1") (last .) 36500 $authority }}
+{{- dict "ca.crt" (b64enc $authority.Cert) "tls.crt" (b64enc $own.Cert) "tls.key" (b64enc $own.Key) | toJson }}
+{{- end }}
+
+{{/* The fields of a container that runs the image without privileges. */}}
+{{- define "cairn.unprivileged" -}}
 image: {{ .Values.image }}
 securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
 terminationMessagePolicy: FallbackToLogsOnError
+{{- end }}
+
+{{/* The fields that the containers with pod.py share. More entries of `env` may follow. */}}
+{{- define "cairn.container" -}}
+{{ include "cairn.unprivileged" . }}
 volumeMounts:
   - {name: data, mountPath: /var/lib/cairn}
   - {name: secrets, mountPath: /etc/cairn, readOnly: true}

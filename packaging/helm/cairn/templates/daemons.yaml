@@ -101,9 +101,7 @@ spec:
             {{- if $inGroup }}
             - --set=mds.group=main
             {{- end }}
-            {{- range $key, $value := $own.settings }}
-            - {{ kindIs "string" $value | ternary $value (toJson $value) | printf "--set=%s.%s=%s" $role $key | quote }}
-            {{- end }}
+            {{- include "cairn.settings" (list $role $own.settings) }}
           ports:
             - {name: metrics, containerPort: {{ $metricsPort }}}
           {{- if $isMds }}

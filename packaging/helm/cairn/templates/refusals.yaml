@@ -12,6 +12,10 @@
   {{- end }}
 {{- end }}
 
+{{- if (.Values.s3).enabled }}
+  {{- include "cairn.checkS3" . }}
+{{- end }}
+
 {{- if .Values.cluster.enabled }}
   {{- if lt (int .Values.osd.count) (int .Values.cluster.copies) }}
     {{- fail "osd.count: is below cluster.copies, and each copy needs an OSD; add OSDs, or lower cluster.copies" }}

@@ -1,11 +1,17 @@
 {{- if and .Values.cluster.enabled .Values.cluster.createSecrets }}
 {{- $new := dict "cairn" (dict "key" (randBytes 32 | sha256sum | printf "cairn1:%s\n" | b64enc)) }}
 {{- if gt (int .Values.mds.count) 1 }}
-{{- $authority := genCA "etcd authority" 36500 }}
 {{- $hosts := include "cairn.each" (list . "mds" "HOST") | splitList "," | toJson | fromJsonArray }}
-{{- $member := genSignedCert "" (list "127.0.0.1") $hosts 36500 $authority }}
-{{- $files := dict "ca.crt" (b64enc $authority.Cert) "tls.crt" (b64enc $member.Cert) "tls.key" (b64enc $member.Key) }}
-{{- $_ := set $new "cairn-etcd" $files }}
+{{- $_ := include "cairn.certificate" (list "etcd authority" "" $hosts) | fromJson | set $new "cairn-etcd" }}
+{{- end }}
+{{- if and (.Values.s3).enabled (not .Values.s3.keysSecret) }}
+{{- $form := "[default]\naws_access_key_id = CAIRN%s\naws_secret_access_key = %s\n" }}
+{{- $_ := printf $form (randAlphaNum 15 | upper) (randAlphaNum 40) | b64enc | dict "credentials" | set $new "cairn-s3" }}
+{{- end }}
+{{- if and (.Values.s3).enabled (not .Values.s3.tlsSecret) }}
+{{- $name := print "s3." .Release.Namespace }}
+{{- $hosts := list "localhost" "s3" $name (print $name ".svc") (print $name ".svc.cluster.local") }}
+{{- $_ := include "cairn.certificate" (list "S3 authority" "s3" $hosts) | fromJson | set $new "cairn-s3-tls" }}
 {{- end }}
 {{- range $name, $data := $new }}
 ---

@@ -1,0 +1,84 @@
+"""The steps before and after the S3 gateway of a pod. packaging/helm/README.md has the reasons.
+
+  gateway.py prepare DIRECTORY ROLE SECRETS PRIVATE   makes the directory of the buckets, and fills PRIVATE with keys
+  gateway.py drain PORT SECONDS                       returns when no client is connected, or after that time
+
+SECRETS is a directory with the cluster's `key` and the `credentials` of S3. Environment: CAIRN_CLUSTER.
+"""
+import json
+import os
+import signal
+import subprocess
+import sys
+import time
+from pathlib import Path
+from typing import Any
+
+ESTABLISHED = "01"  # in /proc/net/tcp
+
+
+def key_command(cluster_key: Path, *words: str | Path) -> subprocess.CompletedProcess[str]:
+    return subprocess.run(["cairn", "key", *words, f"--key={cluster_key}"], text=True, capture_output=True)
+
+
+def valid_key(cluster_key: Path, name: str) -> Any:
+    """Waits for a metadata server. None if there is no such key."""
+    while (listed := key_command(cluster_key, "ls", "--json")).returncode:
+        print("waiting:", listed.stderr.strip(), flush=True)
+        time.sleep(2)
+    return next((key for key in json.loads(listed.stdout) if key["name"] == name and not key["revoked"]), None)
+
+
+def make_directory(cluster_key: Path, directory: str) -> None:
+    try:
+        import cairn
+        with cairn.Filesystem(os.environ["CAIRN_CLUSTER"], cluster_key) as filesystem:
+            filesystem.makedirs(directory, 0o750, exist_ok=True)
+    except ImportError as error:
+        sys.exit(f"image: is older than the chart ({error}); build it again with the current Containerfile")
+    except OSError as error:
+        sys.exit(f"s3.directory: cannot be created ({error}); remove that cause, or name another directory")
+
+
+def prepare(directory: str, role: str, secrets: Path, private: Path) -> None:
+    cluster_key, own_key = secrets / "key", private / "key"
+    name = f"gateway-{role}-{directory}"
+    confined = role == "confined"
+    wanted = ("mount", f"/{directory}") if confined else (role, "/")
+
+    own_key.unlink(missing_ok=True)
+    if not (key := valid_key(cluster_key, name)):
+        make_directory(cluster_key, f"/{directory}")
+        rights = f"--dir=/{directory}" if confined else f"--role={role}"
+        created = key_command(cluster_key, "create", name, own_key, rights)
+        if not (key := valid_key(cluster_key, name)):  # a failure is harmless if another pod was faster
+            sys.exit(created.stderr + ("For a directory that has files, set s3.role=mount." if confined else ""))
+    if (key["role"], key["dir"]) != wanted:
+        sys.exit(f"the key {name} has the role {key['role']} for {key['dir']}, not {' for '.join(wanted)}; "
+                 f"to get a new one, run: cairn key revoke {name}")
+    if not own_key.exists() and (exported := key_command(cluster_key, "export", name, own_key)).returncode:
+        sys.exit(exported.stderr)
+
+    # The group can read the files of a Secret, and the gateway refuses such a file.
+    subprocess.run(["install", "-m", "600", secrets / "credentials", private], check=True)
+
+
+def has_clients(port: int) -> bool:
+    sockets = map(str.split, Path("/proc/net/tcp").read_text().splitlines())
+    return any(local.endswith(f":{port:04X}") and state == ESTABLISHED for _, local, _, state, *_ in sockets)
+
+
+def drain(port: int, seconds: int) -> None:
+    deadline = time.monotonic() + seconds
+    while has_clients(port) and time.monotonic() < deadline:
+        time.sleep(0.2)
+
+
+signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # process 1 ignores a signal without a handler
+match sys.argv[1:]:
+    case ["prepare", directory, role, secrets, private]:
+        prepare(directory, role, Path(secrets), Path(private))
+    case ["drain", port, seconds]:
+        drain(int(port), int(seconds))
+    case _:
+        sys.exit(__doc__)
