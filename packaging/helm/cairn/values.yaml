@@ -52,6 +52,9 @@ s3:
   nodeSelector: {}
   tolerations: []
 
+encryption:
+  secret: "" # has the file disk-key of `cairn key new --disk`; empty: no encryption at rest. On or off is fixed.
+
 notify:
   secret: "" # has the url of a webhook, and a key with the role monitor; empty: no notifications
   options: [] # of `cairn notify`, like [--name=lab, --delay=5min]

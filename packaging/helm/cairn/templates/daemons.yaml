@@ -1,5 +1,7 @@
 {{- if .Values.cluster.enabled }}
 {{- $servers := include "cairn.each" (list . "mds" "HOST:7700") }}
+{{- $diskSecret := (.Values.encryption).secret }}
+{{- $diskKeyId := include "cairn.diskKeyIds" . | splitList " " | first }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -33,7 +35,7 @@ spec:
   selector:
     matchLabels: {app: cairn-{{ $role }}}
   volumeClaimTemplates:
-    - metadata: {name: data}
+    - metadata: {name: data{{ if $diskSecret }}, labels: {cairn/encrypted: "true"}{{ end }}}
       spec:
         accessModes: [ReadWriteOnce]
         {{- with $own.storageClass }}
@@ -44,7 +46,7 @@ spec:
   template:
     metadata:
       labels: {app: cairn-{{ $role }}}
-      annotations: {kubectl.kubernetes.io/default-container: {{ $role }}}
+      annotations: {kubectl.kubernetes.io/default-container: {{ $role }}{{ with $diskKeyId }}, cairn/disk-key: "{{ . }}"{{ end }}}
     spec:
       {{- include "cairn.pullSecrets" $ }}
       {{- include "cairn.pod" $ | nindent 6 }}
@@ -101,6 +103,9 @@ spec:
             {{- if $inGroup }}
             - --set=mds.group=main
             {{- end }}
+            {{- if $diskSecret }}
+            - --set={{ $role }}.disk_key=/etc/cairn/disk-key
+            {{- end }}
             {{- include "cairn.settings" (list $role $own.settings) }}
           ports:
             - {name: metrics, containerPort: {{ $metricsPort }}}
@@ -151,6 +156,9 @@ spec:
               - secret: {name: cairn}
               {{- if $inGroup }}
               - secret: {name: cairn-etcd}
+              {{- end }}
+              {{- with $diskSecret }}
+              - secret: {name: {{ quote . }}, items: [{key: disk-key, path: disk-key}]}
               {{- end }}
 ---
 apiVersion: policy/v1

@@ -24,6 +24,8 @@
     {{- fail "csi.mountPods: only pods can resolve the names of a cluster inside Kubernetes; set it to true" }}
   {{- end }}
 
+  {{- include "cairn.checkEncryption" . }}
+
   {{- if (.Values.zones).enabled }}
     {{- $copies := int .Values.cluster.copies }}
     {{- if or (lt (int .Values.mds.count) 3) (lt (int .Values.osd.count) 3) (lt $copies 2) }}
@@ -80,4 +82,6 @@
   {{- end }}
 {{- else if lookup "apps/v1" "StatefulSet" .Release.Namespace "osd" }}
   {{- fail "cluster.enabled: false would stop the running cluster; keep it true, or use helm uninstall" }}
+{{- else if (.Values.encryption).secret }}
+  {{- fail "encryption.secret: the chart encrypts only its own cluster; remove it, and see cairn-encryption(7)" }}
 {{- end }}
