@@ -55,6 +55,13 @@ s3:
 encryption:
   secret: "" # has the file disk-key of `cairn key new --disk`; empty: no encryption at rest. On or off is fixed.
 
+monitoring:
+  enabled: false # true: a PodMonitor and a PrometheusRule; needs the Prometheus operator
+  labels: {} # by which your Prometheus selects both, like {release: kube-prometheus-stack}
+  rules: true # false: no PrometheusRule
+  cluster: cairn # the label cluster of the metrics and the alerts
+  mountPort: 0 # a free port of each node for the metrics of its mount, like 7731; 0: none
+
 notify:
   secret: "" # has the url of a webhook, and a key with the role monitor; empty: no notifications
   options: [] # of `cairn notify`, like [--name=lab, --delay=5min]

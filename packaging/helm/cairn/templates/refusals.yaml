@@ -16,6 +16,17 @@
   {{- include "cairn.checkS3" . }}
 {{- end }}
 
+{{- if (.Values.monitoring).enabled }}
+  {{- if not .Values.cluster.enabled }}
+    {{- fail "monitoring.enabled: the chart watches only its own cluster; set it to false, and see cairn-monitoring(7)" }}
+  {{- else if not (.Capabilities.APIVersions.Has "monitoring.coreos.com/v1") }}
+    {{- fail (cat "monitoring.enabled: needs the Prometheus operator; install it first, or give `helm template` the option"
+                  "--api-versions monitoring.coreos.com/v1") }}
+  {{- else if and .Values.monitoring.mountPort (join "," .Values.csi.mountOptions | contains "metrics_listen=") }}
+    {{- fail "monitoring.mountPort: csi.mountOptions also has metrics_listen; remove it there" }}
+  {{- end }}
+{{- end }}
+
 {{- if .Values.cluster.enabled }}
   {{- if lt (int .Values.osd.count) (int .Values.cluster.copies) }}
     {{- fail "osd.count: is below cluster.copies, and each copy needs an OSD; add OSDs, or lower cluster.copies" }}

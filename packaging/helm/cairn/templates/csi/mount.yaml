@@ -5,6 +5,8 @@
 {{- $image := .Values.csi.mountImage | default .Values.image }}
 {{- $near := and (.Values.zones).enabled (not (contains ",read_near=" $options)) }}
 {{- if $near }}{{ $options = print $options "$(sed s/^/,read_near=rack:/ /zone/name)" }}{{ end }}
+{{- $port := and (.Values.monitoring).enabled .Values.monitoring.mountPort }}
+{{- if $port }}{{ $options = print $options ",metrics_listen=0.0.0.0:" $port }}{{ end }}
 # Mounts Cairn on nodes that cannot install cairn-client. All volumes of a node depend on this pod.
 # So it has no probe and no memory limit, and an upgrade does not replace it: drain the node, then delete the pod.
 apiVersion: apps/v1
@@ -46,6 +48,7 @@ spec:
             - name: SERVERS
               valueFrom:
                 {{ $inside | ternary "configMap" "secret" }}KeyRef: {name: {{ $inside | ternary "cairn" $secret }}, key: servers}
+          {{- if $port }}{{ print "ports: [{name: metrics, containerPort: " $port "}]" | nindent 10 }}{{ end }}
           securityContext: {privileged: true}
           resources:
             requests: {cpu: 100m, memory: 512Mi}
