@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The Helm chart without Kubernetes: its pod.py with real daemons, and its templates. Only the rendering needs helm."""
+"""The Helm chart without Kubernetes: its scripts with real daemons, and its templates. Only rendering needs helm."""
 # mypy: allow-untyped-calls
 import contextlib
 import http.server
@@ -7,6 +7,7 @@ import json
 import os
 import re
 import shutil
+import socket
 import ssl
 import subprocess
 import sys
@@ -15,7 +16,8 @@ import threading
 from collections.abc import Iterator
 from pathlib import Path
 
-from harness import BUILD, CAIRN, CAIRN_MDS, SETTINGS, check, check_reports, eventually, need, reserved_port, say, sh
+from harness import (BUILD, CAIRN, CAIRN_MDS, SANITIZED, SETTINGS, check, check_reports, eventually, need,
+                     reserved_port, say, sh)
 
 SOURCE = Path(__file__).resolve().parents[2]
 CHART, MANIFESTS = SOURCE / "packaging/helm/cairn", SOURCE / "packaging/kubernetes"
@@ -100,6 +102,11 @@ def the_templates_have_the_lines_of_the_manifests() -> None:
             check(re.fullmatch(pattern, wanted), f"{template} has\n{line}\nbut its manifest has\n{wanted}")
 
 
+def the_chart_has_the_alert_rules() -> None:
+    rules = SOURCE / "packaging/monitoring/cairn-alerts.yml"
+    check(rules.read_text() == (CHART / rules.name).read_text(), f"the rules differ; copy {rules} to {CHART}")
+
+
 def the_chart_renders() -> None:
     if not shutil.which("helm"):
         say("left out: helm is not installed")
@@ -118,9 +125,27 @@ def the_chart_renders() -> None:
             sh([f"cairn-{role}", "--check-config", *re.findall(rf'--set={role}\.[^"\n]+', text)])
     for value, word in (("zones.enabled=true", "read_near=rack:"), ("notify.secret=hook", "cairn notify")):
         check(word in sh([*render, "--set", value]) and word not in text, f"{value} does not decide on '{word}'")
+
+    extras = ["--api-versions=monitoring.coreos.com/v1", "--set=cluster.createSecrets=false,monitoring.enabled=true",
+              "--set=encryption.secret=disk,s3.enabled=true,s3.settings.usage_names=9"]
+    full = sh([*render, *extras])
+    for word in ("cairn-gateway", "mds.disk_key", "osd.disk_key", "PodMonitor", "alert: CairnNoLeader"):
+        check(word in full and word not in text, f"no value decides on '{word}'")
+    for role in ("mds", "osd", "gateway"):
+        sh([f"cairn-{role}", "--check-config", *re.findall(rf'--set={role}\.[^"\n]+', full)])
+    # `helm upgrade --reuse-values` uses the values.yaml of the installed chart.
+    older = shutil.copytree(CHART, root / "older") / "values.yaml"
+    older.write_text(re.sub(r"(?m)^(s3|encryption|monitoring):\n( .*\n)+", "", older.read_text()))
+    reuse = [str(older.parent) if word == str(CHART) else word for word in render]
+    for options in (extras, ["--set=cluster.createSecrets=false"]):
+        check(sh([*reuse, *options]) == sh([*render, *options]), f"old values change the result of {options}")
+
     for wrong in ("image=", "mds.count=2", "osd.count=2", "osd.size=1Gi", "osd.size=10G", "osd.cuont=4",
                   "osd.storageClass=cairn", "mds.settings.create=true", "csi.mountPods=false", "notify.secret=cairn",
-                  "zones.label=", "zones.enabled=true,mds.count=1", "zones.enabled=true,osd.settings.rack=a"):
+                  "zones.label=", "zones.enabled=true,mds.count=1", "zones.enabled=true,osd.settings.rack=a",
+                  "s3.enabled=true,s3.directory=kubernetes", "s3.enabled=true,s3.settings.s3_root=/", "s3.role=root",
+                  "cluster.enabled=false,s3.enabled=true", "monitoring.enabled=true", "encryption.secret=cairn",
+                  "encryption.secret=a,osd.settings.disk_key=b", "cluster.enabled=false,encryption.secret=a"):
         done = subprocess.run([*render, "--set", wrong], text=True, capture_output=True)
         check(done.returncode and re.split("[.=]", wrong)[-2] in done.stderr, f"{wrong}: {done.stderr}")
 
@@ -169,6 +194,47 @@ def a_filesystem_is_created_when_all_osds_are_empty() -> None:
     osds[2].start()
     for pod in servers + osds:
         pod.await_ready()
+
+
+def gateways_share_a_confined_key() -> None:
+    if SANITIZED:
+        say("left out: Python cannot load a sanitized library")
+        return
+
+    def prepare(pod: str, directory: str = "s3") -> subprocess.Popen[bytes]:
+        (root / pod).mkdir(exist_ok=True)
+        processes.append(subprocess.Popen(
+            [sys.executable, CHART / "gateway.py", "prepare", directory, "confined", root, root / pod],
+            env=os.environ | {"LD_LIBRARY_PATH": f"{BUILD}/client/api", "PYTHONPATH": f"{SOURCE}/client/api/python"}))
+        return processes[-1]
+
+    (root / "credentials").write_text(f"[default]\naws_access_key_id = a\naws_secret_access_key = {'b' * 16}\n")
+    check(all(pod.wait(60) == 0 for pod in [prepare("s3-a"), prepare("s3-b")]), "two pods start together")
+    key, other = root / "s3-a/key", root / "s3-b/key"
+    check(key.read_text() == other.read_text(), "the pods have different keys")
+    sh([CAIRN, "key", "revoke", "gateway-confined-s3"])
+    check(prepare("s3-a").wait(60) == 0 and key.read_text() != other.read_text(), "a revoked key is replaced")
+
+    settings = [f"mds={os.environ['CAIRN_CLUSTER']}", f"key={key}", f"s3_keys={root}/s3-a/credentials", "s3_root=/",
+                f"s3_listen={free_address()}"]
+    processes.append(gateway := subprocess.Popen(["cairn-gateway", *(f"--set=gateway.{s}" for s in settings)]))
+    eventually(lambda: any(k["dir"] == "/s3" and k["clients"] for k in json.loads(sh([CAIRN, "key", "ls", "--json"]))),
+               "the gateway uses the confined key")
+    gateway.terminate()
+    gateway.wait(60)
+
+    sh([CAIRN, "key", "create", "gateway-confined-other", root / "strong", "--role=admin"])
+    check(prepare("s3-a", "other").wait(60) == 1 and not key.exists(), "a pod takes a key with more rights")
+
+
+def a_gateway_waits_for_its_clients() -> None:
+    with socket.create_server(address := ("127.0.0.1", reserved_port())):
+        drain = [sys.executable, CHART / "gateway.py", "drain", str(address[1])]
+        with socket.create_connection(address):
+            processes.append(patient := subprocess.Popen([*map(str, drain), "600"]))
+            sh([*drain, "1"], timeout=30)
+            check(patient.poll() is None, "the pod did not wait")
+        check(patient.wait(30) == 0, "the pod may stop now")
 
 
 def a_daemon_stops_only_when_the_last_one_is_back() -> None:
@@ -239,7 +305,7 @@ need("openssl")
 with tempfile.TemporaryDirectory(prefix="helm.", dir=f"{BUILD}/system") as directory:
     root = Path(directory)
     servers, osds = ([Pod(role, number) for number in range(3)] for role in ("mds", "osd"))
-    os.environ["PATH"] = ":".join([f"{BUILD}/tools", f"{BUILD}/mds", f"{BUILD}/osd", os.environ["PATH"]])
+    os.environ["PATH"] = "".join(f"{BUILD}/{d}:" for d in ("tools", "tools/gateway", "mds", "osd")) + os.environ["PATH"]
     os.environ["CAIRN_CLUSTER"] = ",".join(pod.address for pod in servers)
     (root / "cairn.conf").write_text(SETTINGS)
     (root / "osds").write_text(" ".join(pod.empty for pod in osds))
@@ -247,10 +313,11 @@ with tempfile.TemporaryDirectory(prefix="helm.", dir=f"{BUILD}/system") as direc
     sh("openssl req -x509 -newkey ed25519 -nodes -subj /CN=test -addext subjectAltName=IP:127.0.0.1 "
        "-out ca.crt -keyout tls.key", cwd=root)
     try:
-        for case in (the_templates_have_the_lines_of_the_manifests, the_chart_renders,
+        for case in (the_templates_have_the_lines_of_the_manifests, the_chart_has_the_alert_rules, the_chart_renders,
                      an_empty_etcd_joins_a_cluster_without_a_majority, a_pod_finds_its_zone_and_remembers_it,
                      a_filesystem_is_created_when_all_osds_are_empty, a_daemon_stops_only_when_the_last_one_is_back,
                      the_pool_spreads_when_all_osds_are_in_three_zones,
+                     gateways_share_a_confined_key, a_gateway_waits_for_its_clients,
                      an_empty_server_joins_its_group, lost_metadata_is_restored_and_not_created):
             say(case.__name__.replace("_", " "))
             case()
