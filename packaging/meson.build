@@ -33,7 +33,9 @@ foreach name : ['mount.cairn', 'mount.fuse.cairn', 'umount.fuse.cairn']
   endif
 endforeach
 
-install_subdir('monitoring', install_dir: get_option('datadir') / 'cairn')
+# The rules are a link into the chart, because Helm reads no file outside of it.
+install_subdir('monitoring', install_dir: get_option('datadir') / 'cairn', exclude_files: 'cairn-alerts.yml')
+install_data('helm/cairn/cairn-alerts.yml', install_dir: get_option('datadir') / 'cairn/monitoring')
 
 install_data('completion/cairn.bash', rename: 'cairn',
   install_dir: get_option('datadir') / 'bash-completion/completions')

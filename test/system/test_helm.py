@@ -102,11 +102,6 @@ def the_templates_have_the_lines_of_the_manifests() -> None:
             check(re.fullmatch(pattern, wanted), f"{template} has\n{line}\nbut its manifest has\n{wanted}")
 
 
-def the_chart_has_the_alert_rules() -> None:
-    rules = SOURCE / "packaging/monitoring/cairn-alerts.yml"
-    check(rules.read_text() == (CHART / rules.name).read_text(), f"the rules differ; copy {rules} to {CHART}")
-
-
 def the_chart_renders() -> None:
     if not shutil.which("helm"):
         say("left out: helm is not installed")
@@ -313,7 +308,7 @@ with tempfile.TemporaryDirectory(prefix="helm.", dir=f"{BUILD}/system") as direc
     sh("openssl req -x509 -newkey ed25519 -nodes -subj /CN=test -addext subjectAltName=IP:127.0.0.1 "
        "-out ca.crt -keyout tls.key", cwd=root)
     try:
-        for case in (the_templates_have_the_lines_of_the_manifests, the_chart_has_the_alert_rules, the_chart_renders,
+        for case in (the_templates_have_the_lines_of_the_manifests, the_chart_renders,
                      an_empty_etcd_joins_a_cluster_without_a_majority, a_pod_finds_its_zone_and_remembers_it,
                      a_filesystem_is_created_when_all_osds_are_empty, a_daemon_stops_only_when_the_last_one_is_back,
                      the_pool_spreads_when_all_osds_are_in_three_zones,
