@@ -3,8 +3,13 @@
   {{- with (.Values.encryption).secret }}
     {{- $file := lookup "v1" "Secret" $.Release.Namespace . | dig "data" "disk-key" "" | b64dec }}
     {{- $ids := list }}
-    {{- range regexFindAll `(?m)^[^#\w]*cairndisk1:[0-9a-f]+` $file -1 }}
-      {{- $ids = splitList ":" . | last | append $ids }}
+    {{- range trimPrefix "\ufeff" $file | replace "\r" "\n" | splitList "\n" }}
+      {{- if trim . | regexMatch "^cairndisk1:[0-9a-f]{16}:[0-9a-f]{64}$" }}
+        {{- $ids = index (splitList ":" .) 1 | append $ids }}
+      {{- else if trim . | regexMatch "^[^#]" }}
+        {{- fail (cat "encryption.secret:" $.Values.encryption.secret "has a line that is not a disk key; compare its entry"
+                      "disk-key with your file of `cairn key new --disk`") }}
+      {{- end }}
     {{- end }}
     {{- join " " $ids }}
   {{- end }}
