@@ -140,7 +140,8 @@ def the_chart_renders() -> None:
                   "zones.label=", "zones.enabled=true,mds.count=1", "zones.enabled=true,osd.settings.rack=a",
                   "s3.enabled=true,s3.directory=kubernetes", "s3.enabled=true,s3.settings.s3_root=/", "s3.role=root",
                   "cluster.enabled=false,s3.enabled=true", "monitoring.enabled=true", "encryption.secret=cairn",
-                  "encryption.secret=a,osd.settings.disk_key=b", "cluster.enabled=false,encryption.secret=a"):
+                  "encryption.secret=a,osd.settings.disk_key=b", "cluster.enabled=false,encryption.secret=a",
+                  "s3.keysSecret=a,encryption.secret=a"):
         done = subprocess.run([*render, "--set", wrong], text=True, capture_output=True)
         check(done.returncode and re.split("[.=]", wrong)[-2] in done.stderr, f"{wrong}: {done.stderr}")
 

@@ -53,7 +53,9 @@
   {{- end }}
 
   {{- with $secret }}
-    {{- if has . (list "cairn" "cairn-etcd" $.Values.csi.adminSecret $.Values.csi.mountSecret ($.Values.notify).secret) }}
+    {{- $s3 := include "cairn.s3" $ | fromJson }}
+    {{- if has . (list "cairn" "cairn-etcd" $.Values.csi.adminSecret $.Values.csi.mountSecret ($.Values.notify).secret
+                       $s3.keysSecret $s3.tlsSecret) }}
       {{- fail (cat "encryption.secret:" . "also has another use; give the disk key a Secret of its own") }}
     {{- else if and (lookup "v1" "Secret" $namespace .) (not $ids) }}
       {{- fail (cat "encryption.secret:" . "has no entry disk-key with a file of `cairn key new --disk`;" $manual) }}
