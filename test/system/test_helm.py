@@ -192,6 +192,13 @@ def a_filesystem_is_created_when_all_osds_are_empty() -> None:
         pod.await_ready()
 
 
+def a_plain_server_is_not_encrypted() -> None:
+    script, = re.findall(r'(?s)"cairn.startEncryptedMds" -}}(.*?)\nexec ', (CHART / "templates/_encryption.tpl").read_text())
+    for data, status in ((servers[0].data, 1), (root / "new", 0)):
+        done = subprocess.run(script, shell=True, env=os.environ | {"DATA": str(data)}, capture_output=True)
+        check(done.returncode == status, f"{data}: {done}")
+
+
 def gateways_share_a_confined_key() -> None:
     if SANITIZED:
         say("left out: Python cannot load a sanitized library")
@@ -312,7 +319,7 @@ with tempfile.TemporaryDirectory(prefix="helm.", dir=f"{BUILD}/system") as direc
         for case in (the_templates_have_the_lines_of_the_manifests, the_chart_renders,
                      an_empty_etcd_joins_a_cluster_without_a_majority, a_pod_finds_its_zone_and_remembers_it,
                      a_filesystem_is_created_when_all_osds_are_empty, a_daemon_stops_only_when_the_last_one_is_back,
-                     the_pool_spreads_when_all_osds_are_in_three_zones,
+                     the_pool_spreads_when_all_osds_are_in_three_zones, a_plain_server_is_not_encrypted,
                      gateways_share_a_confined_key, a_gateway_waits_for_its_clients,
                      an_empty_server_joins_its_group, lost_metadata_is_restored_and_not_created):
             say(case.__name__.replace("_", " "))

@@ -15,6 +15,15 @@
   {{- end }}
 {{- end }}
 
+{{/* Starts a metadata server, unless it would encrypt a plain directory. mds/server/data_directory.h has the formats. */}}
+{{- define "cairn.startEncryptedMds" -}}
+if grep -qsx '[12]' "$DATA/version"; then
+  echo "encryption.secret: $DATA was made without encryption; uninstall, and install again without that value" >&2
+  exit 1
+fi
+exec python3 /chart/pod.py start-mds "$@"
+{{- end }}
+
 {{/* Refuses values with which a daemon could not open its volume. */}}
 {{- define "cairn.checkEncryption" }}
   {{- $secret := (.Values.encryption).secret }}

@@ -88,7 +88,11 @@ spec:
       {{- end }}
       containers:
         - name: {{ $role }}
+          {{- if and $isMds $diskSecret }}
+          command: [sh, -c, {{ include "cairn.startEncryptedMds" $ | quote }}, sh]
+          {{- else }}
           command: [python3, /chart/pod.py, start-{{ $role }}]
+          {{- end }}
           args:
             - --set={{ $role }}.key=/etc/cairn/key
             - --set={{ $role }}.metrics_listen=0.0.0.0:{{ $metricsPort }}
