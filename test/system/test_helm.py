@@ -204,11 +204,12 @@ def gateways_share_a_confined_key() -> None:
         say("left out: Python cannot load a sanitized library")
         return
 
-    def prepare(pod: str, directory: str = "s3") -> subprocess.Popen[bytes]:
+    def prepare(pod: str, directory: str = "s3", **env: str) -> subprocess.Popen[bytes]:
         (root / pod).mkdir(exist_ok=True)
+        env |= {"LD_LIBRARY_PATH": f"{BUILD}/client/api", "PYTHONPATH": f"{SOURCE}/client/api/python"}
         processes.append(subprocess.Popen(
             [sys.executable, CHART / "gateway.py", "prepare", directory, "confined", root, root / pod],
-            env=os.environ | {"LD_LIBRARY_PATH": f"{BUILD}/client/api", "PYTHONPATH": f"{SOURCE}/client/api/python"}))
+            env=os.environ | env))
         return processes[-1]
 
     (root / "credentials").write_text(f"[default]\naws_access_key_id = a\naws_secret_access_key = {'b' * 16}\n")
@@ -228,6 +229,7 @@ def gateways_share_a_confined_key() -> None:
 
     sh([CAIRN, "key", "create", "gateway-confined-other", root / "strong", "--role=admin"])
     check(prepare("s3-a", "other").wait(60) == 1 and not key.exists(), "a pod takes a key with more rights")
+    check(prepare("s3-b", ENCRYPTED="true").wait(60) == 1, "a gateway reports plain objects as encrypted")
 
 
 def a_gateway_waits_for_its_clients() -> None:

@@ -3,7 +3,8 @@
   gateway.py prepare DIRECTORY ROLE SECRETS PRIVATE   makes the directory of the buckets, and fills PRIVATE with keys
   gateway.py drain PORT SECONDS                       returns when no client is connected, or after that time
 
-SECRETS is a directory with the cluster's `key` and the `credentials` of S3. Environment: CAIRN_CLUSTER.
+SECRETS is a directory with the cluster's `key` and the `credentials` of S3.
+Environment: CAIRN_CLUSTER; ENCRYPTED, if the gateway will tell its clients that objects are encrypted.
 """
 import json
 import os
@@ -17,16 +18,21 @@ from typing import Any
 ESTABLISHED = "01"  # in /proc/net/tcp
 
 
-def key_command(cluster_key: Path, *words: str | Path) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(["cairn", "key", *words, f"--key={cluster_key}"], text=True, capture_output=True)
+def run(cluster_key: Path, *words: str | Path) -> subprocess.CompletedProcess[str]:
+    return subprocess.run(["cairn", *words, f"--key={cluster_key}"], text=True, capture_output=True)
+
+
+def ask(cluster_key: Path, *words: str) -> Any:
+    """Waits for a metadata server."""
+    while (done := run(cluster_key, *words, "--json")).returncode:
+        print("waiting:", done.stderr.strip(), flush=True)
+        time.sleep(2)
+    return json.loads(done.stdout)
 
 
 def valid_key(cluster_key: Path, name: str) -> Any:
-    """Waits for a metadata server. None if there is no such key."""
-    while (listed := key_command(cluster_key, "ls", "--json")).returncode:
-        print("waiting:", listed.stderr.strip(), flush=True)
-        time.sleep(2)
-    return next((key for key in json.loads(listed.stdout) if key["name"] == name and not key["revoked"]), None)
+    """None if there is no such key."""
+    return next((key for key in ask(cluster_key, "key", "ls") if key["name"] == name and not key["revoked"]), None)
 
 
 def make_directory(cluster_key: Path, directory: str) -> None:
@@ -46,17 +52,20 @@ def prepare(directory: str, role: str, secrets: Path, private: Path) -> None:
     confined = role == "confined"
     wanted = ("mount", f"/{directory}") if confined else (role, "/")
 
+    if "ENCRYPTED" in os.environ and not any(server["disk_key"] for server in ask(cluster_key, "status")["mds"]):
+        sys.exit("encryption.secret: the cluster runs without encryption; remove the value")
+
     own_key.unlink(missing_ok=True)
     if not (key := valid_key(cluster_key, name)):
         make_directory(cluster_key, f"/{directory}")
         rights = f"--dir=/{directory}" if confined else f"--role={role}"
-        created = key_command(cluster_key, "create", name, own_key, rights)
+        created = run(cluster_key, "key", "create", name, own_key, rights)
         if not (key := valid_key(cluster_key, name)):  # a failure is harmless if another pod was faster
             sys.exit(created.stderr + ("For a directory that has files, set s3.role=mount." if confined else ""))
     if (key["role"], key["dir"]) != wanted:
         sys.exit(f"the key {name} has the role {key['role']} for {key['dir']}, not {' for '.join(wanted)}; "
                  f"to get a new one, run: cairn key revoke {name}")
-    if not own_key.exists() and (exported := key_command(cluster_key, "export", name, own_key)).returncode:
+    if not own_key.exists() and (exported := run(cluster_key, "key", "export", name, own_key)).returncode:
         sys.exit(exported.stderr)
 
     # The group can read the files of a Secret, and the gateway refuses such a file.

@@ -46,6 +46,9 @@ spec:
           command: [python3, /chart/gateway.py, prepare, {{ quote $s3.directory }}, {{ $s3.role }}, /etc/cairn, /run/s3]
           env:
             - {name: CAIRN_CLUSTER, value: {{ quote $servers }}}
+            {{- if (.Values.encryption).secret }}
+            - {name: ENCRYPTED, value: "true"}
+            {{- end }}
           {{- include "cairn.unprivileged" . | nindent 10 }}
           resources: {{ toJson $s3.resources }}
           volumeMounts:
