@@ -118,12 +118,13 @@ def the_chart_renders() -> None:
         check(("cairn-etcd" in text) != ("mds.count=1" in values), "only a group has etcd")
         for role in ("mds", "osd"):
             sh([f"cairn-{role}", "--check-config", *re.findall(rf'--set={role}\.[^"\n]+', text)])
+    quick = [*render, "--set=cluster.createSecrets=false"]  # certificates take most of the time
     for value, word in (("zones.enabled=true", "read_near=rack:"), ("notify.secret=hook", "cairn notify")):
-        check(word in sh([*render, "--set", value]) and word not in text, f"{value} does not decide on '{word}'")
+        check(word in sh([*quick, "--set", value]) and word not in text, f"{value} does not decide on '{word}'")
 
-    extras = ["--api-versions=monitoring.coreos.com/v1", "--set=cluster.createSecrets=false,monitoring.enabled=true",
+    extras = ["--api-versions=monitoring.coreos.com/v1", "--set=monitoring.enabled=true",
               "--set=encryption.secret=disk,s3.enabled=true,s3.settings.usage_names=9"]
-    full = sh([*render, *extras])
+    full = sh([*quick, *extras])
     for word in ("cairn-gateway", "mds.disk_key", "osd.disk_key", "PodMonitor", "alert: CairnNoLeader"):
         check(word in full and word not in text, f"no value decides on '{word}'")
     for role in ("mds", "osd", "gateway"):
@@ -131,9 +132,8 @@ def the_chart_renders() -> None:
     # `helm upgrade --reuse-values` uses the values.yaml of the installed chart.
     older = shutil.copytree(CHART, root / "older") / "values.yaml"
     older.write_text(re.sub(r"(?m)^(s3|encryption|monitoring):\n( .*\n)+", "", older.read_text()))
-    reuse = [str(older.parent) if word == str(CHART) else word for word in render]
-    for options in (extras, ["--set=cluster.createSecrets=false"]):
-        check(sh([*reuse, *options]) == sh([*render, *options]), f"old values change the result of {options}")
+    reuse = [str(older.parent) if word == str(CHART) else word for word in quick]
+    check(sh([*reuse, *extras]) == full and sh(reuse) == sh(quick), "old values change the result")
 
     for wrong in ("image=", "mds.count=2", "osd.count=2", "osd.size=1Gi", "osd.size=10G", "osd.cuont=4",
                   "osd.storageClass=cairn", "mds.settings.create=true", "csi.mountPods=false", "notify.secret=cairn",
@@ -142,7 +142,7 @@ def the_chart_renders() -> None:
                   "cluster.enabled=false,s3.enabled=true", "monitoring.enabled=true", "encryption.secret=cairn",
                   "encryption.secret=a,osd.settings.disk_key=b", "cluster.enabled=false,encryption.secret=a",
                   "s3.keysSecret=a,encryption.secret=a"):
-        done = subprocess.run([*render, "--set", wrong], text=True, capture_output=True)
+        done = subprocess.run([*quick, "--set", wrong], text=True, capture_output=True)
         check(done.returncode and re.split("[.=]", wrong)[-2] in done.stderr, f"{wrong}: {done.stderr}")
 
 
