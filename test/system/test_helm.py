@@ -110,10 +110,12 @@ def the_chart_renders() -> None:
     def lines(text: str) -> list[str]:
         return sorted(line for line in text.splitlines() if line and not line.startswith(("---", "# Source")))
 
-    render = ["helm", "template", "cairn", str(CHART), "-n", "cairn-csi", "--kube-version=1.34.0", "--set=image=cairn-csi"]
+    render = ["helm", "template", "cairn", str(CHART), "-n", "cairn-csi", "--kube-version=1.34.0",
+              "--set=image=cairn-csi"]
     check(lines(sh([*render, "--set=cluster.enabled=false,csi.snapshots=true"]))
           == lines("".join((MANIFESTS / template.name).read_text() for template in DRIVER)), "the driver differs")
-    for values in ("osd.size=2Ti,mds.size=2Ti,osd.settings.cache_bytes=1073741824", "mds.count=1,mds.settings.audit=false"):
+    for values in ("osd.size=2Ti,mds.size=2Ti,osd.settings.cache_bytes=1073741824",
+                   "mds.count=1,mds.settings.audit=false"):
         text = sh([*render, "--set", values])
         check(("cairn-etcd" in text) != ("mds.count=1" in values), "only a group has etcd")
         for role in ("mds", "osd"):
@@ -193,7 +195,8 @@ def a_filesystem_is_created_when_all_osds_are_empty() -> None:
 
 
 def a_plain_server_is_not_encrypted() -> None:
-    script, = re.findall(r'(?s)"cairn.startEncryptedMds" -}}(.*?)\nexec ', (CHART / "templates/_encryption.tpl").read_text())
+    script, = re.findall(r'(?s)"cairn.startEncryptedMds" -}}(.*?)\nexec ',
+                         (CHART / "templates/_encryption.tpl").read_text())
     for data, status in ((servers[0].data, 1), (root / "new", 0)):
         done = subprocess.run(script, shell=True, env=os.environ | {"DATA": str(data)}, capture_output=True)
         check(done.returncode == status, f"{data}: {done}")
