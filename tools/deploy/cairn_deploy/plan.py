@@ -1,7 +1,7 @@
 """Compares the hosts with the cluster file, and orders the steps that make them match. Planning changes nothing."""
 import re
 
-from . import keys
+from . import keys, smart
 from .clients import Clients
 from .cluster import Cluster
 from .etcd import Etcd
@@ -60,4 +60,4 @@ class Plan:
         return [*steps, *keys.server_steps(self.cluster, is_new), *self.etcd.steps(packages),
                 *self.metadata.steps(packages), *self.metadata.removals(), *self.etcd.removals(), *self.storage.steps(packages),
                 *keys.client_steps(self.cluster), *self.clients.removals(), *self.clients.steps(packages),
-                *self.web.steps(packages), *self.notify.steps(packages)]
+                *self.web.steps(packages), *self.notify.steps(packages), *smart.steps(self.cluster.hosts, packages)]
