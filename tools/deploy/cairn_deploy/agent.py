@@ -60,7 +60,7 @@ def read(patterns: list[str]) -> dict[str, str]:
 
 
 @call
-def write(path: str, encoded: str, mode: int, group: str) -> None:
+def write(path: str, encoded: str, mode: int, group: str, owner: str) -> None:
     """Replaces the file atomically and durably."""
     directory, draft = os.path.dirname(path), path + ".cairn-deploy"
     os.makedirs(directory, exist_ok=True)
@@ -68,7 +68,7 @@ def write(path: str, encoded: str, mode: int, group: str) -> None:
     with open(os.open(draft, os.O_CREAT | os.O_EXCL | os.O_WRONLY, 0o600), "wb") as file:
         file.write(base64.b64decode(encoded))
         file.flush()
-        os.fchown(file.fileno(), 0, grp.getgrnam(group).gr_gid)
+        os.fchown(file.fileno(), pwd.getpwnam(owner).pw_uid, grp.getgrnam(group).gr_gid)
         os.fchmod(file.fileno(), mode)
         os.fsync(file.fileno())
     os.rename(draft, path)
@@ -147,6 +147,18 @@ def post(address: str, path: str, ca: str, certificate: str, key: str) -> tuple[
     except (OSError, http.client.HTTPException) as error:
         return 1, "", str(error)
     return (0, body, "") if reply.status == 200 else (1, "", body)
+
+
+@call
+def ill_health(address: str) -> str:
+    """Why the daemon with this metrics_listen is unhealthy; empty if it is healthy."""
+    try:
+        with contextlib.closing(http.client.HTTPConnection(address, timeout=10)) as connection:
+            connection.request("GET", "/healthz")
+            reply = connection.getresponse()
+            return "" if reply.status == 200 else reply.read().decode(errors="replace").strip() or reply.reason
+    except (OSError, http.client.HTTPException) as error:
+        return f"{address}/healthz: {error}"
 
 
 @call

@@ -2,13 +2,15 @@
 from collections.abc import Iterator
 from functools import partial
 
+from . import gateway
 from .cluster import Cluster
+from .copies import copies_in
 from .host import KEY, UNITS, Host
 from .packages import ROLE_PACKAGES, Packages
 from .service import Service, is_managed, metrics_at, settings_file
 from .steps import Failure, Step
 
-DAEMONS = {"backup": "cairn-mds-backup.service", "tierd": "cairn-tierd.service", "gateway": "cairn-gateway.service"}
+DAEMONS = {"backup": "cairn-mds-backup.service", "tierd": "cairn-tierd.service", "gateway": gateway.UNIT}
 # The roles that have a section of settings.
 METRICS_PORTS = {"tierd": 7721, "gateway": 7711}
 CLIENT_CONF = "/etc/cairn/client.conf"
@@ -41,10 +43,13 @@ class Clients:
         spec = self.cluster.spec
         if role in METRICS_PORTS:
             settings = {"mds": spec.servers, "key": KEY} | metrics_at(spec, host, METRICS_PORTS[role])
-            files = settings_file(host, file_of(role), role, settings | host.spec.settings[role])
+            settings |= host.spec.settings[role]
+            files = settings_file(host, file_of(role), role, settings)
         else:
+            settings = {}
             files = {file_of(role): f"[Service]\nEnvironment=CAIRN_CLUSTER={spec.servers}\n"}
-        return Service(host, DAEMONS[role], ROLE_PACKAGES[role], files)
+        return Service(host, DAEMONS[role], ROLE_PACKAGES[role], files,
+                       settings=settings, copies=copies_in(file_of(role), settings))
 
     def mount_on(self, host: Host) -> Service:
         directory = host.spec.mount
@@ -52,8 +57,9 @@ class Clients:
         path = f"{UNITS}/{unit}"
         options = f"_netdev,bg,{host.spec.mount_options}".rstrip(",")
         files = {path: MOUNT_UNIT.format(servers=self.cluster.spec.servers, directory=directory, options=options)}
-        files |= settings_file(host, CLIENT_CONF, "client", {"key": KEY} | host.spec.settings["client"])
-        service = Service(host, unit, "cairn-tools", files)
+        settings = {"key": KEY} | host.spec.settings["client"]
+        files |= settings_file(host, CLIENT_CONF, "client", settings)
+        service = Service(host, unit, "cairn-tools", files, settings=settings, copies=copies_in(CLIENT_CONF, settings))
         if not is_managed(host, path):
             if path in host.files or service.state()["SourcePath"] or service.runs():
                 raise Failure(f"{host.name}: a mount on {directory} was set up by hand; leave mount out of the file, "
@@ -82,7 +88,7 @@ class Clients:
             if not service.runs():
                 yield service.start_step(f"mount {directory}", partial(self.start, service))
             elif reason := service.restart_reason(packages.names(service.host)):
-                new_unit = set(service.changed_files()) - {CLIENT_CONF}
+                new_unit = f"{UNITS}/{service.unit}" in service.changed_files()
                 later = "; servers and options change at the next mount" if new_unit else ""
                 yield service.step(f"reload {directory} ({reason}){later}", partial(self.reload, service))
         for service in self.daemons:

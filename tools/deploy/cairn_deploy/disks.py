@@ -7,6 +7,7 @@ import re
 from dataclasses import dataclass
 
 from .agent import HOLDS_STORE
+from .copies import copies_in
 from .host import KEY, UNITS, Host
 from .service import Service, check_directory, is_managed, metrics_at, settings_file
 from .spec import Settings, Spec, port_of
@@ -86,7 +87,8 @@ def disk_on(spec: Spec, host: Host, instance: str, old: Settings, wanted: Settin
         check_new(host, new)
     elif host.call("real_path", old.get("data", "")) != host.call("real_path", new["data"]):
         raise Failure(f"{host.name}: the OSD on {place_of(new)} cannot move its directory; keep data = \"{old.get('data')}\"")
-    service = Service(host, f"cairn-osd@{instance}.service", "cairn-osd", files, "" if old else new["data"])
+    service = Service(host, f"cairn-osd@{instance}.service", "cairn-osd", files, "" if old else new["data"],
+                      settings=new, copies=copies_in(conf_of(instance), new))
     return Disk(instance, old, new, service)
 
 

@@ -10,6 +10,7 @@ import tempfile
 import tomllib
 from typing import Any, NamedTuple
 
+from .copies import COPIES
 from .spec import HostSpec, Settings
 from .steps import Failure
 
@@ -20,7 +21,8 @@ NOTES = "/var/lib/cairn-deploy"
 NOTIFY_OPTIONS, NOTIFY_SECRETS = "/etc/default/cairn-notify", "/etc/cairn/notify.d"
 WEB_OPTIONS, WEB_KEY = "/etc/default/cairn-web", "/etc/cairn/web.d/monitor.key"
 SURVEYED = [KEY, "/etc/cairn/*.conf", "/etc/cairn/etcd/*", f"{UNITS}/*.mount", f"{UNITS}/cairn-*.d/deploy.conf",
-            f"{NOTES}/*", "/var/lib/dpkg/info/*cairn*.md5sums", NOTIFY_OPTIONS, f"{NOTIFY_SECRETS}/*", WEB_OPTIONS, WEB_KEY]
+            f"{NOTES}/*", "/var/lib/dpkg/info/*cairn*.md5sums", NOTIFY_OPTIONS, f"{NOTIFY_SECRETS}/*",
+            WEB_OPTIONS, WEB_KEY, f"{COPIES}/*"]
 SUPPORTED = "use Debian, Ubuntu or RHEL, or set the cluster up by hand: see cairn-install(7)"
 OLD_PYTHON = 39  # an exit code that ssh, sudo and sh do not use
 PYTHON = ('python3 -I -c "import json, sys; '
@@ -121,9 +123,10 @@ class Host:
         """Empty if the file does not exist."""
         return str(self.call("read", [path]).get(path, ""))
 
-    def write(self, path: str, content: str | bytes, mode: int = 0o644, group: str = "root") -> None:
+    def write(self, path: str, content: str | bytes, mode: int = 0o644, group: str = "root",
+              owner: str = "root") -> None:
         encoded = base64.b64encode(content.encode() if isinstance(content, str) else content)
-        self.call("write", path, encoded.decode(), mode, group)
+        self.call("write", path, encoded.decode(), mode, group, owner)
 
     def settings(self, path: str, section: str) -> Settings:
         """A section of a surveyed file; empty if there is none."""

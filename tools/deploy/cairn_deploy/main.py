@@ -4,7 +4,7 @@ import os
 import sys
 from collections.abc import Callable
 
-from . import power, spec
+from . import distribution, power, spec
 from .cluster import Cluster, NoAnswer
 from .draft import draft
 from .firewall import firewall_warning
@@ -117,7 +117,8 @@ def run(arguments: argparse.Namespace) -> int:
     if steps:
         show(steps)
         if follows_file:
-            for warning in filter(None, in_parallel(lambda host: firewall_warning(plan, host), plan.cluster.hosts)):
+            firewalls = filter(None, in_parallel(lambda host: firewall_warning(plan, host), plan.cluster.hosts))
+            for warning in (*firewalls, *distribution.warnings(plan.services)):
                 warn(warning)
         if command == "plan":
             return DIFFERS

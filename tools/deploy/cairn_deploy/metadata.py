@@ -7,6 +7,7 @@ from typing import Any
 
 from . import etcd
 from .cluster import Cluster
+from .copies import copies_in
 from .host import KEY, Host
 from .packages import Packages
 from .service import HEADER, Service, check_directory, is_managed, metrics_at, settings_file
@@ -88,10 +89,10 @@ class Metadata:
                 if new.get(key) != value:
                     raise Failure(f"{host.name}: mds.{key} cannot change from {value} to {new.get(key)}; "
                                   f"set {'address' if key == 'advertise' else key} in the file to match the old value")
-        if old.get("data") == new["data"]:
-            return Service(host, UNIT, "cairn-mds", files)
-        check_directory(host, new["data"])
-        return Service(host, UNIT, "cairn-mds", files, new["data"])
+        directory = "" if old.get("data") == new["data"] else new["data"]
+        if directory:
+            check_directory(host, directory)
+        return Service(host, UNIT, "cairn-mds", files, directory, settings=new, copies=copies_in(CONF, new))
 
     def check_holders(self) -> None:
         names = ", ".join(host.name for host in self.holders)

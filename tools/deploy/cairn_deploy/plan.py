@@ -1,7 +1,7 @@
 """Compares the hosts with the cluster file, and orders the steps that make them match. Planning changes nothing."""
 import re
 
-from . import keys, smart
+from . import distribution, keys, smart
 from .clients import Clients
 from .cluster import Cluster
 from .etcd import Etcd
@@ -21,11 +21,12 @@ class Plan:
         self.etcd = Etcd(cluster)
         self.storage = Storage(cluster, may_pause)
         self.clients = Clients(cluster)
-        self.web = Web(cluster)
-        self.notify = Notify(cluster)
         # In the order in which they start.
         self.services = [*self.etcd.services, *self.metadata.services, *(disk.service for disk in self.storage.disks),
-                         *self.clients.mounts, *self.clients.daemons, *self.web.services, *self.notify.services]
+                         *self.clients.mounts, *self.clients.daemons]
+        self.web = Web(cluster, {service.host for service in self.services if service.copies})
+        self.notify = Notify(cluster)
+        self.services += self.web.services + self.notify.services
 
     def check_new_filesystem(self) -> None:
         for disk in self.storage.disks + self.storage.retired:
@@ -48,6 +49,8 @@ class Plan:
                         raise Failure(re.sub(r"^cairn-mds: (/dev/stdin[:\d]* )?", f"{service.host.name}: ", done.complaint))
 
     def steps(self) -> list[Step]:
+        for service in self.services:
+            distribution.check(service)
         is_new = not self.metadata.holders
         if is_new:
             self.check_new_filesystem()
@@ -60,4 +63,6 @@ class Plan:
         return [*steps, *keys.server_steps(self.cluster, is_new), *self.etcd.steps(packages),
                 *self.metadata.steps(packages), *self.metadata.removals(), *self.etcd.removals(), *self.storage.steps(packages),
                 *keys.client_steps(self.cluster), *self.clients.removals(), *self.clients.steps(packages),
-                *self.web.steps(packages), *self.notify.steps(packages), *smart.steps(self.cluster.hosts, packages)]
+                *self.web.steps(packages), *self.notify.steps(packages),
+                *distribution.renewals(self.services, packages),
+                *distribution.removals(self.cluster.hosts, self.services), *smart.steps(self.cluster.hosts, packages)]

@@ -4,6 +4,7 @@ import re
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
+from .copies import LIVE, Copy
 from .host import KEY, NOTES, UNITS, Host
 from .spec import DERIVED, Settings, Spec
 from .steps import Failure, Step, wait_while
@@ -21,6 +22,7 @@ def literal(value: object) -> str:
 
 def settings_file(host: Host, path: str, section: str, settings: Settings) -> dict[str, str]:
     """Returns {path: text}. Refuses to replace a handwritten file if one of its settings would change."""
+    settings = {key: value.path_for(path) if isinstance(value, Copy) else value for key, value in settings.items()}
     if path in host.files and not is_managed(host, path):
         old = host.settings(path, section)
         lost = [f"{key} = {literal(value)}" for key, value in old.items()
@@ -57,6 +59,16 @@ class Service:
     files: dict[str, str] = field(default_factory=dict)  # without the header
     directory: str = ""  # to be created for the user cairn
     secrets: dict[str, str] = field(default_factory=dict)  # files only for root: they get no header, and are never shown
+    settings: Settings = field(default_factory=dict)  # those that the daemon should run with
+    copies: dict[str, Copy] = field(default_factory=dict)  # like secrets, but for the unit's user
+
+    @property
+    def renewal_note(self) -> str:
+        """Exists from a change of the live files until the unit has accepted them."""
+        return f"{NOTES}/{self.unit}.renewal"
+
+    def live_files(self) -> set[str]:
+        return {path for path, copy in self.copies.items() if copy.setting in LIVE}
 
     def state(self) -> dict[str, str]:
         names = "ActiveState,UnitFileState,InvocationID,SourcePath,NeedDaemonReload"
@@ -66,10 +78,16 @@ class Service:
         return self.state()["ActiveState"] == "active"
 
     def contents(self) -> dict[str, str]:
-        return self.secrets | {path: HEADER + text for path, text in self.files.items()}
+        copied = {path: copy.text for path, copy in self.copies.items()}
+        return copied | self.secrets | {path: HEADER + text for path, text in self.files.items()}
 
     def write(self, path: str, text: str) -> None:
-        self.host.write(path, text, 0o600 if path in self.secrets else 0o644)
+        owner = "cairn" if path in self.copies and not self.unit.endswith(".mount") else "root"
+        self.host.write(path, text, 0o644 if path in self.files else 0o600, owner=owner)
+
+    def write_files(self) -> None:
+        for path in self.changed_files():
+            self.write(path, self.contents()[path])
 
     def changed_files(self) -> list[str]:
         return [path for path, text in self.contents().items() if self.host.files.get(path) != text]
@@ -79,6 +97,8 @@ class Service:
         for path in self.changed_files():
             if path in self.secrets:
                 lines.append(f"{path}: a new secret")
+            elif path in self.copies:
+                lines.append(f"{path}: a new copy of {self.copies[path].source}")
             elif path in self.host.files:
                 old, new = self.host.files[path].splitlines(), self.files[path].splitlines()
                 lines += [f"{path}: - {line}" for line in old if line and line[0] != "#" and line not in new]
@@ -90,7 +110,8 @@ class Service:
         state = self.state()
         if self.package in upgraded or self.unit in self.host.call("outdated_units"):
             return "new release"
-        if self.changed_files() or self.host.files.get(f"{NOTES}/{self.unit}") == state["InvocationID"]:
+        unread = set(self.changed_files()) - self.live_files()
+        if unread or self.host.files.get(f"{NOTES}/{self.unit}") == state["InvocationID"]:
             return "new settings"
         if self.host.restart_requested:
             return "as requested"
@@ -107,8 +128,7 @@ class Service:
         self.host.write(f"{NOTES}/{self.unit}", self.state()["InvocationID"])
         if self.directory:
             self.host.call("make_data_directory", self.directory)
-        for path in self.changed_files():
-            self.write(path, self.contents()[path])
+        self.write_files()
         state = self.state()
         has_unit_files = any(path.startswith(UNITS) for path in self.files)
         if has_unit_files or state["NeedDaemonReload"] == "yes" or state["UnitFileState"] != "enabled":
@@ -116,6 +136,7 @@ class Service:
 
     def configured(self) -> None:
         self.host.call("remove", f"{NOTES}/{self.unit}")
+        self.host.call("remove", self.renewal_note)
 
     def restore_files(self) -> None:
         for path in self.changed_files():
@@ -165,6 +186,6 @@ class Service:
         self.stop()
         self.host.attempt("systemctl", "disable", self.unit)
         self.host.attempt("systemctl", "reset-failed", self.unit)
-        for path in (f"{NOTES}/{self.unit}", *paths):
+        for path in (f"{NOTES}/{self.unit}", self.renewal_note, *paths):
             self.host.call("remove", path)
         self.host.run("systemctl", "daemon-reload")

@@ -9,6 +9,7 @@ from collections.abc import Collection
 from dataclasses import dataclass
 from typing import Any, TypeVar
 
+from .copies import COPYABLE, Copy, copy_of
 from .steps import Failure
 
 Settings = dict[str, Any]
@@ -122,32 +123,37 @@ def path_of(where: str, path: object) -> str:
     return os.path.normpath(path)
 
 
-def settings_of(where: str, table: Settings) -> Settings:
+def settings_of(where: str, table: Settings, directory: str) -> Settings:
+    table = {key: copy_of(where, key, value, directory) if key in COPYABLE and isinstance(value, dict) else value
+             for key, value in table.items()}
     for key, value in table.items():
         if key in DERIVED:
             raise Failure(f"{where}: cairn-deploy sets {key} from the hosts' names, addresses, racks and roles; remove it")
-        if not re.fullmatch(r"\w+", key, re.ASCII) or not isinstance(value, str | int | float):
+        if isinstance(value, dict) and "copy" in value:
+            check_known(f"{where}, among the settings with copy", [key], COPYABLE)
+        if not re.fullmatch(r"\w+", key, re.ASCII) or not isinstance(value, str | int | float | Copy):
             raise Failure(f"{where}: {key!r} is no setting with text, a number or a flag; see cairn.conf(5)")
         if key == "listen" and not re.fullmatch(r".+:[1-9][0-9]*", str(value)):
             raise Failure(f"{where}: listen must be HOST:PORT")
     return {key: path_of(where, value) if key in ("data", "device") else value for key, value in table.items()}
 
 
-def sections_of(prefix: str, table: Settings) -> dict[str, Settings]:
-    sections = {name: settings_of(f"[{prefix}{name}]", value_of(prefix + name, table, name, {})) for name in SECTIONS}
+def sections_of(prefix: str, table: Settings, directory: str) -> dict[str, Settings]:
+    sections = {name: settings_of(f"[{prefix}{name}]", value_of(prefix + name, table, name, {}), directory)
+                for name in SECTIONS}
     for key in PER_DISK:
         if key in sections["osd"]:
             raise Failure(f"[{prefix}osd]: each disk needs its own {key}; move it to an entry of disks")
     return sections
 
 
-def disk_of(where: str, entry: object, shared: Settings) -> Settings:
+def disk_of(where: str, entry: object, shared: Settings, directory: str) -> Settings:
     if isinstance(entry, str) and entry.startswith("/dev/"):
         entry = {"device": entry}
     if not isinstance(entry, dict) or not ("device" in entry or ("data" in entry and "size" in shared | entry)):
         raise Failure(f'{where}: {entry!r} is no disk; write "/dev/disk/by-id/NAME" for a whole device, '
                       'or { data = "/srv/cairn", size = "200GiB" } for a directory')
-    return shared | settings_of(where, entry)
+    return shared | settings_of(where, entry, directory)
 
 
 def is_address(text: str) -> bool:
@@ -158,19 +164,21 @@ def is_address(text: str) -> bool:
     return "%" not in text
 
 
-def host_of(name: str, table: Settings, shared: dict[str, Settings]) -> HostSpec:
+def host_of(name: str, table: Settings, shared: dict[str, Settings], directory: str = "") -> HostSpec:
     where = f"[hosts.{name}]"
     if not NAME.fullmatch(name):
         raise Failure(f"{where}: a host's name consists of letters, digits and ._-")
     if any(isinstance(value, dict) and not difflib.get_close_matches(key, HOST_KEYS) for key, value in table.items()):
         raise Failure(f'{where}: only {", ".join(SECTIONS)} are tables; put a name with dots in quotes: [hosts."a.b"]')
     check_known(where, table, HOST_KEYS)
-    settings = {section: shared[section] | own for section, own in sections_of(f"hosts.{name}.", table).items()}
+    settings = {section: shared[section] | own
+                for section, own in sections_of(f"hosts.{name}.", table, directory).items()}
     address = value_of(where, table, "address", name)
     host = HostSpec(
         name=name, address=address, ssh=value_of(where, table, "ssh", address),
         rack=value_of(where, table, "rack", ""), roles=value_of(where, table, "roles", list[str]()),
-        disks=[disk_of(where, entry, settings["osd"]) for entry in value_of(where, table, "disks", list[object]())],
+        disks=[disk_of(where, entry, settings["osd"], directory)
+               for entry in value_of(where, table, "disks", list[object]())],
         mount=path_of(where, table["mount"]) if "mount" in table else "",
         mount_options=value_of(where, table, "mount_options", ""), settings=settings)
     check_known(f"{where} roles", host.roles, ROLES)
@@ -241,11 +249,12 @@ def parse(content: bytes, directory: str) -> Spec:
         raise Failure(f"this is not TOML in UTF-8: {error}; {remedy}") from None
     where = "before the first table"
     check_known("at the top level", table, ("packages", "metrics", "hosts", "notify", *SECTIONS))
-    shared = sections_of("", table)
+    shared = sections_of("", table, directory)
     hosts: Settings = value_of(where, table, "hosts", Settings())
     packages = os.path.expanduser(value_of(where, table, "packages", ""))
     spec = Spec(packages=packages and os.path.join(directory, packages), metrics=value_of(where, table, "metrics", False),
-                hosts=[host_of(name, value_of("[hosts]", hosts, name, Settings()), shared) for name in hosts],
+                hosts=[host_of(name, value_of("[hosts]", hosts, name, Settings()), shared, directory)
+                       for name in hosts],
                 notify=notify_of(value_of(where, table, "notify", Settings()), hosts) if "notify" in table else {})
     check_cluster(spec)
     return spec

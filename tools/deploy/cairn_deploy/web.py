@@ -5,6 +5,7 @@ from functools import partial
 
 from . import keys
 from .cluster import Cluster
+from .copies import COPIES
 from .host import KEY, UNITS, WEB_KEY, WEB_OPTIONS, Host
 from .packages import ROLE_PACKAGES, Packages
 from .service import Service, is_managed
@@ -31,12 +32,15 @@ def needs_key(host: Host) -> bool:
 
 
 class Web:
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: Cluster, with_copies: set[Host]) -> None:
+        self.with_copies = with_copies
         self.cluster = cluster
         self.services = [self.service_on(host) for host in cluster.hosts if "web" in host.spec.roles]
 
     def service_on(self, host: Host) -> Service:
         text = f"[Service]\nEnvironment=CAIRN_CLUSTER={self.cluster.spec.servers}\n"
+        if host in self.with_copies:  # the unit runs as their owner
+            text += f"InaccessiblePaths=-{COPIES}\n"
         return Service(host, UNIT, ROLE_PACKAGES["web"], {DROP_IN: text + (WITH_MONITOR_KEY if needs_key(host) else "")})
 
     def start(self, service: Service) -> None:

@@ -1,0 +1,65 @@
+"""The files of this machine that settings name as { copy = "FILE" }. No message shows their content."""
+import os
+import ssl
+from dataclasses import dataclass
+from functools import cached_property
+from typing import Any
+
+from .steps import Failure
+
+COPIES = "/etc/cairn/copies"
+TLS_PAIRS = {f"{name}_certificate": f"{name}_private_key" for name in ("s3", "website", "dav", "hdfs")}
+# A running daemon notices a change of these files.
+LIVE = ("s3_keys", "dav_users", "hdfs_users", "bucket_credentials", *TLS_PAIRS, *TLS_PAIRS.values())
+COPYABLE = (*LIVE, "token", "disk_key", "disk_cache_key", "etcd_ca", "etcd_cert", "etcd_key")
+MAX_LENGTH = 1 << 20
+
+
+@dataclass
+class Copy:
+    setting: str
+    source: str
+
+    def path_for(self, conf: str) -> str:
+        """Each unit has its own copy, so that it can change or fall back independently of the others."""
+        return f"{COPIES}/{os.path.basename(conf).removesuffix('.conf')}.{self.setting}"
+
+    @cached_property
+    def text(self) -> str:
+        """Read on first use, because a cluster must be able to stop without the file. Decoded as in agent.read()."""
+        where = f"{self.setting}: {self.source}"
+        try:
+            with open(self.source, encoding="utf-8-sig") as file:
+                text = file.read(MAX_LENGTH + 1)
+        except OSError as error:
+            raise Failure(f"{where}: {error.strerror}; copy must name a readable file on this machine") from None
+        except UnicodeDecodeError:
+            raise Failure(f"{where} is not UTF-8 text; save it as UTF-8, or a certificate as PEM") from None
+        if not text.strip() or len(text) > MAX_LENGTH:
+            raise Failure(f"{where} is empty, or has more than 1 MiB; check the file and its path")
+        return text
+
+
+def copy_of(where: str, setting: str, table: dict[str, Any], directory: str) -> Copy:
+    source = table.get("copy")
+    if len(table) != 1 or not isinstance(source, str) or not source or not source.isprintable():
+        raise Failure(f'{where}: write {setting} = {{ copy = "FILE" }} for a file on this machine, '
+                      f'or {setting} = "PATH" for one on the host')
+    return Copy(setting, os.path.join(directory, os.path.expanduser(source)))
+
+
+def copies_in(conf: str, settings: dict[str, Any]) -> dict[str, Copy]:
+    return {value.path_for(conf): value for value in settings.values() if isinstance(value, Copy)}
+
+
+def check_certificates(copies: list[Copy]) -> None:
+    """A running gateway ignores a wrong pair, and then fails at its next start."""
+    sources = {copy.setting: copy.source for copy in copies}
+    for certificate, key in TLS_PAIRS.items():
+        if certificate in sources and key in sources:
+            try:
+                ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(sources[certificate], sources[key], "")
+            except ssl.SSLError as error:
+                raise Failure(f"{certificate}: {sources[certificate]} cannot be used with {sources[key]} "
+                              f"({error.reason or 'unreadable PEM'}); name a certificate and its private key, "
+                              "as PEM without a password") from None
