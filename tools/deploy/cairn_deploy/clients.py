@@ -72,6 +72,7 @@ class Clients:
         self.cluster.ask("status")
         # With the option bg, a mount succeeds even if this host has a wrong key, or cannot reach the servers.
         service.host.run(*self.cluster.command("df"))
+        gateway.make_roots(service)
         service.start()
 
     @staticmethod
@@ -92,10 +93,11 @@ class Clients:
                 later = "; servers and options change at the next mount" if new_unit else ""
                 yield service.step(f"reload {directory} ({reason}){later}", partial(self.reload, service))
         for service in self.daemons:
+            roots = "".join(f"; create {root} if it is missing" for root in gateway.new_roots(service))
             if not service.runs():
-                yield service.start_step(f"start {service.unit}", partial(self.start, service))
+                yield service.start_step(f"start {service.unit}{roots}", partial(self.start, service))
             elif reason := service.restart_reason(packages.names(service.host)):
-                yield service.step(f"restart {service.unit} ({reason})", partial(self.start, service))
+                yield service.step(f"restart {service.unit} ({reason}){roots}", partial(self.start, service))
 
     def removals(self) -> Iterator[Step]:
         for host in self.cluster.hosts:

@@ -1,10 +1,53 @@
 """The needs of the role gateway beyond its unit, which clients.py runs."""
+import os
 import time
+from collections.abc import Iterator
 
+from .host import KEY
 from .service import Service
+from .steps import say
 
 UNIT = "cairn-gateway.service"
 REREAD_SECONDS = 1  # tools/gateway/reloaded_file.h
+# The settings of each protocol's directory, and of its accounts.
+ACCOUNTS = {"s3_root": "s3_keys", "dav_root": "dav_users", "hdfs_root": "hdfs_users"}
+# One command, so that it also unmounts after a lost connection. Arguments: the servers, and relative paths.
+MAKE_DIRECTORIES = f"""\
+set -e
+place=$(mktemp -d /run/cairn-deploy.XXXXXX)
+trap 'cd /; umount -q "$place" || true; rmdir "$place"' EXIT
+cairn mount --config /dev/null --set client.key={KEY} --log /dev/null "$1" "$place"
+shift
+cd "$place"
+mkdir -p "$@"
+"""
+
+
+def new_roots(service: Service) -> list[str]:
+    """If a directory that was served is missing, an empty one must not hide the loss."""
+    old = service.host.settings("/etc/cairn/gateway.conf", "gateway") if service.unit == UNIT else {}
+    return sorted({os.path.normpath("/" + str(root).lstrip("/")) for key, root in service.settings.items()
+                   if key in ACCOUNTS and root and root != old.get(key)} - {"/"})
+
+
+def make_roots(service: Service) -> None:
+    """Uses the gateway's own key, which may see only a part of the filesystem."""
+    if roots := new_roots(service):
+        paths = ["." + root for root in roots]
+        done = service.host.attempt("sh", "-c", MAKE_DIRECTORIES, "sh", service.settings["mds"], *paths)
+        if done.code:  # a gateway needs no FUSE, and the directories may exist
+            say(f"    warning: cannot make sure that {', '.join(roots)} exists: {done.complaint}")
+
+
+def warnings(services: list[Service]) -> Iterator[str]:
+    for root, accounts in ACCOUNTS.items():
+        serving = [service for service in services if service.settings.get(root)]
+        for service in serving:
+            path = service.settings.get(accounts)
+            shared = sum(other.settings[root] == service.settings[root] for other in serving) > 1
+            if shared and isinstance(path, str) and service.host.attempt("test", "-e", path).code:
+                yield (f"{service.host.name} will create its own {accounts}, which the other gateways do not accept; "
+                       f'to share one file, write {accounts} = {{ copy = "FILE" }}')
 
 
 def refusal_of_copies(service: Service) -> str:
