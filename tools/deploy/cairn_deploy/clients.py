@@ -1,4 +1,6 @@
 """The units that use the cluster: mounts, and the daemons of the roles backup, tierd and gateway."""
+import dataclasses
+import re
 from collections.abc import Iterator
 from functools import partial
 
@@ -8,11 +10,13 @@ from .copies import copies_in
 from .host import KEY, UNITS, Host
 from .packages import ROLE_PACKAGES, Packages
 from .service import Service, is_managed, metrics_at, settings_file
+from .spec import Settings
 from .steps import Failure, Step
 
 DAEMONS = {"backup": "cairn-mds-backup.service", "tierd": "cairn-tierd.service", "gateway": gateway.UNIT}
 # The roles that have a section of settings.
 METRICS_PORTS = {"tierd": 7721, "gateway": 7711}
+MOUNT_METRICS_PORT = 7731
 CLIENT_CONF = "/etc/cairn/client.conf"
 MOUNT_UNIT = """\
 [Unit]
@@ -33,6 +37,16 @@ def file_of(role: str) -> str:
     return f"/etc/cairn/{role}.conf" if role in METRICS_PORTS else f"{UNITS}/{DAEMONS[role]}.d/deploy.conf"
 
 
+def metrics_option(options: str) -> Settings:
+    return dict(re.findall(r"(?:^|,)(metrics_listen)=([^,]*)", options))
+
+
+def knows_mount_metrics(host: Host) -> bool:
+    """The command checks its settings, and then always fails, because "/" names no server."""
+    done = host.attempt("cairn", "mount", "--config", "/dev/null", "--set", "client.metrics_listen=", "/", "/dev/null")
+    return "unknown setting" not in done.complaint
+
+
 class Clients:
     def __init__(self, cluster: Cluster) -> None:
         self.cluster = cluster
@@ -51,6 +65,22 @@ class Clients:
         return Service(host, DAEMONS[role], ROLE_PACKAGES[role], files,
                        settings=settings, copies=copies_in(file_of(role), settings))
 
+    def default_metrics(self, host: Host) -> Settings:
+        spec = self.cluster.spec
+        chosen = "metrics_listen" in host.spec.settings["client"] | metrics_option(host.spec.mount_options)
+        return metrics_at(spec, host, MOUNT_METRICS_PORT) if spec.metrics and not chosen else {}
+
+    def with_metrics(self, mount: Service, before_upgrade: bool = False) -> Service:
+        """Adds the default metrics to the mount's file, unless the host's release would refuse the setting.
+
+        A mount option would need a new mount, and would make that fail if the port is in use.
+        """
+        host = mount.host
+        if not self.default_metrics(host) or not (before_upgrade or knows_mount_metrics(host)):
+            return mount
+        files = mount.files | settings_file(host, CLIENT_CONF, "client", mount.settings)
+        return dataclasses.replace(mount, files=files)
+
     def mount_on(self, host: Host) -> Service:
         directory = host.spec.mount
         unit = host.run("systemd-escape", "--path", "--suffix=mount", directory).strip()
@@ -59,6 +89,7 @@ class Clients:
         files = {path: MOUNT_UNIT.format(servers=self.cluster.spec.servers, directory=directory, options=options)}
         settings = {"key": KEY} | host.spec.settings["client"]
         files |= settings_file(host, CLIENT_CONF, "client", settings)
+        settings = self.default_metrics(host) | settings | metrics_option(options)
         service = Service(host, unit, "cairn-tools", files, settings=settings, copies=copies_in(CLIENT_CONF, settings))
         if not is_managed(host, path):
             if path in host.files or service.state()["SourcePath"] or service.runs():
@@ -75,8 +106,11 @@ class Clients:
         gateway.make_roots(service)
         service.start()
 
-    @staticmethod
-    def reload(service: Service) -> None:
+    def start_mount(self, mount: Service) -> None:
+        self.start(self.with_metrics(mount))
+
+    def reload(self, mount: Service) -> None:
+        service = self.with_metrics(mount)
         service.configure()
         if complaint := service.host.attempt("cairn", "reload", service.host.spec.mount).complaint:
             service.restore_files()
@@ -84,14 +118,15 @@ class Clients:
         service.configured()
 
     def steps(self, packages: Packages) -> Iterator[Step]:
-        for service in self.mounts:
+        for mount in self.mounts:
+            service = self.with_metrics(mount, before_upgrade=mount.package in packages.names(mount.host))
             directory = service.host.spec.mount
             if not service.runs():
-                yield service.start_step(f"mount {directory}", partial(self.start, service))
+                yield service.start_step(f"mount {directory}", partial(self.start_mount, mount))
             elif reason := service.restart_reason(packages.names(service.host)):
                 new_unit = f"{UNITS}/{service.unit}" in service.changed_files()
                 later = "; servers and options change at the next mount" if new_unit else ""
-                yield service.step(f"reload {directory} ({reason}){later}", partial(self.reload, service))
+                yield service.step(f"reload {directory} ({reason}){later}", partial(self.reload, mount))
         for service in self.daemons:
             roots = "".join(f"; create {root} if it is missing" for root in gateway.new_roots(service))
             if not service.runs():

@@ -11,8 +11,10 @@ from .firewall import firewall_warning
 from .plan import Plan
 from .risks import pool_risks, risks
 from .steps import Failure, Step, in_parallel, say
+from .targets import targets
 
 DIFFERS = 3
+READ_ONLY = ("plan", "targets")
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -24,6 +26,7 @@ def parse_arguments() -> argparse.Namespace:
                        "apply": "create, change, upgrade or start the cluster, so that it matches the file",
                        "restart": "like apply, and also restart the daemons in turn, while the cluster stays in use",
                        "reboot": "reboot the servers one at a time, while the cluster stays in use",
+                       "targets": "print the addresses of all metrics, as a file for Prometheus",
                        "stop": "unmount and stop the whole cluster; the data stays"}.items():
         command = commands.add_parser(name, help=text, description=text[0].upper() + text[1:] + ".")
         command.add_argument("--ssh-config", metavar="FILE", help="use this file instead of ~/.ssh/config")
@@ -38,7 +41,9 @@ def parse_arguments() -> argparse.Namespace:
             command.add_argument("hosts", metavar="HOST", nargs="*", help="only these hosts")
         if name in ("apply", "restart", "reboot"):
             command.add_argument("--allow-pause", action="store_true", help="also restart OSDs that a pool cannot do without")
-        if name != "plan":
+        if name == "targets":
+            command.add_argument("--name", default="main", help="the value of the label cluster (default: main)")
+        if name not in READ_ONLY:
             command.add_argument("-y", "--yes", action="store_true", help="do not ask before the first step")
     return parser.parse_args()
 
@@ -106,7 +111,10 @@ def run(arguments: argparse.Namespace) -> int:
     if follows_file:
         for risk in risks(wanted):
             warn(risk)
-    plan = Plan(Cluster(wanted, ssh, locked=command != "plan"), getattr(arguments, "allow_pause", False))
+    plan = Plan(Cluster(wanted, ssh, locked=command not in READ_ONLY), getattr(arguments, "allow_pause", False))
+    if command == "targets":
+        say(targets(plan.services, arguments.name, warn))
+        return 0
     if command == "restart":
         for host in plan.cluster.hosts:
             host.restart_requested = host.name in arguments.hosts or not arguments.hosts

@@ -101,6 +101,12 @@ def port_of(settings: Settings, default: int) -> int:
     return int(settings["listen"].rpartition(":")[2]) if "listen" in settings else default
 
 
+def public_port(endpoint: object) -> int:
+    """The port of a HOST:PORT to listen on; 0 if other machines cannot connect to it."""
+    address, _, port = str(endpoint).rpartition(":")
+    return int(port) if port.isdecimal() and not re.fullmatch(r"localhost|127\.[\d.]+|\[::1]", address) else 0
+
+
 def check_known(where: str, words: Collection[str], known: Collection[str]) -> None:
     for word in words:
         if word not in known:
