@@ -110,7 +110,7 @@ def create(site: Site) -> None:
     check("[hosts.d]" in site.deploy("init", "--packages", "packages", *"abcd"), "init describes all hosts")
     site.hosts.run("b", "systemd-run --unit firewalld --remain-after-exit true")
     told = site.deploy("apply", "--yes")
-    check("b runs firewalld" in told and "ports: 7700, 7703, 7800" in told, "a warning names the ports")
+    check("b runs firewalld" in told and "hosts: 7700, 7703, 7800" in told, "a warning names the ports")
     site.hosts.run("b", "rpm --query openssl cairn-portable")
     site.hosts.run("d", "rpm --query procps-ng cairn-portable")
     check(site.deploy("apply").startswith("The cluster at"), "a second run takes no step")

@@ -1,8 +1,12 @@
 """Names the ports that a host's firewall must let through. It neither reads nor changes the rules."""
+import re
+
 from .etcd import PEER_PORT
-from .host import Host
+from .host import WEB_OPTIONS, Host
 from .plan import Plan
-from .spec import port_of
+from .spec import port_of, public_port
+
+GATEWAY_LISTENERS = ("s3_listen", "website_listen", "dav_listen", "hdfs_listen")
 
 
 def ports_on(plan: Plan, host: Host) -> list[int]:
@@ -12,6 +16,16 @@ def ports_on(plan: Plan, host: Host) -> list[int]:
     if host in plan.cluster.etcd_hosts:
         ports.append(PEER_PORT)
     return sorted(ports)
+
+
+def ports_of_settings(plan: Plan, host: Host, *keys: str) -> set[int]:
+    services = [service for service in plan.services if service.host is host]
+    return {public_port(service.settings.get(key)) for service in services for key in keys} - {0}
+
+
+def web_ports(host: Host) -> set[int]:
+    options = host.files.get(WEB_OPTIONS, "") if "web" in host.spec.roles else ""
+    return set(map(public_port, re.findall(r"(?m)^[^#;\n]*--listen[= ]+(\S*:\d+)", options))) - {0}
 
 
 def firewall_on(host: Host) -> str:
@@ -25,6 +39,11 @@ def firewall_on(host: Host) -> str:
 
 def firewall_warning(plan: Plan, host: Host) -> str:
     """Empty if the host has no firewall, or needs no open port."""
-    ports = ", ".join(map(str, ports_on(plan, host)))
-    firewall = ports and firewall_on(host)
-    return firewall and f"{host.name} runs {firewall}; make sure that it lets the other hosts reach these TCP ports: {ports}"
+    groups = {"the other hosts": set(ports_on(plan, host)),
+              "the gateway's clients": ports_of_settings(plan, host, *GATEWAY_LISTENERS),
+              "the web page's users": web_ports(host),
+              "only Prometheus": ports_of_settings(plan, host, "metrics_listen")}
+    needs = "".join(f"\n  for {users}: {', '.join(map(str, sorted(ports)))}"
+                    for users, ports in groups.items() if ports)
+    firewall = needs and firewall_on(host)
+    return firewall and f"{host.name} runs {firewall}; make sure that these TCP ports are open:{needs}"
