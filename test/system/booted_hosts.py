@@ -16,7 +16,9 @@ from harness import BUILD, check, eventually, need, sh, skip
 from namespaces import Machines, libc
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
-PROGRAMS = {"cairn": "tools", "cairn-mds": "mds", "cairn-osd": "osd", "cairn-tierd": "tools/tierd"}
+PROGRAMS = {"cairn": "tools", "cairn-mds": "mds", "cairn-osd": "osd", "cairn-tierd": "tools/tierd",
+            "cairn-gateway": "tools/gateway"}
+PACKAGES = ("cairn-tools", "cairn-client", "cairn-mds", "cairn-osd", "cairn-tierd")
 # The overlay has the files of these packages.
 PRESENT = ("etcd-server", "etcd-client", "openssl")
 CLONE_NEWNS, MNT_DETACH = 0x20000, 2
@@ -32,9 +34,9 @@ def stanza(name: str, version: str) -> str:
     return f"Package: {name}\nVersion: {version}\nArchitecture: all\nMaintainer: none\nDescription: for a test\n"
 
 
-def make_packages(directory: pathlib.Path, build_name: str) -> None:
+def make_packages(directory: pathlib.Path, build_name: str, names: tuple[str, ...] = PACKAGES) -> None:
     """The programs and units that packaging/debian lists. Packages with another `build_name` differ in one file."""
-    for name in ("cairn-tools", "cairn-client", "cairn-mds", "cairn-osd", "cairn-tierd"):
+    for name in names:
         tree = directory / name
         for line in (SOURCE / f"packaging/debian/{name}.install").read_text().split():
             target = tree / "usr" / line.removeprefix("usr/")

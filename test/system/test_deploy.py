@@ -23,7 +23,7 @@ poll = "0s"
 wal_bytes = "16MiB"
 size = "256MiB"
 """
-FILE = SETTINGS.replace("[mds]", '[mds]\nclient_lease = "2s"') + """\
+FILE = "metrics = true\n" + SETTINGS.replace("[mds]", '[mds]\nclient_lease = "2s"') + """\
 [hosts.a]
 roles = ["mds", "tierd"]
 disks = ["DEVICE"]
@@ -63,11 +63,13 @@ def bad_files() -> None:
         ('"mds", ', "", "no host keeps the metadata"), ('["web"]', '"web"', "must be a list"),
         ("hosts.d]", "hosts.d.example]", "name with dots"), ("/dev/x", "/srv/x", "is no disk"),
         ("192.0.2.4", "c:7700", "without a port"), ("192.0.2.4", "b", "b and c have the address"),
-        ("my-files", "my files", "absolute path"), ("size =", "listen =", "HOST:PORT"), ("[osd]", "[osd", "line 6")]]
+        ("my-files", "my files", "absolute path"), ("size =", "listen =", "HOST:PORT"), ("[osd]", "[osd", "line 7")]]
     witness, notify = '[hosts.w]\nroles = ["witness"]\n', good + '[notify]\nhost = "d"\n'
     cases += [(text.encode(), words) for text, words in [
         (good + witness, "needs no etcd"), (good.replace("tierd", "witness"), "already has a vote"),
         (good.replace("web", "mds").replace("[mds]", '[mds]\netcd = "x"') + witness, "names another etcd"),
+        (good + 'osd.disk_key = { cpy = "k" }', "for a file on this machine"),
+        (good + 'gateway.s3_key = { copy = "k" }', "did you mean 's3_keys'"),
         (good + "mds.preferred = true", "without the role mds"), (good + "[notify]", "no host sends"),
         (good + '[notify]\nhost = "e"', "'e' is unknown"), (notify, "no receiver"), (notify + "delay = 5", "in quotes"),
         (notify + 'webhook = "chat/SECRET"', "is no URL"), (notify + 'webhook_file = "http://d/SECRET"', "names a file")]]
@@ -131,6 +133,14 @@ class Site:
         return {word for host in "abc" for word in self.hosts.run(host, command).split()}
 
 
+def scrape(site: Site) -> dict[str, int]:
+    """Reads the metrics of all targets, and counts the targets of each kind."""
+    groups = {group["labels"]["daemon"]: group["targets"] for group in json.loads(site.deploy("targets"))}
+    urls = [f"http://{target}/metrics" for targets in groups.values() for target in targets]
+    site.hosts.run("b", "curl -sSf --fail-early --retry 5 --retry-connrefused " + " ".join(urls))
+    return {kind: len(targets) for kind, targets in groups.items()}
+
+
 def attach(hosts: BootedHosts, device: str) -> None:
     number = os.stat(device).st_rdev
     hosts.run("a", f"mknod -m 660 {device} b {os.major(number)} {os.minor(number)} && chgrp disk {device}")
@@ -145,6 +155,7 @@ def create(site: Site, device: str) -> None:
           "nothing changes without consent")
     site.deploy("apply", "--yes")
     site.deploy("plan")
+    check(scrape(site) == {"mds": 1, "osd": 3, "mount": 1, "tierd": 1}, "all daemons and mounts have metrics")
     status = site.ask("status")
     check(status["pools"][0]["failure_domain"] == "host" and len(status["osds"]) == 3, "one copy on each host")
     check("cairn1:" not in site.hosts.path("d", "etc/cairn/key").read_text(), "a client lacks the cluster's key")
@@ -165,8 +176,10 @@ def wrong_changes(site: Site) -> None:
 def grow(site: Site) -> None:
     site.change('"web"', '"mds", "web"')
     site.change('"backup"', '"mds", "backup"')
-    site.change("/srv/c", "/srv/new")
-    site.deploy("apply", "--yes")
+    sh([f"{BUILD}/tools/cairn", "key", "new", "--disk", site.hosts.root / "disk.key"])
+    site.change('"/srv/c"', '"/srv/new", disk_key = { copy = "disk.key" }')
+    check("cairndisk1:" not in site.deploy("apply", "--yes"), "the disk key is not shown")
+    check(site.hosts.run("c", "stat -c%U:%a /etc/cairn/copies/*").split() == ["cairn:600"], "its copy is private")
     check([member["in_sync"] for member in site.ask("mds ls")] == [True] * 3, "a group of three")
     check([osd["id"] for osd in site.ask("status")["osds"]] == [1, 2, 4], "the disk is replaced")
 
