@@ -154,7 +154,7 @@ def add_metrics(site: Site) -> None:
     hosts.run("d", "install /srv/old /usr/sbin/cairn")
     hosts.run("b", "systemd-run --unit firewalld --remain-after-exit true")
     told = apply(site)
-    check("clients: 7712\n  for only Prometheus: 7711, 7900\n" in told, "the warning names the public ports")
+    check("clients: 7712\n  for Prometheus only: 7711, 7900\n" in told, "the warning names the public ports")
     check("reload" not in told and "is left out" in site.deploy("targets"), "an old mount is left alone")
     hosts.run("d", "rm /usr/sbin/cairn")
     check("[1/1] d: reload" in apply(site), "a new one is reloaded")

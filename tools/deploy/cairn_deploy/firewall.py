@@ -42,7 +42,7 @@ def firewall_warning(plan: Plan, host: Host) -> str:
     groups = {"the other hosts": set(ports_on(plan, host)),
               "the gateway's clients": ports_of_settings(plan, host, *GATEWAY_LISTENERS),
               "the web page's users": web_ports(host),
-              "only Prometheus": ports_of_settings(plan, host, "metrics_listen")}
+              "Prometheus only": ports_of_settings(plan, host, "metrics_listen")}
     needs = "".join(f"\n  for {users}: {', '.join(map(str, sorted(ports)))}"
                     for users, ports in groups.items() if ports)
     firewall = needs and firewall_on(host)
