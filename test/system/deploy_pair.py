@@ -16,6 +16,7 @@ from harness import check, eventually, say
 from test_deploy import SETTINGS, WRITER, Site
 
 FILE = SETTINGS + """\
+smart = ""
 [hosts.w]
 roles = ["witness"]
 [hosts.a]
