@@ -139,10 +139,25 @@ def rotate(site: Site) -> None:
     key.write_text(newest)
     check("lacks the first key" in apply(site, 1), "the key in use is not overwritten")
     key.write_text(both.replace(newest, newest[:-1]))
-    check("previous settings again" in apply(site, 1), "a damaged key is taken back")
-    for text in (both, newest):
-        key.write_text(text)
-        apply(site)
+    check("is damaged" in apply(site, 1), "a damaged key is refused")
+    key.write_text(both)
+    site.refuses('disk_key = { copy = "disk.key" }', "", "cannot be turned off")
+
+    # The server rewrites its data with the new key, and then fails once.
+    put(site.hosts.path("a", "srv/fail.conf"), "[Service]\nExecStartPost=+sh -c '! rm /srv/fail.conf'\n")
+    site.hosts.run("a", "install -Dm644 -t /etc/systemd/system/cairn-mds.service.d /srv/fail.conf")
+    site.hosts.run("a", "systemctl daemon-reload")
+    check("previous settings again" in apply(site, 1), "the server can still open its data")
+
+    # This OSD gets the new key, but does not start with it.
+    site.hosts.run("c", "systemctl stop cairn-osd@0 && chmod 0 /srv/c")
+    check("cairn-osd@0.service does not start" in apply(site, 1), "the rotation ends early")
+    site.hosts.run("c", "systemctl stop cairn-osd@0 && chmod 700 /srv/c")
+    (site.hosts.root / "newest.key").write_text(newest)
+    site.refuses('"/srv/c"', '"/srv/c", disk_key = { copy = "newest.key" }', "may need all keys")
+    apply(site)
+    key.write_text(newest)
+    check("keep a backup" in apply(site), "a dropped key gets a warning")
     check(all(serves(site, SECOND)) and gateways(site) == before, "the new key alone opens the data")
 
 

@@ -177,6 +177,7 @@ def grow(site: Site) -> None:
     site.change('"web"', '"mds", "web"')
     site.change('"backup"', '"mds", "backup"')
     sh([f"{BUILD}/tools/cairn", "key", "new", "--disk", site.hosts.root / "disk.key"])
+    site.refuses("[osd]", '[osd]\ndisk_key = { copy = "disk.key" }', "cannot be encrypted in place")
     site.change('"/srv/c"', '"/srv/new", disk_key = { copy = "disk.key" }')
     check("cairndisk1:" not in site.deploy("apply", "--yes"), "the disk key is not shown")
     check(site.hosts.run("c", "stat -c%U:%a /etc/cairn/copies/*").split() == ["cairn:600"], "its copy is private")

@@ -1,5 +1,7 @@
 """The files of this machine that settings name as { copy = "FILE" }. No message shows their content."""
+import hmac
 import os
+import re
 import ssl
 from dataclasses import dataclass
 from functools import cached_property
@@ -50,6 +52,27 @@ def copy_of(where: str, setting: str, table: dict[str, Any], directory: str) -> 
 
 def copies_in(conf: str, settings: dict[str, Any]) -> dict[str, Copy]:
     return {value.path_for(conf): value for value in settings.values() if isinstance(value, Copy)}
+
+
+def is_disk_key(line: str) -> bool:
+    """The id is the key's checksum, as in common/crypto/disk_keys.cc."""
+    if not (match := re.fullmatch(r"cairndisk1:([0-9a-f]{16}):([0-9a-f]{64})", line)):
+        return False
+    return hmac.digest(bytes.fromhex(match[2]), b"cairn disk key id", "sha256").hex().startswith(match[1])
+
+
+def key_lines(text: str) -> list[str]:
+    lines = (line.strip(" \t") for line in text.split("\n"))
+    return [line for line in lines if line and not line.startswith("#")]
+
+
+def disk_keys(text: str) -> list[str]:
+    """The first one is the current key."""
+    return list(filter(is_disk_key, key_lines(text)))
+
+
+def keys_only_in(text: str, other: str) -> list[str]:
+    return [key for key in disk_keys(text) if key not in disk_keys(other)]
 
 
 def check_certificates(copies: list[Copy]) -> None:

@@ -1,9 +1,8 @@
 """Checks, renews and removes the hosts' copies (copies.py). A unit that starts or restarts gets them in that step."""
-import re
 from collections.abc import Iterator
 from functools import partial
 
-from . import gateway
+from . import encryption, gateway
 from .copies import COPIES, COPYABLE, check_certificates
 from .host import Host
 from .packages import Packages
@@ -11,36 +10,10 @@ from .service import Service
 from .steps import Failure, Step
 
 
-def disk_keys(text: str) -> list[str]:
-    """The first one is the current key."""
-    return re.findall(r"(?m)^[ \t]*(cairndisk1:\S+)", text)
-
-
 def check(service: Service) -> None:
-    host = service.host
-    for path, copy in service.copies.items():
-        old, new = disk_keys(host.files.get(path, "")), disk_keys(copy.text)
-        if copy.setting in ("disk_key", "disk_cache_key") and not new:
-            raise Failure(f"{copy.setting}: {copy.source} has no disk key; `cairn key new --disk FILE` creates one")
-        if copy.setting == "disk_key" and old and old[0] not in new:
-            raise Failure(f"{host.name}: {copy.source} lacks the first key of {path}, which the data may need; put "
-                          "that line back, and use `cairn key rotate`. If no data needs it, remove the host's file")
+    service.contents()  # fails if a file is unreadable
+    encryption.check(service)
     check_certificates(list(service.copies.values()))
-
-
-def filesystem_of(host: Host, path: str) -> str:
-    """The path need not exist yet."""
-    done = host.attempt("stat", "-L", "-c%d", path or "/")
-    return filesystem_of(host, path.rpartition("/")[0]) if done.code and path else done.output
-
-
-def warnings(services: list[Service]) -> Iterator[str]:
-    for service in services:
-        host, data = service.host, service.settings.get("data", "")
-        is_new = any(copy.setting == "disk_key" and path not in host.files for path, copy in service.copies.items())
-        if is_new and "device" not in service.settings and filesystem_of(host, data) == filesystem_of(host, COPIES):
-            yield (f"{host.name}: the disk key will be on the same disk as {data}, so a thief of that disk can read "
-                   "it; see ENCRYPTION in cairn-deploy(8)")
 
 
 def renew(service: Service) -> None:
@@ -68,6 +41,12 @@ def is_disposable(path: str) -> bool:
     """Disk keys stay, like the data of a removed daemon."""
     setting = path.rpartition(".")[2]
     return path.startswith(COPIES + "/") and setting in COPYABLE and setting != "disk_key"
+
+
+def holders(services: list[Service], hosts: list[Host]) -> set[Host]:
+    """The hosts that have copies after the last step."""
+    kept = {host for host in hosts for path in host.files if path.startswith(COPIES + "/") and not is_disposable(path)}
+    return kept | {service.host for service in services if service.copies}
 
 
 def removals(hosts: list[Host], services: list[Service]) -> Iterator[Step]:

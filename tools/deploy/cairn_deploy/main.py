@@ -4,7 +4,7 @@ import os
 import sys
 from collections.abc import Callable
 
-from . import distribution, gateway, power, spec
+from . import encryption, gateway, power, spec
 from .cluster import Cluster, NoAnswer
 from .draft import draft
 from .firewall import firewall_warning
@@ -126,7 +126,7 @@ def run(arguments: argparse.Namespace) -> int:
         show(steps)
         if follows_file:
             firewalls = filter(None, in_parallel(lambda host: firewall_warning(plan, host), plan.cluster.hosts))
-            for warning in (*firewalls, *distribution.warnings(plan.services), *gateway.warnings(plan.services)):
+            for warning in (*firewalls, *encryption.warnings(plan.services), *gateway.warnings(plan.services)):
                 warn(warning)
         if command == "plan":
             return DIFFERS

@@ -24,7 +24,7 @@ class Plan:
         # In the order in which they start.
         self.services = [*self.etcd.services, *self.metadata.services, *(disk.service for disk in self.storage.disks),
                          *self.clients.mounts, *self.clients.daemons]
-        self.web = Web(cluster, {service.host for service in self.services if service.copies})
+        self.web = Web(cluster, distribution.holders(self.services, cluster.hosts))
         self.notify = Notify(cluster)
         self.services += self.web.services + self.notify.services
 

@@ -4,7 +4,7 @@ import re
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from .copies import LIVE, Copy
+from .copies import LIVE, Copy, keys_only_in
 from .host import KEY, NOTES, UNITS, Host
 from .spec import DERIVED, Settings, Spec
 from .steps import Failure, Step, wait_while
@@ -70,12 +70,20 @@ class Service:
     def live_files(self) -> set[str]:
         return {path for path, copy in self.copies.items() if copy.setting in LIVE}
 
+    def key_copies(self) -> dict[str, Copy]:
+        return {path: copy for path, copy in self.copies.items() if copy.setting == "disk_key"}
+
     def state(self) -> dict[str, str]:
         names = "ActiveState,UnitFileState,InvocationID,SourcePath,NeedDaemonReload"
         return dict(line.split("=", 1) for line in self.host.run("systemctl", "show", "-p", names, self.unit).splitlines())
 
     def runs(self) -> bool:
         return self.state()["ActiveState"] == "active"
+
+    def has_read_files(self) -> bool:
+        """False if an earlier run has written files, and no start with them is known to have succeeded."""
+        note = self.host.files.get(f"{NOTES}/{self.unit}")
+        return note is None or (self.runs() and note != self.state()["InvocationID"])
 
     def contents(self) -> dict[str, str]:
         copied = {path: copy.text for path, copy in self.copies.items()}
@@ -139,9 +147,11 @@ class Service:
         self.host.call("remove", self.renewal_note)
 
     def restore_files(self) -> None:
+        """New disk keys stay, behind the old ones: a daemon may have rewritten its data before it failed."""
         for path in self.changed_files():
-            if path in self.host.files:
-                self.write(path, self.host.files[path])
+            if (old := self.host.files.get(path)) is not None:
+                added = keys_only_in(self.copies[path].text, old) if path in self.key_copies() else []
+                self.write(path, old + "".join(f"\n{key}\n" for key in added))
         self.host.run("systemctl", "daemon-reload")
 
     def start(self, absence: Callable[[], str] = str, converted: Callable[[], bool] = bool) -> None:
@@ -161,6 +171,9 @@ class Service:
                 self.restore_files()
                 if self.host.attempt("systemctl", "restart", self.unit).code == 0:
                     raise Failure(f"{failure}\n{self.unit} runs with its previous settings again.") from None
+                if self.key_copies():  # the old settings may not name the key that the data now needs
+                    self.configure()
+                    self.host.attempt("systemctl", "restart", self.unit)
             raise
         self.configured()
 
