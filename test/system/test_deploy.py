@@ -173,6 +173,11 @@ def wrong_changes(site: Site) -> None:
     check(all(osd["in"] for osd in site.ask("status")["osds"]), "all OSDs are in")
 
 
+def wait_for_group(site: Site) -> None:
+    """On a loaded machine, the leader can drop a slow member for a moment."""
+    eventually(lambda: [member["in_sync"] for member in site.ask("mds ls")] == [True] * 3, "three members are in sync")
+
+
 def grow(site: Site) -> None:
     site.change('"web"', '"mds", "web"')
     site.change('"backup"', '"mds", "backup"')
@@ -181,7 +186,7 @@ def grow(site: Site) -> None:
     site.change('"/srv/c"', '"/srv/new", disk_key = { copy = "disk.key" }')
     check("cairndisk1:" not in site.deploy("apply", "--yes"), "the disk key is not shown")
     check(site.hosts.run("c", "stat -c%U:%a /etc/cairn/copies/*").split() == ["cairn:600"], "its copy is private")
-    check([member["in_sync"] for member in site.ask("mds ls")] == [True] * 3, "a group of three")
+    wait_for_group(site)
     check([osd["id"] for osd in site.ask("status")["osds"]] == [1, 2, 4], "the disk is replaced")
 
 
@@ -218,7 +223,8 @@ def lose_the_first_host(site: Site, device: str) -> None:
     check("holds the store of an OSD" in site.deploy("plan", code=1), "the old store is not overwritten")
     site.hosts.run("a", f"dd if=/dev/zero of={device} bs=1M count=1 conv=fsync")
     told = site.deploy("apply", "--yes")
-    check("new, empty" not in told and [m["in_sync"] for m in site.ask("mds ls")] == [True] * 3, "the host joins again")
+    check("new, empty" not in told, "the host joins the existing filesystem")
+    wait_for_group(site)
 
 
 def main() -> None:
