@@ -43,7 +43,7 @@ Result<void> checkNoDumps(leveldb::Env& files, const std::string& dumps,
 class Backups {
  public:
   // `env`, `state` and `changes` must outlive this object. If `changes` is set, a dump is also due
-  // when the change files do not lead from the newest dump to the present state.
+  // when the change files lack a command that was applied after the newest dump.
   Backups(Env& env, StateMachine& state, BackupOptions options, ChangeWriter* changes = nullptr);
 
   // Writes the periodic dumps until stop().
@@ -101,8 +101,7 @@ class Backups {
   StateMachine& state_;
   const BackupOptions options_;
   ChangeWriter* const changes_;
-  // The value of ChangeWriter::gaps() when the change files were last known to continue the newest
-  // dump.
+  // ChangeWriter::gaps() at the last check that found no command missing after the newest dump.
   std::optional<uint64_t> gapsCovered_;
   std::string newest_;  // the name of the newest dump
   AsyncMutex turn_, serving_;

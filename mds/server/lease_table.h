@@ -28,7 +28,8 @@ namespace cairn::mds {
 
 enum class LeaseMode : uint8_t { kNone, kRead, kWrite };  // each mode includes the lower ones
 
-// No client has this session id. So a shared lease also conflicts with its own holder's requests.
+// In tests for a conflict, all shared leases belong to this session. No client has this id, so a
+// shared lease conflicts even with the requests of a client that holds it.
 inline constexpr SessionId kSharers{UINT64_MAX};
 // Whether a write lease is shared, and whether its holders may then write past the end of the file.
 enum class Sharing : uint8_t { kNo, kWithinSize, kExtending };
@@ -65,7 +66,8 @@ class LeaseTable {
     size_t bucket = 0, buckets = 0;  // the position in the hash table, and that table's size
   };
   // Adds about `count` leased inodes to the scan, or fewer. False when the scan is complete. The
-  // table may change between calls: the scan finds each inode that is leased all the time.
+  // table may change between calls. The scan finds each inode that stays leased from the first call
+  // to the last.
   bool advance(Scan& scan, size_t count) const;
 
   // Sets the session's lease to exactly `mode`. Cancels an unanswered recall of the previous lease.
@@ -101,7 +103,7 @@ class LeaseTable {
   // Makes all read leases of the session soft.
   void softenAll(SessionId session);
   // Drops soft leases of the session whose serial is below `serial`, and returns their inodes.
-  // Takes all that are recalled, and up to `limit` others.
+  // Of these leases, drops all that have an unanswered recall, and at most `limit` others.
   std::vector<InodeId> dropSoft(SessionId session, uint64_t serial, size_t limit);
   // Drops all leases of an ended session and returns their inodes.
   std::vector<InodeId> dropSession(SessionId session);

@@ -27,7 +27,7 @@ struct StoredSetting {
 
   // True if its time has run out, or its OSD was removed.
   [[nodiscard]] bool lapsed(const ClusterMap& map, WallNs now) const;
-  void write(schema::ConfigChange::Builder out) const;  // all but the end
+  void write(schema::ConfigChange::Builder out) const;  // all fields except `endsNs`
 };
 using StoredSettings = std::vector<StoredSetting>;
 

@@ -1,8 +1,8 @@
 // Decides for each other OSD whether to reach it through osd.peer_network. One reactor thread.
 //
-// The cluster map lists only each OSD's main address. The OSD tells its second address in the reply
-// to a ping. That address is used once it has passed a test. After a failure, traffic takes a
-// *detour* over the main address. So a broken peer network does not stop the cluster.
+// The cluster map lists only each OSD's main address. An OSD reports its address in the peer
+// network when it answers a ping. That address is used once it has passed a test. After a failure,
+// traffic takes a *detour* over the main address. So a broken peer network stops nothing.
 #pragma once
 
 #include <functional>

@@ -19,12 +19,12 @@ bool isSafeUrl(const std::string& url);
 // system's authorities. Errors: kUnavailable.
 Result<std::string> download(const std::string& url, const std::string& caFile);
 
-// True if the status of a POST blames the document, so the server may accept other documents.
+// True if the HTTP status means that the server refuses this document, but may accept others.
 bool rejectsDocument(long status);
 
 // Returns a function that posts JSON to `url`, with `token` as a bearer token unless it is empty.
 // The function keeps its connection, serves one thread at a time, and blocks for up to 30 s.
-// Errors: `rejection` if rejectsDocument(); otherwise kUnavailable, also for any status but 2xx.
+// Only a 2xx status is a success. Errors: `rejection` if rejectsDocument(), else kUnavailable.
 // If `canceled` is given, it must outlive the function. Setting it ends a call in about a second.
 std::function<Result<void>(const std::string& json)> jsonPoster(
     const std::string& url, const std::string& caFile, const std::string& token,

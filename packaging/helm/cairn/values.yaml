@@ -6,7 +6,7 @@ imagePullSecrets: [] # like [{name: registry}]
 cluster:
   enabled: true # false: only the driver, for a cluster outside Kubernetes
   copies: 3 # of the first pool; change it later with `cairn pool set`
-  createSecrets: true # false: you create the Secrets cairn and cairn-etcd
+  createSecrets: true # false: you create the Secrets cairn and cairn-etcd, and those of s3
   seccompProfile: {type: Unconfined} # RuntimeDefault forbids io_uring, which makes small requests slower
 
 zones:

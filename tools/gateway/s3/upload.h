@@ -23,7 +23,8 @@ struct Upload {
 };
 
 std::unexpected<Fault> noSuchUpload();
-// The part's range in the slot file, or else in its own file.
+// If the part has a slot (slots.h), returns its range in the slot file. Otherwise the part has a
+// file of its own, and the range covers that whole file.
 ByteRange bytesOfPart(const Object& part);
 
 // The id begins with the time, so that the uploads of a key sort by their start.
