@@ -240,10 +240,14 @@ Result<uint16_t> freePort() {
     a.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     a.sin_port = htons(static_cast<uint16_t>(
         kFirst + mix64(static_cast<uint64_t>(::getpid()) << 32 | ++tries) % kPorts));
-    const bool ok = ::bind(fd, reinterpret_cast<sockaddr*>(&a), sizeof a) == 0;
+    // The socket stays bound until this process ends, so that another `cairn up` cannot pick the
+    // same port. The option is set after bind(), and admits only the daemon, which sets it too.
+    const int on = 1;
+    if (::bind(fd, reinterpret_cast<sockaddr*>(&a), sizeof a) == 0 &&
+        ::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) == 0)
+      return ntohs(a.sin_port);
     err = errno;
     ::close(fd);
-    if (ok) return ntohs(a.sin_port);
   }
   return fail(errnoError(err, "no free port on 127.0.0.1"));
 }
