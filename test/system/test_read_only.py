@@ -1,5 +1,7 @@
 #!/usr/bin/env python3
 """`cairn readonly` on two mounts: each change fails, reading goes on, and no accepted write is lost."""
+# The harness has no annotations.
+# mypy: allow-untyped-calls
 import contextlib
 import errno
 import json
