@@ -55,5 +55,6 @@ def refusal_of_copies(service: Service) -> str:
     address = service.settings.get("metrics_listen")
     if service.unit != UNIT or not address:
         return ""
+    # For this long, /healthz may still describe the old files, and its answer does not show that.
     time.sleep(REREAD_SECONDS)
     return str(service.host.call("ill_health", address))
