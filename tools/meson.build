@@ -28,6 +28,7 @@ cairn_sources += files('cairn/cluster_change.cc', 'cairn/osd_share.cc', 'cairn/p
 cairn_sources += files('cairn/plan.cc', 'cairn/plan/forecast.cc', 'cairn/plan/print.cc', 'cairn/plan/scenario.cc')
 cairn_sources += files('cairn/pool_migrate.cc', 'cairn/tier.cc', 'cairn/tier_run.cc', 'cairn/tier_show.cc')
 cairn_sources += files('cairn/expire.cc', 'cairn/read_only.cc', 'cairn/trash.cc', 'cairn/trash_files.cc', 'cairn/trash_tree.cc')
+cairn_sources += files('cairn/worm.cc')
 cairn_sources += files('cairn/client.cc', 'cairn/config.cc', 'cairn/osd_disks.cc', 'cairn/osd_maintenance.cc', 'cairn/exit_note.cc', 'cairn/umount.cc', 'cairn/utab.cc')
 cairn_sources += files('cairn/keeper.cc', 'cairn/limit.cc', 'cairn/mount_control.cc', 'cairn/mount_process.cc', 'cairn/reload.cc', 'cairn/successor.cc')
 work_sources += files('cairn/metrics_port.cc')

@@ -56,6 +56,7 @@ struct Attr {
   bool view = false;           // the directory is a view (client/views)
   bool watched = false;        // if true, the audit trail records even opens for reading
   Protection protection = {};
+  bool writeOnce = false;  // at or below a write-once directory (cairn-worm(7))
 };
 
 struct DirEntry {

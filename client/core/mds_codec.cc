@@ -62,7 +62,8 @@ ServerAttr readAttr(schema::Attr::Reader a) {
   out.parent = InodeId{a.getParent()};
   out.dataVersion = a.getDataVersion();
   out.view = a.getView();
-  out.protection = {a.getProtection()};
+  out.protection = {a.getProtection(), a.getSealedUntilNs()};
+  out.writeOnce = a.getWriteOnce();
   out.watched = a.getWatched();
   out.chunkCount = a.getChunkCount();
   out.tailUnclean = a.getTailUnclean();
@@ -100,6 +101,8 @@ void writeAttr(const ServerAttr& a, schema::Attr::Builder out) {
   out.setDataVersion(a.dataVersion);
   out.setView(a.view);
   out.setProtection(a.protection.flags);
+  out.setSealedUntilNs(a.protection.sealedUntilNs);
+  out.setWriteOnce(a.writeOnce);
   out.setWatched(a.watched);
   out.setChunkCount(a.chunkCount);
   out.setTailUnclean(a.tailUnclean);

@@ -70,6 +70,7 @@ struct MdsRequest {
     plan @65 :Plan;                 # from administrators; changes nothing -> plan
     load @66 :AnyPointer;           # from administrators: LoadRequest (load.capnp) -> load
     readOnlyDirs @67 :UInt64;       # from administrators: one page of those with a higher inode number -> readOnlyDirs
+    wormDirs @68 :UInt64;           # likewise -> wormDirs
   }
   caller @39 :Caller;       # of a change, for the audit trail
   snapshotsFrom @41 :UInt64;  # snapshots: asks for one page, starting at this snapshot number; 0: all in one reply
@@ -396,6 +397,10 @@ struct Mutation {
     keySet @67 :KeySet;             # like keyCreate; also from the leader, to expire a key
     readonlySet @68 :ReadOnlyChange;    # from administrators
     readonlyUnset @69 :ReadOnlyChange;  # from administrators -> readOnlyDirs: the nearest one above, if there is one
+    wormSet @70 :WormSet;               # from administrators
+    wormSeal @71 :WormSeal;             # from administrators, and from the leader
+    wormRelease @72 :WormRelease;       # from administrators with the cluster's key
+    wormRequeue @73 :List(WormEntry);   # from the leader
   }
 }
 
@@ -835,6 +840,7 @@ struct MdsReply {
     plan @54 :Types.ClusterMap;   # the map after all moves
     load @55 :AnyPointer;         # LoadPage (load.capnp)
     readOnlyDirs @56 :List(ReadOnlyDir);  # ascending; empty after the last page
+    wormDirs @57 :List(WormDir);          # likewise
   }
   takesOpens @45 :Bool;       # reclaim: on this connection, the MDS accepts MdsRequest.opened
   shared @47 :Bool;           # lease: the reply grants a shared lease, and Attr.lease is `none`
@@ -1199,6 +1205,35 @@ struct ExpiryPage {
   subdirectories @1 :List(Subdirectory);  # those under the same rule
   next @2 :UInt64;            # 0: this page is the last
   ruled @3 :Bool;             # false: nothing expires in this directory
+}
+
+# ---- write-once directories: mds/worm/README.md ----
+
+struct WormSet {
+  dir @0 :UInt64;
+  keepSec @1 :UInt32;         # the retention; the largest value means forever. 0: as before
+  afterSec @2 :UInt32;        # a file is sealed after this time without a change. 0: as before, or an hour
+}
+
+struct WormSeal {
+  ino @0 :UInt64;
+  forSec @1 :UInt32;          # the retention lasts at least this long from now on; the largest value means forever
+}
+
+struct WormRelease {
+  ino @0 :UInt64;
+}
+
+struct WormEntry {            # the key of an entry in the queue
+  top @0 :UInt64;
+  dueNs @1 :Int64;
+  file @2 :UInt64;
+  dir @3 :UInt64;
+}
+
+struct WormDir {
+  rule @0 :WormSet;
+  path @1 :Data;              # empty if the directory is removed
 }
 
 # ---- settings of the running cluster: cairn-config(7) ----

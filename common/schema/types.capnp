@@ -46,6 +46,8 @@ struct Attr {
   protection @29 :UInt8;      # Protect.flags
   expiredWriter @30 :UInt64;  # the last session that expired with the write lease on this file; 0: none is known
   readOnly @31 :Bool;         # only with a write or shared lease: the holder must not change the file
+  writeOnce @32 :Bool;        # the inode is a write-once directory, or lies below one
+  sealedUntilNs @33 :Int64;   # as in common/base/protection.h
 }
 
 enum Lease {

@@ -104,6 +104,7 @@ class Describer {
       case Kind::MAP_LOST:
       case Kind::CHUNKS_LEAKED:
       case Kind::SET_LAYOUT:
+      case Kind::WORM_SEAL:
       case Kind::SNAPSHOT_CREATE:
       case Kind::SNAPSHOT_REMOVE:
         return bySchema(m);

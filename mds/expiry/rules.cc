@@ -200,9 +200,11 @@ Result<ExpiryTerms> ExpiryRules::termsIn(InodeId dir) {
 
 Result<WallNs> ExpiryRules::dueNs(const ExpiryTerms& terms, const Inode& entry) {
   const ExpiryRule& rule = terms.rule;
-  if (!terms.active() || entry.protection.any()) return kNever;
+  if (!terms.active() || (entry.protection.any() && !entry.protection.sealed())) return kNever;
+  if (entry.worm && entry.isRegular() && !entry.protection.sealed()) return kNever;
+  const WallNs keptNs = entry.protection.sealedUntilNs;
   if (rule.ignoreReads && (entry.isRegular() || entry.isSymlink()))
-    return rule.dueAfter(entry.ctimeNs);
+    return std::max(keptNs, rule.dueAfter(entry.ctimeNs));
   if (entry.isRegular()) {
     auto usedNs = recordedUse(entry);
     TRY(usedNs);
@@ -210,7 +212,7 @@ Result<WallNs> ExpiryRules::dueNs(const ExpiryTerms& terms, const Inode& entry) 
     // The rule also judges the time before it was set, for which there are no marks.
     if (rule.sinceNs == 0 && entry.atimeNs > entry.ctimeNs)
       latestNs = std::max(latestNs, laterBy(entry.atimeNs, kAtimeLag));
-    return rule.dueAfter(latestNs);
+    return std::max(keptNs, rule.dueAfter(latestNs));
   }
   // The MDS does not see the use of a symbolic link, a socket, a FIFO or a device.
   if (!entry.isDirectory() || entry.size != 0 || rule.dirsFrom == 0 || terms.depth < rule.dirsFrom)
@@ -220,8 +222,8 @@ Result<WallNs> ExpiryRules::dueNs(const ExpiryTerms& terms, const Inode& entry) 
   auto readOnly = ReadOnlyRecords(state_).contains(entry.ino);
   TRY(readOnly);
   const auto isTop = [&](const auto& key) { return key.second.realm == entry.ino; };
-  if (*ownRule || *readOnly || entry.view || state_.quotas.find(entry.ino) != nullptr ||
-      state_.snapshots.shownOf(entry.ino) ||
+  if (*ownRule || *readOnly || entry.view || entry.worm == entry.ino ||
+      state_.quotas.find(entry.ino) != nullptr || state_.snapshots.shownOf(entry.ino) ||
       std::ranges::any_of(state_.cluster.map.keys.all, isTop))
     return kNever;
   auto markNs = markOf(entry.ino);

@@ -5,7 +5,6 @@
 #include "common/base/text.h"
 #include "common/logging/log.h"
 #include "common/metrics/metrics.h"
-#include "mds/server/admission.h"
 #include "mds/state/path_finder.h"
 
 namespace cairn::mds {
@@ -149,9 +148,8 @@ Result<OutMessage> ExpiryService::list(InodeId after) {
   auto rows = out.body<schema::MdsReply>().initExpiryRules(static_cast<uint32_t>(rules->size()));
   for (uint32_t i = 0; i < rows.size(); ++i) {
     const ExpiryRule& rule = (*rules)[i];
-    auto path = paths.of(rule.dir);
+    auto path = paths.shown(rule.dir);
     TRY(path);
-    if (path->size() > kMaxPathBytes) path->replace(0, path->size() - kMaxPathBytes, "...");
     rows[i].setPath(kj::arrayPtr(path->data(), path->size()).asBytes());
     auto set = rows[i].initRule();
     set.setDir(rule.dir.value);

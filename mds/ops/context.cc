@@ -4,6 +4,7 @@
 
 #include "common/base/assert.h"
 #include "mds/ops/limits.h"
+#include "mds/worm/ops.h"
 
 namespace cairn::mds {
 
@@ -78,6 +79,7 @@ Inode& OpContext::newInode(uint32_t mode, uint32_t uid, uint32_t gid, const Inod
   i.uid = uid;
   i.gid = gid;
   i.realm = dir.realm;
+  i.worm = dir.worm;
   setPool(i, dir.pool);
   return i;
 }
@@ -174,6 +176,7 @@ void OpContext::attach(Inode& dir, std::string_view name, Inode& child) {
   state_.putDentry(dir.ino, name, {child.ino, type, state_.snapshots.last});
   if (auto noted = state_.trail.attached(dir.ino, name, child); !noted) failure_ = noted.error();
   if (auto noted = quotas_.attached(dir, name, child); !noted) failure_ = noted.error();
+  if (auto noted = ops::queueForSeal(*this, child, dir.ino); !noted) failure_ = noted.error();
   ++dir.size;
   if (child.isDirectory()) ++dir.nlink;
   if (!child.isDirectory() && child.nlink != 1) {

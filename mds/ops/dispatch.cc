@@ -2,6 +2,7 @@
 #include "mds/ops/ops.h"
 #include "mds/tiering/ops.h"
 #include "mds/users/changes.h"
+#include "mds/worm/ops.h"
 
 namespace cairn::mds::ops {
 
@@ -138,6 +139,14 @@ Result<void> dispatch(OpContext& ctx) {
       return expiryTick(ctx, m.getExpiryTick());
     case Kind::EXPIRY_USED:
       return expiryUsed(ctx, m.getExpiryUsed());
+    case Kind::WORM_SET:
+      return wormSet(ctx, m.getWormSet());
+    case Kind::WORM_SEAL:
+      return wormSeal(ctx, m.getWormSeal());
+    case Kind::WORM_RELEASE:
+      return wormRelease(ctx, m.getWormRelease());
+    case Kind::WORM_REQUEUE:
+      return wormRequeue(ctx, m.getWormRequeue());
     case Kind::READONLY_SET:
       return readOnlySet(ctx, m.getReadonlySet());
     case Kind::READONLY_UNSET:

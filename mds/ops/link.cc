@@ -1,11 +1,12 @@
 // One more name for an inode that is not a directory; symlinks may have several names.
 //
 // Errors: kPermission (a directory), kNotFound (unlinked meanwhile, and not made without a name),
-// kTooManyLinks, kExists, kCrossDevice (another realm), and those of a directory and a name
-// (make.cc).
+// kTooManyLinks, kExists, kCrossDevice (another realm or write-once directory), and those of a
+// directory and a name (make.cc).
 #include "mds/ops/limits.h"
 #include "mds/ops/ops.h"
 #include "mds/ops/unlink.h"
+#include "mds/worm/ops.h"
 
 namespace cairn::mds::ops {
 
@@ -21,6 +22,7 @@ Result<void> link(OpContext& ctx, schema::Link::Reader args) {
   if (inode.realm != (*parent)->realm)
     return fail(Errc::kCrossDevice,
                 "a link cannot lead into or out of the directory of a confined key");
+  TRY(checkWormMove(inode, **parent, 0));
   // An unlinked inode cannot be relinked, because purge relies on it staying unlinked. An inode
   // that never had a name may be linked while it is held.
   if (inode.nlink == 0 && !inode.linkable) return fail(Errc::kNotFound);

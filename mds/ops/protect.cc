@@ -2,9 +2,10 @@
 // goes directly to the OSDs, so clients check writes (client/core/file_protect.cc).
 //
 // Errors: kStale, kNotFound (it has no name), kNotSupported (an unknown flag, the root, a view,
-// neither a file nor a directory).
+// neither a file nor a directory), kPermission (a sealed file, until its retention ends).
 #include "mds/expiry/ops.h"
 #include "mds/ops/ops.h"
+#include "mds/worm/ops.h"
 
 namespace cairn::mds::ops {
 
@@ -22,7 +23,12 @@ Result<void> protect(OpContext& ctx, schema::Protect::Reader args) {
   if (inode.nlink == 0) return fail(Errc::kNotFound);
   if (inode.isDirectory() && inode.protection.any() && args.getFlags() == 0)
     TRY(restartExpiryBelow(ctx, inode.ino));
-  inode.protection = {args.getFlags()};
+  if (inode.protection.sealed() && args.getFlags() != inode.protection.flags) {
+    TRY(inode.protection.allowsRemoving(ctx.timeNs()));
+    inode.protection.sealedUntilNs = 0;
+    TRY(queueForSeal(ctx, inode, inode.worm));
+  }
+  inode.protection.flags = args.getFlags();
   ctx.changed(inode);
   ctx.replyAttr(inode);
   return {};

@@ -20,7 +20,7 @@ Result<void> remove(OpContext& ctx, schema::Remove::Reader args) {
   TRY(checkVictim(victim, args.getOnly()));
   TRY(checkAsBatched(ctx, nullptr, &victim));
   if (args.getExpired()) TRY(checkExpired(ctx, **parent, victim));
-  TRY(checkRemovable(**parent, victim));
+  TRY(checkRemovable(ctx, **parent, victim));
   if (args.getDirectory()) {
     if (!victim.isDirectory()) return fail(Errc::kNotDirectory);
     if (victim.size != 0 || ctx.state().snapshots.shownOf(victim.ino)) return fail(Errc::kNotEmpty);

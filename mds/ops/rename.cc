@@ -2,8 +2,8 @@
 //
 // Errors: kNotFound, kExists (NOREPLACE), kIsDirectory / kNotDirectory / kNotEmpty (the inode to be
 // replaced), kLoop (a directory below itself), kTooManyLinks (also: a directory too deep), kInvalid
-// (flags), kCrossDevice (another realm), kBusy (Rename.only), and the directory and name errors
-// of make.cc.
+// (flags), kCrossDevice (another realm), kBusy (Rename.only), those of checkWormMove(), and the
+// directory and name errors of make.cc.
 #include <sys/stat.h>
 
 #include "common/base/rename_flags.h"
@@ -12,6 +12,7 @@
 #include "mds/ops/ops.h"
 #include "mds/ops/unlink.h"
 #include "mds/ops/xattrs.h"
+#include "mds/worm/ops.h"
 
 namespace cairn::mds::ops {
 namespace {
@@ -76,8 +77,8 @@ Result<void> rename(OpContext& ctx, schema::Rename::Reader args) {
   TRY(checkAsBatched(ctx, source, target));
   if (source == target) return {};  // POSIX: two names of one file, or one name: nothing happens
 
-  TRY(checkRemovable(from, *source));
-  TRY(target != nullptr ? checkRemovable(to, *target) : to.protection.allowsAdding());
+  TRY(checkRemovable(ctx, from, *source));
+  TRY(target != nullptr ? checkRemovable(ctx, to, *target) : to.protection.allowsAdding());
   TRY(refuseLoop(ctx, *source, from, to));
   if (exchange)
     TRY(refuseLoop(ctx, *target, to, from));
@@ -85,6 +86,8 @@ Result<void> rename(OpContext& ctx, schema::Rename::Reader args) {
     TRY(checkReplaceable(ctx, *source, *target));
   TRY(checkRealm(*source, to, flags));
   if (exchange) TRY(checkRealm(*target, from, flags));
+  TRY(checkWormMove(*source, to, flags));
+  if (exchange) TRY(checkWormMove(*target, from, flags));
   const bool gainsDirectory =
       source->isDirectory() && (target == nullptr || !target->isDirectory()) && &from != &to;
   const bool losesDirectory = exchange && target->isDirectory() && !source->isDirectory();

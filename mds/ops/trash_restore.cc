@@ -52,7 +52,7 @@ Result<void> trashRestore(OpContext& ctx, schema::TrashRestore::Reader args) {
   TRY(taken);
   if (*taken) return fail(Errc::kExists);
   TRY(dir.protection.allowsAdding());
-  TRY(inode.protection.allowsChanging());
+  TRY(inode.protection.allowsRemoving(ctx.timeNs()));
   if ((inode.isDirectory() ? dir : inode).nlink >= kMaxLinks) return fail(Errc::kTooManyLinks);
 
   ctx.changed(inode);

@@ -9,6 +9,7 @@
 #include "mds/readonly/records.h"
 #include "mds/tiering/ops.h"
 #include "mds/trash/entries.h"
+#include "mds/worm/records.h"
 
 namespace cairn::mds::ops {
 namespace {
@@ -69,9 +70,9 @@ Result<void> checkAsBatched(const OpContext& ctx, const Inode* moved, const Inod
   return fail(Errc::kBusy, "the name refers to another inode than the batch expects");
 }
 
-Result<void> checkRemovable(const Inode& dir, const Inode& victim) {
+Result<void> checkRemovable(const OpContext& ctx, const Inode& dir, const Inode& victim) {
   TRY(dir.protection.allowsChanging());
-  return victim.protection.allowsChanging();
+  return victim.protection.allowsRemoving(ctx.timeNs());
 }
 
 Result<void> dropName(OpContext& ctx, Inode& dir, std::string_view name, Inode& victim, bool keep) {
@@ -128,6 +129,7 @@ Result<void> freeContents(OpContext& ctx, Inode& inode, size_t& budget) {
   if (inode.isDirectory()) ctx.changeBin(inode.ino).setting = TrashBin::Setting::kUnset;
   TRY(ExpiryRules(ctx.state()).drop(inode));
   if (inode.isDirectory()) TRY(ReadOnlyRecords(ctx.state()).remove(inode.ino));
+  if (inode.worm == inode.ino) WormRecords(ctx.state()).eraseRule(inode.ino);
   return dropPolicy(ctx, inode.ino);
 }
 

@@ -13,7 +13,7 @@ Result<void> checkVictim(const Inode& victim, schema::Victim::Reader expected);
 // Errors: kBusy if the command is from a batch, and its client has changed other inodes than these.
 Result<void> checkAsBatched(const OpContext& ctx, const Inode* moved, const Inode* victim);
 // Errors: kPermission if `dir` or `victim` is protected, so that the name must stay.
-Result<void> checkRemovable(const Inode& dir, const Inode& victim);
+Result<void> checkRemovable(const OpContext& ctx, const Inode& dir, const Inode& victim);
 // Drops one name of `victim` (a directory has only one). If that was the last name, the outcome
 // depends on the inode's *holders*. Without holders, dropName() calls release(), so `victim` may be
 // gone afterwards. With holders, the inode stays as an *orphan*: an inode without a name. The

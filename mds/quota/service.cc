@@ -176,9 +176,8 @@ Result<OutMessage> QuotaService::list(schema::QuotaList::Reader request) {
     const Quota* quota = &next->second;
     if (quota->removed || (request.getIno() != 0 && std::ranges::count(around, quota) == 0))
       continue;
-    auto path = paths.of(quota->dir);
+    auto path = paths.shown(quota->dir);
     TRY(path);
-    if (path->size() > kMaxPathBytes) path->replace(0, path->size() - kMaxPathBytes, "...");
     bytes += kEntryBytes + path->size();
     page.emplace_back(quota, std::move(*path));
   }

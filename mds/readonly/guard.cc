@@ -3,7 +3,6 @@
 #include "mds/audit/trail.h"
 #include "mds/ops/limits.h"
 #include "mds/readonly/records.h"
-#include "mds/server/admission.h"
 #include "mds/server/mutation_targets.h"
 #include "mds/state/path_finder.h"
 
@@ -87,9 +86,8 @@ Result<OutMessage> ReadOnlyGuard::listOf(const std::vector<InodeId>& dirs) {
   OutMessage out;
   auto rows = out.body<schema::MdsReply>().initReadOnlyDirs(static_cast<uint32_t>(dirs.size()));
   for (uint32_t i = 0; i < rows.size(); ++i) {
-    auto path = paths.of(dirs[i]);
+    auto path = paths.shown(dirs[i]);
     TRY(path);
-    if (path->size() > kMaxPathBytes) path->replace(0, path->size() - kMaxPathBytes, "...");
     rows[i].setDir(dirs[i].value);
     rows[i].setPath(kj::arrayPtr(path->data(), path->size()).asBytes());
     rows[i].setSinceNs(sinceNs_.at(dirs[i]));

@@ -10,6 +10,7 @@
 #include "common/locks/lock_ranges.h"
 #include "common/net/network.h"
 #include "mds/audit/origin.h"
+#include "mds/server/mutation_targets.h"
 #include "mds/server/retention.h"
 #include "mds/settings/service.h"
 #include "mds/trash/table.h"
@@ -343,6 +344,13 @@ Result<void> admitMutation(MdsRequest::Reader request, Role role) {
       (void)(m.isExpirySet() ? m.getExpirySet().getDir() : m.getExpiryUnset().getDir());
       needsSession = false;
       break;
+    case Mutation::WORM_SET:
+    case Mutation::WORM_SEAL:
+    case Mutation::WORM_RELEASE:
+      TRY(only(role, Role::ADMIN, "administrators"));
+      (void)changedBy(m);
+      needsSession = false;
+      break;
     case Mutation::TRASH_RESTORE:
       TRY(checkName(m.getTrashRestore().getName()));
       (void)m.getTrashRestore().getGroups();
@@ -379,6 +387,7 @@ Result<void> admitMutation(MdsRequest::Reader request, Role role) {
     case Mutation::TRASH_EXPIRE:
     case Mutation::EXPIRY_TICK:
     case Mutation::EXPIRY_USED:
+    case Mutation::WORM_REQUEUE:
     case Mutation::BOOTSTRAP:
     case Mutation::TIER:
     case Mutation::STARTED:
@@ -497,6 +506,7 @@ Result<void> admit(MdsRequest::Reader request, Role role) {
     case MdsRequest::EXPIRY_RULES:
     case MdsRequest::EXPIRY_LIST:
     case MdsRequest::READ_ONLY_DIRS:
+    case MdsRequest::WORM_DIRS:
     case MdsRequest::TRASH_BINS:
     case MdsRequest::SNAPSHOTS:
     case MdsRequest::SNAPSHOT_SCHEDULES:

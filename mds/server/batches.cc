@@ -78,7 +78,7 @@ bool Server::mayBatch(SessionId session) const {
 // changes that are durable when they return.
 bool Server::isDelegable(const Inode& inode) {
   const QuotaTable& quotas = state_.quotas();
-  return !inode.realm && farFromLimits(quotas, quotas.inside(inode)) &&
+  return !inode.realm && !inode.worm && farFromLimits(quotas, quotas.inside(inode)) &&
          placed_.contains(inode.pool) && !state_.trail().watched(inode) &&
          !readOnly_.covers(inode.ino) && !(inode.isDirectory() && mayBeInView(state_, inode));
 }

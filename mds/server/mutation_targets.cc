@@ -67,6 +67,12 @@ Changed changedBy(Mutation::Reader m) {
       return {{}, {}, InodeId{m.getSetattr().getIno()}};
     case Mutation::PROTECT:
       return {{}, {}, InodeId{m.getProtect().getIno()}};
+    case Mutation::WORM_SET:
+      return {{}, {}, InodeId{m.getWormSet().getDir()}};
+    case Mutation::WORM_SEAL:
+      return {{}, {}, InodeId{m.getWormSeal().getIno()}};
+    case Mutation::WORM_RELEASE:
+      return {{}, {}, InodeId{m.getWormRelease().getIno()}};
     case Mutation::SETXATTR:
       return {{}, {}, InodeId{m.getSetxattr().getIno()}};
     case Mutation::REMOVEXATTR:

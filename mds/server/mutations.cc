@@ -60,7 +60,9 @@ bool isOutsideSessions(Mutation::Which which) {
          which == Mutation::CLIENT_EVICT || which == Mutation::SNAPSHOT_LOCK ||
          which == Mutation::SNAPSHOT_UNLOCK || which == Mutation::EXPIRY_SET ||
          which == Mutation::EXPIRY_UNSET || which == Mutation::CONFIG_SET ||
-         which == Mutation::CONFIG_UNSET || which == Mutation::KEY_SET;
+         which == Mutation::CONFIG_UNSET || which == Mutation::KEY_SET ||
+         which == Mutation::WORM_SET || which == Mutation::WORM_SEAL ||
+         which == Mutation::WORM_RELEASE;
 }
 
 // One store under two addresses: a copy runs beside the original, and writes could go to either.

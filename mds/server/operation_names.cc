@@ -83,6 +83,12 @@ std::string_view mutationName(Mutation::Which which) {
       return "quota_set";
     case Mutation::QUOTA_REMOVE:
       return "quota_remove";
+    case Mutation::WORM_SET:
+      return "worm_set";
+    case Mutation::WORM_SEAL:
+      return "worm_seal";
+    case Mutation::WORM_RELEASE:
+      return "worm_release";
     case Mutation::READONLY_SET:
       return "readonly_set";
     case Mutation::READONLY_UNSET:
@@ -221,6 +227,8 @@ std::string_view operationName(MdsRequest::Reader request) {
       return "quota_return";
     case MdsRequest::TRASH_LIST:
       return "trash_list";
+    case MdsRequest::WORM_DIRS:
+      return "worm_dirs";
     case MdsRequest::READ_ONLY_DIRS:
       return "read_only_dirs";
     case MdsRequest::TRASH_BINS:

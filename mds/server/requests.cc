@@ -148,6 +148,8 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
       co_return plan(request.getPlan());
     case MdsRequest::ALERTS:
       co_return history_.alerts();
+    case MdsRequest::WORM_DIRS:
+      co_return sealer_.list(InodeId{request.getWormDirs()});
     case MdsRequest::EXPIRY_RULES:
       co_return expiry_.list(InodeId{request.getExpiryRules()});
     case MdsRequest::EXPIRY_LIST:

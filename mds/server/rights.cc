@@ -97,6 +97,8 @@ KeyRole roleForMutation(schema::Mutation::Reader m) {
     case Kind::QUOTA_REMOVE:
     case Kind::READONLY_SET:
     case Kind::READONLY_UNSET:
+    case Kind::WORM_SET:
+    case Kind::WORM_SEAL:
     case Kind::TRASH_SET:
     case Kind::CONFIG_SET:
     case Kind::CONFIG_UNSET:
@@ -107,6 +109,8 @@ KeyRole roleForMutation(schema::Mutation::Reader m) {
     case Kind::KEY_SET:
     case Kind::KEY_CREATE:
     case Kind::SNAPSHOT_UNLOCK:
+    case Kind::WORM_RELEASE:
+    case Kind::WORM_REQUEUE:
     case Kind::OSD_REGISTER:
     case Kind::GROUP_REPORT:
     case Kind::OSD_STATE:
@@ -189,6 +193,7 @@ KeyRole roleNeeded(schema::MdsRequest::Reader request) {
     case Kind::OWNER_QUOTAS:
     case Kind::TRASH_LIST:
     case Kind::READ_ONLY_DIRS:
+    case Kind::WORM_DIRS:
     case Kind::TRASH_BINS:
     case Kind::EXPIRY_RULES:
     case Kind::EXPIRY_LIST:

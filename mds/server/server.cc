@@ -160,9 +160,11 @@ Task<Result<void>> Server::start(CommandLog& log) {
   scope_.spawn(marker_.run(stopped_));
   // Until an OSD has reported, this metadata may be an old copy. Until all sessions have reclaimed,
   // any file may be open.
-  scope_.spawn(expiry_.run(stopped_, [this] {
+  const auto unsure = [this] {
     return met_.empty() || search_.lasts() || sessions_.unreclaimed() != 0;
-  }));
+  };
+  scope_.spawn(expiry_.run(stopped_, unsure));
+  scope_.spawn(sealer_.run(stopped_, unsure));
   scope_.spawn(removedSnapshots_.run(stopped_));
   scope_.spawn(keepSchedules());
   scope_.spawn(fillParents());

@@ -80,6 +80,7 @@ Health Server::health(const ClusterMap& map) {
   health.add({"metadata-space", "", space_.problem()});
   for (const HistoryEvent& alert : auditor_->alerts()) health.add(alert);
   health.add({"expiry", "", expiry_.problem()});
+  health.add({"sealing", "", sealer_.problem()});
   size_t failing = 0;
   for (const auto& [dir, run] : scheduleRuns_) {
     if (run.problem.empty()) continue;

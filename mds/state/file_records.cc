@@ -29,9 +29,12 @@ enum InodeFlag : uint64_t {
   kHasTrashEntries = 32768,
   kImmutable = 65536,
   kAppendOnly = 131072,
+  kHasWorm = 262144,
+  kSealed = 524288,
+  kPinned = 1048576,
   kKnownInodeFlags = 127 | kHasRealm | kSparse | kHasBlocks | kView | kHasQuota |
                      kAllocatedPastEnd | kHasTrashNames | kHasTrashEntries | kImmutable |
-                     kAppendOnly,
+                     kAppendOnly | kHasWorm | kSealed | kPinned,
 };
 
 bool hasDevice(uint32_t mode) {
@@ -50,7 +53,8 @@ std::string encodeInode(const Inode& i) {
                    (i.trashNames != 0 ? kHasTrashNames : 0u) |
                    (i.trashEntries != 0 ? kHasTrashEntries : 0u) | (i.realm ? kHasRealm : 0u) |
                    (i.protection.immutable() ? kImmutable : 0u) |
-                   (i.protection.appendOnly() ? kAppendOnly : 0u);
+                   (i.protection.appendOnly() ? kAppendOnly : 0u) | (i.worm ? kHasWorm : 0u) |
+                   (i.protection.sealed() ? kSealed : 0u) | (i.pinned ? kPinned : 0u);
   Encoder out;
   out.u8(kRecordVersion).varint(flags).varint(i.mode).varint(i.nlink).varint(i.uid).varint(i.gid);
   out.varint(i.size).varint(i.generation).varint(i.pool.value).varint(i.chunkCount);
@@ -76,6 +80,8 @@ std::string encodeInode(const Inode& i) {
     out.varint(i.trashNames).varint(i.mainEntry.dir.value).varint(i.mainEntry.id);
   if (i.trashEntries != 0) out.varint(i.trashEntries);
   if (i.realm) out.varint(i.realm.value);
+  if (i.worm) out.varint(i.worm.value);
+  if (i.protection.sealed()) out.fixed64(static_cast<uint64_t>(i.protection.sealedUntilNs));
   return out.take();
 }
 
@@ -136,6 +142,9 @@ Result<Inode> decodeInode(std::string_view key, std::string_view value) {
   }
   if ((flags & kHasTrashEntries) != 0) i.trashEntries = in.varint();
   if ((flags & kHasRealm) != 0) i.realm = InodeId(in.varint());
+  if ((flags & kHasWorm) != 0) i.worm = InodeId(in.varint());
+  if ((flags & kSealed) != 0) i.protection.sealedUntilNs = static_cast<int64_t>(in.fixed64());
+  i.pinned = (flags & kPinned) != 0;
   if (!in.done()) return fail(damaged(key, version));
   return i;
 }

@@ -81,6 +81,10 @@ struct Inode {
   // The top directory of the inode's realm (mds/server/README.md); 0: none. Once set, it never
   // changes.
   InodeId realm;
+  // The write-once directory at or above this inode (mds/worm/README.md); 0: none. Once set, it
+  // never changes.
+  InodeId worm;
+  bool pinned = false;  // true for a directory that has, or had, a sealed file below it
 
   // True if the chunk is condemned (see Condemned). Queries hide such chunks.
   [[nodiscard]] bool condemns(uint32_t index, ChunkId id) const;

@@ -216,6 +216,23 @@ std::string parentsFilled() {
 std::string snapshots() {
   return Key(kVersion).sub('s').take();
 }
+std::string wormRule(InodeId top) {
+  return Key(kWorm).sub('r').u64(top.value).take();
+}
+std::string wormRules() {
+  return Key(kWorm).sub('r').take();
+}
+std::string wormEntry(InodeId top, int64_t dueNs, InodeId file, InodeId dir) {
+  const auto due = static_cast<uint64_t>(dueNs);
+  return Key(kWorm).sub('q').u64(top.value).u64(due).u64(file.value).u64(dir.value).take();
+}
+std::string wormEntries(InodeId top) {
+  return Key(kWorm).sub('q').u64(top.value).take();
+}
+std::string wormEntries() {
+  return Key(kWorm).sub('q').take();
+}
+
 std::string expiryRule(InodeId dir) {
   return Key(kExpiry).sub('r').u64(dir.value).take();
 }

@@ -22,7 +22,7 @@ namespace keys {
 inline constexpr char kInode = 'I', kDentry = 'D', kChunk = 'C', kXattr = 'X', kOrphan = 'O',
                       kGarbage = 'G', kSession = 'S', kReply = 'R', kMap = 'M', kPoolUse = 'U',
                       kCounters = 'N', kVersion = 'V', kDentriesEnd = 'E', kQuota = 'Q',
-                      kTrash = 'T', kExpiry = 'Y', kHistory = 'H', kReadOnly = 'W';
+                      kTrash = 'T', kExpiry = 'Y', kHistory = 'H', kReadOnly = 'W', kWorm = 'K';
 
 std::string inode(InodeId ino);
 std::string dentry(InodeId parent, uint64_t cookie, std::string_view name);
@@ -87,6 +87,12 @@ std::string expiryRules();  // prefix
 std::string expiryMark(InodeId ino);
 
 std::string readOnly(InodeId dir);
+
+std::string wormRule(InodeId top);
+std::string wormRules();  // prefix
+std::string wormEntry(InodeId top, int64_t dueNs, InodeId file, InodeId dir);
+std::string wormEntries(InodeId top);  // prefix
+std::string wormEntries();             // prefix
 
 // Snapshots and versions. A *version* is an old value of a record, kept because a snapshot shows
 // that value (versions.h). `last` is the number of the newest snapshot that shows the version. The

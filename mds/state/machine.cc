@@ -80,6 +80,8 @@ void Inode::write(schema::Attr::Builder attr) const {
   attr.setBare(xattrCount == 0);
   attr.setView(view);
   attr.setProtection(protection.flags);
+  attr.setSealedUntilNs(protection.sealedUntilNs);
+  attr.setWriteOnce(static_cast<bool>(worm));
   attr.setRealmTop(realm == liveOf(ino));
   attr.setUnderQuota(static_cast<bool>(quota));
   attr.setSparse(sparse);

@@ -62,6 +62,7 @@ class Machine final : public StateMachine {
   }
   TierRecords tiering() override;
   ExpiryRules expiry() override;
+  WormRecords worm() override;
   ReadOnlyRecords readOnly() override;
   Result<StoredSettings> settings() override { return loadSettings(state_.txn); }
   AuditTrail& trail() override { return state_.trail; }

@@ -19,6 +19,13 @@ Result<std::string> PathFinder::of(InodeId ino) {
   return path.empty() ? "/" : path;
 }
 
+Result<std::string> PathFinder::shown(InodeId ino) {
+  constexpr size_t kLongest = 4096;
+  auto path = of(ino);
+  if (path && path->size() > kLongest) path->replace(0, path->size() - kLongest, "...");
+  return path;
+}
+
 // Empty if the parent has no entry for the inode.
 Result<std::string> PathFinder::nameOf(const Inode& inode) {
   constexpr uint64_t kAfterDots = 2;

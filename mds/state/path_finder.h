@@ -17,6 +17,8 @@ class PathFinder {
   // The path from the root of the filesystem; empty if the inode is gone or its parent has no entry
   // for it.
   Result<std::string> of(InodeId ino);
+  // Like of(), for a reply. Replaces the start of a very long path by "...".
+  Result<std::string> shown(InodeId ino);
 
  private:
   Result<std::string> nameOf(const Inode& inode);

@@ -7,6 +7,7 @@
 #include "mds/state/machine.h"
 #include "mds/state/versions.h"
 #include "mds/tiering/records.h"
+#include "mds/worm/records.h"
 
 namespace cairn::mds {
 
@@ -225,6 +226,10 @@ ReadOnlyRecords Machine::readOnly() {
 
 ExpiryRules Machine::expiry() {
   return ExpiryRules(state_);
+}
+
+WormRecords Machine::worm() {
+  return WormRecords(state_);
 }
 
 TierRecords Machine::tiering() {

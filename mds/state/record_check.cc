@@ -10,6 +10,7 @@
 #include "mds/state/records.h"
 #include "mds/tiering/records.h"
 #include "mds/trash/table.h"
+#include "mds/worm/records.h"
 
 namespace cairn::mds {
 namespace {
@@ -90,6 +91,9 @@ Result<void> checkRecord(std::string_view key, std::string_view value) {
       return outcome(decodeNumber(key, value));
     case keys::kExpiry:
       if (key.starts_with(keys::expiryRules())) return outcome(decodeExpiryRule(key, value));
+      return outcome(decodeNumber(key, value));
+    case keys::kWorm:
+      if (key.starts_with(keys::wormRules())) return outcome(decodeWormRule(key, value));
       return outcome(decodeNumber(key, value));
     case keys::kReadOnly:
       return outcome(decodeNumber(key, value));

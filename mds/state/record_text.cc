@@ -41,6 +41,8 @@ void show(std::ostream& out, std::string_view, const Inode& i) {
   if (i.realm) out << " realm=" << i.realm.value;
   if (i.quota) out << " quota=" << i.quota.value;
   if (i.protection.any()) out << " " << i.protection.name();
+  if (i.worm) out << " worm=" << i.worm.value << (i.pinned ? " pinned" : "");
+  if (i.protection.sealed()) out << " sealed_until_ns=" << i.protection.sealedUntilNs;
   if (i.isSymlink()) out << " target=" << inQuotes(i.target);
 }
 

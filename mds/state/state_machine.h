@@ -55,7 +55,7 @@ class AuditTrail;
 // of an MDS group refuse each other if their versions differ, and apply() refuses a command of a
 // higher version. A new release must not change the result of an existing command, because it
 // replays older releases' commands: after a crash, to catch up with a group, and in a restore.
-inline constexpr uint32_t kCommandRules = 26;
+inline constexpr uint32_t kCommandRules = 27;
 
 struct Dentry {
   std::string name;
@@ -178,6 +178,7 @@ struct StateOptions {
 };
 
 class ExpiryRules;
+class WormRecords;
 class OwnerTable;
 class QuotaTable;
 class TierRecords;
@@ -298,6 +299,8 @@ class StateMachine {
   virtual TrashTable& trash() = 0;
   // For queries only (mds/expiry/rules.h).
   virtual ExpiryRules expiry() = 0;
+  // For queries only (mds/worm/records.h).
+  virtual WormRecords worm() = 0;
   // For queries only (mds/readonly/records.h).
   virtual ReadOnlyRecords readOnly() = 0;
   // The values of `cairn config set`, sorted by name.

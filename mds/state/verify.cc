@@ -15,6 +15,7 @@
 #include "mds/state/machine.h"
 #include "mds/tiering/records.h"
 #include "mds/trash/verify.h"
+#include "mds/worm/records.h"
 
 namespace cairn::mds {
 namespace {
@@ -104,6 +105,12 @@ class Verifier {
           with(decodeNumber(key, value), needsInode);
         break;
       }
+      case keys::kWorm:
+        if (key.starts_with(keys::wormRules()))
+          with(decodeWormRule(key, value), [&](auto& rule) { inodes_.try_emplace(rule.top); });
+        else
+          with(decodeNumber(key, value), [](auto&) {});
+        break;
       case keys::kReadOnly:
         with(decodeNumber(key, value),
              [&](auto&) { inodes_.try_emplace(InodeId(keys::be64(key, 1))); });

@@ -63,9 +63,8 @@ Result<OutMessage> listTrashBins(StateMachine& state, InodeId after) {
   OutMessage out;
   for (auto row : out.body<schema::MdsReply>().initTrashBins(count)) {
     const TrashBin& bin = (next++)->second;
-    auto path = paths.of(bin.dir);
+    auto path = paths.shown(bin.dir);
     TRY(path);
-    if (path->size() > kMaxPathBytes) path->replace(0, path->size() - kMaxPathBytes, "...");
     row.setDir(bin.dir.value);
     row.setPath(kj::arrayPtr(path->data(), path->size()).asBytes());
     row.setState(bin.stateText());

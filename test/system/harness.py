@@ -92,6 +92,12 @@ def eventually(condition, what, seconds=30.0):
         time.sleep(0.05 if waited < 1 else 0.2)  # many conditions start a process, and tests share the CPUs
 
 
+def fails(command: str, says: str, cwd: str = ".") -> None:
+    """Checks that a shell command fails, and that its message contains `says`."""
+    run = subprocess.run(command, shell=True, cwd=cwd, capture_output=True, text=True, timeout=60, check=False)
+    check(run.returncode != 0 and says in run.stderr, f"{command}: exit {run.returncode}, {run.stderr}")
+
+
 def error_of(action: Callable[..., object], *arguments: object) -> int | None:
     """Returns the errno with which the action fails."""
     try:

@@ -7,12 +7,13 @@ import errno
 import json
 import mmap
 import os
-import subprocess
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import CAIRN, Cluster, check, error_of, eventually, fingerprint, same, say, sh, write
+from harness import CAIRN, Cluster, check, error_of, eventually, fails, fingerprint, same, say, sh, write
 from view_tools import another_mount, read
+
+DENIED = "Read-only file system"
 
 
 @contextlib.contextmanager
@@ -20,11 +21,6 @@ def read_only(top: str) -> Iterator[None]:
     c.cairn("readonly", "set", top)
     yield
     c.cairn("readonly", "unset", top)
-
-
-def fails(command: str, says: str = "Read-only file system", cwd: str = ".") -> None:
-    run = subprocess.run(command, shell=True, cwd=cwd, capture_output=True, text=True, timeout=60, check=False)
-    check(run.returncode != 0 and says in run.stderr, f"{command}: exit {run.returncode}, {run.stderr}")
 
 
 def listed() -> list[str]:
@@ -43,7 +39,7 @@ def forbidden_changes() -> None:
             for command in ("echo >t/a/b/new", "echo >>t/a/f", "echo >t/a/linked", "chmod 600 linked", "mkdir t/d",
                             "rm t/a/f", "rmdir t/a/b", "mv t/a/f f", "mv out t", "ln t/a/f f", "ln -s x t/s",
                             "touch t", "rmdir empty", "mv -T spare empty"):
-                fails(command, cwd=mount)
+                fails(command, DENIED, cwd=mount)
             check(error_of(os.truncate, f"{mount}/t/a/f", 0) == errno.EROFS, "truncate")
             check(error_of(os.setxattr, f"{mount}/t/a/f", "user.a", b"") == errno.EROFS, "setxattr")
             check(error_of(os.open, f"{mount}/t", os.O_TMPFILE | os.O_WRONLY) == errno.EROFS, "O_TMPFILE")
@@ -52,12 +48,12 @@ def forbidden_changes() -> None:
         fails(f"{CAIRN} readonly set out", "chattr +i")
         same(before, fingerprint("t"), "the tree")
         sh("rm linked; mv t u; cp -a u copy; mkdir u/.snap/one")
-        fails("echo >u/a/linked")
+        fails("echo >u/a/linked", DENIED)
         fails(f"{CAIRN} readonly set u/.snap/one", "outside of snapshots")
         os.rename("u", "t")
     sh("echo 2 >>t/a/f && rm -r t/a empty", cwd=other)
     with read_only("."):
-        fails("echo >out")
+        fails("echo >out", DENIED)
     check(not listed() and "/t" in c.admin("audit", "search", "--op", "readonly-unset"), "the end is recorded")
 
 
@@ -100,7 +96,7 @@ def backups_and_views() -> None:
             sh(f"{CAIRN} snapshot send src@{number} {since} | {CAIRN} snapshot receive backups/src")
             for name in ("f", "kv/k", "documents/d.json"):
                 check(json.loads(read(f"{other}/backups/src/{name}")) == {"n": number}, f"the copy of {name}")
-                fails(f"rm {other}/backups/src/{name}")
+                fails(f"rm {other}/backups/src/{name}", DENIED)
 
 
 def interrupted_save() -> None:

@@ -135,6 +135,7 @@ void addFsckCommand(CLI::App& app, int& exitCode);
 void addSnapshotCommand(CLI::App& app, int& exitCode);
 void addQuotaCommand(CLI::App& app, int& exitCode);
 void addReadOnlyCommand(CLI::App& app, int& exitCode);
+void addWormCommand(CLI::App& app, int& exitCode);
 void addTrashCommand(CLI::App& app, int& exitCode);
 void addExpireCommand(CLI::App& app, int& exitCode);
 void addDedupeCommand(CLI::App& app, int& exitCode);

@@ -113,6 +113,7 @@ int main(int argc, char** argv) {
   mirror::addCommand(app, exitCode);
   addQuotaCommand(app, exitCode);
   addReadOnlyCommand(app, exitCode);
+  addWormCommand(app, exitCode);
   addTrashCommand(app, exitCode);
   addExpireCommand(app, exitCode);
   tier::addCommand(app, exitCode);

@@ -15,6 +15,8 @@ struct Entry {
   uint32_t mode, nlink, uid, gid, chunkCount;
   uint64_t sizeBytes;  // 0 for a directory
   int64_t mtimeNs;
+  bool writeOnce;  // this field and the next are those of schema::Attr
+  int64_t sealedUntilNs;
 
   // The file's type, as a letter for `find -type`.
   [[nodiscard]] char type() const { return "?pc?d?b?f?l?s???"[IFTODT(mode)]; }

@@ -21,11 +21,12 @@ constexpr size_t kStepsAtOnce = 32;
 constexpr uint32_t kNamesPerRequest = 512;
 
 Entry entryOf(std::string path, schema::Attr::Reader a) {
-  return {std::move(path),   InodeId(a.getIno()),
-          a.getMode(),       a.getNlink(),
-          a.getUid(),        a.getGid(),
-          a.getChunkCount(), S_ISDIR(a.getMode()) ? 0 : a.getSize(),
-          a.getMtimeNs()};
+  return {std::move(path),     InodeId(a.getIno()),
+          a.getMode(),         a.getNlink(),
+          a.getUid(),          a.getGid(),
+          a.getChunkCount(),   S_ISDIR(a.getMode()) ? 0 : a.getSize(),
+          a.getMtimeNs(),      a.getWriteOnce(),
+          a.getSealedUntilNs()};
 }
 
 bool hasName(std::string path, const std::vector<std::string>& patterns) {
@@ -51,9 +52,10 @@ using Tops = std::map<std::string, InodeId>;  // by path
 
 class Search {
  public:
-  Search(tiering::Link& link, const FindOptions& options)
+  Search(tiering::Link& link, const FindOptions& options, MatchHandler* handler)
       : link_(link),
         options_(options),
+        handler_(handler),
         startNs_(link.now()),
         filter_(link, options.chunks),
         matches_(options) {}
@@ -107,7 +109,10 @@ class Search {
     for (size_t i = 0; i < round.size(); ++i) {
       if (results[i].value_or(false)) {
         if (!options_.summary) hideProgress();
-        matches_.add(round[i].entry);
+        if (handler_ != nullptr)
+          handler_->report(round[i].entry);
+        else
+          matches_.add(round[i].entry);
       }
       if (results[i]) continue;
       const Error& error = results[i].error();
@@ -125,8 +130,12 @@ class Search {
       CO_TRY(co_await listPage(e, *step.cookie));
       co_return false;
     }
-    if (options_.chunks.empty()) co_return true;
-    co_return co_await filter_.matches(e.ino, e.sizeBytes, e.chunkCount);
+    if (!options_.chunks.empty()) {
+      const auto matches = co_await filter_.matches(e.ino, e.sizeBytes, e.chunkCount);
+      if (!matches.value_or(false)) co_return matches;
+    }
+    if (handler_ == nullptr) co_return true;
+    co_return co_await handler_->act(link_, e);
   }
 
   Task<Result<void>> listPage(const Entry& directory, uint64_t cookie) {
@@ -163,6 +172,7 @@ class Search {
 
   tiering::Link& link_;
   const FindOptions& options_;
+  MatchHandler* const handler_;
   const WallNs startNs_;
   ChunkFilter filter_;
   Matches matches_;
@@ -178,7 +188,7 @@ class Search {
 
 }  // namespace
 
-Task<Result<void>> findFiles(Env& env, const FindOptions& options) {
+Task<Result<void>> findFiles(Env& env, const FindOptions& options, MatchHandler* handler) {
   std::signal(SIGPIPE, SIG_IGN);
   std::setlocale(LC_CTYPE, "");  // for fnmatch(3)
   std::vector<Endpoint> servers;
@@ -200,7 +210,7 @@ Task<Result<void>> findFiles(Env& env, const FindOptions& options) {
   link.nameCaller = nameThisProcess;
   auto done = co_await link.refresh();
   if (done) {
-    Search search(link, options);
+    Search search(link, options, handler);
     done = co_await search.run(std::move(tops));
   }
   co_await link.close();

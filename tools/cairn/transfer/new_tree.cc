@@ -47,6 +47,11 @@ Task<Result<void>> makeTree(Site& site, Destination to, FillTree fill, Duration 
   if (parent->view)
     co_return fail(Errc::kInvalid,
                    quotedName(to.path) + " lies in a view; name a directory outside of it");
+  if (parent->writeOnce)
+    co_return fail(
+        Errc::kInvalid,
+        quotedName(to.path) +
+            " lies in a write-once directory; make it elsewhere, and bring it in with `cairn cp`");
   // The stage could not be removed from a protected directory.
   if (auto allowed = parent->protection.allowsChanging(); !allowed)
     co_return fail(Errc::kPermission,

@@ -46,7 +46,8 @@ class Translator {
       emit(kRemoved, *path);
     } else if (is({"trash-restore"})) {
       arrive(path, kMovedIn);
-    } else if (is({"chmod", "chown", "chattr", "setacl", "utime", "setxattr", "removexattr"})) {
+    } else if (is({"chmod", "chown", "chattr", "setacl", "utime", "setxattr", "removexattr",
+                   "worm-seal"})) {
       if (!finishesDraft(*path)) emit(kAttributes, *path);
     }
   }

@@ -1,0 +1,1 @@
+mds_sources += files('ops.cc', 'records.cc', 'sealer.cc')

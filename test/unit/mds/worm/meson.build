@@ -1,0 +1,1 @@
+mds_tests += files('sealer_test.cc')
