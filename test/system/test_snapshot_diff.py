@@ -9,7 +9,7 @@ import stat
 import subprocess
 from pathlib import Path
 
-from harness import CAIRN, Cluster, check, say, sh, write
+from harness import CAIRN, Cluster, check, fails, say, sh, write
 from random_tree import change_something
 
 SEED = int(os.environ.get("CAIRN_SEED", str(random.randrange(1 << 32))))
@@ -108,6 +108,22 @@ def check_explains(changes: list[dict], before: dict, after: dict) -> None:
     check(not {before[p][0] for p in removed} & {after[p][0] for p in added}, f"a rename is missed: {changes}")
 
 
+def versions() -> None:
+    def history(path: str) -> list[tuple[str, list[str], bool]]:
+        return [(sh(["cat", v["path"]]), v["snapshots"], v["current"]) for v in json.loads(snapshot("versions", path, "--json"))]
+
+    sh("mkdir d; printf a >d/f; touch -d @1 d/f; mkdir .snap/1 .snap/2; printf b >d/f; touch -d @1 d/f; mkdir .snap/3")
+    check(history("d/f") == [("a", ["1", "2"], False), ("b", ["3"], True)], "a change that keeps size and mtime")
+    sh("rm -r d")
+    old = history("d/f")
+    check([(text, current) for text, _, current in old] == [("a", False), ("b", False)], "a removed directory")
+    sh("mkdir d; printf c >d/f")
+    snapshot("create", "d/f", "single")
+    sh("printf d >d/f")
+    check(history("d/f") == [*old, ("c", ["single"], False), ("d", [], True)], "a new directory with the old name")
+    fails(f"{CAIRN} snapshot versions d/never", "in no snapshot")
+
+
 def random_history() -> None:
     dice, states = random.Random(SEED), {}
     sh("mkdir -p in/0/0 in/1 out")
@@ -129,7 +145,7 @@ def random_history() -> None:
 
 with Cluster("snapshot_diff", osds=1, replicas=1, osd_size="512MiB") as cluster:
     say(f"seed {SEED} (CAIRN_SEED), {ROUNDS} rounds (CAIRN_ROUNDS)")
-    for part in (everyday_changes, fields, links_and_views, random_history):
+    for part in (everyday_changes, fields, links_and_views, versions, random_history):
         say(part.__name__)
         os.mkdir(f"{cluster.mount}/{part.__name__}")
         with contextlib.chdir(f"{cluster.mount}/{part.__name__}"):

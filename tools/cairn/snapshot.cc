@@ -388,6 +388,7 @@ void addSnapshotCommand(CLI::App& app, int& exitCode) {
         ->expected(1, 2);
     c->add_flag("--json", o->json, "Print JSON");
   }
+  addVersionsCommand(*snapshot, exitCode);
   transfer::addCommands(*snapshot, exitCode);
   addScheduleCommands(*snapshot, exitCode);
 }

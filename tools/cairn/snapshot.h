@@ -30,5 +30,6 @@ Error explainedForSnapshots(Error error);
 void addLockOption(CLI::App& command, const char* name, SnapshotOptions& o, bool allowsNone,
                    const char* help);
 void addScheduleCommands(CLI::App& snapshot, int& exitCode);
+void addVersionsCommand(CLI::App& snapshot, int& exitCode);
 
 }  // namespace cairn::tools
