@@ -40,9 +40,10 @@ struct Protection {
     if (!appendOnly()) return {};
     return fail(Errc::kPermission, "it is append-only; `chattr -a` lifts that");
   }
-  // For removing or renaming one of the inode's names.
+  // For adding, removing or renaming one of the inode's names.
   [[nodiscard]] Result<void> allowsRemoving(int64_t nowNs) const {
-    return sealed() && sealedUntilNs <= nowNs ? Result<void>{} : allowsChanging();
+    if (!sealed() || sealedUntilNs > nowNs) return allowsChanging();
+    return Protection{static_cast<uint8_t>(flags & ~kImmutable)}.allowsChanging();
   }
 };
 

@@ -9,6 +9,8 @@ namespace cairn {
 inline constexpr const char* kViewStateName = ".cairn";
 // In an S3 bucket.
 inline constexpr const char* kBucketWorkName = ".cairn-s3";
+// Beside the buckets.
+inline constexpr const char* kEventQueues = ".cairn-events";
 // In the root of the filesystem or of a realm.
 inline constexpr const char* kVolumesName = ".volumes";
 

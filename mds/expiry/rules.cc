@@ -200,7 +200,7 @@ Result<ExpiryTerms> ExpiryRules::termsIn(InodeId dir) {
 
 Result<WallNs> ExpiryRules::dueNs(const ExpiryTerms& terms, const Inode& entry) {
   const ExpiryRule& rule = terms.rule;
-  if (!terms.active() || (entry.protection.any() && !entry.protection.sealed())) return kNever;
+  if (!terms.active() || !entry.protection.allowsRemoving(kNever)) return kNever;
   if (entry.worm && entry.isRegular() && !entry.protection.sealed()) return kNever;
   const WallNs keptNs = entry.protection.sealedUntilNs;
   if (rule.ignoreReads && (entry.isRegular() || entry.isSymlink()))

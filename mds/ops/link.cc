@@ -22,7 +22,7 @@ Result<void> link(OpContext& ctx, schema::Link::Reader args) {
   if (inode.realm != (*parent)->realm)
     return fail(Errc::kCrossDevice,
                 "a link cannot lead into or out of the directory of a confined key");
-  TRY(checkWormMove(inode, **parent, 0));
+  TRY(checkWormMove(inode, **parent));
   // An unlinked inode cannot be relinked, because purge relies on it staying unlinked. An inode
   // that never had a name may be linked while it is held.
   if (inode.nlink == 0 && !inode.linkable) return fail(Errc::kNotFound);
@@ -30,7 +30,7 @@ Result<void> link(OpContext& ctx, schema::Link::Reader args) {
   TRY(taken);
   if (*taken) return fail(Errc::kExists);
   TRY((*parent)->protection.allowsAdding());
-  TRY(inode.protection.allowsChanging());
+  TRY(inode.protection.allowsRemoving(ctx.timeNs()));
   if (inode.nlink >= kMaxLinks) return fail(Errc::kTooManyLinks);
 
   inode.linkable = false;

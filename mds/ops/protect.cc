@@ -24,7 +24,7 @@ Result<void> protect(OpContext& ctx, schema::Protect::Reader args) {
   if (inode.isDirectory() && inode.protection.any() && args.getFlags() == 0)
     TRY(restartExpiryBelow(ctx, inode.ino));
   if (inode.protection.sealed() && args.getFlags() != inode.protection.flags) {
-    TRY(inode.protection.allowsRemoving(ctx.timeNs()));
+    if (inode.protection.sealedUntilNs > ctx.timeNs()) return inode.protection.allowsChanging();
     inode.protection.sealedUntilNs = 0;
     TRY(queueForSeal(ctx, inode, inode.worm));
   }

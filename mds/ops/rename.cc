@@ -86,8 +86,8 @@ Result<void> rename(OpContext& ctx, schema::Rename::Reader args) {
     TRY(checkReplaceable(ctx, *source, *target));
   TRY(checkRealm(*source, to, flags));
   if (exchange) TRY(checkRealm(*target, from, flags));
-  TRY(checkWormMove(*source, to, flags));
-  if (exchange) TRY(checkWormMove(*target, from, flags));
+  TRY(checkWormMove(*source, to));
+  if (exchange) TRY(checkWormMove(*target, from));
   const bool gainsDirectory =
       source->isDirectory() && (target == nullptr || !target->isDirectory()) && &from != &to;
   const bool losesDirectory = exchange && target->isDirectory() && !source->isDirectory();

@@ -382,8 +382,8 @@ class Server final : public RpcHandler {
   bool serving_ = false;
   std::set<std::string_view> gauges_;  // the names that the destructor removes from the registry
   Event stopped_;
-  Caller scheduler_;  // scheduled snapshots, file expiry and sealing wait as this Caller
-  Sealer sealer_{env_, state_, proposer_, leases_, scheduler_, options_.clientLease / 2};
+  Caller scheduler_;  // scheduled snapshots and file expiry wait as this Caller
+  Sealer sealer_{env_, state_, proposer_, leases_, options_.clientLease / 2};
   // The latest attempts of a snapshot schedule since this server started.
   struct ScheduleRun {
     WallNs takenNs = 0;   // the clock at the last success

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "common/base/rename_flags.h"
 #include "mds/ops/limits.h"
 #include "mds/ops/snapshot_lock.h"
 #include "mds/worm/records.h"
@@ -34,8 +33,8 @@ Result<void> checkNewWormTop(OpContext& ctx, const Inode& dir) {
 }
 
 // Clients do not see the flag, so this needs no recall.
-Result<void> pinDirectories(OpContext& ctx, const std::vector<InodeId>& path) {
-  for (InodeId ino : path) {
+Result<void> pinDirectories(OpContext& ctx, const std::vector<InodeId>& dirs) {
+  for (InodeId ino : dirs) {
     auto dir = ctx.storedInode(ino);
     TRY(dir);
     if (*dir != nullptr && !std::exchange((*dir)->pinned, true)) ctx.store(**dir);
@@ -48,12 +47,13 @@ Result<void> requeueForSeal(OpContext& ctx, WormEntry entry) {
   records.erase(entry);
   auto found = ctx.state().inode(entry.file);
   TRY(found);
-  if (!*found) return {};
+  if (!*found || (*found)->nlink == 0) return {};
   const Inode& file = **found;
-  auto path = records.pathToTop(file, entry.dir);
-  TRY(path);
-  if (path->empty()) return {};
-  if (file.protection.sealed()) return pinDirectories(ctx, *path);
+  if (file.protection.sealed()) {
+    auto above = records.directoriesAbove(file, entry.dir);
+    TRY(above);
+    return pinDirectories(ctx, *above);
+  }
   auto rule = records.rule(entry.top);
   TRY(rule);
   // The ctime may come from a client's wrong clock, so it can move the visit only within bounds.
@@ -95,14 +95,13 @@ Result<void> wormSeal(OpContext& ctx, schema::WormSeal::Reader args) {
   TRY(found);
   Inode& file = **found;
   if (!file.worm) return fail(Errc::kInvalid, "it is not in a write-once directory");
+  WormRecords records(ctx.state());
+  auto above = records.directoriesAbove(file, file.worm);
+  TRY(above);
+  TRY(pinDirectories(ctx, *above));
   int64_t untilNs = file.protection.sealedUntilNs;
   if (!file.protection.sealed()) {
-    WormRecords records(ctx.state());
-    // If the file records no parent, the visits of its entries pin the directories below the top.
-    auto path = records.pathToTop(file, file.worm);
-    TRY(path);
-    if (path->empty()) return fail(Errc::kInvalid, "it is removed, or a working file of Cairn");
-    TRY(pinDirectories(ctx, *path));
+    if (above->empty()) return fail(Errc::kInvalid, "it is removed, or a working file of Cairn");
     auto rule = records.rule(file.worm);
     TRY(rule);
     untilNs = retentionEndNs(ctx, rule->keepSec);
@@ -140,9 +139,8 @@ Result<void> queueForSeal(OpContext& ctx, const Inode& inode, InodeId dir) {
   return {};
 }
 
-Result<void> checkWormMove(const Inode& moved, const Inode& to, uint32_t flags) {
-  const bool mayLieOutside = moved.worm == moved.ino || (flags & kRenameParks) != 0;
-  if (to.worm != moved.worm && (to.worm || !mayLieOutside))
+Result<void> checkWormMove(const Inode& moved, const Inode& to) {
+  if (to.worm != (moved.worm == moved.ino ? InodeId{} : moved.worm))
     return fail(Errc::kCrossDevice,
                 "nothing can move or be linked into or out of a write-once directory; copy it");
   if (moved.pinned && moved.size != 0)

@@ -17,8 +17,8 @@ Result<void> wormRequeue(OpContext& ctx, capnp::List<schema::WormEntry>::Reader 
 
 // Call when an inode gets a name in `dir`, or loses its seal.
 Result<void> queueForSeal(OpContext& ctx, const Inode& inode, InodeId dir);
-// Checks that a rename or a link may give `moved` a name in `to`. `flags` are those of the rename.
+// Checks that a rename or a link may give `moved` a name in `to`.
 // Errors: kCrossDevice, kPermission.
-Result<void> checkWormMove(const Inode& moved, const Inode& to, uint32_t flags);
+Result<void> checkWormMove(const Inode& moved, const Inode& to);
 
 }  // namespace cairn::mds::ops

@@ -57,16 +57,34 @@ Result<std::vector<WormEntry>> WormRecords::entries(InodeId top, int64_t fromNs,
   return found;
 }
 
-Result<std::vector<InodeId>> WormRecords::pathToTop(const Inode& file, InodeId dir) {
+// A file that has had several names records no parent. The audit trail knows up to eight names.
+Result<std::vector<InodeId>> WormRecords::directoriesAbove(const Inode& file, InodeId dir) {
+  std::vector<InodeId> parents, all;
+  if (file.nlink == 0) return all;
+  if (file.parent) return pathUp(file.parent, file.worm);
+  if (state_.trail.on()) {
+    auto names = state_.trail.names().namesOf(file.ino);
+    TRY(names);
+    for (const auto& name : *names) parents.push_back(name.parent);
+  }
+  if (parents.size() < file.nlink) parents.push_back(dir);
+  for (InodeId parent : parents) {
+    auto path = pathUp(parent, file.worm);
+    TRY(path);
+    all.insert(all.end(), path->begin(), path->end());
+  }
+  return all;
+}
+
+// Empty if `dir` is gone, or lies at or below a reserved name.
+Result<std::vector<InodeId>> WormRecords::pathUp(InodeId dir, InodeId top) {
   const std::vector<InodeId> none;
-  if (file.nlink == 0) return none;
-  std::vector<InodeId> path{file.parent ? file.parent : dir};
-  while (path.back() != file.worm && path.size() < ops::kMaxDepth) {
+  std::vector<InodeId> path{dir};
+  while (path.back() != top && path.size() < ops::kMaxDepth) {
     auto at = state_.inode(path.back());
     TRY(at);
-    // A rollback parks files outside of their tree for a moment (kRenameParks).
-    if (!*at || (*at)->worm != file.worm) return none;
-    for (const char* name : {kBucketWorkName, kViewStateName, kVolumesName}) {
+    if (!*at) return none;
+    for (const char* name : {kBucketWorkName, kEventQueues, kViewStateName, kVolumesName}) {
       auto reserved = state_.dentry((*at)->parent, name);
       TRY(reserved);
       if (*reserved && (*reserved)->ino == path.back()) return none;

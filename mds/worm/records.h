@@ -37,10 +37,11 @@ class WormRecords {
   Result<InodeId> nextQueue(InodeId after);
   // The earliest entries of `top` that are due in [fromNs, toNs].
   Result<std::vector<WormEntry>> entries(InodeId top, int64_t fromNs, int64_t toNs, size_t limit);
-  // The directories from the file's own up to its write-once directory. `dir` stands in for the
-  // first one if the file records no parent. The result is empty if the file must not be sealed: it
-  // has no name, or it is a working file of one of Cairn's programs.
-  Result<std::vector<InodeId>> pathToTop(const Inode& file, InodeId dir);
+  // The directories from each name of the file up to its write-once directory. If the MDS cannot
+  // find all hard links of the file, it assumes that the missing links are in `dir`. The result is
+  // empty if the file must not be sealed: it has no name, or it is a working file of one of Cairn's
+  // programs.
+  Result<std::vector<InodeId>> directoriesAbove(const Inode& file, InodeId dir);
 
   // Call these only inside a command.
   void put(const WormRule& rule);
@@ -49,6 +50,8 @@ class WormRecords {
   void erase(const WormEntry& entry);
 
  private:
+  Result<std::vector<InodeId>> pathUp(InodeId dir, InodeId top);
+
   State& state_;
 };
 

@@ -9,15 +9,20 @@
 #include "mds/state/path_finder.h"
 
 namespace cairn::mds {
+namespace {
 
-Sealer::Sealer(Env& env, StateMachine& state, Proposer& proposer, Leases& leases, Caller& caller,
-               Duration silence)
+Task<void> endWaitsAfter(Duration time, Caller& waiter, Event& finished) {
+  if (!co_await finished.waitFor(time)) waiter.leave();
+}
+
+}  // namespace
+
+Sealer::Sealer(Env& env, StateMachine& state, Proposer& proposer, Leases& leases, Duration patience)
     : env_(env),
       state_(state),
       proposer_(proposer),
       leases_(leases),
-      caller_(caller),
-      silence_(silence),
+      patience_(patience),
       sealed_(env.metrics.counter(
           "mds_sealed_files",
           "Files in write-once directories that the server has sealed by itself")) {}
@@ -30,7 +35,7 @@ Task<void> Sealer::run(Event& stopped, std::function<bool()> paused) {
     const TimePoint start = env_.reactor.now();
     const bool waits = paused();
     if (const WallNs now = env_.reactor.wallNow(); waits || now < resumedNs_) resumedNs_ = now;
-    const auto more = co_await visitQueues(waits);
+    const auto more = co_await visitQueues(stopped, waits);
     if (!more && failure_.empty() && !stopped.isSet())
       env_.log.warning("cannot seal files", {{"reason", more.error().text()}});
     failure_ = more ? "" : more.error().text();
@@ -42,11 +47,11 @@ Task<void> Sealer::run(Event& stopped, std::function<bool()> paused) {
 }
 
 // Each queue gets one step, so a long or a failing one does not hold up the others.
-Task<Result<bool>> Sealer::visitQueues(bool paused) {
+Task<Result<bool>> Sealer::visitQueues(const Event& stopped, bool paused) {
   Result<bool> more = false;
   for (Result<InodeId> top = state_.worm().nextQueue({});; top = state_.worm().nextQueue(*top)) {
     CO_TRY(top);
-    if (!*top) co_return more;
+    if (!*top || stopped.isSet()) co_return more;
     const auto left = co_await visitQueue(*top, paused);
     if (more && left.value_or(true)) more = left;
     co_await yieldToNetwork(env_.reactor);
@@ -67,16 +72,7 @@ Task<Result<bool>> Sealer::visitQueue(InodeId top, bool paused) {
   CO_TRY(ahead);
   if (paused || (entries->empty() && ahead->empty())) co_return !entries->empty();
 
-  // Concurrent seals share their recalls and the flushes of the log.
-  std::vector<Task<Result<void>>> seals;
-  std::set<InodeId> files;
-  for (const WormEntry& entry : *entries) {
-    const auto ripe = isRipe(entry);
-    CO_TRY(ripe);
-    if (*ripe && files.insert(entry.file).second) seals.push_back(seal(entry));
-  }
-  const auto outcomes = co_await whenAll(env_.reactor, std::move(seals));
-
+  const auto sealed = co_await sealRipe(*entries, *rule);
   entries->insert(entries->end(), ahead->begin(), ahead->end());
   Draft draft(4 * entries->size());
   auto list = draft.mutation().initWormRequeue(static_cast<uint32_t>(entries->size()));
@@ -88,27 +84,50 @@ Task<Result<bool>> Sealer::visitQueue(InodeId top, bool paused) {
     list[i].setDir(entry.dir.value);
   }
   CO_TRY(co_await proposer_.propose(std::move(draft)));
-  for (const auto& outcome : outcomes) CO_TRY(outcome);
+  CO_TRY(sealed);
   co_return entries->size() >= kEntriesAtOnce;
 }
 
-// A file does not count as finished if an outage may have stopped its writer.
-Result<bool> Sealer::isRipe(const WormEntry& entry) {
+// Concurrent seals share their recalls and the flushes of the log.
+Task<Result<void>> Sealer::sealRipe(const std::vector<WormEntry>& entries, WormRule rule) {
+  Caller waiter;
+  std::vector<Task<Result<void>>> seals;
+  std::set<InodeId> files;
+  for (const WormEntry& entry : entries)
+    if (isRipe(entry, rule).value_or(true) && files.insert(entry.file).second)
+      seals.push_back(seal(entry, rule, waiter));  // reports the error of isRipe()
+  // A claim that keeps waiting would cost a client that was just cut off its session.
+  Event finished(env_.reactor);
+  TaskScope timer(env_.reactor);
+  timer.spawn(endWaitsAfter(patience_, waiter, finished));
+  const auto outcomes = co_await whenAll(env_.reactor, std::move(seals));
+  finished.set();
+  co_await timer.join();
+  for (const auto& outcome : outcomes) CO_TRY(outcome);
+  co_return {};
+}
+
+Result<bool> Sealer::isRipe(const WormEntry& entry, const WormRule& rule) {
   const auto file = state_.inode(entry.file);
   if (!file && file.error().code == Errc::kStale) return false;
   TRY(file);
   if (file->changeVersion != entry.version || file->protection.sealed()) return false;
-  if (entry.dueNs <= resumedNs_ || leases_.hasSilentHolder(entry.file, silence_)) return false;
-  const auto path = state_.worm().pathToTop(*file, entry.dir);
-  TRY(path);
-  return !path->empty();
+  const WallNs now = env_.reactor.wallNow();
+  // The delay may have been raised since the last visit.
+  if (file->ctimeNs <= now && file->ctimeNs > now - rule.afterNs()) return false;
+  // An outage may have stopped the file's writer.
+  if (now < resumedNs_ + rule.afterNs() / 2 || leases_.hasSilentHolder(entry.file, patience_))
+    return false;
+  const auto above = state_.worm().directoriesAbove(*file, entry.dir);
+  TRY(above);
+  return !above->empty();
 }
 
-Task<Result<void>> Sealer::seal(WormEntry entry) {
+Task<Result<void>> Sealer::seal(WormEntry entry, WormRule rule, Caller& waiter) {
   // A client commits its buffered writes before it returns a lease. That raises the change version.
-  Leases::Claim claim(leases_, caller_, {}, ClaimKind::kChange, {entry.file});
-  if (!claim.ready()) CO_TRY(co_await claim.wait());
-  const auto ripe = isRipe(entry);
+  Leases::Claim claim(leases_, waiter, {}, ClaimKind::kChange, {entry.file});
+  if (!claim.ready() && !co_await claim.wait()) co_return {};  // the next visit tries again
+  const auto ripe = isRipe(entry, rule);
   CO_TRY(ripe);
   if (!*ripe) co_return {};
   Draft draft;

@@ -10,10 +10,10 @@ namespace cairn::mds {
 
 class Sealer {
  public:
-  // The references must outlive this object. Recalls wait as `caller`. A file is left alone while a
-  // client that has a lease on it has been silent for `silence`.
-  Sealer(Env& env, StateMachine& state, Proposer& proposer, Leases& leases, Caller& caller,
-         Duration silence);
+  // The references must outlive this object. The sealer skips a file if a lease holder has been
+  // silent for longer than `patience`. Otherwise it recalls the leases, and waits at most
+  // `patience` for them. Requires: a session survives a silence of 2 * `patience`.
+  Sealer(Env& env, StateMachine& state, Proposer& proposer, Leases& leases, Duration patience);
 
   // Works until `stopped` is set. Seals nothing while `paused` returns true.
   Task<void> run(Event& stopped, std::function<bool()> paused);
@@ -25,17 +25,17 @@ class Sealer {
 
  private:
   // These two return true if due entries may be left.
-  Task<Result<bool>> visitQueues(bool paused);
+  Task<Result<bool>> visitQueues(const Event& stopped, bool paused);
   Task<Result<bool>> visitQueue(InodeId top, bool paused);
-  Result<bool> isRipe(const WormEntry& entry);
-  Task<Result<void>> seal(WormEntry entry);
+  Task<Result<void>> sealRipe(const std::vector<WormEntry>& entries, WormRule rule);
+  Result<bool> isRipe(const WormEntry& entry, const WormRule& rule);
+  Task<Result<void>> seal(WormEntry entry, WormRule rule, Caller& waiter);
 
   Env& env_;
   StateMachine& state_;
   Proposer& proposer_;
   Leases& leases_;
-  Caller& caller_;
-  const Duration silence_;
+  const Duration patience_;
   WallNs resumedNs_ = 0;               // the start of this leader, or the end of its last pause
   std::optional<TimePoint> caughtUp_;  // the last time at which no entry was due
   std::string failure_;                // of the last round

@@ -202,6 +202,17 @@ def renaming_and_deleting() -> None:
     expect(b"", "DELETESNAPSHOT", "/n", snapshotname="s")
 
 
+def sealed_files() -> None:
+    top = f"{share}/worm"
+    os.mkdir(top)
+    c.cairn("worm", "set", top, "--keep", "1d")
+    one.ask("CREATE", "/worm/d/f", b"kept")
+    c.cairn("worm", "seal", top)
+    expect(DENIED, "DELETE", "/worm/d", recursive="true")
+    c.cairn("worm", "release", top)
+    expect(True, "DELETE", "/worm", recursive="true")
+
+
 def permissions_apply() -> None:
     prepare("mkdir -m 1777 p; touch ../outside; ln -s ../.. p/link")
     expect(b"", "CREATE", "/p/d/f", b"x", user="owner", permission=440)
@@ -265,7 +276,7 @@ with Cluster("hdfs", osds=1, replicas=1, settings=SHORT_LEASE) as c:
     share.mkdir()
     with gateway("users") as one, gateway("users2", hdfs_trust_names="true") as two:
         expect = one.expect
-        for test in (signing_in, files, one_writer_wins, renaming_and_deleting, permissions_apply,
+        for test in (signing_in, files, one_writer_wins, renaming_and_deleting, sealed_files, permissions_apply,
                      acknowledged_data_survives_a_kill, tokens_expire, tokens_hide_the_password, a_truncation_without_its_lock_fails):
             say(test.__name__)
             test()

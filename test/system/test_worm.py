@@ -69,11 +69,12 @@ def bad_requests() -> None:
 
 def rollback_and_expiry() -> None:
     make("home/w", keep="10d")
-    sh("mkdir home/w/d; echo 1 | tee home/w/f home/w/d/g; mkdir home/.snap/one")
-    sh(f"mv home/w/d home/w/e; rm home/w/f; {CAIRN} snapshot rollback home@one")
-    check(listed("home/w") == {"home/w/f": "unsealed", "home/w/d/g": "unsealed"}, "unsealed files roll back")
-    sh(f"echo 2 >home/w/f; {CAIRN} worm seal home/w; {CAIRN} expire set home --after 1d")
-    fails(f"{CAIRN} snapshot rollback home@one", "sealed")
+    sh(f"echo 1 | tee home/f home/w/f; {CAIRN} worm seal home/w; mkdir home/.snap/one; rm home/f")
+    c.cairn("snapshot", "rollback", "home@one")
+    sh(f"rm home/f; echo 2 >home/w/new; {CAIRN} expire set home --after 1d")
+    before = fingerprint("home")
+    fails(f"{CAIRN} snapshot rollback home@one", "write-once")
+    same(before, fingerprint("home"), "the tree after a refused rollback")
     for within, due in (("9d", False), ("11d", True)):
         check(("w/f" in c.cairn("expire", "ls", "home", "--within", within)) == due, f"expiry within {within}")
 
@@ -93,6 +94,8 @@ def a_bucket() -> None:
             refused("AccessDenied", s3.delete_object, **one)
             check(s3.get_object(**one)["Body"].read() == b"final", "the object stays")
             s3.put_bucket_versioning(Bucket="records", VersioningConfiguration={"Status": "Enabled"})
+        c.cairn("worm", "release", "s3/records")
+        s3.put_object(**one, Body=b"next")
 
 
 need("chattr")

@@ -126,7 +126,7 @@ void addVersionsCommand(CLI::App& snapshot, int& exitCode) {
       snapshot.add_subcommand("versions", "List the different versions of a file in all snapshots");
   const auto* path =
       command->add_option("PATH", "A file on a mount; it may be removed")->required();
-  const auto* json = command->add_flag("--json", "Print JSON");
+  const auto* json = command->add_flag("--json")->description("Print JSON");
   command->callback([path, json, &exitCode] {
     exitCode = exitCodeOf(versions::print(path->as<std::string>(), json->count() != 0));
   });

@@ -295,7 +295,7 @@ DiffEntry::DiffEntry(Place at, std::string shown, schema::Attr::Reader attr)
       size(attr.getSize()),
       rdev(attr.getRdev()),
       dataVersion(attr.getDataVersion()),
-      protection{attr.getProtection(), attr.getSealedUntilNs()},
+      protection{attr.getProtection()},
       hasXattrs(!attr.getBare()),
       isView(attr.getView()),
       isRealmTop(attr.getRealmTop()) {}

@@ -11,6 +11,14 @@ Result<void> checkNoOtherFlag(const client::Attr& attr, Protection known) {
   return flagsBeyond(attr.protection, known).allowsChanging();
 }
 
+// The MDS could seal a file between two steps, and the command could then never finish.
+Result<void> checkNotWriteOnce(const client::Attr& attr) {
+  if (!attr.writeOnce) return {};
+  return fail(Errc::kPermission,
+              "it is write-once, so no rollback or receive can change it; name a directory beside "
+              "it, or use: cairn snapshot clone");
+}
+
 }  // namespace
 
 void FlagChanges::declare(const Step& step) {
@@ -22,6 +30,7 @@ void FlagChanges::declare(const Step& step) {
 Task<Result<void>> FlagChanges::admit(uint64_t node, client::Attr attr, InodeId original,
                                       std::string path) {
   if (keeps(node)) co_return {};
+  CO_TRY(checkNotWriteOnce(attr));
   // The sender lacks this flag. If it returned, it would stop the next stream too.
   const bool drops = !lifts_.contains(node) && rules_.released.contains(attr.ino);
   if (drops) want(attr.ino, {}, path);
@@ -42,6 +51,7 @@ Task<Result<void>> FlagChanges::admit(uint64_t node, client::Attr attr, InodeId 
 }
 
 Result<void> FlagChanges::admitRemoval(const client::Attr& attr) {
+  TRY(checkNotWriteOnce(attr));
   if (attr.protection.any() && rules_.released.contains(attr.ino))
     admitted_.emplace(attr.ino, rules_.released.at(attr.ino));
   return checkNoOtherFlag(attr, flagsIn(admitted_, attr.ino));

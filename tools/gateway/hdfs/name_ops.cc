@@ -55,13 +55,13 @@ Task<Outcome<void>> moveToDestination(Call& call, bool plain) {
 
 // A request that has looked its path up before the tree was hidden can still add an entry. Another
 // pass removes that entry.
-Task<Outcome<void>> removeHidden(Call& call, Resource hidden) {
+Task<Outcome<void>> removeTree(Call& call, Resource top) {
   for (int pass = 1;; ++pass) {
-    auto attr = co_await call.tree.fs.lookup(hidden.parent->ino, hidden.name());
+    auto attr = co_await call.tree.fs.lookup(top.parent->ino, top.name());
     CO_TRY(attr);
-    hidden.attr = *attr;
+    top.attr = *attr;
     share::Removal removal(call);
-    auto removed = co_await removal.remove(hidden);
+    auto removed = co_await removal.remove(top);
     if (removed) removed = removal.firstFailure();
     if (removed || removed.error().code != Errc::kNotEmpty || pass == share::kMostLookups)
       co_return removed;
@@ -76,12 +76,13 @@ Task<Outcome<void>> deleteEntry(Call& call, const Resource& victim) {
   }
   if (!call.request.flag("recursive")) co_return kHasEntries(shown(victim.path));
   CO_TRY(co_await removal.mayRemoveAll(victim));
+  if (victim.attr->writeOnce) co_return co_await removeTree(call, victim);  // it may not be renamed
   // The old name helps to find the tree in the trash and in the audit trail.
   std::string name = kDeletingPrefix + randomHex(12);
   if (name.size() + victim.name().size() < kMaxNameBytes) name += '-' + victim.name();
   const Resource hidden{share::parentOf(victim.path) + '/' + name, {}, victim.parent};
   CO_TRY(co_await moveEntry(call.tree, victim, hidden, false));
-  auto removed = co_await removeHidden(call, hidden);
+  auto removed = co_await removeTree(call, hidden);
   if (removed || kFileNotFound.describes(removed.error())) co_return Outcome<void>{};
   co_return kRefused(removed.error().message + "; the rest of the tree is in " +
                      shown(hidden.path));

@@ -160,7 +160,9 @@ Task<Outcome<void>> Tree::mayWrite(const Resource& r) {
 
 Task<Outcome<void>> Tree::mayRemove(const Resource& r) {
   if (!r.parent) co_return refuse(403, "the exported directory must stay; name its entries");
-  CO_TRY(checkChangeable(r));
+  Resource name = r;  // a sealed file may go after its retention
+  if (r.attr && r.attr->protection.allowsRemoving(fs.mdsTimeNs())) name.attr->protection = {};
+  CO_TRY(checkChangeable(name));
   CO_TRY(r.parent->protection.allowsChanging());
   if ((r.parent->mode & S_ISVTX) != 0 && !owns(*r.parent) && !owns(*r.attr))
     co_return refuse(403,

@@ -89,6 +89,21 @@ TEST_CASE_FIXTURE(World, "worm: a silent writer keeps its session, and its file 
   CHECK(sealedAfter(8s));
 }
 
+TEST_CASE_FIXTURE(World, "worm: an unanswered recall does not hold up other files") {
+  REQUIRE(a.lease(kept, true).code() == Errc::kOk);
+  a.answers = false;
+  REQUIRE(rig.until([&] { return !a.recalls.empty(); }));
+  kept = inoOf(c.create(sub, "second"));
+  CHECK(sealedAfter(8s));
+}
+
+TEST_CASE_FIXTURE(World, "worm: a working file is sealed once its directory has another name") {
+  REQUIRE(change(changes::rename(other, "sub", other, ".cairn-s3")) == Errc::kOk);
+  CHECK_FALSE(sealedAfter(10s));
+  REQUIRE(change(changes::rename(other, ".cairn-s3", other, "sub")) == Errc::kOk);
+  CHECK(sealedAfter(3s));
+}
+
 TEST_CASE_FIXTURE(World, "worm: writers get time to go on after an outage of the MDS") {
   REQUIRE_FALSE(sealedAfter(3s));
   rig.stopMds();
@@ -98,7 +113,8 @@ TEST_CASE_FIXTURE(World, "worm: writers get time to go on after an outage of the
   CHECK(sealedAfter(6s));
 }
 
-TEST_CASE_FIXTURE(World, "worm: a shorter rule also applies to the files that wait") {
+TEST_CASE_FIXTURE(World, "worm: a new delay also applies to the files that wait") {
+  REQUIRE_FALSE(sealedAfter(3s));
   REQUIRE(set(other, 0s, 100h) == Errc::kOk);
   REQUIRE_FALSE(sealedAfter(6s));
   REQUIRE(set(other, 0s, 4s) == Errc::kOk);

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "common/base/reserved_names.h"
 #include "common/crypto/secret_file.h"
 #include "tools/gateway/s3/events/message.h"
 #include "tools/gateway/s3/text.h"
@@ -12,7 +13,6 @@ namespace cairn::s3 {
 
 namespace {
 
-constexpr const char* kEventQueues = ".cairn-events";
 // An entry with this name also exempts its directory, and so the queues, from cairn-expiry(7).
 constexpr const char* kEventLockFile = kBucketWorkName;
 
