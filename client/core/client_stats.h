@@ -1,4 +1,5 @@
-// Figures of one Filesystem, for the metrics of a mount. The counters start at zero with it.
+// Figures of one Filesystem, for the metrics of a mount. The counters are zero when the Filesystem
+// is created.
 #pragma once
 
 #include <cstdint>

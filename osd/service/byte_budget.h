@@ -1,5 +1,6 @@
-// A leaky bucket for a rate of bytes. Work may begin when all earlier work is paid for, so one
-// piece of work may be larger than a second's worth. Use it from one thread.
+// A leaky bucket for a rate of bytes. charge() adds bytes to a *debt*, which shrinks at that rate.
+// Work of any size may begin when no debt is left. For example, at 1 MiB/s, a copy of 4 MiB begins
+// at once, and the next copy waits about 4 s. Use the object from one thread.
 #pragma once
 
 #include <algorithm>

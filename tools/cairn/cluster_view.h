@@ -68,8 +68,8 @@ struct ClusterView {
   struct Scrub {
     uint64_t groupsLeft = 0, errorsFound = 0, errorsRepaired = 0, unrepairable = 0;
     // Each placement group has the time of its last scrub. This is the oldest of these times, as
-    // Unix time; 0 if no OSD reports a time. For a group that it has never scrubbed, the primary
-    // reports when its scrubber first saw the group.
+    // Unix time; 0 if no OSD reports a time. If a primary has never scrubbed a group, it reports
+    // the time at which its scrubber first saw the group.
     int64_t oldestNs = 0;
   };
   Scrub scrub;

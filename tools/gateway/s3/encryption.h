@@ -30,7 +30,8 @@ class Encryption {
       : reactor_(reactor), mds_(mds), declared_(declared), asking_(reactor) {}
 
   // Succeeds if all servers encrypt. The answer may be a second old. Errors: kNotImplemented if a
-  // server does not encrypt, or the gateway's key may not ask; kUnavailable if a server is silent.
+  // server does not encrypt, or the gateway's key may not ask; kUnavailable if a server is down
+  // and the gateway has never seen its report.
   Task<Outcome<void>> confirm();
 
  private:
@@ -42,7 +43,8 @@ class Encryption {
   AsyncMutex asking_;
   Outcome<void> answer_;
   TimePoint answerEnds_ = {};
-  // Whether each server encrypted when it last reported. That also counts while it is down.
+  // Whether each server encrypted when it last reported. If a server is down, confirm() uses this
+  // last report.
   std::map<std::string, bool> stores_;  // by an OSD's UUID, or by the name of an MDS
 };
 
