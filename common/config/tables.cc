@@ -470,6 +470,10 @@ constexpr Setting kGateway[] = {
      "How many accounts, and how many buckets, get usage metrics of their own. The others are "
      "counted together.",
      Unit::kCount, "500", 0, 10000},
+    {"gateway.drain_time",
+     "How long a stopping gateway lets running requests finish. It refuses new connections "
+     "meanwhile, so raise it only if other gateways take those: see cairn-gateway(8).",
+     Unit::kDuration, "5s", 0, 24 * kHour},
     {"gateway.key",
      "File with the cluster's secret key, as client.key. Unset: the file that the metadata server "
      "names, if root or the user of the gateway owns it.",

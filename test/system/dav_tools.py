@@ -16,7 +16,8 @@ USERS = {"root": "root", "owner": "5001:5001,6000", "member": "5002:5002,6000", 
 
 def command(cluster: Cluster, **more: str) -> list[str]:
     settings = {"mds": cluster.status()["mds"][0]["addr"], "dav_root": "/share", "dav_listen": "127.0.0.1:0",
-                "dav_users": f"{cluster.root}/users", "metrics_listen": "", "log_level": "warning", **more}
+                "dav_users": f"{cluster.root}/users", "metrics_listen": "", "log_level": "warning",
+                "drain_time": "0s", **more}
     return [f"{BUILD}/tools/gateway/cairn-gateway"] + [f"--set=gateway.{k}={v}" for k, v in settings.items()]
 
 

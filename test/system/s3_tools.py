@@ -16,7 +16,8 @@ from harness import BUILD, Cluster, check, sh
 
 def command(cluster: Cluster, **more: str) -> list[str]:
     settings = {"mds": cluster.status()["mds"][0]["addr"], "s3_root": "/s3", "s3_listen": "127.0.0.1:0",
-                "s3_keys": f"{cluster.root}/keys", "metrics_listen": "", "log_level": "error", **more}
+                "s3_keys": f"{cluster.root}/keys", "metrics_listen": "", "log_level": "error",
+                "drain_time": "0s", **more}
     return [f"{BUILD}/tools/gateway/cairn-gateway"] + [f"--set=gateway.{k}={v}" for k, v in settings.items()]
 
 

@@ -165,7 +165,8 @@ with Cluster("gateway-usage", osds=1, replicas=1) as c:
     shares = {f"{protocol}_{name}": value for protocol in ("dav", "hdfs")
               for name, value in (("root", "/s3"), ("users", f"{c.root}/users"), ("listen", "127.0.0.1:0"))}
     with subprocess.Popen(command(c, access_log=str(log), usage_names="8", metrics_listen=ports["metrics"],
-                                  website_listen="127.0.0.1:0", **shares), stdout=subprocess.PIPE, text=True) as process:
+                                  website_listen="127.0.0.1:0", drain_time="100ms", **shares),
+                          stdout=subprocess.PIPE, text=True) as process:
         try:
             assert process.stdout
             ports.update(zip(("s3", "dav", "website", "hdfs"), process.stdout.readline().split()[-4:]))

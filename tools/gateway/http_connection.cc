@@ -83,6 +83,17 @@ HttpConnection::HttpConnection(Reactor& reactor, Stream& stream, Lobby& lobby,
              }),
       in_([this](MutBytes into) { return receive(into); }) {}
 
+// The time at which a draining connection ends, if it stays idle from now on. A request may be on
+// its way, and a busy client is about to send one. A new connection may still be setting up TLS.
+TimePoint HttpConnection::lastCall() const {
+  return reactor_.now() + (head_.method.empty() ? 2000ms : 500ms);
+}
+
+void HttpConnection::drain() {
+  draining_ = true;
+  if (idle_) arm(lastCall());
+}
+
 void HttpConnection::stop() {
   stopped_ = true;
   if (receiving_) stream_.shutdown();
@@ -138,6 +149,17 @@ void HttpConnection::endRequest() {
   if (observer_.ended) observer_.ended(*this);
 }
 
+// Waits for the first byte of a request, and sets the deadline for the rest of its head.
+Task<bool> HttpConnection::awaitRequest() {
+  const TimePoint deadline = reactor_.now() + (head_.method.empty() ? kProgressTime : kIdleTime);
+  readDeadline_ = draining_ ? lastCall() : deadline;
+  idle_ = true;
+  const auto ended = co_await in_.atEnd();
+  idle_ = false;
+  readDeadline_ = deadline;
+  co_return !ended.value_or(true);
+}
+
 Task<Result<HttpHead>> HttpConnection::readHead() {
   std::string text;
   while (text.size() <= kMaxHeadBytes) {
@@ -156,7 +178,7 @@ Task<bool> HttpConnection::nextRequest() {
   if (stopped_ || !reusable_ || !replied_) co_return false;
   patience_ = kProgressTime;
   guest_.enter(reactor_.now());
-  readDeadline_ = reactor_.now() + (head_.method.empty() ? kProgressTime : kIdleTime);
+  if (!co_await awaitRequest()) co_return false;
   auto head = co_await readHead();
   readDeadline_.reset();
   beginRequest();
@@ -238,7 +260,8 @@ std::string HttpConnection::replyHead(int status, const HttpFields& fields,
   record_.status = status;
   // Some clients misread the next reply if they have waited in vain for "100 Continue".
   const bool expectationMet = bodyBegun_ || head_.field("expect").empty();
-  reusable_ = reusable_ && bodyEnded_ && expectationMet && head_.keepAlive && !stopped_;
+  reusable_ =
+      reusable_ && bodyEnded_ && expectationMet && head_.keepAlive && !draining_ && !stopped_;
   std::string out = "HTTP/1.1 " + std::to_string(status) + " " + phraseOf(status) + "\r\n";
   for (const HttpField& f : fields) out += f.name + ": " + f.value + "\r\n";
   for (const HttpField& f : std::exchange(extraFields_, {}))

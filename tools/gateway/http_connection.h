@@ -1,8 +1,8 @@
 // The server's end of one HTTP/1.1 connection. Bodies are streamed in both directions, so they may
 // have any size. A call fails if it waits a minute for the peer.
 //
-// One reactor thread, and one call at a time; only stop() may be called during another call. The
-// stream, the lobby and the observer must outlive the connection.
+// One reactor thread, and one call at a time; only drain() and stop() may be called during another
+// call. The stream, the lobby and the observer must outlive the connection.
 #pragma once
 
 #include <memory>
@@ -48,6 +48,8 @@ class HttpConnection final : Timer {
   // Call when the sender of the current request is authenticated. Until that request has ended, the
   // server does not close the connection to make room for another.
   void authenticated() { guest_.leave(); }
+  // Makes the next reply the last one. If no request begins soon, the connection ends without one.
+  void drain();
   // Makes the connection end soon. Further reads fail, and each send waits only 2 s for the peer.
   // A handler that sends a long body must test stopped().
   void stop();
@@ -100,6 +102,8 @@ class HttpConnection final : Timer {
   Task<Result<void>> transmitReply(std::span<iovec> parts, size_t bodyBytes);
   void beginRequest();
   void endRequest();
+  [[nodiscard]] TimePoint lastCall() const;
+  Task<bool> awaitRequest();
   Task<Result<HttpHead>> readHead();
   Task<Result<void>> beginChunk();
   std::string replyHead(int status, const HttpFields& fields, std::optional<uint64_t> length);
@@ -110,7 +114,8 @@ class HttpConnection final : Timer {
   const std::string peerHost_;
   Lobby::Guest guest_;
   HttpInput in_;
-  bool stopped_ = false, receiving_ = false;
+  bool draining_ = false, stopped_ = false, receiving_ = false;
+  bool idle_ = false;                      // waiting for the first byte of a request
   std::optional<TimePoint> readDeadline_;  // if set, replaces `patience_` for reads
   Duration patience_{};
   bool evicted_ = false;

@@ -78,12 +78,15 @@ HttpServer::HttpServer(const Env& env, Endpoint at, Handler handler, tls::Accept
       at_(std::move(at)),
       handler_(std::move(handler)),
       https_(https),
+      arrived_(env.reactor),
       ended_(env.reactor),
-      stopped_(env.reactor),
+      portClosed_(env.reactor),
+      acceptor_(env.reactor),
       tasks_(env.reactor) {}
 
 HttpServer::~HttpServer() {
-  CAIRN_ASSERT(tasks_.size() == 0, "a server must be closed before it is destroyed");
+  CAIRN_ASSERT(acceptor_.size() + tasks_.size() == 0,
+               "a server must be closed before it is destroyed");
 }
 
 Result<void> HttpServer::start(size_t mostConnections) {
@@ -91,14 +94,40 @@ Result<void> HttpServer::start(size_t mostConnections) {
   auto listener = env_.network.listen(at_);
   TRY(listener);
   listener_ = std::move(*listener);
-  tasks_.spawn(acceptLoop());
+  acceptor_.spawn(acceptLoop());
   return {};
 }
 
-Task<void> HttpServer::close() {
-  stopped_.set();
+// Closing a port resets the connections that the kernel has established, but not yet handed over.
+// Their clients may have sent requests already. A pause between arrivals shows that there are none.
+Task<void> HttpServer::awaitEmptyBacklog() {
+  for (const TimePoint end = env_.reactor.now() + 200ms; env_.reactor.now() < end;) {
+    arrived_.reset();
+    if (!co_await arrived_.waitFor(10ms)) break;
+  }
+}
+
+Task<void> HttpServer::closePort() {
+  portClosed_.set();
   if (listener_) listener_->close();
+  co_await acceptor_.join();
+}
+
+Task<size_t> HttpServer::drain(TimePoint deadline) {
+  co_await awaitEmptyBacklog();
+  co_await closePort();  // first, because clients connect again at once after their last reply
+  for (HttpConnection& connection : connections_) connection.drain();
+  while (accepted_ != 0 && env_.reactor.now() < deadline) {
+    ended_.reset();
+    co_await ended_.waitFor(deadline - env_.reactor.now());
+  }
+  co_return accepted_;
+}
+
+Task<void> HttpServer::close() {
+  stopped_ = true;
   for (HttpConnection& connection : connections_) connection.stop();
+  co_await closePort();
   co_await tasks_.join();
 }
 
@@ -112,7 +141,7 @@ void HttpServer::refreshCertificate() {
 // Connections that are idle or not authenticated give way. They have a second to send a request, so
 // that a crowd of busy clients waits instead of pushing each other out.
 Task<void> HttpServer::makeRoom() {
-  for (bool evicted = false; accepted_ >= mostConnections_;) {
+  for (bool evicted = false; accepted_ >= mostConnections_ && !portClosed_.isSet();) {
     ended_.reset();
     evicted = evicted || lobby_.evictOne(env_.reactor.now() - 1s);
     co_await ended_.waitFor(100ms);
@@ -120,9 +149,10 @@ Task<void> HttpServer::makeRoom() {
 }
 
 Task<void> HttpServer::acceptLoop() {
-  while (!stopped_.isSet()) {
+  while (!portClosed_.isSet()) {
     auto stream = co_await listener_->accept();
     if (stream) {
+      arrived_.set();
       co_await makeRoom();
       ++accepted_;
       if (https_) {
@@ -134,14 +164,15 @@ Task<void> HttpServer::acceptLoop() {
     }
     if (stream.error().code == Errc::kCanceled) co_return;
     env_.log.warning("accept failed", {{"reason", stream.error().text()}});
-    co_await stopped_.waitFor(kAcceptRetry);
+    co_await portClosed_.waitFor(kAcceptRetry);
   }
 }
 
 Task<void> HttpServer::serve(std::unique_ptr<Stream> stream) {
-  if (!stopped_.isSet()) {
+  if (!stopped_) {
     const auto connection =
         connections_.emplace(connections_.end(), env_.reactor, *stream, lobby_, observer_);
+    if (portClosed_.isSet()) connection->drain();
     while (co_await connection->nextRequest()) co_await handler_(*connection);
     co_await connection->discardInput();
     connections_.erase(connection);

@@ -37,12 +37,17 @@ class HttpServer {
   void observe(HttpObserver observer) { observer_ = std::move(observer); }
   // Errors: kBusy if the port is in use.
   Result<void> start(size_t mostConnections = 512);  // Prometheus opens up to 200
+  // Closes the port, and lets the connections end (HttpConnection::drain). Returns the number of
+  // those that are left at `deadline`. Call close() afterwards.
+  Task<size_t> drain(TimePoint deadline);
   // Stops all connections (HttpConnection::stop), and waits for their handlers.
   Task<void> close();
   [[nodiscard]] uint16_t port() const { return listener_ ? listener_->port() : 0; }
 
  private:
   void refreshCertificate();
+  Task<void> awaitEmptyBacklog();
+  Task<void> closePort();
   Task<void> makeRoom();
   Task<void> acceptLoop();
   Task<void> serve(std::unique_ptr<Stream> stream);
@@ -58,8 +63,9 @@ class HttpServer {
   std::list<HttpConnection> connections_;
   size_t mostConnections_ = 0;
   size_t accepted_ = 0;  // connections that have not ended yet
-  Event ended_, stopped_;
-  TaskScope tasks_;
+  bool stopped_ = false;
+  Event arrived_, ended_, portClosed_;
+  TaskScope acceptor_, tasks_;
 };
 
 // Reads the body into memory, within a minute. Errors: kTooBig; those of HttpConnection::read().

@@ -9,6 +9,7 @@
 #include "tools/gateway/s3/service.h"
 #include "tools/gateway/service.h"
 #include "tools/gateway/token.h"
+#include "tools/gateway/unsent_data.h"
 #include "tools/gateway/usage/access_line.h"
 #include "tools/gateway/usage/access_log.h"
 #include "tools/gateway/usage/usage_metrics.h"
@@ -16,6 +17,8 @@
 
 namespace cairn::gateway {
 namespace {
+
+constexpr Duration kCloseTime = 30s;  // how long a stop waits for the cluster, after the drain
 
 struct Port {
   Endpoint at;
@@ -40,6 +43,7 @@ struct Plan {
   std::string sessionFile;
   std::string accessLog;
   size_t usageNames = 0;
+  Duration drainTime{};
 };
 
 Result<void> planViews(const Config& config, Plan& plan) {
@@ -176,6 +180,7 @@ Result<Plan> readPlan(Env& env, const Config& config) {
   plan.accessLog = config.text("gateway.access_log");
   if (!plan.accessLog.empty()) TRY(AccessLog::check(plan.accessLog));
   plan.usageNames = static_cast<size_t>(config.integer("gateway.usage_names"));
+  plan.drainTime = config.duration("gateway.drain_time");
   return plan;
 }
 
@@ -185,7 +190,7 @@ class Servers {
   Servers(Env& env, client::Filesystem& fs, Plan& plan, AccessLog* accessLog)
       : plan_(plan),
         fs_(fs),
-        clock_(env.reactor.clock()),
+        env_(env),
         accessLog_(accessLog),
         usage_(env.metrics, plan.usageNames),
         views_(env, fs, plan.httpViews, plan.token),
@@ -259,6 +264,15 @@ class Servers {
     return s3_ ? s3_->health() : Result<void>{};
   }
 
+  // Redis is served until close(): its protocol cannot ask a client to leave.
+  Task<void> drain() {
+    if (plan_.drainTime == 0s) co_return;
+    TaskScope ports(env_.reactor);
+    for (HttpServer* server : {&http_, &s3Http_, &websiteHttp_, &davHttp_, &hdfsHttp_})
+      if (server->port() != 0) ports.spawn(drainPort(*server));
+    co_await ports.join();
+  }
+
   Task<void> close() {
     if (s3_) s3_->stop();
     co_await s3Http_.close();
@@ -274,14 +288,24 @@ class Servers {
   }
 
  private:
+  Task<void> drainPort(HttpServer& server) {
+    const TimePoint deadline = env_.reactor.now() + plan_.drainTime;
+    if (const size_t left = co_await server.drain(deadline); left != 0)
+      env_.log.warning("gateway.drain_time has passed: closing the remaining connections",
+                       {{"port", server.port()}, {"connections", left}});
+    const bool endsContainer = Daemon::pid() == 1;
+    while (endsContainer && env_.reactor.now() < deadline && hasUnsentData(server.port()))
+      co_await sleepFor(env_.reactor, 100ms);
+  }
+
   void report(std::string_view protocol, const HttpConnection& http) {
     usage_.count(protocol, http.record());
-    if (accessLog_) accessLog_->add(accessLine(protocol, http, clock_));
+    if (accessLog_) accessLog_->add(accessLine(protocol, http, env_.reactor.clock()));
   }
 
   const Plan& plan_;
   client::Filesystem& fs_;
-  Clock& clock_;
+  Env& env_;
   AccessLog* const accessLog_;
   UsageMetrics usage_;
   Service views_;
@@ -295,7 +319,13 @@ class Servers {
   HttpServer hdfsHttp_;
 };
 
-Task<Result<int>> serve(Daemon& daemon, client::Filesystem& fs, Plan& plan, AccessLog* accessLog) {
+// Gives the current start or stop this much time from now on, whatever the unit's timeout is.
+void extendUnitTimeout(Duration time) {
+  notifyServiceManager("EXTEND_TIMEOUT_USEC=" + std::to_string(time / 1us));
+}
+
+Task<Result<int>> serve(Daemon& daemon, client::Filesystem& fs, Plan& plan, AccessLog* accessLog,
+                        Event& drained) {
   Servers servers(daemon.env(), fs, plan, accessLog);
   auto addresses = co_await servers.start();
   if (addresses) {
@@ -303,16 +333,21 @@ Task<Result<int>> serve(Daemon& daemon, client::Filesystem& fs, Plan& plan, Acce
     daemon.ready(*addresses);
     co_await daemon.stopping().wait();
     daemon.setHealth({});
+    extendUnitTimeout(plan.drainTime + 2 * kCloseTime);
+    co_await servers.drain();
   }
+  drained.set();
   co_await servers.close();
   CO_TRY(addresses);
   co_return 0;
 }
 
 // Bounds the shutdown, so that unreachable servers cannot keep the daemon from exiting.
-Task<void> endInTime(Daemon& daemon, client::Filesystem& fs, Event& ended) {
+Task<void> endInTime(Daemon& daemon, client::Filesystem& fs, Duration drainTime, Event& drained,
+                     Event& ended) {
   co_await daemon.stopping().wait();
-  if (co_await ended.waitFor(30s)) co_return;
+  co_await drained.waitFor(drainTime);
+  if (co_await ended.waitFor(kCloseTime)) co_return;
   daemon.env().log.warning("the shutdown takes too long: failing the remaining requests");
   co_await fs.abandon();
 }
@@ -345,13 +380,13 @@ Task<Result<int>> run(Daemon& daemon) {
       daemon.env(), options,
       {.mountPoint = "cairn-gateway", .host = Daemon::hostName(), .pid = Daemon::pid()});
   CO_TRY(fs);
-  Event ended(daemon.env().reactor);
+  Event drained(daemon.env().reactor), ended(daemon.env().reactor);
   TaskScope watch(daemon.env().reactor);
-  watch.spawn(endInTime(daemon, **fs, ended));
+  watch.spawn(endInTime(daemon, **fs, plan->drainTime, drained, ended));
   std::unique_ptr<AccessLog> accessLog;
   if (!plan->accessLog.empty())
     accessLog = std::make_unique<AccessLog>(daemon.env(), plan->accessLog);
-  auto served = co_await serve(daemon, **fs, *plan, accessLog.get());
+  auto served = co_await serve(daemon, **fs, *plan, accessLog.get(), drained);
   daemon.stopping().set();  // also if the start has failed
   auto flushed = co_await (*fs)->unmount();
   ended.set();

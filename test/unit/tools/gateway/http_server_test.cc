@@ -16,16 +16,8 @@ namespace {
 
 constexpr uint16_t kPort = 7710;
 
-// Writes the pieces one after the other, and reads until the server ends, or until `answers` are
-// there.
-Task<std::string> talk(Env env, std::vector<std::string> pieces, size_t answers) {
-  auto stream = co_await env.network.connect({"server", kPort}, 5s);
-  if (!stream) co_return "no connection: " + stream.error().text();
-  for (std::string& piece : pieces) {
-    const iovec out{piece.data(), piece.size()};
-    if (!co_await (*stream)->write({&out, 1})) break;
-    co_await sleepFor(env.reactor, 1ms);  // simulated: each arrives by itself
-  }
+// Reads until the server ends, or until `answers` are there.
+Task<std::string> readAnswers(Stream& stream, size_t answers) {
   std::string reply;
   char part[512];
   auto count = [&reply] {
@@ -35,12 +27,24 @@ Task<std::string> talk(Env env, std::vector<std::string> pieces, size_t answers)
   };
   while (count() < answers) {
     const iovec in{part, sizeof part};
-    auto n = co_await (*stream)->read({&in, 1});
+    auto n = co_await stream.read({&in, 1});
     if (!n || *n == 0) break;
     reply.append(part, *n);
   }
-  (*stream)->shutdown();
+  stream.shutdown();
   co_return reply;
+}
+
+// Writes the pieces one after the other, and reads the answers.
+Task<std::string> talk(Env env, std::vector<std::string> pieces, size_t answers) {
+  auto stream = co_await env.network.connect({"server", kPort}, 5s);
+  if (!stream) co_return "no connection: " + stream.error().text();
+  for (std::string& piece : pieces) {
+    const iovec out{piece.data(), piece.size()};
+    if (!co_await (*stream)->write({&out, 1})) break;
+    co_await sleepFor(env.reactor, 1ms);  // simulated: each arrives by itself
+  }
+  co_return co_await readAnswers(**stream, answers);
 }
 
 Task<HttpAnswer> echo(HttpHead head, std::string body) {
@@ -78,7 +82,26 @@ struct Served {
     REQUIRE(reply.has_value());
     return *reply;
   }
+  std::unique_ptr<Stream> connect() {
+    return world.await(client, client.env().network.connect({"server", kPort}, 5s)).value().value();
+  }
+  void write(Stream& stream, std::string text) {
+    const iovec out{text.data(), text.size()};
+    if (!text.empty()) REQUIRE(world.await(client, stream.write({&out, 1})).has_value());
+  }
+  void pass(Duration time) {
+    Event never(client.env().reactor);
+    REQUIRE(world.await(client, never.waitFor(time)).has_value());
+  }
 };
+
+Task<void> drainAndClose(Reactor& reactor, HttpServer& http, Duration within, size_t expectedLeft) {
+  const TimePoint start = reactor.now();
+  const size_t left = co_await http.drain(start + 5s);
+  CHECK(left == expectedLeft);
+  CHECK(reactor.now() - start < within);
+  co_await http.close();
+}
 
 bool holds(const std::string& text, std::string_view part) {
   return text.find(part) != text.npos;
@@ -176,25 +199,50 @@ TEST_CASE("http: what is refused is told, and the connection ends") {
 TEST_CASE("http: silent connections make room, and a request in progress stays") {
   Served s;
   std::vector<std::unique_ptr<Stream>> streams;
-  const auto connect = [&] {
-    streams.push_back(s.world.await(s.client, s.client.env().network.connect({"server", kPort}, 5s))
-                          .value()
-                          .value());
-  };
-  const auto upload = [&](std::string text) {
-    const iovec out{text.data(), text.size()};
-    REQUIRE(*s.world.await(s.client, streams.front()->write({&out, 1})));
-  };
-  connect();
-  upload("POST /slow HTTP/1.1\r\nContent-Length: 2\r\n\r\na");
-  while (streams.size() < 530) connect();
+  streams.push_back(s.connect());
+  s.write(*streams.front(), "POST /slow HTTP/1.1\r\nContent-Length: 2\r\n\r\na");
+  while (streams.size() < 530) streams.push_back(s.connect());
   const TimePoint start = s.client.env().reactor.now();
   CHECK(holds(s.send({"GET /new HTTP/1.1\r\n\r\n"}), "/new  end"));
   CHECK(s.client.env().reactor.now() - start < 2s);
-  upload("b");
+  s.write(*streams.front(), "b");
   std::string reply;
   for (char byte; !holds(reply, "/slow ab end"); reply += byte) {
     const iovec in{&byte, 1};
     REQUIRE(s.world.await(s.client, streams.front()->read({&in, 1}))->value_or(0) == 1);
+  }
+}
+
+TEST_CASE("http: a drain answers each request that has begun, and closes idle connections") {
+  const std::string first = "GET /1 HTTP/1.1\r\n\r\n";
+  const std::string upload = "POST /2 HTTP/1.1\r\nContent-Length: 2\r\n\r\na";
+  const struct {
+    std::string before;
+    Duration pause;
+    std::string after;
+    bool answered;
+    Duration drainsWithin;
+    size_t left;
+  } cases[] = {{upload, 4s, "b", true, 4100ms, 0},
+               {"GET /2 HT", 4s, "TP/1.1\r\n\r\n", true, 4100ms, 0},
+               {first, 300ms, upload + "b", true, 400ms, 0},
+               {"", 1s, upload + "b", true, 1100ms, 0},
+               {first, 1s, upload + "b", false, 600ms, 0},
+               {"", 3s, upload + "b", false, 2100ms, 0},
+               {upload, 6s, "b", false, 5100ms, 1}};
+  for (const auto& c : cases) {
+    CAPTURE(&c - cases);
+    Served s;
+    const auto stream = s.connect();
+    s.write(*stream, c.before);
+    s.pass(10s);
+    Reactor& reactor = s.server.env().reactor;
+    TaskScope stop(reactor);
+    stop.spawn(drainAndClose(reactor, *s.http, c.drainsWithin, c.left));
+    s.pass(c.pause);
+    s.write(*stream, c.after);
+    const std::string reply = s.world.await(s.client, readAnswers(*stream, SIZE_MAX)).value();
+    CHECK(holds(reply, "Connection: close\r\n\r\n/2 ") == c.answered);
+    CHECK(s.world.await(s.server, stop.join()));
   }
 }
