@@ -7,7 +7,6 @@ import json
 import os
 import re
 import shutil
-import socket
 import ssl
 import subprocess
 import sys
@@ -235,16 +234,6 @@ def gateways_share_a_confined_key() -> None:
     check(prepare("s3-b", ENCRYPTED="true").wait(60) == 1, "a gateway reports plain objects as encrypted")
 
 
-def a_gateway_waits_for_its_clients() -> None:
-    with socket.create_server(address := ("127.0.0.1", reserved_port())):
-        drain = [sys.executable, CHART / "gateway.py", "drain", str(address[1])]
-        with socket.create_connection(address):
-            processes.append(patient := subprocess.Popen([*map(str, drain), "600"]))
-            sh([*drain, "1"], timeout=30)
-            check(patient.poll() is None, "the pod did not wait")
-        check(patient.wait(30) == 0, "the pod may stop now")
-
-
 def a_daemon_stops_only_when_the_last_one_is_back() -> None:
     for first, second, _ in (osds, servers):
         check(first.spawn("release").wait(30) == 0, "the first daemon may stop")
@@ -325,7 +314,7 @@ with tempfile.TemporaryDirectory(prefix="helm.", dir=f"{BUILD}/system") as direc
                      an_empty_etcd_joins_a_cluster_without_a_majority, a_pod_finds_its_zone_and_remembers_it,
                      a_filesystem_is_created_when_all_osds_are_empty, a_daemon_stops_only_when_the_last_one_is_back,
                      the_pool_spreads_when_all_osds_are_in_three_zones, a_plain_server_is_not_encrypted,
-                     gateways_share_a_confined_key, a_gateway_waits_for_its_clients,
+                     gateways_share_a_confined_key,
                      an_empty_server_joins_its_group, lost_metadata_is_restored_and_not_created):
             say(case.__name__.replace("_", " "))
             case()

@@ -1,7 +1,6 @@
-"""The steps before and after the S3 gateway of a pod. packaging/helm/README.md has the reasons.
+"""The step before the S3 gateway of a pod. packaging/helm/README.md has the reasons.
 
   gateway.py prepare DIRECTORY ROLE SECRETS PRIVATE   makes the directory of the buckets, and fills PRIVATE with keys
-  gateway.py drain PORT SECONDS                       returns when no client is connected, or after that time
 
 SECRETS is a directory with the cluster's `key` and the `credentials` of S3.
 Environment: CAIRN_CLUSTER; ENCRYPTED, if the gateway will tell its clients that objects are encrypted.
@@ -14,8 +13,6 @@ import sys
 import time
 from pathlib import Path
 from typing import Any
-
-ESTABLISHED = "01"  # in /proc/net/tcp
 
 
 def run(cluster_key: Path, *words: str | Path) -> subprocess.CompletedProcess[str]:
@@ -72,22 +69,9 @@ def prepare(directory: str, role: str, secrets: Path, private: Path) -> None:
     subprocess.run(["install", "-m", "600", secrets / "credentials", private], check=True)
 
 
-def has_clients(port: int) -> bool:
-    sockets = map(str.split, Path("/proc/net/tcp").read_text().splitlines())
-    return any(local.endswith(f":{port:04X}") and state == ESTABLISHED for _, local, _, state, *_ in sockets)
-
-
-def drain(port: int, seconds: int) -> None:
-    deadline = time.monotonic() + seconds
-    while has_clients(port) and time.monotonic() < deadline:
-        time.sleep(0.2)
-
-
 signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # process 1 ignores a signal without a handler
 match sys.argv[1:]:
     case ["prepare", directory, role, secrets, private]:
         prepare(directory, role, Path(secrets), Path(private))
-    case ["drain", port, seconds]:
-        drain(int(port), int(seconds))
     case _:
         sys.exit(__doc__)

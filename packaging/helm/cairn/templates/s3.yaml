@@ -29,7 +29,7 @@ spec:
     spec:
       {{- include "cairn.pod" . | nindent 6 }}
       {{- include "cairn.pullSecrets" . }}
-      terminationGracePeriodSeconds: {{ add $s3.drainSeconds 40 }} # preStop, and the 30 s of the gateway's shutdown
+      terminationGracePeriodSeconds: {{ add $s3.drainSeconds 40 }} # preStop, the drain, and 30 s for the cluster
       nodeSelector: {{ merge (dict "kubernetes.io/os" "linux") $s3.nodeSelector | toJson }}
       tolerations: {{ toJson $s3.tolerations }}
       topologySpreadConstraints:
@@ -60,6 +60,7 @@ spec:
           command: [cairn-gateway]
           args:
             - --set=gateway.mds={{ $servers }}
+            - --set=gateway.drain_time={{ int $s3.drainSeconds }}s
             - --set=gateway.key=/run/s3/key
             - --set=gateway.metrics_listen=0.0.0.0:7711
             - --set=gateway.s3_listen=0.0.0.0:7712
@@ -81,11 +82,10 @@ spec:
             failureThreshold: 6 # during a takeover of the metadata, clients must wait and not be refused
           lifecycle:
             preStop: # new connections arrive until each node has seen that the pod ends
-              exec: {command: [sh, -c, "sleep 5; exec python3 /chart/gateway.py drain 7712 {{ $s3.drainSeconds }}"]}
+              exec: {command: [sleep, "5"]}
           {{- include "cairn.unprivileged" . | nindent 10 }}
           resources: {{ toJson $s3.resources }}
           volumeMounts:
-            - {name: chart, mountPath: /chart, readOnly: true}
             - {name: tls, mountPath: /tls, readOnly: true}
             - {name: private, mountPath: /run/s3}
       volumes:
