@@ -31,17 +31,16 @@ class ReloadedFile {
   // Reads the file again if it was last read more than a second ago. If the file has become
   // invalid, the previous content stays in use and health() fails.
   const T& content() {
-    if (env_.reactor.now() - readAt_ < 1s) return content_;
-    auto reading = read();
-    if (!reading && (lastReading_ || lastReading_.error().message != reading.error().message))
-      env_.log.error(complaint_, {{"reason", reading.error().message}});
-    lastReading_ = std::move(reading);
+    if (env_.reactor.now() - readAt_ >= 1s) (void)health();
     return content_;
   }
 
+  // Always reads the file again, so that a tool can check the file that it has just written.
   Result<void> health() {
-    content();
-    return lastReading_;
+    auto reading = read();
+    if (!reading && (lastReading_ || lastReading_.error().message != reading.error().message))
+      env_.log.error(complaint_, {{"reason", reading.error().message}});
+    return lastReading_ = std::move(reading);
   }
 
  private:

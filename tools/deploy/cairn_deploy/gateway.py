@@ -1,6 +1,5 @@
 """The needs of the role gateway beyond its unit, which clients.py runs."""
 import os
-import time
 from collections.abc import Iterator
 
 from .host import KEY
@@ -8,7 +7,6 @@ from .service import Service
 from .steps import say
 
 UNIT = "cairn-gateway.service"
-REREAD_SECONDS = 1  # tools/gateway/reloaded_file.h
 # The settings of each protocol's directory, and of its accounts.
 ACCOUNTS = {"s3_root": "s3_keys", "dav_root": "dav_users", "hdfs_root": "hdfs_users"}
 # One command, so that it also unmounts after a lost connection. Arguments: the servers, and relative paths.
@@ -55,6 +53,4 @@ def refusal_of_copies(service: Service) -> str:
     address = service.settings.get("metrics_listen")
     if service.unit != UNIT or not address:
         return ""
-    # For this long, /healthz may still describe the old files, and its answer does not show that.
-    time.sleep(REREAD_SECONDS)
     return str(service.host.call("ill_health", address))
