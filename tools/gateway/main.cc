@@ -1,5 +1,8 @@
 // cairn-gateway: views over HTTP and for Redis clients, and files over S3, WebDAV and WebHDFS.
 // See cairn-gateway(8).
+#include <cstdlib>
+#include <cstring>
+
 #include "common/daemon/daemon.h"
 #include "common/logging/log.h"
 #include "tools/gateway/dav/service.h"
@@ -352,6 +355,14 @@ Task<void> endInTime(Daemon& daemon, client::Filesystem& fs, Duration drainTime,
   co_await fs.abandon();
 }
 
+// Under systemd, secrets often lie in /etc, where the unit cannot write.
+Result<std::unique_ptr<LastSession>> openLastSession(const std::string& besideSecrets) {
+  auto last = LastSession::open(besideSecrets);
+  const char* state = std::getenv("STATE_DIRECTORY");  // paths with colons between them
+  if (last || state == nullptr || *state != '/') return last;
+  return LastSession::open(std::string(state, std::strcspn(state, ":")) + "/gateway.session");
+}
+
 Task<Result<int>> run(Daemon& daemon) {
   auto plan = readPlan(daemon.env(), daemon.config());
   CO_TRY(plan);
@@ -368,7 +379,7 @@ Task<Result<int>> run(Daemon& daemon) {
     options.readaheadBytes = 2 * kMiB;
     options.access.when = client::AccessPolicy::When::kNever;
   }
-  auto last = LastSession::open(plan->sessionFile);
+  auto last = openLastSession(plan->sessionFile);
   if (last) {
     options.replaces = (*last)->predecessor();
     options.onSession = [&last](SessionId id) { (*last)->record(id, Daemon::pid()); };
