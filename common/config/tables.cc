@@ -470,6 +470,26 @@ constexpr Setting kGateway[] = {
      "How many accounts, and how many buckets, get usage metrics of their own. The others are "
      "counted together.",
      Unit::kCount, "500", 0, 10000},
+    {"gateway.metadata_cache", "Memory for names and attributes, as client.metadata_cache.",
+     Unit::kBytes, "128MiB", 0, 64 * kGi},
+    {"gateway.cache_bytes",
+     "Memory for file data that was read or is read ahead. If only views are served, the default "
+     "is 32MiB.",
+     Unit::kBytes, "256MiB", 16 * kMi, 1 * kTi},
+    {"gateway.write_buffer_bytes",
+     "Memory for data that is not stored yet. Uploads wait once it is full. If only views are "
+     "served, the default is 32MiB.",
+     Unit::kBytes, "128MiB", 4 * kMi, 64 * kGi},
+    {"gateway.disk_cache",
+     "Directory on a local disk in which the gateway keeps file data that it has read: see "
+     "cairn-gateway(8). Each gateway needs its own. Unset: no disk cache.",
+     Unit::kPath, ""},
+    {"gateway.disk_cache_bytes", "Size of the disk cache, as client.disk_cache_bytes.",
+     Unit::kBytes, "10GiB", 64 * kMi, 8 * kTi},
+    {"gateway.disk_cache_key",
+     "File with the disk key that encrypts the disk cache, as client.disk_cache_key. Unset: no "
+     "encryption.",
+     Unit::kPath, ""},
     {"gateway.drain_time",
      "How long a stopping gateway lets running requests finish. It refuses new connections "
      "meanwhile, so raise it only if other gateways take those: see cairn-gateway(8).",

@@ -5,6 +5,7 @@
 
 #include "common/daemon/daemon.h"
 #include "common/logging/log.h"
+#include "tools/gateway/caches.h"
 #include "tools/gateway/dav/service.h"
 #include "tools/gateway/hdfs/service.h"
 #include "tools/gateway/last_session.h"
@@ -373,9 +374,10 @@ Task<Result<int>> run(Daemon& daemon) {
   auto near = client::parseLocation(daemon.config().text("gateway.read_near"), Daemon::hostName());
   CO_TRY(near);
   options.readNear = *near;
-  if (plan->s3.root.empty() && plan->davRoot.empty() && plan->hdfs.root.empty()) {
-    // The engines of views have caches of their own.
-    options.cacheBytes = options.writeBufferBytes = 32 * kMiB;
+  const bool onlyViews = plan->s3.root.empty() && plan->davRoot.empty() && plan->hdfs.root.empty();
+  CO_TRY(configureCaches(daemon.config(), onlyViews, options));
+  if (options.diskCacheKeys) extendUnitTimeout(1h);  // to overwrite a cache that was plain
+  if (onlyViews) {
     options.readaheadBytes = 2 * kMiB;
     options.access.when = client::AccessPolicy::When::kNever;
   }
@@ -391,6 +393,7 @@ Task<Result<int>> run(Daemon& daemon) {
       daemon.env(), options,
       {.mountPoint = "cairn-gateway", .host = Daemon::hostName(), .pid = Daemon::pid()});
   CO_TRY(fs);
+  CacheProbe probe(daemon.env().metrics, **fs);
   Event drained(daemon.env().reactor), ended(daemon.env().reactor);
   TaskScope watch(daemon.env().reactor);
   watch.spawn(endInTime(daemon, **fs, plan->drainTime, drained, ended));

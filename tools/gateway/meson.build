@@ -4,8 +4,8 @@ http_lib = static_library('cairn_http',
   kwargs: edge_code, include_directories: root_inc, dependencies: dep_tls)
 dep_http = declare_dependency(link_with: http_lib, dependencies: dep_tls)
 gateway_lib = static_library('cairn_gateway',
-  files('http_content.cc', 'last_session.cc', 'open_file.cc', 'remote_read.cc', 'remote_write.cc', 'service.cc',
-    'unsent_data.cc', 'usage/access_line.cc', 'usage/access_log.cc', 'usage/usage_metrics.cc'),
+  files('caches.cc', 'http_content.cc', 'last_session.cc', 'open_file.cc', 'remote_read.cc', 'remote_write.cc',
+    'service.cc', 'unsent_data.cc', 'usage/access_line.cc', 'usage/access_log.cc', 'usage/usage_metrics.cc'),
   kwargs: edge_code,
   include_directories: root_inc,
   dependencies: [dep_client_views, dep_json, dep_snappy, dep_re2, dep_http])
