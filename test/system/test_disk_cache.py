@@ -133,7 +133,7 @@ with Cluster("disk_cache", osds=1, replicas=1, osd_size="512MiB") as c:
     os.rename(cache_file, moved)
     for kind in ("--symbolic", "--physical"):
         subprocess.run(["ln", kind, moved, cache_file], check=True)
-        refused(mount_command(c, "other", cache_options(c) + keyed), "link, so the mount will not overwrite it")
+        refused(mount_command(c, "other", cache_options(c) + keyed), "link, so it must not be overwritten")
         os.unlink(cache_file)
     os.rename(moved, cache_file)
     plain = f"/proc/self/fd/{os.open(cache_file, os.O_RDONLY)}"  # keeps the blocks that the mount frees

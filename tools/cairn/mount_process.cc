@@ -15,12 +15,10 @@
 #include <map>
 #include <optional>
 
-#include "client/disk_cache/cache_file.h"
 #include "client/fuse/mount_table.h"
 #include "client/views/views.h"
 #include "common/base/text.h"
 #include "common/config/config.h"
-#include "common/crypto/disk_keys.h"
 #include "common/daemon/daemon.h"
 #include "tools/cairn/command.h"
 #include "tools/cairn/exit_note.h"
@@ -28,6 +26,7 @@
 #include "tools/cairn/keeper.h"
 #include "tools/cairn/metrics_port.h"
 #include "tools/cairn/utab.h"
+#include "tools/gateway/cache_key.h"
 
 namespace cairn::tools {
 
@@ -76,33 +75,6 @@ void detach(Env& env, Serving& s) {
   announceReady(s.readyFd);
 }
 
-// A mount with a key overwrites an old cache file. That must not destroy any other data.
-Result<void> checkOwnCacheFile(const std::string& path) {
-  struct stat st{};
-  if (::lstat(path.c_str(), &st) != 0) return {};  // opening the cache reports any problem
-  const char* flaw = nullptr;
-  if (!S_ISREG(st.st_mode))
-    flaw = S_ISLNK(st.st_mode) ? "is a symbolic link" : "is not a regular file";
-  else if (st.st_nlink > 1)
-    flaw = "has another hard link";
-  else if (st.st_uid != ::geteuid())
-    flaw = "belongs to another user";
-  if (flaw == nullptr) return {};
-  return fail(Errc::kInvalid,
-              "disk cache: " + quotedName(path) + " " + flaw +
-                  ", so the mount will not overwrite it; remove it, or choose another disk_cache");
-}
-
-Result<void> readCacheKey(const std::string& file, client::Options& o) {
-  if (file.empty() || o.diskCache.empty()) return {};
-  TRY(checkKeyIsApart(file, o.diskCache));
-  TRY(checkOwnCacheFile(client::disk_cache::cacheFileIn(o.diskCache)));
-  auto keys = DiskKeys::read(file);
-  if (!keys) return fail(keys.error().code, "disk_cache_key: " + keys.error().message);
-  o.diskCacheKeys = std::make_shared<DiskKeys>(std::move(*keys));
-  return {};
-}
-
 // Mounts share a configuration file, so its port may belong to another mount. This mount does not
 // wait for that port. If it took the port over, Prometheus would not see that the other mount
 // ended.
@@ -117,7 +89,7 @@ Result<void> openFirstPort(MetricsPort& port, const Serving& serving) {
 Task<Result<void>> serveMount(Env& env, UringReactor& reactor, client::MountOptions options,
                               Serving& serving, Successor& successor) {
   if (serving.predecessor) CO_TRY(serving.predecessor->restoreKey(env));
-  if (const auto read = readCacheKey(serving.cacheKeyFile, options.filesystem); !read) {
+  if (const auto read = gateway::readCacheKey(serving.cacheKeyFile, options.filesystem); !read) {
     if (!serving.predecessor) co_return read;
     env.log.error("the mount goes on without its disk cache", {{"reason", read.error().text()}});
     options.filesystem.diskCache.clear();
@@ -249,7 +221,7 @@ int tryTakeOver() {
     const std::string config = r.configFile.empty() ? kDefaultConfig : r.configFile;
     for (const std::string& path : {key, config, o.filesystem.diskCache, serving->cacheKeyFile})
       CO_TRY(checkOutsideMount(path, r.directory));
-    CO_TRY(readCacheKey(serving->cacheKeyFile, o.filesystem));
+    CO_TRY(gateway::readCacheKey(serving->cacheKeyFile, o.filesystem));
     std::fputs(Predecessor::kPassed, stdout);
     co_return Result<void>{};
   };
