@@ -490,6 +490,10 @@ constexpr Setting kGateway[] = {
      "File with the disk key that encrypts the disk cache, as client.disk_cache_key. Unset: no "
      "encryption.",
      Unit::kPath, ""},
+    {"gateway.drain_delay",
+     "How long a stopping gateway keeps its ports open while /healthz fails, so that a load "
+     "balancer can notice the stop.",
+     Unit::kDuration, "0s", 0, 1 * kHour},
     {"gateway.drain_time",
      "How long a stopping gateway lets running requests finish. It refuses new connections "
      "meanwhile, so raise it only if other gateways take those: see cairn-gateway(8).",

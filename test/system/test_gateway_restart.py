@@ -63,23 +63,27 @@ def running_requests_finish() -> None:
         check(g.process.wait(120) == 0 and (files / "new").read_bytes() == b"ab", "then the gateway ends")
 
 
-def the_health_check_reads_the_keys() -> None:
-    with gateway(c, **LISTEN):
+def the_health_check_is_current() -> None:
+    with gateway(c, drain_delay="1h", **LISTEN) as g, contextlib.ExitStack() as stack:
+        stack.callback(g.process.kill)
         keys = Path(c.root, "keys")
         for text, status in (("nonsense", 503), (keys.read_text(), 200)):
             keys.write_text(text)
             check(monitor("/healthz")[0] == status, f"/healthz answers {status} at once")
+        g.process.terminate()
+        eventually(lambda: monitor("/healthz")[0] == 503, "a balancer learns of the stop")
+        check(g.signed("HEAD", "/files/large")[0] == 200, "the port is still open")
 
 
 def the_state_directory_can_hold_the_session() -> None:
     Path(c.root, "keys.session").unlink()
     Path(c.root, "keys.session").mkdir()  # even root cannot write this
     os.environ["STATE_DIRECTORY"] = f"{c.root}:/other"
-    with gateway(c) as g:
-        g.process.kill()
+    with gateway(c) as killed:
+        killed.process.kill()
     with gateway(c) as g:
         pids = [client["pid"] for client in c.status()["clients"] if client["mount"] == "cairn-gateway"]
-        check(pids == [g.process.pid], "the session of the killed gateway has ended")
+        check(g.process.pid in pids and killed.process.pid not in pids, "the session of the killed gateway has ended")
 
 
 def the_disk_cache_outlasts_the_gateway() -> None:
@@ -113,7 +117,7 @@ with Cluster("gateway-restart", osds=1, replicas=1, osd_size="512MiB") as c:
     files = Path(c.mount, "s3/files")
     files.mkdir(parents=True)
     (files / "large").write_bytes(LARGE)
-    for test in (running_requests_finish, the_health_check_reads_the_keys, the_state_directory_can_hold_the_session,
+    for test in (running_requests_finish, the_state_directory_can_hold_the_session, the_health_check_is_current,
                  the_disk_cache_outlasts_the_gateway):
         say(test.__name__)
         test()

@@ -47,7 +47,8 @@ struct Plan {
   std::string sessionFile;
   std::string accessLog;
   size_t usageNames = 0;
-  Duration drainTime{};
+  Duration drainDelay{}, drainTime{};
+  [[nodiscard]] Duration longestDrain() const { return drainDelay + drainTime; }
 };
 
 Result<void> planViews(const Config& config, Plan& plan) {
@@ -184,6 +185,7 @@ Result<Plan> readPlan(Env& env, const Config& config) {
   plan.accessLog = config.text("gateway.access_log");
   if (!plan.accessLog.empty()) TRY(AccessLog::check(plan.accessLog));
   plan.usageNames = static_cast<size_t>(config.integer("gateway.usage_names"));
+  plan.drainDelay = config.duration("gateway.drain_delay");
   plan.drainTime = config.duration("gateway.drain_time");
   return plan;
 }
@@ -337,7 +339,8 @@ Task<Result<int>> serve(Daemon& daemon, client::Filesystem& fs, Plan& plan, Acce
     daemon.ready(*addresses);
     co_await daemon.stopping().wait();
     daemon.setHealth({});
-    extendUnitTimeout(plan.drainTime + 2 * kCloseTime);
+    extendUnitTimeout(plan.longestDrain() + 2 * kCloseTime);
+    co_await sleepFor(daemon.env().reactor, plan.drainDelay);
     co_await servers.drain();
   }
   drained.set();
@@ -396,7 +399,7 @@ Task<Result<int>> run(Daemon& daemon) {
   CacheProbe probe(daemon.env().metrics, **fs);
   Event drained(daemon.env().reactor), ended(daemon.env().reactor);
   TaskScope watch(daemon.env().reactor);
-  watch.spawn(endInTime(daemon, **fs, plan->drainTime, drained, ended));
+  watch.spawn(endInTime(daemon, **fs, plan->longestDrain(), drained, ended));
   std::unique_ptr<AccessLog> accessLog;
   if (!plan->accessLog.empty())
     accessLog = std::make_unique<AccessLog>(daemon.env(), plan->accessLog);

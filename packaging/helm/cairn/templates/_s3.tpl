@@ -25,7 +25,8 @@
   {{- if hasKey $s3.settings "drain_time" }}
     {{- fail "s3.settings.drain_time: the pod's grace period must match it; set s3.drainSeconds instead" }}
   {{- end }}
-  {{- range list "key" "mds" "metrics_listen" "s3_certificate" "s3_keys" "s3_listen" "s3_private_key" "s3_root" }}
+  {{- range list "drain_delay" "key" "mds" "metrics_listen" "s3_certificate" "s3_keys" "s3_listen"
+                 "s3_private_key" "s3_root" }}
     {{- if hasKey $s3.settings . }}
       {{- fail (print "s3.settings." . ": the chart sets this itself; remove it") }}
     {{- end }}

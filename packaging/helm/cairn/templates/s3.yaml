@@ -29,7 +29,7 @@ spec:
     spec:
       {{- include "cairn.pod" . | nindent 6 }}
       {{- include "cairn.pullSecrets" . }}
-      terminationGracePeriodSeconds: {{ add $s3.drainSeconds 40 }} # preStop, the drain, and 30 s for the cluster
+      terminationGracePeriodSeconds: {{ add $s3.drainSeconds 40 }} # the delay, the drain, and 30 s for the cluster
       nodeSelector: {{ merge (dict "kubernetes.io/os" "linux") $s3.nodeSelector | toJson }}
       tolerations: {{ toJson $s3.tolerations }}
       topologySpreadConstraints:
@@ -60,6 +60,7 @@ spec:
           command: [cairn-gateway]
           args:
             - --set=gateway.mds={{ $servers }}
+            - --set=gateway.drain_delay=5s # new connections arrive until each node has seen that the pod ends
             - --set=gateway.drain_time={{ int $s3.drainSeconds }}s
             - --set=gateway.key=/run/s3/key
             - --set=gateway.metrics_listen=0.0.0.0:7711
@@ -80,9 +81,6 @@ spec:
             periodSeconds: 5
             timeoutSeconds: 3
             failureThreshold: 6 # during a takeover of the metadata, clients must wait and not be refused
-          lifecycle:
-            preStop: # new connections arrive until each node has seen that the pod ends
-              exec: {command: [sleep, "5"]}
           {{- include "cairn.unprivileged" . | nindent 10 }}
           resources: {{ toJson $s3.resources }}
           volumeMounts:
