@@ -2,7 +2,7 @@ client_sources += files(
   'access_times.cc',
   'acl.cc',
   'block_cache.cc',
-  'caller.cc',
+  'cache_metrics.cc', 'caller.cc',
   'change_queue.cc',
   'chunk_io.cc',
   'chunk_io_near.cc',

@@ -189,9 +189,9 @@ Task<Result<void>> Mount::openDiskCache() {
                                               options_.diskCacheKeys.get());
   if (cache) co_return cache;
   const Error& e = cache.error();
-  co_return fail(e.code,
-                 "disk cache: " + e.message +
-                     (e.code == Errc::kBusy ? ", or give this mount a disk_cache of its own" : ""));
+  co_return fail(
+      e.code, "disk cache: " + e.message +
+                  (e.code == Errc::kBusy ? ", or give this client a disk_cache of its own" : ""));
 }
 
 // Programs are using the mount already, so they must not wait for the cache or fail with it.

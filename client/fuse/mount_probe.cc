@@ -1,8 +1,8 @@
 #include "client/fuse/mount_probe.h"
 
+#include "client/core/cache_metrics.h"
 #include "client/core/client_stats.h"
 #include "client/core/throttle.h"
-#include "client/disk_cache/stats.h"
 #include "client/fuse/edge.h"
 
 namespace cairn::client {
@@ -33,23 +33,8 @@ void MountProbe::publish() {
   metrics_.counter("mount_lost_sessions", "Sessions that have expired") = s.lostSessions;
   metrics_.counter("mount_lost_writes", "Failures to store buffered changes") = s.lostWrites;
   setGauge("mount_buffered_bytes", "Memory of writes that are not stored yet", s.bufferedBytes);
-  publishCaches();
+  publishCacheMetrics(metrics_, "mount", *fs);
   publishLimits();
-}
-
-void MountProbe::publishCaches() {
-  const auto cache = [this](const char* name, uint64_t hits, uint64_t misses, uint64_t used) {
-    const std::string label = metricLabel("cache", name);
-    metrics_.counter("mount_cache_hit_bytes", "Data found in the cache", label) = hits;
-    metrics_.counter("mount_cache_miss_bytes", "Data not found in the cache", label) = misses;
-    setGauge("mount_cache_used_bytes", "Data that the cache holds", used, label);
-  };
-  const ClientStats memory = fs->stats();
-  cache("memory", memory.hitBytes, memory.missBytes, memory.cachedBytes);
-  const DiskCacheStats& disk = fs->diskCacheStats();
-  if (disk.sizeBytes == 0) return;
-  cache("disk", disk.hitBytes, disk.missBytes, disk.usedBytes);
-  metrics_.counter("mount_disk_cache_errors", "Failed I/O and wrong checksums") = disk.errors;
 }
 
 void MountProbe::publishLimits() {

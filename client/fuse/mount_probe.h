@@ -26,7 +26,6 @@ class MountProbe {
 
  private:
   void publish();
-  void publishCaches();
   void publishLimits();
   void setGauge(const char* name, const char* help, auto value, std::string labels = {});
 

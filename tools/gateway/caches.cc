@@ -1,7 +1,6 @@
 #include "tools/gateway/caches.h"
 
-#include "client/core/client_stats.h"
-#include "client/disk_cache/stats.h"
+#include "client/core/cache_metrics.h"
 #include "tools/gateway/cache_key.h"
 
 namespace cairn::gateway {
@@ -21,24 +20,7 @@ Result<void> configureCaches(const Config& config, bool onlyViews, client::Optio
 
 CacheProbe::CacheProbe(MetricsRegistry& metrics, client::Filesystem& fs)
     : metrics_(metrics), fs_(fs) {
-  metrics_.beforeRender([this] { publish(); });
-}
-
-void CacheProbe::publish() {
-  const auto cache = [this](const char* name, uint64_t hits, uint64_t misses, uint64_t used) {
-    const std::string label = metricLabel("cache", name);
-    metrics_.counter("gateway_cache_hit_bytes", "Data found in the cache", label) = hits;
-    metrics_.counter("gateway_cache_miss_bytes", "Data not found in the cache", label) = misses;
-    metrics_.gauge(
-        "gateway_cache_used_bytes", "Data that the cache holds",
-        [used] { return static_cast<double>(used); }, label);
-  };
-  const client::ClientStats memory = fs_.stats();
-  cache("memory", memory.hitBytes, memory.missBytes, memory.cachedBytes);
-  const client::DiskCacheStats& disk = fs_.diskCacheStats();
-  if (disk.sizeBytes == 0) return;
-  cache("disk", disk.hitBytes, disk.missBytes, disk.usedBytes);
-  metrics_.counter("gateway_disk_cache_errors", "Failed I/O and wrong checksums") = disk.errors;
+  metrics_.beforeRender([this] { client::publishCacheMetrics(metrics_, "gateway", fs_); });
 }
 
 }  // namespace cairn::gateway

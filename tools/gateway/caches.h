@@ -20,8 +20,6 @@ class CacheProbe {
   CacheProbe& operator=(const CacheProbe&) = delete;
 
  private:
-  void publish();
-
   MetricsRegistry& metrics_;
   client::Filesystem& fs_;
 };
