@@ -7,7 +7,7 @@
 #include <iostream>
 #include <string>
 
-#include "client/fuse/option_table.h"
+#include "client/options/option_table.h"
 #include "common/config/config.h"
 
 namespace {

@@ -36,13 +36,6 @@ bool has(std::string_view options, std::string_view word) {
 
 }  // namespace
 
-AccessPolicy accessPolicyOf(unsigned long flags) {
-  return {.when = (flags & MS_NOATIME) != 0       ? When::kNever
-                  : (flags & MS_STRICTATIME) != 0 ? When::kAlways
-                                                  : When::kRelative,
-          .directories = (flags & MS_NODIRATIME) == 0};
-}
-
 AccessPolicy accessPolicyOf(std::string_view mountOptions) {
   AccessPolicy policy;
   if (has(mountOptions, "ro") || has(mountOptions, "noatime"))

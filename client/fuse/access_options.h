@@ -13,9 +13,6 @@
 
 namespace cairn::client {
 
-// The policy selected by these mount(2) flags.
-AccessPolicy accessPolicyOf(unsigned long flags);
-
 // The policy that a mount's options in /proc/self/mountinfo ask for.
 AccessPolicy accessPolicyOf(std::string_view mountOptions);
 

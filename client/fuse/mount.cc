@@ -24,6 +24,8 @@
 #include "client/fuse/asker.h"
 #include "client/fuse/edge.h"
 #include "client/fuse/mount_table.h"
+#include "client/options/filesystem_options.h"
+#include "client/options/subdirectory.h"
 #include "common/base/text.h"
 #include "common/logging/log.h"
 #include "common/wire/cluster_key.h"
@@ -212,14 +214,7 @@ bool afterCrash(const MountOptions& options) {
 Options filesystemOptions(const MountOptions& options) {
   const GivenOptions& given = options.given;
   Options o = options.filesystem;
-  o.access = accessPolicyOf(given.flags);
-  if ((given.flags & MS_RDONLY) != 0) o.access.when = AccessPolicy::When::kNever;
-  o.closeWaits = given.syncClose || (given.flags & MS_SYNCHRONOUS) != 0;
-  o.makesSnapshots = given.makesSnapshots;
-  o.batches = given.batches;
-  o.parallelWrites = given.parallelWrites;
-  o.relocks = given.relocks;
-  o.localUser = given.localUser.value_or(LocalUser{::geteuid(), ::getegid()});
+  applyGiven(given, o);
   o.connectsLater = given.background;
   o.resumes = options.predecessor.has_value();
   if (afterCrash(options)) {
@@ -229,25 +224,6 @@ Options filesystemOptions(const MountOptions& options) {
   if (given.retry) o.connectTimeout = std::max(*given.retry, kFirstTry);
   if (given.background) o.connectTimeout = kFirstTry;
   return o;
-}
-
-// Returns the directory that the mount shows. Does not follow symbolic links, because any user with
-// write access could point them elsewhere.
-Task<Result<InodeId>> findTop(Filesystem& fs, std::filesystem::path path) {
-  InodeId top = fs.root();
-  for (const auto& name : path.lexically_normal().relative_path()) {
-    if (name.empty()) continue;
-    auto found = co_await fs.lookup(top, name);
-    if (!found && found.error().code != Errc::kNotFound) co_return fail(found.error());
-    if (!found || !S_ISDIR(found->mode))
-      co_return fail(Errc::kNotFound, quotedName(path.string()) + ": " + quotedName(name.string()) +
-                                          (found ? " is not a directory" : " does not exist") +
-                                          "; give the path of a directory, starting from " +
-                                          (fs.root() == kRootInode ? "the root of the filesystem"
-                                                                   : "the directory of this key"));
-    top = found->ino;
-  }
-  co_return top;
 }
 
 Result<void> mountOrTakeOver(FuseEdge& edge, const MountOptions& options) {
@@ -387,10 +363,8 @@ Task<Result<void>> runMount(Env& env, UringReactor& reactor, MountOptions option
   std::vector<std::shared_ptr<Handle>> closed;
   if (!top) {
     outcome = fail(top.error());
-  } else if (given.batches && hasConfinedKey(env)) {
-    outcome = fail(Errc::kInvalid,
-                   "the option batch needs a key without --dir or --user; use such a key, or "
-                   "remove the option");
+  } else if (const auto allowed = checkBatchKey(env, given.batches); !allowed) {
+    outcome = allowed;
   } else if (given.localUser && !hasUserKey(env)) {
     outcome = fail(Errc::kInvalid,
                    "the option local_user= needs a user key; name one with key=FILE, or see "

@@ -8,9 +8,9 @@
 
 #include "client/core/credentials.h"
 #include "client/core/filesystem.h"
-#include "client/fuse/mount_options.h"
 #include "client/fuse/mount_probe.h"
 #include "client/fuse/successor_hooks.h"
+#include "client/options/mount_options.h"
 #include "common/base/env.h"
 #include "common/base/result.h"
 #include "common/reactor/uring_reactor.h"

@@ -5,6 +5,8 @@
 #include <fstream>
 #include <sstream>
 
+#include "client/options/subdirectory.h"
+
 namespace cairn::client {
 
 namespace {
@@ -25,14 +27,6 @@ std::string unescaped(const std::string& text) {
 }
 
 }  // namespace
-
-std::string takeSubdirectory(std::string& source) {
-  const size_t colon = source.find(":/");
-  if (colon == std::string::npos) return {};
-  std::string path = source.substr(colon + 1);
-  source.resize(colon);
-  return path;
-}
 
 std::vector<MountLine> mountTable(const std::string& file) {
   std::vector<MountLine> table;

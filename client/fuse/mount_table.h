@@ -24,10 +24,6 @@ struct MountLine {
   [[nodiscard]] bool isCairn() const { return type == "fuse.cairn"; }
 };
 
-// Splits "HOST:PORT:/PATH": returns "/PATH", and leaves the servers in `source`. Returns an empty
-// string if there is no path.
-std::string takeSubdirectory(std::string& source);
-
 // If several returned lines have the same directory, the last of them is the visible mount.
 std::vector<MountLine> mountTable(const std::string& file = kMountTable);
 

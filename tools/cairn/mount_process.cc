@@ -12,10 +12,11 @@
 #include <cstdio>
 #include <cstdlib>
 #include <filesystem>
-#include <map>
 #include <optional>
 
 #include "client/fuse/mount_table.h"
+#include "client/options/filesystem_options.h"
+#include "client/options/subdirectory.h"
 #include "client/views/views.h"
 #include "common/base/text.h"
 #include "common/config/config.h"
@@ -26,7 +27,6 @@
 #include "tools/cairn/keeper.h"
 #include "tools/cairn/metrics_port.h"
 #include "tools/cairn/utab.h"
-#include "tools/gateway/cache_key.h"
 
 namespace cairn::tools {
 
@@ -89,7 +89,7 @@ Result<void> openFirstPort(MetricsPort& port, const Serving& serving) {
 Task<Result<void>> serveMount(Env& env, UringReactor& reactor, client::MountOptions options,
                               Serving& serving, Successor& successor) {
   if (serving.predecessor) CO_TRY(serving.predecessor->restoreKey(env));
-  if (const auto read = gateway::readCacheKey(serving.cacheKeyFile, options.filesystem); !read) {
+  if (const auto read = client::readCacheKey(serving.cacheKeyFile, options.filesystem); !read) {
     if (!serving.predecessor) co_return read;
     env.log.error("the mount goes on without its disk cache", {{"reason", read.error().text()}});
     options.filesystem.diskCache.clear();
@@ -141,43 +141,22 @@ Task<Result<void>> serveMount(Env& env, UringReactor& reactor, client::MountOpti
 
 // Applies the [client] section of the configuration and the overrides from the command line.
 Result<Serving> applyConfig(const MountRecipe& a, client::MountOptions& o) {
-  std::map<std::string, std::string> overrides;
-  for (const auto& word : a.settings) {
-    size_t eq = word.find('=');
-    if (eq == std::string::npos)
-      return fail(Errc::kInvalid, "--set " + word + ": write section.key=value");
-    overrides[word.substr(0, eq)] = word.substr(eq + 1);
-  }
   std::optional<std::string> file;
   if (!a.configFile.empty())
     file = a.configFile;
   else if (::access(kDefaultConfig, F_OK) == 0)
     file = kDefaultConfig;
-  auto config = Config::load(clientSettings(), file, overrides);
+  auto config = client::loadSettings(file, a.settings);
   TRY(config);
-  o.filesystem.cacheBytes = config->bytes("client.cache_bytes");
-  o.filesystem.metadataCacheBytes = config->bytes("client.metadata_cache");
-  o.filesystem.diskCache = config->text("client.disk_cache");
-  o.filesystem.diskCacheBytes = config->bytes("client.disk_cache_bytes");
-  o.filesystem.writeBufferBytes = config->bytes("client.write_buffer_bytes");
-  o.filesystem.flushAge = config->duration("client.flush_age");
-  o.filesystem.readaheadBytes = config->bytes("client.readahead_bytes");
-  o.filesystem.requestTimeout = config->duration("client.request_timeout");
-  o.filesystem.limits = {config->bytes("client.read_limit"), config->bytes("client.write_limit"),
-                         static_cast<uint64_t>(config->integer("client.iops_limit"))};
-  TRY(client::checkLimits(o.filesystem.limits));
-  o.filesystem.metadataLimit = static_cast<uint64_t>(config->integer("client.metadata_limit"));
+  TRY(client::applySettings(*config, Daemon::hostName(), o.filesystem));
   o.filesystem.obeysClusterLimits = true;
-  auto near = client::parseLocation(config->text("client.read_near"), Daemon::hostName());
-  TRY(near);
-  o.filesystem.readNear = *near;
   Serving serving{.recipe = a};
   parseLogLevel(config->text("client.log_level"), serving.level);
   serving.keyFile = config->text("client.key");
   serving.cacheKeyFile = config->text("client.disk_cache_key");
   if (const std::string& at = config->text("client.metrics_listen"); !at.empty())
     serving.metricsAt = *parseEndpoint(at);  // Config::load() has checked it
-  serving.needsMetrics = overrides.contains("client.metrics_listen");
+  serving.needsMetrics = config->source("client.metrics_listen") == "flag";
   serving.poll = config->duration("client.poll");
   return serving;
 }
@@ -221,7 +200,7 @@ int tryTakeOver() {
     const std::string config = r.configFile.empty() ? kDefaultConfig : r.configFile;
     for (const std::string& path : {key, config, o.filesystem.diskCache, serving->cacheKeyFile})
       CO_TRY(checkOutsideMount(path, r.directory));
-    CO_TRY(gateway::readCacheKey(serving->cacheKeyFile, o.filesystem));
+    CO_TRY(client::readCacheKey(serving->cacheKeyFile, o.filesystem));
     std::fputs(Predecessor::kPassed, stdout);
     co_return Result<void>{};
   };

@@ -1,5 +1,5 @@
 // Parses mount options. The options are declared in the table in option_table.h.
-#include "client/fuse/mount_options.h"
+#include "client/options/mount_options.h"
 
 #include <pwd.h>
 #include <unistd.h>
@@ -7,29 +7,12 @@
 #include <algorithm>
 #include <charconv>
 
-#include "client/fuse/option_table.h"
+#include "client/options/option_table.h"
 #include "common/config/config.h"
 
 namespace cairn::client {
 
 namespace {
-
-std::vector<std::string> splitOptions(const std::vector<std::string>& lists) {
-  std::vector<std::string> words;
-  for (const std::string& text : lists) {
-    words.emplace_back();
-    bool quoted = false;
-    for (const char c : text) {
-      if (c == '"') quoted = !quoted;
-      if (c == ',' && !quoted)
-        words.emplace_back();
-      else
-        words.back() += c;
-    }
-  }
-  std::erase(words, "");
-  return words;
-}
 
 bool isSetting(const std::string& word) {
   if (!word.contains('=')) return false;
@@ -159,6 +142,23 @@ std::string escaped(const std::string& value) {
 }
 
 }  // namespace
+
+std::vector<std::string> splitOptions(const std::vector<std::string>& lists) {
+  std::vector<std::string> words;
+  for (const std::string& text : lists) {
+    words.emplace_back();
+    bool quoted = false;
+    for (const char c : text) {
+      if (c == '"') quoted = !quoted;
+      if (c == ',' && !quoted)
+        words.emplace_back();
+      else
+        words.back() += c;
+    }
+  }
+  std::erase(words, "");
+  return words;
+}
 
 Result<GivenOptions> parseMountOptions(const std::vector<std::string>& lists, bool tolerant) {
   const std::vector<std::string> words = splitOptions(lists);

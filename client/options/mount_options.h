@@ -24,7 +24,10 @@ struct GivenOptions {
 };
 
 // Each string in `lists` has the form "a,b,..."; a comma inside double quotes does not end an
-// option. If options conflict, the later one wins.
+// option.
+std::vector<std::string> splitOptions(const std::vector<std::string>& lists);
+
+// For `lists`, see splitOptions(). If options conflict, the later one wins.
 // Errors: kInvalid for a wrong value. An unknown option is ignored if `tolerant` is set, and
 // otherwise gives kInvalid too.
 Result<GivenOptions> parseMountOptions(const std::vector<std::string>& lists, bool tolerant);
