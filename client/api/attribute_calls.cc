@@ -25,6 +25,7 @@ Call changeAttr(Context& c, const char* path, int flags, client::AttrChange chan
   auto attr = co_await resolveOrdinary(c, path, flags);
   CO_TRY(attr);
   if (change.size && !S_ISREG(attr->mode)) co_return refuse(S_ISDIR(attr->mode) ? EISDIR : EINVAL);
+  CO_TRY(c.checkWritable());
   if (S_ISDIR(attr->mode)) change.clearSuid = false;
   change.caller = c.maker.caller;
   CO_TRY(co_await c.fs->setattr(attr->ino, std::move(change)));
@@ -35,14 +36,6 @@ std::optional<client::AttrChange::Time> timeChange(int64_t ns) {
   if (ns == CAIRN_KEEP_TIME) return std::nullopt;
   if (ns == CAIRN_NOW) return client::AttrChange::Time{.now = true};
   return client::AttrChange::Time{.ns = ns};
-}
-
-Outcome<int64_t> copyOut(const std::string& value, void* out, size_t size) {
-  if (size == 0) return value.size();
-  if (out == nullptr) return refuse(EFAULT, "the buffer is NULL");
-  if (size < value.size())
-    return refuse(ERANGE, "the buffer needs " + std::to_string(value.size()) + " bytes");
-  return value.copy(static_cast<char*>(out), size);
 }
 
 enum class XattrAccess : uint8_t { kRead, kChange };
@@ -57,6 +50,7 @@ Task<Outcome<InodeId>> resolveForXattr(Context& c, const char* path, const char*
   auto attr = co_await resolveOrdinary(c, path);
   CO_TRY(attr);
   const bool changes = access == XattrAccess::kChange;
+  if (changes) CO_TRY(c.checkWritable());
   const std::string_view space = name.substr(0, name.find('.') + 1);
   if (space != "user." && space != "trusted." && space != "security." && space != "system.")
     co_return refuse(EOPNOTSUPP, "the attribute's name lacks a namespace such as \"user.\"");

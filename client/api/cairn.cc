@@ -72,12 +72,17 @@ const char* cairn_last_error(void) {
 }
 
 int cairn_connect(const char* mds, const char* key_file, uint32_t timeout_ms, cairn_fs** fs) {
+  return cairn_connect_with(mds, key_file, timeout_ms, nullptr, fs);
+}
+
+int cairn_connect_with(const char* mds, const char* key_file, uint32_t timeout_ms,
+                       const char* options, cairn_fs** fs) {
   return guarded([&]() -> api::Outcome<int64_t> {
     if (fs == nullptr) return api::refuse(EFAULT, "the pointer for the connection is NULL");
     *fs = nullptr;
     auto added = api::addConnection();
     TRY(added);
-    const int64_t result = call(*added, api::openSession, mds, key_file, timeout_ms);
+    const int64_t result = call(*added, api::openSession, mds, key_file, timeout_ms, options);
     if (result < 0)
       discard(*added);
     else
@@ -94,6 +99,14 @@ int cairn_disconnect(cairn_fs* fs) {
 
 int cairn_umask(cairn_fs* fs, uint32_t mask) {
   return call(fs, api::setUmask, mask);
+}
+
+int cairn_sync(cairn_fs* fs) {
+  return call(fs, api::sync);
+}
+
+int cairn_counters(cairn_fs* fs, char* text, size_t size) {
+  return call(fs, api::counters, text, size);
 }
 
 int cairn_open(cairn_fs* fs, const char* path, int flags, uint32_t mode) {

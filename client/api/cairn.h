@@ -1,11 +1,12 @@
 // libcairn: the files of a Cairn cluster, without a mount. For C99 and C++. See libcairn(3).
 //
 // A function behaves like the system call of the same name, but returns a negative errno on
-// failure. Any thread may call any function. Paths start at the root of the cluster.
+// failure. Any thread may call any function. Paths start at the root of the connection.
 // No permissions are checked: a process with the cluster's key can read and change all files.
 //
 // Changes of names and attributes are durable when they return. Written data is durable after
-// cairn_fsync() or cairn_close(). Other clients see each change at once.
+// cairn_fsync() or cairn_close(). The option "batch" weakens both promises.
+// Other clients see each change at once.
 #pragma once
 
 #include <stddef.h>
@@ -41,15 +42,22 @@ typedef struct cairn_capacity {
 // The cause of this thread's latest failure. The thread's next failure overwrites the text.
 const char* cairn_last_error(void);
 
-// `mds` is "HOST:PORT[,HOST:PORT...]". If `key_file` is NULL, the MDS supplies the path of the
-// local key file.
+// `mds` is "HOST:PORT[,HOST:PORT...][:/PATH]"; PATH becomes the root of the connection.
+// If `key_file` is NULL, the MDS supplies the path of the local key file.
 // `timeout_ms` limits the wait for unreachable servers. With 0, this call waits for 10 s, and later
 // calls wait without limit. A forked child must make its own connection.
 int cairn_connect(const char* mds, const char* key_file, uint32_t timeout_ms, cairn_fs** fs);
+// `options` is NULL, or has the form of mount options: "ro,cache_bytes=1GiB".
+int cairn_connect_with(const char* mds, const char* key_file, uint32_t timeout_ms,
+                       const char* options, cairn_fs** fs);
 // Stores all written data and closes all files. The connection ends even if that fails.
 int cairn_disconnect(cairn_fs* fs);
 // Returns the previous mask. A new connection has the mask of the process.
 int cairn_umask(cairn_fs* fs, uint32_t mask);
+// Makes all earlier writes and changes of the connection durable.
+int cairn_sync(cairn_fs* fs);
+// Writes a line "NAME NUMBER" for each counter. Treats its buffer as cairn_getxattr() does.
+int cairn_counters(cairn_fs* fs, char* text, size_t size);
 
 // Returns a descriptor that is valid only with `fs`. `flags` are the O_* of <fcntl.h>.
 int cairn_open(cairn_fs* fs, const char* path, int flags, uint32_t mode);

@@ -21,7 +21,6 @@
 namespace cairn::api {
 namespace {
 constexpr size_t kKeptBufferBytes = 64 * kMiB;
-constexpr Duration kPoll = 300us;  // the default of client.poll
 }  // namespace
 
 void Connection::Wakeup::wait() {
@@ -75,7 +74,6 @@ Outcome<> Connection::threadMain() {
   auto made = UringReactor::create();
   TRY(made);
   UringReactor& reactor = **made;
-  reactor.pollBeforeSleep(kPoll);
   Log silent(reactor.clock(), -1, "libcairn");
   MetricsRegistry metrics;
   SeededRandom random(systemRandom64());
@@ -84,7 +82,7 @@ Outcome<> Connection::threadMain() {
   auto kv = makeLevelKvFactory();
   ClusterKeys keys(ClusterKeys::ofProcess({}));
   Env env{reactor, random, network, disk, *kv, buffers, silent, metrics, &keys};
-  Context context{.env = env};
+  Context context{.env = env, .reactor = reactor};
   started_.post();
   reactor.run(serve(reactor, context));
   return {};

@@ -6,11 +6,13 @@
 #include <memory>
 #include <set>
 
+#include "client/api/cache_slot.h"
 #include "client/api/outcome.h"
 #include "client/core/filesystem.h"
 #include "common/base/env.h"
 #include "common/base/ids.h"
 #include "common/reactor/sync.h"
+#include "common/reactor/uring_reactor.h"
 
 namespace cairn::api {
 
@@ -35,17 +37,27 @@ struct Descriptor {
 struct Context {
   // A write clears a file's set-id bits, unless the writer is root. (Linux tests CAP_FSETID.)
   [[nodiscard]] bool clearsSuid() const { return maker.uid != 0; }
+  // Fails with EROFS under the option ro.
+  [[nodiscard]] Outcome<> checkWritable() const;
 
   Env& env;
+  UringReactor& reactor;
+  CacheSlot cacheSlot = {};                     // outlives `fs`
   std::unique_ptr<client::Filesystem> fs = {};  // set by openSession()
+  InodeId root = {};                            // paths start here
+  Duration timeout = {};                        // 0: none
+  bool readOnly = false;
   client::Maker maker = {};
   std::map<int, std::shared_ptr<Descriptor>> descriptors = {};
   int lastFd = 0;
 };
 
-Call openSession(Context& c, const char* mds, const char* keyFile, uint32_t timeoutMs);
+Call openSession(Context& c, const char* mds, const char* keyFile, uint32_t timeoutMs,
+                 const char* optionText);
 // Waits for running operations. Later ones fail with ENOTCONN.
 Call closeSession(Context& c);
 Call setUmask(Context& c, uint32_t mask);
+Call sync(Context& c);
+Call counters(Context& c, char* out, size_t size);
 
 }  // namespace cairn::api

@@ -74,6 +74,7 @@ Call openExisting(Context& c, client::Attr attr, int flags) {
   if ((flags & O_DIRECTORY) != 0) co_return refuse(ENOTDIR);
   if (S_ISLNK(attr.mode)) co_return refuse(ELOOP, "O_NOFOLLOW met a symbolic link");
   if (!S_ISREG(attr.mode)) co_return refuse(ENXIO, "devices, FIFOs and sockets need a mount");
+  if ((flags & (O_ACCMODE | O_TRUNC)) != 0) CO_TRY(c.checkWritable());
   auto opened = co_await c.fs->open(attr.ino, flags, c.clearsSuid(), c.maker.caller);
   // The inode is gone, but its name may now mean another file.
   if (!opened && opened.error().code == Errc::kNotFound) co_return refuse(ESTALE);
@@ -110,6 +111,7 @@ Call open(Context& c, const char* path, int flags, uint32_t mode) {
   if ((flags & O_CREAT) != 0) {
     if (place->named() && place->slash) co_return refuse(EISDIR, "the path ends in a slash");
     if (!place->attr) {
+      CO_TRY(c.checkWritable());
       auto made = co_await c.fs->create(place->parent(), place->name, mode, c.maker, flags);
       CO_TRY(made);
       co_return addDescriptor(c, made->attr.ino, flags, made->handle);
@@ -177,7 +179,8 @@ Call write(Context& c, int fd, const void* data, size_t size, std::optional<int6
 Call fsync(Context& c, int fd) {
   auto use = co_await useDescriptor(c, fd);
   CO_TRY(use);
-  if (use->file->handle) CO_TRY(co_await c.fs->fsync(use->file->handle));
+  const auto& handle = use->file->handle;
+  CO_TRY(co_await (handle ? c.fs->fsync(handle) : c.fs->syncNames()));
   co_return 0;
 }
 

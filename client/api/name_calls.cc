@@ -20,6 +20,7 @@ Task<Outcome<Place>> locateNewLink(Context& c, const char* path) {
   CO_TRY(place);
   if (place->attr) co_return refuse(EEXIST);
   if (place->slash) co_return refuse(ENOENT, "the new name ends in a slash");
+  CO_TRY(c.checkWritable());
   co_return place;
 }
 
@@ -43,6 +44,7 @@ Call mkdir(Context& c, const char* path, uint32_t mode) {
   auto place = co_await locate(c, path, Follow::kNever);
   CO_TRY(place);
   if (place->attr) co_return refuse(EEXIST);
+  CO_TRY(c.checkWritable());
   CO_TRY(co_await c.fs->mkdir(place->parent(), place->name, mode & (S_ISVTX | 0777), c.maker));
   co_return 0;
 }
@@ -52,6 +54,7 @@ Call rmdir(Context& c, const char* path) {
   CO_TRY(place);
   if (place->name.empty()) co_return refuse(EBUSY, "the root cannot be removed");
   if (!place->named()) co_return refuse(place->name == "." ? EINVAL : ENOTEMPTY);
+  CO_TRY(c.checkWritable());
   CO_TRY(existing(*place));
   CO_TRY(refuseView(*place->attr));
   CO_TRY(co_await c.fs->rmdir(place->parent(), place->name, c.maker.caller));
@@ -61,6 +64,7 @@ Call rmdir(Context& c, const char* path) {
 Call unlink(Context& c, const char* path) {
   auto place = co_await locate(c, path, Follow::kNever);
   CO_TRY(place);
+  CO_TRY(c.checkWritable());
   CO_TRY(existing(*place));
   if (S_ISDIR(place->attr->mode)) co_return refuse(EISDIR);
   CO_TRY(co_await c.fs->unlink(place->parent(), place->name, c.maker.caller));
@@ -73,6 +77,7 @@ Call rename(Context& c, const char* from, const char* to, int flags) {
   CO_TRY(source);
   auto target = co_await locate(c, to, Follow::kNever);
   CO_TRY(target);
+  CO_TRY(c.checkWritable());
   CO_TRY(checkRename(*source, *target, flags == 0));
   // The source may still be open. A crash must leave the old file or the whole new one.
   if (target->attr) CO_TRY(co_await c.fs->fsyncInode(source->attr->ino));

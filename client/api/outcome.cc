@@ -7,6 +7,14 @@
 
 namespace cairn::api {
 
+Outcome<int64_t> copyOut(const std::string& value, void* out, size_t size) {
+  if (size == 0) return value.size();
+  if (out == nullptr) return refuse(EFAULT, "the buffer is NULL");
+  if (size < value.size())
+    return refuse(ERANGE, "the buffer needs " + std::to_string(value.size()) + " bytes");
+  return value.copy(static_cast<char*>(out), size);
+}
+
 Failure caughtFailure() {
   try {
     throw;

@@ -32,6 +32,9 @@ inline std::unexpected<Failure> refuse(int number, std::string cause = {}) {
   return std::unexpected(Failure(number, std::move(cause)));
 }
 
+// Returns `value` to the caller as getxattr(2) does.
+Outcome<int64_t> copyOut(const std::string& value, void* out, size_t size);
+
 // Requires: called in a catch block.
 Failure caughtFailure();
 

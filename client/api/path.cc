@@ -49,7 +49,7 @@ Task<Outcome<Place>> locate(Context& c, const char* path, Follow follow) {
   std::string rest = path;
   if (rest.empty()) co_return refuse(ENOENT, "the path is empty");
   if (rest.size() >= PATH_MAX) co_return refuse(ENAMETOOLONG);
-  auto root = co_await c.fs->getattr(c.fs->root());
+  auto root = co_await c.fs->getattr(c.root);
   CO_TRY(root);
   Place place;
   place.directories.push_back(*root);

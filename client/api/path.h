@@ -1,4 +1,4 @@
-// Resolves paths as path_resolution(7) describes, with the cluster's root as both the root and the
+// Resolves paths as path_resolution(7) describes, with Context::root as both the root and the
 // working directory. A path cannot lead into a view: only the code that implements the view may
 // access the files stored in it.
 #pragma once

@@ -12,7 +12,7 @@ MAY_INCLUDE = {
     "common": (),
     "mds": ("common",),
     "osd": ("common",),
-    "client/api": ("client/core", "client/views/views.h", "common"),
+    "client/api": ("client/core", "client/disk_cache/stats.h", "client/options", "client/views/views.h", "common"),
     "client/core": ("client/disk_cache", "common"),
     "client/disk_cache": ("common",),
     "client/fuse": ("client/core", "client/disk_cache/stats.h", "client/options", "common"),

@@ -14,11 +14,11 @@ from . import _native
 class Connection:
     """A cairn_fs. It ends with close(), with its last reference, or with the process."""
 
-    def __init__(self, mds: bytes, key_file: bytes | None, timeout_ms: int) -> None:
+    def __init__(self, mds: bytes, key_file: bytes | None, timeout_ms: int, options: bytes = b"") -> None:
         self.handle = ctypes.c_void_p()
         self.files: weakref.WeakValueDictionary[int, io.IOBase] = weakref.WeakValueDictionary()
         self._pid = os.getpid()
-        _native.call("connect", mds, key_file, timeout_ms, self.handle)
+        _native.call("connect_with", mds, key_file, timeout_ms, options, self.handle)
         _connections.add(self)
         if multiprocessing.parent_process() is not None:  # a forked worker ends without running atexit
             multiprocessing.util.Finalize(None, _close_in_worker, exitpriority=-100)

@@ -61,7 +61,7 @@ class RawFile(io.RawIOBase):
         return True
 
     def close(self) -> None:
-        """The written data is durable when this returns."""
+        """The written data is durable when this returns, unless the connection has the option batch."""
         try:
             if not self.closed and self._fd >= 0 and self._connection.usable:
                 self._call("close")

@@ -17,6 +17,7 @@ from . import _native
 from ._connection import Connection
 from ._file import RawFile, buffered, flags_of, raw_of
 from ._native import Path, encode
+from ._options import Value, option_text
 
 _PAGE_ENTRIES = 1024
 _MAX_VALUE_BYTES = 64 * 1024  # of an extended attribute, and of the list of their names
@@ -39,12 +40,15 @@ class Capacity(NamedTuple):
 class Filesystem:
     """A connection to a cluster. Threads may share it. In a forked child, and when unpickled, it connects again."""
 
-    def __init__(self, mds: str, key_file: Path | None = None, timeout: float | None = None) -> None:
-        """`mds` is "HOST:PORT[,HOST:PORT...]". `timeout` limits the wait for unreachable servers, in seconds."""
+    def __init__(self, mds: str, key_file: Path | None = None, timeout: float | None = None, **options: Value) -> None:
+        """`mds` is "HOST:PORT[,HOST:PORT...][:/PATH]". `timeout` limits the wait for unreachable servers, in seconds.
+
+        `options` are those of libcairn(3), such as ro=True or cache_bytes="1GiB".
+        """
         if timeout is not None and timeout <= 0:
             raise ValueError("the timeout must be positive, or None")
         self._arguments = (encode(mds), os.path.abspath(encode(key_file)) if key_file else None,
-                           math.ceil((timeout or 0) * 1000))
+                           math.ceil((timeout or 0) * 1000), option_text(options))
         self._umask: int | None = None
         self._closed = False
         self._connections: dict[int, Connection] = {}  # by process id
@@ -87,6 +91,16 @@ class Filesystem:
         previous = _native.call("umask", self._connection().handle, mask)
         self._umask = mask
         return previous
+
+    def sync(self) -> None:
+        """Makes this process's earlier changes durable. Like os.sync(), does not flush the buffers of file objects."""
+        _native.call("sync", self._connection().handle)
+
+    def counters(self) -> dict[str, int]:
+        """The counters of this process's connection."""
+        text = ctypes.create_string_buffer(_MAX_VALUE_BYTES)
+        _native.call("counters", self._connection().handle, text, len(text))
+        return {name: int(number) for name, number in map(str.split, text.value.decode().splitlines())}
 
     @overload
     def open(self, path: Path, mode: Literal["r", "w", "x", "a", "r+", "w+", "x+", "a+"] = ..., buffering: int = ...,

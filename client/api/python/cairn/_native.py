@@ -33,6 +33,8 @@ class Dirent(ctypes.Structure):
 _ARGUMENTS: dict[str, list[Any]] = {
     "disconnect": [],
     "umask": [c_uint32],
+    "sync": [],
+    "counters": [c_void_p, c_size_t],
     "open": [c_char_p, c_int, c_uint32],
     "close": [c_int],
     "pread": [c_int, c_void_p, c_size_t, c_int64],
@@ -67,7 +69,7 @@ try:
 except OSError as error:
     raise ImportError(f"{error}; install libcairn0, or add its directory to LD_LIBRARY_PATH") from error
 _library.cairn_last_error.restype = c_char_p
-_library.cairn_connect.argtypes = [c_char_p, c_char_p, c_uint32, ctypes.POINTER(c_void_p)]
+_library.cairn_connect_with.argtypes = [c_char_p, c_char_p, c_uint32, c_char_p, ctypes.POINTER(c_void_p)]
 _library.cairn_pread.restype = _library.cairn_pwrite.restype = c_int64
 for _name, _types in _ARGUMENTS.items():
     getattr(_library, "cairn_" + _name).argtypes = [c_void_p, *_types]

@@ -9,6 +9,7 @@ from typing import IO, Any
 import fsspec  # type: ignore
 
 from ._filesystem import Filesystem
+from ._options import NAMES
 
 _SCHEME = "cairn://"
 
@@ -25,7 +26,8 @@ class CairnFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         mds = mds or os.environ.get("CAIRN_CLUSTER")
         if not mds:
             raise ValueError("no cluster is named: use cairn://HOST:PORT/PATH, or set CAIRN_CLUSTER")
-        self.client = Filesystem(mds, key_file, timeout)
+        # fsspec and its callers add keywords of their own.
+        self.client = Filesystem(mds, key_file, timeout, **{name: options[name] for name in options if name in NAMES})
 
     @classmethod
     def _strip_protocol(cls, path: Any) -> Any:
