@@ -5,6 +5,7 @@
 
 #include <cerrno>
 #include <cstdio>
+#include <cstdlib>
 #include <cstring>
 #include <optional>
 
@@ -14,8 +15,6 @@
 namespace api = cairn::api;
 
 namespace {
-
-constexpr int kPathTries = 64;
 
 thread_local char lastError[1024];
 
@@ -49,11 +48,9 @@ int64_t call(cairn_fs* fs, auto function, auto... arguments) {
   });
 }
 
-// ESTALE means that an inode was removed or replaced after its lookup. Like the kernel, the library
-// then resolves the path again.
 int callByPath(cairn_fs* fs, auto function, auto... arguments) {
   int64_t result = -ESTALE;
-  for (int i = 0; i < kPathTries && result == -ESTALE; ++i)
+  for (int i = 0; i < api::kPathTries && result == -ESTALE; ++i)
     result = call(fs, function, arguments...);
   return static_cast<int>(result);
 }
@@ -118,7 +115,7 @@ int cairn_close(cairn_fs* fs, int fd) {
 }
 
 int64_t cairn_pread(cairn_fs* fs, int fd, void* data, size_t size, int64_t offset) {
-  return call(fs, api::read, fd, data, size, offset);
+  return call(fs, api::read, fd, data, size, offset, UINT64_MAX);
 }
 
 int64_t cairn_pwrite(cairn_fs* fs, int fd, const void* data, size_t size, int64_t offset) {
@@ -147,6 +144,17 @@ int cairn_flock(cairn_fs* fs, int fd, int operation) {
 
 int cairn_readdir(cairn_fs* fs, int fd, cairn_dirent* entries, size_t count) {
   return call(fs, api::readdir, fd, entries, count);
+}
+
+int64_t cairn_read_many(cairn_fs* fs, cairn_read* reads, size_t count, uint32_t concurrency) {
+  std::optional<api::Failure> first;
+  const int64_t result = call(fs, api::readMany, reads, count, concurrency, &first);
+  if (first) report(*first);
+  return result;
+}
+
+void cairn_free(void* data) {
+  std::free(data);
 }
 
 int cairn_mkdir(cairn_fs* fs, const char* path, uint32_t mode) {

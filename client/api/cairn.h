@@ -33,6 +33,15 @@ typedef struct cairn_capacity {
   uint64_t bytes_total, bytes_free, inodes_used, inodes_free;
 } cairn_capacity;
 
+// One read of cairn_read_many().
+typedef struct cairn_read {
+  const char* path;
+  int64_t offset;  // if negative, counts from the end of the file
+  size_t size;     // the most bytes to read
+  void* data;      // if NULL, a read of at least one byte sets it; pass it to cairn_free() then
+  int64_t result;  // set to the number of bytes, or to a negative errno
+} cairn_read;
+
 #define CAIRN_NOREPLACE 1     // cairn_rename(): fail if the new name exists
 #define CAIRN_NOFOLLOW 0x100  // cairn_chown(), cairn_utimens(): change a symbolic link itself
 #define CAIRN_KEEP_ID UINT32_MAX
@@ -77,6 +86,12 @@ int cairn_flock(cairn_fs* fs, int fd, int operation);
 // Copies up to `count` further entries of an open directory to `entries`, without "." and "..".
 // Returns their number, which is 0 only at the end.
 int cairn_readdir(cairn_fs* fs, int fd, cairn_dirent* entries, size_t count);
+
+// Runs `concurrency` of the reads at a time: at most 1024, and 0 means 64. Returns the number of
+// reads that have failed; cairn_last_error() describes the first of them. If the call itself fails,
+// no read has run.
+int64_t cairn_read_many(cairn_fs* fs, cairn_read* reads, size_t count, uint32_t concurrency);
+void cairn_free(void* data);
 
 int cairn_mkdir(cairn_fs* fs, const char* path, uint32_t mode);
 int cairn_rmdir(cairn_fs* fs, const char* path);

@@ -18,7 +18,8 @@ namespace cairn::api {
 // file_calls.cc
 Call open(Context& c, const char* path, int flags, uint32_t mode);
 Call close(Context& c, int fd);
-Call read(Context& c, int fd, void* data, size_t size, int64_t offset);
+// For `stopsAt`, see client::Reading.
+Call read(Context& c, int fd, void* data, size_t size, int64_t offset, uint64_t stopsAt);
 // Appends if there is no offset.
 Call write(Context& c, int fd, const void* data, size_t size, std::optional<int64_t> offset);
 Call fsync(Context& c, int fd);
@@ -26,6 +27,11 @@ Call ftruncate(Context& c, int fd, int64_t size);
 Call fstat(Context& c, int fd, cairn_attr* out);
 Call flock(Context& c, int fd, int operation);
 Call readdir(Context& c, int fd, cairn_dirent* out, size_t count);
+
+// read_many.cc
+// Sets `first` to the failure of the read with the lowest index, if any read fails.
+Call readMany(Context& c, cairn_read* reads, size_t count, uint32_t concurrency,
+              std::optional<Failure>* first);
 
 // name_calls.cc
 Call mkdir(Context& c, const char* path, uint32_t mode);

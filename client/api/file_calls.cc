@@ -135,7 +135,7 @@ Call close(Context& c, int fd) {
   co_return 0;
 }
 
-Call read(Context& c, int fd, void* data, size_t size, int64_t offset) {
+Call read(Context& c, int fd, void* data, size_t size, int64_t offset, uint64_t stopsAt) {
   CO_TRY(checkTransfer(data, size, offset));
   auto use = co_await useDescriptor(c, fd);
   CO_TRY(use);
@@ -147,7 +147,7 @@ Call read(Context& c, int fd, void* data, size_t size, int64_t offset) {
     if (done != 0) co_await yield(c.env.reactor);
     const size_t end = std::min(size, done + kStepBytes);
     auto parts = co_await c.fs->read(file.handle, offset + done, static_cast<uint32_t>(end - done),
-                                     {.quiet = (file.flags & O_NOATIME) != 0});
+                                     {.quiet = (file.flags & O_NOATIME) != 0, .stopsAt = stopsAt});
     CO_TRY(parts);
     for (const Buffer& part : *parts) {
       std::memcpy(static_cast<uint8_t*>(data) + done, part.data(), part.size());

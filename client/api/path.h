@@ -14,6 +14,10 @@
 
 namespace cairn::api {
 
+// ESTALE means that an inode was removed or replaced after its lookup. Like the kernel, the library
+// then resolves the path again.
+constexpr int kPathTries = 64;
+
 // Selects when to follow a symbolic link that is the last component of a path.
 enum class Follow : uint8_t {
   kAlways,

@@ -8,7 +8,7 @@ import io
 import math
 import os
 import weakref
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from stat import S_ISDIR, S_ISREG
 from typing import IO, Any, Literal, NamedTuple, overload
@@ -18,6 +18,7 @@ from ._connection import Connection
 from ._file import RawFile, buffered, flags_of, raw_of
 from ._native import Path, encode
 from ._options import Value, option_text
+from ._reads import Range, read_many
 
 _PAGE_ENTRIES = 1024
 _MAX_VALUE_BYTES = 64 * 1024  # of an extended attribute, and of the list of their names
@@ -143,6 +144,22 @@ class Filesystem:
         raw = RawFile(connection, path, flags, mode)
         connection.files[id(raw)] = raw
         return raw
+
+    @overload
+    def read_many(self, reads: Iterable[Path | Range], *, concurrency: int = ...,
+                  return_errors: Literal[False] = ...) -> list[bytes]: ...
+
+    @overload
+    def read_many(self, reads: Iterable[Path | Range], *, concurrency: int = ...,
+                  return_errors: bool) -> Sequence[bytes | OSError]: ...
+
+    def read_many(self, reads: Iterable[Path | Range], *, concurrency: int = 0, return_errors: bool = False) -> Any:
+        """Reads whole files, or ranges (path, offset, length), concurrently. Returns their data in the same order.
+
+        A negative offset counts from the end. A length of None reads to the end. The first failed read raises its
+        OSError; with `return_errors`, each error takes the place of its data.
+        """
+        return read_many(self._connection(), reads, concurrency, return_errors)
 
     def fsync(self, file: IO[Any] | RawFile) -> None:
         """Flushes the file's buffer, and makes its data durable."""

@@ -29,6 +29,10 @@ class Dirent(ctypes.Structure):
     _fields_ = [("attr", Attr), ("name", ctypes.c_char * 256)]
 
 
+class Read(ctypes.Structure):
+    _fields_ = [("path", c_char_p), ("offset", c_int64), ("size", c_size_t), ("data", c_void_p), ("result", c_int64)]
+
+
 # The arguments of each function, after the connection.
 _ARGUMENTS: dict[str, list[Any]] = {
     "disconnect": [],
@@ -44,6 +48,7 @@ _ARGUMENTS: dict[str, list[Any]] = {
     "fstat": [c_int, ctypes.POINTER(Attr)],
     "flock": [c_int, c_int],
     "readdir": [c_int, ctypes.POINTER(Dirent), c_size_t],
+    "read_many": [ctypes.POINTER(Read), c_size_t, c_uint32],
     "mkdir": [c_char_p, c_uint32],
     "rmdir": [c_char_p],
     "unlink": [c_char_p],
@@ -70,9 +75,16 @@ except OSError as error:
     raise ImportError(f"{error}; install libcairn0, or add its directory to LD_LIBRARY_PATH") from error
 _library.cairn_last_error.restype = c_char_p
 _library.cairn_connect_with.argtypes = [c_char_p, c_char_p, c_uint32, c_char_p, ctypes.POINTER(c_void_p)]
-_library.cairn_pread.restype = _library.cairn_pwrite.restype = c_int64
+_library.cairn_pread.restype = _library.cairn_pwrite.restype = _library.cairn_read_many.restype = c_int64
 for _name, _types in _ARGUMENTS.items():
     getattr(_library, "cairn_" + _name).argtypes = [c_void_p, *_types]
+# PyDLL keeps the interpreter's lock. Beside a busy thread, getting it back would take 5 ms for each buffer.
+free = ctypes.PyDLL(_library._name).cairn_free
+free.argtypes, free.restype = [c_void_p], None
+
+
+def last_error() -> str:
+    return str(_library.cairn_last_error(), errors="replace")
 
 
 def encode(path: Path) -> bytes:
@@ -91,6 +103,5 @@ def call(name: str, *arguments: object, path: Path | None = None, path2: Path | 
             raise OverflowError(f"{name}: {value} is out of range")
     result: int = function(*arguments)
     if result < 0:
-        cause = _library.cairn_last_error().decode(errors="replace")
-        raise OSError(-result, cause, path and os.fspath(path), None, path2 and os.fspath(path2))
+        raise OSError(-result, last_error(), path and os.fspath(path), None, path2 and os.fspath(path2))
     return result

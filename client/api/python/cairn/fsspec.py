@@ -4,12 +4,14 @@ import datetime
 import os
 import shutil
 import stat
+from collections.abc import Iterable
 from typing import IO, Any
 
 import fsspec  # type: ignore
 
 from ._filesystem import Filesystem
 from ._options import NAMES
+from ._reads import Range
 
 _SCHEME = "cairn://"
 
@@ -90,6 +92,44 @@ class CairnFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         file = self.client.open(self._strip_protocol(path), mode)
         setattr(file, "size", self.client.fstat(file).st_size)  # the base class reads it
         return file
+
+    def cat(self, path: Any, recursive: bool = False, on_error: str = "raise", **options: Any) -> Any:
+        if options.keys() - {"start", "end"}:  # options of open(), such as compression
+            return super().cat(path, recursive, on_error, **options)
+        paths = self.expand_path(path, recursive=recursive)
+        if not isinstance(path, list) and paths == [self._strip_protocol(path)]:
+            return self.cat_file(paths[0], **options)
+        found = self.cat_ranges(paths, options.get("start"), options.get("end"),
+                                on_error="raise" if on_error == "raise" else "return")
+        return {one: data for one, data in zip(paths, found) if on_error == "return" or isinstance(data, bytes)}
+
+    def cat_ranges(self, paths: list[str], starts: Any, ends: Any, max_gap: int | None = None,
+                   on_error: str = "return", **options: Any) -> list[bytes | OSError]:
+        if options or max_gap is not None:
+            return list(super().cat_ranges(paths, starts, ends, max_gap, on_error=on_error, **options))
+        if not isinstance(paths, list):
+            raise TypeError("cat_ranges takes a list of paths")
+        starts, ends = (list(each) if isinstance(each, Iterable) else [each] * len(paths) for each in (starts, ends))
+        if not len(paths) == len(starts) == len(ends):
+            raise ValueError("cat_ranges needs one start and one end for each path")
+        ranges: dict[int, Range] = {}
+        results: dict[int, bytes | OSError] = {}
+        for index, path in enumerate(paths):
+            try:
+                ranges[index] = self._range(self._strip_protocol(path), starts[index] or 0, ends[index])
+            except OSError as error:
+                if on_error != "return":
+                    raise
+                results[index] = error
+        results.update(zip(ranges, self.client.read_many(ranges.values(), return_errors=on_error == "return")))
+        return [results[index] for index in range(len(paths))]
+
+    def _range(self, path: str, start: int, end: int | None) -> Range:
+        if end is None:
+            return path, start, None
+        if start < 0 or end < 0:
+            start, end, _ = slice(start, end).indices(self.client.stat(path).st_size)
+        return path, start, max(end - start, 0)
 
     def mkdir(self, path: str, create_parents: bool = True, **options: Any) -> None:
         if create_parents:
