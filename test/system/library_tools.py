@@ -10,6 +10,7 @@ from harness import BUILD, SANITIZED, skip
 ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "../.."))
 LIBRARY_DIR = f"{BUILD}/client/api"
 PYTHON_DIR = f"{ROOT}/client/api/python"
+ENVIRONMENT = {**os.environ, "LD_LIBRARY_PATH": LIBRARY_DIR, "PYTHONPATH": PYTHON_DIR}
 
 if SANITIZED:
     skip("Python cannot load a sanitized library")
@@ -18,4 +19,4 @@ sys.path.insert(0, PYTHON_DIR)
 
 import cairn  # noqa: E402
 
-__all__ = ["LIBRARY_DIR", "PYTHON_DIR", "ROOT", "cairn", "libcairn"]
+__all__ = ["ENVIRONMENT", "LIBRARY_DIR", "PYTHON_DIR", "ROOT", "cairn", "libcairn"]

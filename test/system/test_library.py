@@ -21,9 +21,8 @@ from typing import IO
 
 from harness import Cluster, check, need, say, sh, skip
 from library_random import Comparison, outcome
-from library_tools import LIBRARY_DIR, PYTHON_DIR, ROOT, cairn, libcairn
+from library_tools import ENVIRONMENT, LIBRARY_DIR, ROOT, cairn, libcairn
 
-ENVIRONMENT = {**os.environ, "LD_LIBRARY_PATH": LIBRARY_DIR, "PYTHONPATH": PYTHON_DIR}
 CARELESS_USE = """
 import concurrent.futures, contextlib, gc, multiprocessing, fsspec, cairn.fsspec
 spec = fsspec.filesystem("cairn", mds="storage1:7700")
