@@ -1,7 +1,7 @@
 #include "tools/gateway/caches.h"
 
 #include "client/core/cache_metrics.h"
-#include "tools/gateway/cache_key.h"
+#include "client/options/filesystem_options.h"
 
 namespace cairn::gateway {
 
@@ -15,7 +15,7 @@ Result<void> configureCaches(const Config& config, bool onlyViews, client::Optio
   options.metadataCacheBytes = config.bytes("gateway.metadata_cache");
   options.diskCache = config.text("gateway.disk_cache");
   options.diskCacheBytes = config.bytes("gateway.disk_cache_bytes");
-  return readCacheKey(config.text("gateway.disk_cache_key"), options);
+  return client::readCacheKey(config.text("gateway.disk_cache_key"), options);
 }
 
 CacheProbe::CacheProbe(MetricsRegistry& metrics, client::Filesystem& fs)

@@ -8,7 +8,7 @@ gateway_lib = static_library('cairn_gateway',
     'service.cc', 'unsent_data.cc', 'usage/access_line.cc', 'usage/access_log.cc', 'usage/usage_metrics.cc'),
   kwargs: edge_code,
   include_directories: root_inc,
-  dependencies: [dep_client_views, dep_json, dep_snappy, dep_re2, dep_http])
+  dependencies: [dep_client_options, dep_client_views, dep_json, dep_snappy, dep_re2, dep_http])
 dep_gateway = declare_dependency(link_with: gateway_lib, dependencies: [dep_client_views, dep_snappy, dep_re2, dep_http])
 redis_lib = static_library('cairn_redis',
   files('redis_commands.cc', 'redis_server.cc', 'redis_session.cc', 'redis_views.cc', 'resp.cc'),
