@@ -31,6 +31,22 @@ void fields(Agreement& r, auto visit) {
   visit(r.base, r.current, r.kept);
 }
 
+void fields(Delivered& r, auto visit) {
+  visit(r.snapshots);
+}
+
+// The *tail* of a record has the fields that only a mirror with several targets needs.
+void tailFields(auto&, auto) {}
+
+void tailFields(Settings& r, auto visit) {
+  visit(!r.names.empty() || r.holds.apply(), r.names, r.holds.promotions, r.holds.targets,
+        r.holds.snapshots);
+}
+
+void tailFields(Offer& r, auto visit) {
+  visit(r.holds.apply(), r.holds.promotions, r.holds.targets, r.holds.snapshots);
+}
+
 struct FieldWriter : codec::Encoder {
   void put(auto number) { varint(static_cast<uint64_t>(number)); }
   void put(Duration duration) { put(duration.count()); }
@@ -54,6 +70,20 @@ struct FieldReader : codec::Decoder {
 };
 
 }  // namespace
+
+bool isValidTargetName(std::string_view name) {
+  return !name.empty() && name.size() <= 32 && !name.starts_with('-') &&
+         std::ranges::all_of(
+             name, [](unsigned char c) { return std::isalnum(c) || c == '-' || c == '_'; });
+}
+
+bool Holds::has(const std::string& snapshot) const {
+  return std::ranges::count(snapshots, snapshot) != 0;
+}
+
+void Holds::add(const std::string& snapshot) {
+  if (!snapshot.empty() && !has(snapshot)) snapshots.push_back(snapshot);
+}
 
 std::string Settings::target() const {
   return host.empty() ? path : host + ":" + path;
@@ -82,6 +112,9 @@ std::string encode(Record record) {
   FieldWriter out;
   out.u8(kRecordVersion);
   fields(record, [&](const auto&... field) { (out.put(field), ...); });
+  tailFields(record, [&](bool needed, const auto&... field) {
+    if (needed) (out.put(field), ...);
+  });
   return out.take();
 }
 
@@ -91,6 +124,7 @@ Result<Record> decode(std::string_view bytes) {
   FieldReader in(bytes);
   if (in.u8() != kRecordVersion) in.fail();
   fields(record, [&](auto&... field) { (in.get(field), ...); });
+  if (!in.done()) tailFields(record, [&](bool, auto&... field) { (in.get(field), ...); });
   if (in.done()) return record;
   return fail(Errc::kVersion,
               "a record of the mirror has an unknown format; use the same release on both sides");
@@ -99,11 +133,13 @@ Result<Record> decode(std::string_view bytes) {
 template std::string encode(Membership);
 template std::string encode(Settings);
 template std::string encode(Progress);
+template std::string encode(Delivered);
 template std::string encode(Offer);
 template std::string encode(Agreement);
 template Result<Membership> decode(std::string_view);
 template Result<Settings> decode(std::string_view);
 template Result<Progress> decode(std::string_view);
+template Result<Delivered> decode(std::string_view);
 template Result<Offer> decode(std::string_view);
 template Result<Agreement> decode(std::string_view);
 

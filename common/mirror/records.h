@@ -23,6 +23,26 @@ struct Membership {
   std::string id = {};  // the same on both sides; empty in a hand-made copy until its first round
 };
 
+// The name of the target that was set without a name.
+inline constexpr const char* kDefaultTarget = "default";
+inline constexpr size_t kMaxTargets = 8;
+
+// True for 1 to 32 letters, digits, dashes and underscores, unless a dash is first.
+bool isValidTargetName(std::string_view name);
+
+// The snapshots that a side keeps for the other sides, if a mirror has several targets.
+struct Holds {
+  uint64_t promotions = 0;  // a source with a lower count has been replaced
+  uint64_t targets = 0;
+  std::vector<std::string> snapshots = {};
+
+  [[nodiscard]] bool apply() const { return targets > 1; }
+  [[nodiscard]] bool has(const std::string& snapshot) const;
+  // Ignores an empty name.
+  void add(const std::string& snapshot);
+  bool operator==(const Holds&) const = default;
+};
+
 // Every client of the cluster can change these settings. So the *runner* (`cairn mirror run`) must
 // never build a command from them.
 struct Settings {
@@ -33,6 +53,11 @@ struct Settings {
   uint64_t keep = 12;
   uint64_t rateBytesPerSec = 0;  // 0: no limit
 
+  // These fields describe the whole mirror. They are part of the default target's record, because
+  // a release that would ignore the holds then refuses to run.
+  std::vector<std::string> names = {};  // of the other targets
+  Holds holds = {};                     // as last received; a promoted side inherits them
+
   [[nodiscard]] std::string target() const;
   // False if a number is outside the range that `cairn mirror set` accepts.
   [[nodiscard]] bool inRange() const;
@@ -42,7 +67,7 @@ struct Settings {
 // True if `host` is empty or a plain [USER@]HOST, and `path` is absolute and has no control codes.
 bool isValidTarget(std::string_view host, std::string_view path);
 
-// The record that `cairn mirror status` and the alerts show. No decision about data depends on it.
+// The record that `cairn mirror status` and the alerts show.
 struct Progress {
   static constexpr const char* kNote = "mirror.progress";
   WallNs syncedNs = 0;   // the target has all changes that were made before this time
@@ -52,6 +77,12 @@ struct Progress {
   std::string error;  // of the last round
   WallNs errorNs = 0;
   std::string kept;  // the snapshot in which the latest rollback saved the target's changes
+};
+
+// The held snapshots that a target has confirmed, oldest first.
+struct Delivered {
+  static constexpr const char* kNote = "mirror.delivered";
+  std::vector<std::string> snapshots;
 };
 
 // A mirror with this interval is unhealthy from this lag on.
@@ -65,6 +96,7 @@ struct Offer {
   uint64_t keep = 0;
   Duration every = 0s;
   std::vector<std::string> snapshotIds = {};
+  Holds holds = {};
 };
 
 // The target's answer to an Offer. `base` names the newest snapshot that both sides have.

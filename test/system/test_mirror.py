@@ -2,16 +2,15 @@
 """`cairn mirror` between two clusters. A script stands in for ssh, and cuts the link on request."""
 import contextlib
 import glob
-import json
 import os
 import signal
 import subprocess
 import time
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
 
-from harness import CAIRN, SHORT_LEASE, Cluster, check, eventually, fingerprint, same, say, sh, write
+from harness import CAIRN, check, eventually, fingerprint, same, say, sh, write
+from mirrors import mirror, quick_cluster, running, snapshots, status
 
 KIB = 1 << 10
 COPY = "far/it's a $copy"
@@ -34,12 +33,6 @@ esac
 run_words: dict[str, list[str]] = {}  # for each source, the target and the options of its runner
 
 
-def mirror(*words: str, fails: str = "", code: int = 1) -> str:
-    done = subprocess.run([CAIRN, "mirror", *words], capture_output=True, text=True, timeout=120, check=False)
-    check(done.returncode == (code if fails else 0) and fails in done.stderr, f"{words}: {done.returncode} {done.stderr}")
-    return done.stdout
-
-
 def set_target(top: str, target: str, *options: str) -> None:
     mirror("set", top, target, *options)
     run_words[top] = [target]
@@ -47,17 +40,6 @@ def set_target(top: str, target: str, *options: str) -> None:
 
 def once(top: str = "src", fails: str = "") -> str:
     return mirror("run", "--once", top, *run_words[top], fails=fails)
-
-
-def status(top: str = "src") -> dict[str, Any]:
-    done = subprocess.run([CAIRN, "mirror", "status", "--json", top], capture_output=True, timeout=60, check=False)
-    told = json.loads(done.stdout)
-    check(done.returncode == (not told["healthy"]), f"exit {done.returncode} with {told}")
-    return told
-
-
-def snapshots(top: str, prefix: str = "") -> list[str]:
-    return sorted(name for name in os.listdir(f"{top}/.snap") if name.startswith(prefix))
 
 
 def sync(top: str = "src") -> None:
@@ -78,14 +60,8 @@ def signal_receiver(number: int) -> None:
     os.kill(int(Path(f"{near.root}/shell.pid").read_text(encoding="ascii")), number)
 
 
-@contextlib.contextmanager
-def runner(*options: str, top: str = "src") -> Iterator[subprocess.Popen[str]]:
-    """Ends with kill -9."""
-    with subprocess.Popen([CAIRN, "mirror", "run", top, *run_words[top], *options], stderr=subprocess.PIPE, text=True) as process:
-        try:
-            yield process
-        finally:
-            process.kill()
+def runner(*options: str, top: str = "src") -> contextlib.AbstractContextManager[subprocess.Popen[str]]:
+    return running(top, *run_words[top], *options)
 
 
 @contextlib.contextmanager
@@ -254,10 +230,6 @@ def replaced_directories() -> None:
             said = process.communicate(timeout=60)[1]
             check(process.returncode == 1 and "names another directory" in said, f"{top}: {process.returncode} {said}")
     check(not status("src.bad")["healthy"], "the mirror of a replaced directory is healthy")
-
-
-def quick_cluster(name: str) -> Cluster:
-    return Cluster(name, osds=1, replicas=1, osd_size="512MiB", settings=SHORT_LEASE)
 
 
 with quick_cluster("mirror_near") as near, quick_cluster("mirror_far") as far:

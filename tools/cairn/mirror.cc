@@ -46,6 +46,17 @@ std::string notBlank(const std::string& text) {
   return text.find_first_not_of(" \t") == text.npos ? "the value is empty" : "";
 }
 
+void addTargetName(CLI::App& c, Arguments& a, const char* help) {
+  const auto parse = [&a](const std::string& text) {
+    if (!cairn::mirror::isValidTargetName(text))
+      throw CLI::ValidationError(
+          "--name",
+          quotedName(text) + " is not valid; use up to 32 letters, digits, - and _, as in far-2");
+    a.name = text;
+  };
+  c.add_option_function<std::string>("--name", parse, help)->type_name("NAME");
+}
+
 void addSettings(CLI::App& c, Arguments& a) {
   c.add_option_function<std::string>("TARGET", std::bind_front(parseTarget, std::ref(a)),
                                      "New directory on a mount of the other cluster")
@@ -118,7 +129,12 @@ void addCommand(CLI::App& app, int& exitCode) {
       ->add_flag("--as-is", args->asIs, "Do not roll the directory back");
   add("demote", demote, "Make a source the target");
   add("resync", allowResync, "Let the next round undo the changes of a target");
-  add("rm", removeMirror, "Take a directory out of its mirror; files and snapshots stay");
+  auto* rm =
+      add("rm", removeMirror, "Take a directory out of its mirror; files and snapshots stay");
+  addTargetName(*set, *args, "Add or change the target with this name; the others stay");
+  addTargetName(*run, *args, "The name that the target was set with");
+  addTargetName(*status, *args, "Show only the target with this name");
+  addTargetName(*rm, *args, "Remove only the target with this name from its source");
   auto* serve = add("serve", serveRound, "Receive one round; `cairn mirror run` starts this");
   for (auto* c : {set, serve})
     addDuration(*c, "--timeout", args->timeout,

@@ -12,6 +12,7 @@ namespace cairn::tools::mirror {
 // The checked command line. An unset option keeps its stored or default value.
 struct Arguments {
   std::string dir;
+  std::optional<std::string> name;                          // of the target
   std::string host, path;                                   // the parts of TARGET, as in Settings
   std::string shell = "ssh", program = "cairn", targetKey;  // never stored
   std::optional<Duration> every, timeout, maxLag;

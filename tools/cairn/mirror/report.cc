@@ -7,7 +7,7 @@
 
 #include "common/base/text.h"
 #include "common/config/config.h"
-#include "tools/cairn/mirror/side.h"
+#include "tools/cairn/mirror/routes.h"
 #include "tools/cairn/output.h"
 #include "tools/cairn/transfer/tree_changes.h"
 
@@ -15,7 +15,9 @@ namespace cairn::tools::mirror {
 
 namespace {
 
+// Describes one target of a source, or else the directory itself.
 struct Report {
+  std::string name;
   bool source = false, running = false, fenced = false;
   Settings settings;
   Progress progress;
@@ -49,7 +51,7 @@ std::string problemOf(const Report& r, std::optional<Duration> maxLag) {
   return "";
 }
 
-void printAsJson(const std::string& dir, const Report& r) {
+nlohmann::json reportAsJson(const std::string& dir, const Report& r) {
   using Json = nlohmann::json;
   const auto when = [](bool known, Json value) { return known ? value : Json(); };
   const Progress& p = r.progress;
@@ -76,66 +78,131 @@ void printAsJson(const std::string& dir, const Report& r) {
     j["keep"] = s.keep;
     j["bwlimit"] = s.rateBytesPerSec;
   }
-  printJson(j);
+  return j;
+}
+
+void printField(std::string label, const std::string& text) {
+  label.resize(10, ' ');
+  std::cout << label << printable(text) << std::endl;
 }
 
 void printAsText(const Report& r) {
-  const auto line = [](std::string label, const std::string& text) {
-    label.resize(10, ' ');
-    std::cout << label << printable(text) << std::endl;
-  };
   const Progress& p = r.progress;
   const Settings& s = r.settings;
-  line("health", r.problem.empty() ? "ok" : "not ok");
-  line("role", r.source ? "source" : "target");
+  printField("health", r.problem.empty() ? "ok" : "not ok");
+  printField("role", r.source ? "source" : "target");
   if (r.source && !s.path.empty()) {
-    line("target", s.target());
-    line("rounds",
-         "every " + formatDuration(s.every) + ", keep " + std::to_string(s.keep) +
-             (s.rateBytesPerSec == 0 ? "" : ", at most " + formatBytes(s.rateBytesPerSec) + "/s"));
-    line("runner", r.running ? "running" : "not running");
-    line("sent", formatBytes(p.bytes) + " in the latest stream");
-    if (r.round) line("progress", r.round->text());
+    printField("target", s.target());
+    printField(
+        "rounds",
+        "every " + formatDuration(s.every) + ", keep " + std::to_string(s.keep) +
+            (s.rateBytesPerSec == 0 ? "" : ", at most " + formatBytes(s.rateBytesPerSec) + "/s"));
+    printField("runner", r.running ? "running" : "not running");
+    printField("sent", formatBytes(p.bytes) + " in the latest stream");
+    if (r.round) printField("progress", r.round->text());
   }
   if (p.syncedNs != 0)
-    line("lag", formatDuration(r.lag) + " (in sync as of " + timeText(p.syncedNs) + ")");
-  if (!p.snapshot.empty()) line("snapshot", p.snapshot);
-  if (!p.kept.empty()) line("rollback", "the target keeps an undone state as " + p.kept);
-  if (!p.error.empty()) line("failed", timeText(p.errorNs));
+    printField("lag", formatDuration(r.lag) + " (in sync as of " + timeText(p.syncedNs) + ")");
+  if (!p.snapshot.empty()) printField("snapshot", p.snapshot);
+  if (!p.kept.empty()) printField("rollback", "the target keeps an undone state as " + p.kept);
+  if (!p.error.empty()) printField("failed", timeText(p.errorNs));
 }
+
+Task<Result<Report>> reportOf(Route route, bool source, std::optional<Duration> maxLag) {
+  auto running = co_await hasRunner(route.notes);
+  CO_TRY(running);
+  auto fence = co_await route.notes.get(kFenceNote);
+  CO_TRY(fence);
+  auto progress = co_await load<Progress>(route.notes);
+  CO_TRY(progress);
+  const Duration lag(std::max<WallNs>(0, route.notes.site.fs.mdsTimeNs() - progress->syncedNs));
+  Report report{route.name,
+                source,
+                *running,
+                !fence->empty(),
+                route.settings,
+                *progress,
+                std::chrono::floor<std::chrono::seconds>(lag),
+                ""};
+  auto coverage = co_await route.notes.get(kCoverageNote);
+  CO_TRY(coverage);
+  if (transfer::Coverage c; std::istringstream(*coverage) >> c.doneBytes >> c.totalBytes)
+    report.round = c;
+  report.problem = problemOf(report, maxLag);
+  co_return report;
+}
+
+struct MirrorStatus {
+  std::vector<Report> reports;  // at least one
+  std::vector<std::string> inherited;
+  bool named = false;  // the source has a target with a name
+
+  [[nodiscard]] std::string problem() const {
+    std::string text;
+    for (const Report& r : reports) {
+      if (r.problem.empty()) continue;
+      if (!text.empty()) text += ". ";
+      text += (named ? "target " + quotedName(r.name) + ": " : "") + r.problem;
+    }
+    return text;
+  }
+
+  [[nodiscard]] nlohmann::json json(const std::string& dir) const {
+    Report first = reports.front();
+    first.problem = problem();
+    nlohmann::json j = reportAsJson(dir, first);
+    if (!inherited.empty()) j["held_snapshots"] = inherited;
+    if (!named) return j;
+    for (const Report& r : reports) {
+      j["targets"].push_back(reportAsJson(dir, r));
+      setName(j["targets"].back(), "name", r.name);
+    }
+    return j;
+  }
+
+  void print() const {
+    for (const Report& r : reports) {
+      if (&r != &reports.front()) std::cout << "\n";
+      if (named) printField("name", r.name);
+      printAsText(r);
+    }
+    if (!inherited.empty()) std::cout << "\n";
+    for (const std::string& name : inherited)
+      printField("held", name + ", until all other sides follow this source");
+  }
+};
 
 Task<Result<void>> reportAt(const Arguments& args, Site& site, Directory dir) {
   auto ledger = co_await openMirror(site, dir);
   CO_TRY(ledger);
-  auto running = co_await hasRunner(*ledger);
-  CO_TRY(running);
   auto member = co_await load<Membership>(*ledger);
   CO_TRY(member);
-  auto fence = co_await ledger->get(kFenceNote);
-  CO_TRY(fence);
-  auto settings = co_await load<Settings>(*ledger);
-  CO_TRY(settings);
-  auto progress = co_await load<Progress>(*ledger);
-  CO_TRY(progress);
-  const Duration lag(std::max<WallNs>(0, site.fs.mdsTimeNs() - progress->syncedNs));
-  Report report{member->role == Role::kSource,
-                *running,
-                !fence->empty(),
-                *settings,
-                *progress,
-                std::chrono::floor<std::chrono::seconds>(lag),
-                ""};
-  auto coverage = co_await ledger->get(kCoverageNote);
-  CO_TRY(coverage);
-  if (transfer::Coverage c; std::istringstream(*coverage) >> c.doneBytes >> c.totalBytes)
-    report.round = c;
-  report.problem = problemOf(report, args.maxLag);
+  auto routes = co_await loadRoutes(*ledger);
+  CO_TRY(routes);
+  MirrorStatus status;
+  const bool source = member->role == Role::kSource;
+  if (source) {
+    if (args.name && !routes->find(*args.name)) co_return noSuchRoute(dir, *args.name);
+    auto inherited = co_await inheritedSnapshots(*ledger, *routes);
+    CO_TRY(inherited);
+    status.inherited = *inherited;
+    status.named = !routes->stored.names.empty();
+  } else {
+    routes->all.clear();
+  }
+  if (routes->all.empty()) routes->all.push_back({kDefaultTarget, *ledger});
+  for (const Route& route : routes->all) {
+    if (source && args.name && route.name != *args.name) continue;
+    auto report = co_await reportOf(route, source, args.maxLag);
+    CO_TRY(report);
+    status.reports.push_back(*report);
+  }
   if (args.json)
-    printAsJson(dir.path, report);
+    printJson(status.json(dir.path));
   else
-    printAsText(report);
-  if (report.problem.empty()) co_return {};
-  co_return fail(Errc::kUnavailable, report.problem);
+    status.print();
+  if (status.problem().empty()) co_return {};
+  co_return fail(Errc::kUnavailable, status.problem());
 }
 
 }  // namespace

@@ -3,7 +3,7 @@
 #include <iostream>
 
 #include "common/base/text.h"
-#include "tools/cairn/mirror/side.h"
+#include "tools/cairn/mirror/routes.h"
 #include "tools/cairn/read_only.h"
 #include "tools/cairn/transfer/spool.h"
 #include "tools/cairn/transfer/tree_update.h"
@@ -12,20 +12,49 @@ namespace cairn::tools::mirror {
 
 namespace {
 
-Task<Result<void>> afterRound(Site& site, Directory dir, Ledger::Work work) {
+Task<Result<void>> afterRound(Site& site, Directory dir, Ledger::Work work,
+                              LockPiece piece = transfer::kWholeFileLock) {
   bool began = false;
-  auto done = co_await Ledger::hold(site, dir, [&](Ledger& ledger) {
-    began = true;
-    return work(ledger);
-  });
+  auto done = co_await Ledger::hold(
+      site, dir,
+      [&](Ledger& ledger) {
+        began = true;
+        return work(ledger);
+      },
+      0s, piece);
   if (began || !failedWith(done, Errc::kBusy)) co_return done;
   std::cerr << "cairn: waiting for the end of a round\n";
-  co_return co_await Ledger::hold(site, dir, work, 1h);
+  co_return co_await Ledger::hold(site, dir, work, 1h, piece);
 }
 
 Task<Result<void>> clearNotes(Ledger& ledger, std::vector<const char*> notes) {
   for (const char* note : notes) CO_TRY(co_await ledger.set(note, ""));
   co_return {};
+}
+
+Task<Result<void>> clearRoute(Ledger& notes) {
+  return clearNotes(notes, {Progress::kNote, Delivered::kNote, kSendingNote, kCoverageNote});
+}
+
+// For a change of the role. The delivered snapshots stay held, because a demotion can be undone.
+Task<Result<void>> clearRounds(Ledger& ledger) {
+  auto stored = co_await load<Settings>(ledger);
+  CO_TRY(stored);
+  stored->names.emplace_back(kDefaultTarget);
+  for (const std::string& name : stored->names) {
+    auto notes = co_await routeNotes(ledger, name);
+    CO_TRY(notes);
+    CO_TRY(co_await clearNotes(*notes, {kSendingNote, kCoverageNote, Progress::kNote}));
+  }
+  co_return co_await ledger.set(kResyncNote, "");
+}
+
+// Adds one to Holds::promotions, or sets it to 0.
+Task<Result<void>> countPromotions(Ledger& ledger, bool promoted) {
+  auto stored = co_await load<Settings>(ledger);
+  CO_TRY(stored);
+  stored->holds.promotions = promoted ? stored->holds.promotions + 1 : 0;
+  co_return co_await store(ledger, *stored);
 }
 
 Task<Result<void>> storeSettings(const Arguments& args, Ledger& ledger) {
@@ -43,14 +72,63 @@ Task<Result<void>> storeSettings(const Arguments& args, Ledger& ledger) {
   co_return co_await store(ledger, *s);
 }
 
+Result<void> checkRoute(const Arguments& args, const Directory& dir, const Routes& routes) {
+  const std::string name = args.name.value_or(kDefaultTarget);
+  for (const Route& other : routes.all)
+    if (other.name != name && other.settings.host == args.host && other.settings.path == args.path)
+      return fail(Errc::kExists, quotedName(other.settings.target()) +
+                                     " is a target already; to change its settings, use --name " +
+                                     quotedName(other.name));
+  if (routes.find(name)) return {};
+  if (args.path.empty() && (args.name || !routes.all.empty())) return noSuchRoute(dir, name);
+  if (routes.all.size() < cairn::mirror::kMaxTargets) return {};
+  return fail(Errc::kInvalid, quotedName(dir.path) + " has the most targets possible, " +
+                                  std::to_string(routes.all.size()) +
+                                  "; remove one with: cairn mirror rm DIR --name NAME");
+}
+
+void printHowToRun(const char* what, const Arguments& args) {
+  std::cout << what << " is set up; start it with: cairn mirror run " << quotedName(args.dir) << " "
+            << quotedName(Settings{args.host, args.path}.target())
+            << (args.name ? " --name " + *args.name : "") << "\n";
+}
+
+// `mirrorId` is empty for a new mirror.
+Task<Result<void>> storeRoute(const Arguments& args, Ledger& ledger, std::string mirrorId,
+                              Routes& routes) {
+  CO_TRY(checkRoute(args, ledger.dir, routes));
+  const std::string name = args.name.value_or(kDefaultTarget);
+  auto notes = co_await routeNotes(ledger, name);
+  CO_TRY(notes);
+  if (name == kDefaultTarget || routes.find(name)) co_return co_await storeSettings(args, *notes);
+  // The file may be that of a removed target.
+  CO_TRY(co_await clearRoute(*notes));
+  CO_TRY(co_await notes->set(Settings::kNote, ""));
+  CO_TRY(co_await storeSettings(args, *notes));
+  // If the only target of a mirror was promoted, it has inherited no hold for the old source.
+  if (std::ranges::all_of(routes.all, [](const Route& r) { return r.progress.snapshot.empty(); })) {
+    auto newest = co_await newestOwnSnapshot(ledger, mirrorId);
+    CO_TRY(newest);
+    routes.stored.holds.add(*newest);
+  }
+  routes.stored.names.push_back(name);
+  CO_TRY(co_await store(ledger, routes.stored));
+  if (!mirrorId.empty()) printHowToRun("the target", args);
+  co_return {};
+}
+
+Task<Result<void>> setRoute(const Arguments& args, Ledger& ledger, const std::string& mirrorId) {
+  return withRoutes(ledger,
+                    std::bind_front(storeRoute, std::cref(args), std::ref(ledger), mirrorId));
+}
+
 Task<Result<void>> createSource(const Arguments& args, Ledger& ledger) {
   auto member = co_await load<Membership>(ledger);
   CO_TRY(member);
-  CO_TRY(co_await storeSettings(args, ledger));
+  CO_TRY(co_await setRoute(args, ledger, member->id));
   if (member->role != Role::kNone) co_return {};  // another command was first
   CO_TRY(co_await store(ledger, Membership{Role::kSource, randomId(ledger.site)}));
-  std::cout << "the mirror is set up; start it with: cairn mirror run " << quotedName(args.dir)
-            << " " << quotedName(Settings{args.host, args.path}.target()) << "\n";
+  printHowToRun("the mirror", args);
   co_return {};
 }
 
@@ -61,7 +139,7 @@ Task<Result<void>> setAt(const Arguments& args, Site& site, Directory dir) {
     co_return co_await Ledger::hold(site, dir, std::bind_front(createSource, std::cref(args)));
   auto ledger = co_await openMirror(site, dir);
   CO_TRY(ledger);
-  if (member->role == Role::kSource) co_return co_await storeSettings(args, *ledger);
+  if (member->role == Role::kSource) co_return co_await setRoute(args, *ledger, member->id);
   co_return fail(Errc::kInvalid, quotedName(dir.path) +
                                      " is the target of a mirror; change the settings on the "
                                      "source, or see: cairn mirror promote");
@@ -123,7 +201,8 @@ Task<Result<void>> becomeSource(bool asIs, Ledger& ledger) {
   }
   if (member->id.empty()) member->id = randomId(ledger.site);
   CO_TRY(co_await ledger.markFinished());
-  CO_TRY(co_await clearNotes(ledger, {kResyncNote, Progress::kNote}));
+  CO_TRY(co_await clearRounds(ledger));
+  CO_TRY(co_await countPromotions(ledger, true));
   CO_TRY(co_await store(ledger, Membership{Role::kSource, member->id}));
   CO_TRY(co_await ledger.set(kFenceNote, ""));
   // This step is last, so that a repeated promotion cannot roll back the writes of programs.
@@ -162,10 +241,10 @@ Task<Result<void>> becomeTarget(Ledger& ledger) {
   if (!failedWith(guarded, Errc::kNotSupported) && !failedWith(guarded, Errc::kPermission))
     CO_TRY(guarded);
   if (member->role == Role::kNone || member->role == Role::kSource) {
-    CO_TRY(
-        co_await clearNotes(ledger, {kResyncNote, kSendingNote, kCoverageNote, Progress::kNote}));
+    CO_TRY(co_await clearRounds(ledger));
     CO_TRY(co_await store(ledger, Membership{Role::kDemoted, member->id}));
   }
+  if (member->role == Role::kTarget) CO_TRY(co_await countPromotions(ledger, false));
   CO_TRY(co_await ledger.set(kFenceNote, ""));
   std::cout << quotedName(ledger.dir.path) << " is now a target"
             << (guarded ? ", and read-only\n" : "; let no program write to it\n");
@@ -198,16 +277,42 @@ Task<Result<void>> forget(Ledger& ledger) {
   CO_TRY(member);
   if (member->role != Role::kSource) CO_TRY(co_await unprotect(ledger));
   CO_TRY(co_await transfer::discardSpool(ledger));
-  CO_TRY(co_await clearNotes(ledger, {Settings::kNote, Progress::kNote, kSendingNote, kCoverageNote,
-                                      kResyncNote, Membership::kNote, kFenceNote}));
+  CO_TRY(co_await clearRoute(ledger));
+  CO_TRY(
+      co_await clearNotes(ledger, {Settings::kNote, kResyncNote, Membership::kNote, kFenceNote}));
   std::cout << quotedName(ledger.dir.path)
             << " has left its mirror; its files and snapshots stay\n";
   co_return {};
 }
 
-Task<Result<void>> removeAt(Site& site, Directory dir) {
-  CO_TRY(co_await openMirror(site, dir));
-  co_return co_await afterRound(site, dir, forget);
+Task<Result<void>> forgetRoute(Ledger& ledger, std::string name, Routes& routes) {
+  const Route* route = routes.find(name);
+  if (!route) co_return noSuchRoute(ledger.dir, name);
+  Settings rest = routes.stored;
+  std::erase(rest.names, name);
+  if (name == kDefaultTarget)
+    rest = {.host = "", .path = "", .names = rest.names, .holds = rest.holds};
+  CO_TRY(co_await store(ledger, rest));
+  Ledger notes = route->notes;
+  CO_TRY(co_await clearRoute(notes));
+  std::cout << quotedName(ledger.dir.path) << " no longer sends to "
+            << quotedName(route->settings.target())
+            << "; to make that copy writable, run there: cairn mirror rm\n";
+  co_return {};
+}
+
+Task<Result<void>> removeAt(std::optional<std::string> name, Site& site, Directory dir) {
+  auto ledger = co_await openMirror(site, dir);
+  CO_TRY(ledger);
+  if (!name) co_return co_await afterRound(site, dir, forget);
+  auto routes = co_await loadRoutes(*ledger);
+  CO_TRY(routes);
+  const Route* route = routes->find(*name);
+  if (!route) co_return noSuchRoute(dir, *name);
+  const auto work = [&](Ledger& held) {
+    return withRoutes(held, std::bind_front(forgetRoute, std::ref(held), *name));
+  };
+  co_return co_await afterRound(site, dir, work, roundLock(route->notes));
 }
 
 }  // namespace
@@ -230,7 +335,7 @@ Task<Result<void>> allowResync(Env& env, UringReactor&, const Arguments& args) {
 }
 
 Task<Result<void>> removeMirror(Env& env, UringReactor&, const Arguments& args) {
-  return withDirectory(env, args.dir, removeAt);
+  return withDirectory(env, args.dir, std::bind_front(removeAt, args.name));
 }
 
 }  // namespace cairn::tools::mirror

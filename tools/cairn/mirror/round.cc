@@ -12,56 +12,66 @@ namespace {
 
 class SourceRound {
  public:
-  SourceRound(Ledger& ledger, Link& link, std::string id, Settings settings, Progress progress,
+  SourceRound(Ledger& ledger, Link& link, std::string id, Route route, bool mayShare,
               Attempt& attempt)
       : ledger_(ledger),
         link_(link),
         id_(std::move(id)),
-        settings_(std::move(settings)),
-        progress_(std::move(progress)),
+        route_(std::move(route)),
+        mayShare_(mayShare),
         attempt_(attempt) {}
 
   Task<Result<std::string>> run() {
     auto agreed = co_await negotiate();
     CO_TRY(agreed);
-    if (agreed->base.empty()) progress_.syncedNs = 0;  // the target does not exist
-    progress_.snapshot = agreed->base;
+    const std::string base = agreed->base;
+    if (base.empty()) {  // the target does not exist
+      progress_.syncedNs = 0;
+      CO_TRY(co_await notes_.set(Delivered::kNote, ""));
+    }
+    progress_.snapshot = base;
     progress_.kept = agreed->kept;
-    CO_TRY(co_await store(ledger_, progress_));
-    auto resumed = co_await findResumable(agreed->base);
+    CO_TRY(co_await store(notes_, progress_));
+    auto resumed = co_await findResumable(base);
     if (!failedWith(resumed, Errc::kNotFound)) CO_TRY(resumed);
     attempt_.resumed = resumed.has_value();
-    if (!resumed) CO_TRY(co_await dropUnsent(agreed->base));
-    CO_TRY(co_await prune(ledger_, id_, settings_.keep, agreed->base));
+    if (!resumed) CO_TRY(co_await dropUnsent());
+    CO_TRY(co_await locked(&SourceRound::settleOnBase));
 
-    const WallNs startNs = resumed ? resumed->timeNs : site_.fs.mdsTimeNs();
+    startNs_ = resumed ? resumed->timeNs : site_.fs.mdsTimeNs();
     auto idle = co_await isIdle(*agreed);
     CO_TRY(idle);
-    const std::string name = resumed ? resumed->name : *idle ? "" : newSnapshotName(site_, id_);
     if (resumed)
-      CO_TRY(co_await sendRest(*resumed, agreed->base));
+      CO_TRY(co_await sendRest(*resumed, base));
     else if (*idle)
       CO_TRY(co_await link_.send(Link::kIdle));
     else
-      CO_TRY(co_await sendNew(name, agreed->base));
+      CO_TRY(co_await sendNext(base));
     CO_TRY(co_await link_.expect(Link::kDone));
 
     if (!*idle) {
-      progress_.snapshot = name;
+      progress_.snapshot = name_;
+      CO_TRY(co_await store(notes_, progress_));
       CO_TRY(co_await forgetSending());
-      CO_TRY(co_await prune(ledger_, id_, settings_.keep, name));
+      CO_TRY(co_await locked(&SourceRound::settleOnBase));
     }
-    progress_.syncedNs = startNs;
+    progress_.syncedNs = startNs_;
     progress_.error.clear();
-    CO_TRY(co_await store(ledger_, progress_));
-    co_return name;
+    CO_TRY(co_await store(notes_, progress_));
+    co_return name_;
   }
 
  private:
+  Task<Result<void>> locked(Task<Result<void>> (SourceRound::*step)(Routes&)) {
+    return withRoutes(ledger_, std::bind_front(step, this));
+  }
+
   Task<Result<Agreement>> negotiate() {
+    auto routes = co_await loadRoutes(ledger_);
+    CO_TRY(routes);
     auto snapshots = co_await snapshotsOf(ledger_);
     CO_TRY(snapshots);
-    Offer offer{id_, settings_.keep, settings_.every};
+    Offer offer{id_, settings_.keep, settings_.every, {}, routes->holds()};
     for (const Snapshot& snapshot : *snapshots) {
       auto id = co_await Ledger::identify(site_, snapshot);
       if (failedWith(id, Errc::kStale)) continue;  // it was removed meanwhile
@@ -74,23 +84,38 @@ class SourceRound {
     co_return decode<Agreement>(*answer);
   }
 
+  // Notes that the target has the base, and prunes.
+  Task<Result<void>> settleOnBase(Routes& routes) {
+    const Holds holds = routes.holds();
+    if (const Route* own = routes.find(route_.name); own && holds.apply()) {
+      Delivered delivered{own->delivered};
+      std::erase_if(delivered.snapshots, [&](const std::string& s) { return !holds.has(s); });
+      CO_TRY(co_await store(notes_, delivered));
+    }
+    co_return co_await pruneSource(ledger_, id_, progress_.snapshot, routes);
+  }
+
   // Finds the snapshot of a failed round, if the target has a part of it. Errors: kNotFound.
   Task<Result<Snapshot>> findResumable(std::string base) {
     const auto point = transfer::ResumePoint::parse(link_.hint());
-    auto name = co_await ledger_.get(kSendingNote);
-    CO_TRY(name);
-    if (!point || point->snapshot != *name || point->base != base) co_return fail(Errc::kNotFound);
-    co_return co_await transfer::findSnapshot(site_, ledger_.dir, *name);
+    if (!point || point->snapshot != route_.sending || point->base != base)
+      co_return fail(Errc::kNotFound);
+    co_return co_await transfer::findSnapshot(site_, ledger_.dir, route_.sending);
   }
 
   // Removes the snapshot of a failed round. This must wait for the target's answer: if only kDone
   // was lost, that snapshot is now the base.
-  Task<Result<void>> dropUnsent(std::string base) {
-    auto name = co_await ledger_.get(kSendingNote);
-    CO_TRY(name);
-    if (name->empty()) co_return {};
-    if (*name != base && !site_.expired) {
-      auto dropped = co_await transfer::dropSnapshot(site_, ledger_.dir.ino, *name);
+  Task<Result<void>> dropUnsent() {
+    if (route_.sending.empty()) co_return {};
+    co_return co_await locked(&SourceRound::dropUnlessUsed);
+  }
+
+  Task<Result<void>> dropUnlessUsed(Routes& routes) {
+    const std::string& name = route_.sending;
+    for (Route& route : routes.all)
+      if (route.name == route_.name) route.sending.clear();
+    if (name != progress_.snapshot && !routes.holds().has(name) && !site_.expired) {
+      auto dropped = co_await transfer::dropSnapshot(site_, ledger_.dir.ino, name);
       // kPermission: it is locked. Pruning removes it after the lock has ended.
       if (!failedWith(dropped, Errc::kNotFound) && !failedWith(dropped, Errc::kPermission))
         CO_TRY(dropped);
@@ -100,8 +125,8 @@ class SourceRound {
 
   Task<Result<void>> forgetSending() {
     attempt_.unfinished.clear();
-    CO_TRY(co_await ledger_.set(kCoverageNote, ""));
-    co_return co_await ledger_.set(kSendingNote, "");
+    CO_TRY(co_await notes_.set(kCoverageNote, ""));
+    co_return co_await notes_.set(kSendingNote, "");
   }
 
   Task<Result<bool>> isIdle(Agreement agreed) {
@@ -113,23 +138,64 @@ class SourceRound {
     co_return change->path.empty();
   }
 
-  Task<Result<void>> sendNew(std::string name, std::string base) {
-    CO_TRY(co_await link_.send(Link::kStream));
-    CO_TRY(co_await ledger_.set(kSendingNote, name));
-    CO_TRY(co_await transfer::takeSnapshot(site_, ledger_.dir, name));
-    co_return co_await sendStream(name, base, {});
+  // Finds the oldest snapshot after the base that another target has as its base, or is receiving.
+  // A snapshot that has just failed is passed over: it may be too large for this target.
+  Task<Result<std::optional<Snapshot>>> findShared(const Routes& routes) {
+    std::optional<Snapshot> found;
+    if (!mayShare_ || routes.all.size() < 2) co_return found;
+    auto all = co_await snapshotsOf(ledger_);
+    CO_TRY(all);
+    for (const Snapshot& s : *all) {
+      const auto uses = [&](const Route& r) {
+        return s.name == r.progress.snapshot || s.name == r.sending;
+      };
+      if (s.name == progress_.snapshot || s.name == route_.sending)
+        found.reset();
+      else if (!found && isOwnSnapshot(id_, s.name) && std::ranges::any_of(routes.all, uses))
+        found = s;
+    }
+    co_return found;
+  }
+
+  Task<Result<void>> chooseSnapshot(Routes& routes) {
+    auto shared = co_await findShared(routes);
+    CO_TRY(shared);
+    name_ = *shared ? (*shared)->name : newSnapshotName(site_, id_);
+    CO_TRY(co_await notes_.set(kSendingNote, name_));
+    if (*shared) {
+      startNs_ = (*shared)->timeNs;
+      attempt_.sharedAge = age();
+    } else {
+      CO_TRY(co_await transfer::takeSnapshot(site_, ledger_.dir, name_));
+    }
+    co_return {};
+  }
+
+  [[nodiscard]] Duration age() const {
+    return Duration(std::max<WallNs>(0, site_.fs.mdsTimeNs() - startNs_));
+  }
+
+  Task<Result<void>> announceStream() {
+    codec::Encoder body;
+    if (attempt_.resumed || attempt_.sharedAge) body.varint(age().count());
+    co_return co_await link_.send(Link::kStream, body.take());
+  }
+
+  Task<Result<void>> sendNext(std::string base) {
+    CO_TRY(co_await locked(&SourceRound::chooseSnapshot));
+    CO_TRY(co_await announceStream());
+    co_return co_await sendStream(name_, base, {});
   }
 
   Task<Result<void>> sendRest(Snapshot snapshot, std::string base) {
-    attempt_.unfinished = snapshot.name;
-    const WallNs ageNs = std::max<WallNs>(0, site_.fs.mdsTimeNs() - snapshot.timeNs);
+    attempt_.unfinished = name_ = snapshot.name;
     const auto point = transfer::ResumePoint::parse(link_.hint());
     CO_TRY(point);
-    CO_TRY(co_await link_.send(Link::kStream, codec::Encoder().varint(ageNs).take()));
+    CO_TRY(co_await announceStream());
     auto done = co_await sendStream(snapshot.name, base, *point);
     // The token does not fit, so the next round must start anew.
     if (failedWith(done, Errc::kStale) && attempt_.sentBytes == 0 && !site_.expired)
-      CO_TRY(co_await dropUnsent(base));
+      CO_TRY(co_await dropUnsent());
     co_return done;
   }
 
@@ -153,17 +219,22 @@ class SourceRound {
 
   Task<Result<void>> report() {
     nextReport_ = reactor_.now() + 2s;
-    CO_TRY(co_await store(ledger_, progress_));
-    co_return co_await ledger_.set(kCoverageNote, std::to_string(coverage_.doneBytes) + " " +
-                                                      std::to_string(coverage_.totalBytes));
+    CO_TRY(co_await store(notes_, progress_));
+    co_return co_await notes_.set(kCoverageNote, std::to_string(coverage_.doneBytes) + " " +
+                                                     std::to_string(coverage_.totalBytes));
   }
 
   Ledger& ledger_;
   Link& link_;
   const std::string id_;
-  const Settings settings_;
-  Progress progress_;
+  Route route_;  // its `sending` stays that of the previous round
+  const bool mayShare_;
   Attempt& attempt_;
+  Ledger& notes_ = route_.notes;
+  const Settings& settings_ = route_.settings;
+  Progress& progress_ = route_.progress;
+  std::string name_;    // of the snapshot that this round sends
+  WallNs startNs_ = 0;  // the round carries all changes before this time
   transfer::Coverage coverage_;
   Site& site_ = ledger_.site;
   Reactor& reactor_ = site_.env.reactor;
@@ -172,11 +243,9 @@ class SourceRound {
 
 }  // namespace
 
-Task<Result<std::string>> sendRound(Ledger& ledger, Link& link, std::string mirrorId,
-                                    Settings settings, Attempt& attempt) {
-  auto progress = co_await load<Progress>(ledger);
-  CO_TRY(progress);
-  co_return co_await SourceRound(ledger, link, mirrorId, settings, *progress, attempt).run();
+Task<Result<std::string>> sendRound(Ledger& ledger, Link& link, std::string mirrorId, Route route,
+                                    bool mayShare, Attempt& attempt) {
+  co_return co_await SourceRound(ledger, link, mirrorId, route, mayShare, attempt).run();
 }
 
 }  // namespace cairn::tools::mirror

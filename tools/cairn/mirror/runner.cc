@@ -15,7 +15,7 @@ namespace cairn::tools::mirror {
 
 namespace {
 
-// Runs the rounds of one mirror, while it holds kRunnerLock.
+// Runs the rounds for one target of a mirror, while it holds kRunnerLock.
 class Runner {
  public:
   Runner(Env& env, UringReactor& reactor, const Arguments& args)
@@ -24,6 +24,12 @@ class Runner {
   Task<Result<void>> run(Site& site, Directory dir) {
     auto ledger = co_await openMirror(site, dir);
     CO_TRY(ledger);
+    auto notes = co_await routeNotes(*ledger, name_);
+    CO_TRY(notes);
+    notes_.emplace(*notes);
+    auto routes = co_await loadRoutes(*ledger);
+    CO_TRY(routes);
+    wasSet_ = routes->find(name_) != nullptr;
     TaskScope signals(reactor_);
     signals.spawn(watchSignals(signals));
     Result<void> done;
@@ -60,15 +66,15 @@ class Runner {
 
   Task<Result<void>> lockAndRun(Ledger& ledger) {
     client::Filesystem& fs = ledger.site.fs;
-    auto file = co_await fs.open(ledger.file(), O_RDONLY, false, client::ownCaller());
+    auto file = co_await fs.open(notes_->file(), O_RDONLY, false, client::ownCaller());
     CO_TRY(file);
     auto done = co_await fs.lock(file->handle, kRunnerLock, nullptr);
     if (done)
-      done = co_await (args_.once ? catchUp(ledger) : repeat(ledger));
+      done = co_await (args_.once ? catchUp(ledger, 0s) : repeat(ledger));
     else if (failedWith(done, Errc::kWouldBlock))
       done =
-          fail(Errc::kBusy, quotedName(ledger.dir.path) +
-                                " has a runner already; stop the other `cairn mirror run` first");
+          fail(Errc::kBusy, quotedName(ledger.dir.path) + " has a runner already for the target " +
+                                quotedName(name_) + "; stop the other `cairn mirror run` first");
     co_await fs.release(file->handle);
     co_return done;
   }
@@ -82,23 +88,27 @@ class Runner {
       auto member = co_await load<Membership>(ledger);
       CO_TRY(member);
       if (member->role == Role::kNone) break;
-      auto settings = co_await load<Settings>(ledger);
-      CO_TRY(settings);
-      const bool sends = member->role == Role::kSource && !settings->path.empty();
-      if (args_.metrics) CO_TRY(co_await publishLag(ledger, sends, settings->every));
+      auto routes = co_await loadRoutes(ledger);
+      CO_TRY(routes);
+      const Route* route = routes->find(name_);
+      if (std::exchange(wasSet_, route != nullptr) && !route) break;  // the target was removed
+      const bool sends = member->role == Role::kSource && route;
+      if (args_.metrics) publishLag(ledger, sends ? route : nullptr);
       if (!sends) {
         if (std::exchange(due, TimePoint::max()) != TimePoint::max())
-          std::cout << "waiting until the directory is a source and has a target" << std::endl;
+          std::cout << "waiting until the directory is a source and has a target"
+                    << (args_.name ? " with the name " + name_ : "") << std::endl;
         used.reset();
         if (reactor_.now() >= pathCheckDue) {
           pathCheckDue = reactor_.now() + kPathCheckInterval;
           if (auto same = co_await checkPath(ledger.dir); replaced_) co_return same;
         }
-      } else if (reactor_.now() >= due || used != *settings) {
-        used = *settings;
-        const Duration every = settings->inRange() ? settings->every : Settings().every;
+      } else if (reactor_.now() >= due || used != route->settings) {
+        used = route->settings;
+        const Duration every = used->inRange() ? used->every : Settings().every;
         due = reactor_.now() + every;
-        if (auto done = co_await catchUp(ledger)) {
+        if (auto done = co_await catchUp(ledger, every / 2)) {
+          due -= attempt_.sharedAge.value_or(0s);  // sharing must not add to the lag
           retry = kFirstRetry;
         } else if (replaced_) {
           co_return done;
@@ -116,53 +126,61 @@ class Runner {
   }
 
   // The lag is computed at each scrape, so that it also grows while a round hangs.
-  Task<Result<void>> publishLag(Ledger& ledger, bool sends, Duration every) {
-    if (!sends) {
+  void publishLag(Ledger& ledger, const Route* route) {
+    if (!route) {
       env_.metrics.removeGauge("mirror_lag_seconds");
       env_.metrics.removeGauge("mirror_interval_seconds");
-      co_return {};
+      return;
     }
-    auto progress = co_await load<Progress>(ledger);
-    CO_TRY(progress);
-    const Duration lag(std::max<WallNs>(0, ledger.site.fs.mdsTimeNs() - progress->syncedNs));
-    const TimePoint synced = progress->syncedNs == 0 ? started_ : reactor_.now() - lag;
-    const std::string dir = metricLabel("dir", ledger.dir.path);
+    const WallNs syncedNs = route->progress.syncedNs;
+    const Duration lag(std::max<WallNs>(0, ledger.site.fs.mdsTimeNs() - syncedNs));
+    const TimePoint synced = syncedNs == 0 ? started_ : reactor_.now() - lag;
+    std::string labels = metricLabel("dir", ledger.dir.path);
+    if (name_ != kDefaultTarget) labels += "," + metricLabel("target", name_);
     using Seconds = std::chrono::duration<double>;
     env_.metrics.gauge(
         "mirror_lag_seconds", "Time since the start of the last successful round",
-        [&reactor = reactor_, synced] { return Seconds(reactor.now() - synced).count(); }, dir);
+        [&reactor = reactor_, synced] { return Seconds(reactor.now() - synced).count(); }, labels);
     env_.metrics.gauge(
         "mirror_interval_seconds", "Interval between rounds",
-        [every] { return Seconds(every).count(); }, dir);
-    co_return {};
+        [every = route->settings.every] { return Seconds(every).count(); }, labels);
   }
 
   // A resumed round sends an old snapshot. So it goes on failing after a large or unreadable
   // file has been removed from the source.
   [[nodiscard]] Error withWayOut(const Error& error, const Directory& dir) const {
     if (attempt_.unfinished.empty() || error.code == Errc::kInterrupted) return error;
+    // Another target may need the snapshot.
+    const std::string command =
+        targets_ > 1 ? "target: cairn snapshot receive --abort " + quotedName(args_.path)
+                     : "source: cairn snapshot rm " + quotedName(dir.path) + " " +
+                           quotedName(attempt_.unfinished);
     return Error(error.code, (error.message.empty() ? error.text() : error.message) +
                                  ". The next round resumes the same snapshot. To start anew with "
-                                 "the present files, run on the source: cairn snapshot rm " +
-                                 quotedName(dir.path) + " " + quotedName(attempt_.unfinished));
+                                 "the present files, run on the " +
+                                 command);
   }
 
-  // After a success, the target has all changes that were made before the call.
-  Task<Result<void>> catchUp(Ledger& ledger) {
-    CO_TRY(co_await round(ledger));
-    if (attempt_.resumed) CO_TRY(co_await round(ledger));
+  // After a success, the target has all changes that were older than `slack` at the call.
+  Task<Result<void>> catchUp(Ledger& ledger, Duration slack) {
+    CO_TRY(co_await round(ledger, true));
+    if (attempt_.resumed) CO_TRY(co_await round(ledger, true));
+    // A faster target always has a newer snapshot to share, so the number of tries is limited.
+    for (size_t shared = 1; attempt_.sharedAge && *attempt_.sharedAge >= slack; ++shared)
+      CO_TRY(co_await round(ledger, shared < targets_));
     co_return {};
   }
 
-  Task<Result<void>> round(Ledger& ledger) {
+  Task<Result<void>> round(Ledger& ledger, bool mayShare) {
     attempt_ = {};
     CO_TRY(co_await checkSource(ledger));
     auto done = co_await checkPath(ledger.dir);
     if (done)
       done = co_await Ledger::hold(ledger.site, ledger.dir,
-                                   std::bind_front(&Runner::connectAndSend, this));
+                                   std::bind_front(&Runner::connectAndSend, this, mayShare), 0s,
+                                   roundLock(*notes_));
     // The caller prints the round's error, also if it cannot be stored.
-    if (!done && !stop_.isSet()) (void)co_await noteFailure(ledger, done.error());
+    if (!done && !stop_.isSet()) (void)co_await noteFailure(*notes_, done.error());
     co_return done;
   }
 
@@ -188,44 +206,44 @@ class Runner {
   // A client of the source must not be able to aim the runner's logins and keys at another place.
   [[nodiscard]] Result<void> checkSettings(const Settings& stored) const {
     if (stored.host != args_.host || stored.path != args_.path)
-      return fail(Errc::kAccess,
-                  "the mirror's target is " + quotedName(stored.target()) +
-                      ", but this runner was started for " +
-                      quotedName(Settings{args_.host, args_.path}.target()) +
-                      "; give the right one to both `cairn mirror set` and `cairn mirror run`");
+      return fail(Errc::kAccess, "the mirror's target is " + quotedName(stored.target()) +
+                                     ", but this runner was started for " +
+                                     quotedName(Settings{args_.host, args_.path}.target()) +
+                                     "; give the right one to both `cairn mirror set` and `cairn "
+                                     "mirror run`, with the same --name if it has one");
     if (stored.inRange()) return {};
     return fail(Errc::kInvalid,
                 "a stored setting is out of range; give all of them again with: cairn mirror set");
   }
 
-  Task<Result<void>> connectAndSend(Ledger& ledger) {
+  Task<Result<void>> connectAndSend(bool mayShare, Ledger& ledger) {
     auto member = co_await checkSource(ledger);  // only the lock keeps the role from changing
     CO_TRY(member);
-    auto settings = co_await load<Settings>(ledger);
-    CO_TRY(settings);
-    if (settings->path.empty())
-      co_return fail(Errc::kInvalid,
-                     quotedName(ledger.dir.path) +
-                         " has no target; name one with: cairn mirror set DIR TARGET");
-    CO_TRY(checkSettings(*settings));
+    auto routes = co_await loadRoutes(ledger);
+    CO_TRY(routes);
+    targets_ = routes->all.size();
+    const Route* route = routes->find(name_);
+    if (!route) co_return noSuchRoute(ledger.dir, name_);
+    const Settings& settings = route->settings;
+    CO_TRY(checkSettings(settings));
     if (stop_.isSet()) co_return fail(stopped());
-    auto remote = Remote::start(args_, settings->timeout);
+    auto remote = Remote::start(args_, settings.timeout);
     CO_TRY(remote);
-    link_.emplace(reactor_, remote->in, remote->out, settings->timeout);
-    auto sent = co_await sendRound(ledger, *link_, member->id, *settings, attempt_);
+    link_.emplace(reactor_, remote->in, remote->out, settings.timeout);
+    auto sent = co_await sendRound(ledger, *link_, member->id, *route, mayShare, attempt_);
     const Errc fault = link_->fault() ? link_->fault()->code : Errc::kOk;
     co_await link_->close();
     link_.reset();
     const std::string said =
         printable(co_await remote->finish(reactor_, fault == Errc::kTimeout ? 0s : 10s));
-    if (sent) co_return co_await announce(ledger, *sent);
+    if (sent) co_return co_await announce(*sent);
     if (!isLinkLoss(fault)) co_return fail(withWayOut(sent.error(), ledger.dir));
-    co_return fail(fault, quotedName(settings->target()) + ": " + sent.error().message +
+    co_return fail(fault, quotedName(settings.target()) + ": " + sent.error().message +
                               (said.empty() ? "" : " (" + said + ")"));
   }
 
-  Task<Result<void>> announce(Ledger& ledger, std::string sent) {
-    auto progress = co_await load<Progress>(ledger);
+  Task<Result<void>> announce(std::string sent) {
+    auto progress = co_await load<Progress>(*notes_);
     CO_TRY(progress);
     if (std::exchange(kept_, progress->kept) != progress->kept && !kept_.empty())
       std::cerr << "cairn: the target was rolled back; its snapshot " << quotedName(kept_)
@@ -241,6 +259,10 @@ class Runner {
   Env& env_;
   UringReactor& reactor_;
   const Arguments& args_;
+  const std::string name_ = args_.name.value_or(kDefaultTarget);
+  std::optional<Ledger> notes_;  // of the route
+  size_t targets_ = 0;           // of the mirror, in the latest round
+  bool wasSet_ = false;          // the route has existed
   Event stop_{reactor_}, ended_{reactor_};
   const TimePoint started_ = reactor_.now();
   std::optional<Link> link_;  // during a round

@@ -87,6 +87,33 @@ class TargetRound {
     co_return refuse("is being promoted; finish that with: cairn mirror promote");
   }
 
+  // After a failover, the runners of the old source may start again.
+  Task<Result<void>> checkNotReplaced(Ledger& ledger) {
+    if (!offer_.holds.apply()) co_return {};
+    auto member = co_await load<Membership>(ledger);
+    CO_TRY(member);
+    auto stored = co_await load<Settings>(ledger);
+    CO_TRY(stored);
+    if (member->role == Role::kDemoted || offer_.holds.promotions >= stored->holds.promotions)
+      co_return {};
+    co_return refuse(
+        "follows a source that was promoted later; run `cairn mirror demote` on this old source, "
+        "or on the target to let it follow the old source again");
+  }
+
+  // After a promotion, the other sides can follow this one only from these snapshots.
+  Task<Result<void>> storeHolds(Ledger& ledger, std::string incoming) {
+    auto stored = co_await load<Settings>(ledger);
+    CO_TRY(stored);
+    Holds holds = offer_.holds;
+    if (holds.apply()) {
+      holds.add(agreement_.base);
+      holds.add(incoming);
+    }
+    if (std::exchange(stored->holds, holds) == holds) co_return {};
+    co_return co_await store(ledger, *stored);
+  }
+
   // A promotion waits for the ledger's lock, so a slow or hung stream must not keep that lock.
   Task<void> watchFence(Ledger& ledger, Event& ended) {
     while (!co_await ended.waitFor(500ms))
@@ -103,7 +130,7 @@ class TargetRound {
     co_return co_await link_.send(Link::kAgreement, encode(agreement_));
   }
 
-  // A resumed round sends an old snapshot, so its start time moves back by that snapshot's `age`.
+  // A resumed or shared snapshot is older than the round, so the start time moves back by `age`.
   void backdate(std::string_view age) {
     startNs_ -= static_cast<WallNs>(std::min<uint64_t>(codec::Decoder(age).varint(), startNs_));
   }
@@ -121,6 +148,7 @@ class TargetRound {
     auto ledger = co_await Ledger::open(site, *tree);
     CO_TRY(ledger);
     CO_TRY(co_await store(*ledger, Membership{Role::kTarget, offer_.id}));
+    CO_TRY(co_await storeHolds(*ledger, input.snapshot.name));
     auto guarded = co_await setReadOnly(site.mds, tree->ino);
     if (!failedWith(guarded, Errc::kNotSupported)) CO_TRY(guarded);
     co_return co_await complete(*ledger, input.snapshot.name);
@@ -129,6 +157,7 @@ class TargetRound {
   Task<Result<void>> update(Ledger& ledger) {
     CO_TRY(co_await checkRole(ledger.site, ledger.dir));
     CO_TRY(co_await checkFence(ledger));
+    CO_TRY(co_await checkNotReplaced(ledger));
     Event ended(ledger.site.env.reactor);
     TaskScope watcher(ledger.site.env.reactor);
     watcher.spawn(watchFence(ledger, ended));
@@ -143,12 +172,13 @@ class TargetRound {
     auto base = co_await findBase(ledger);
     CO_TRY(base);
     // A full target may need the space of old snapshots before it can do anything else.
-    CO_TRY(co_await prune(ledger, offer_.id, offer_.keep, base->name));
+    CO_TRY(co_await prune(ledger, offer_.id, offer_.keep, base->name, offer_.holds));
     CO_TRY(co_await returnTo(ledger, *base));
     CO_TRY(co_await agree(ledger, base->name));
     auto next = co_await link_.receive();
     CO_TRY(next);
     if (next->kind == Link::kIdle) {
+      CO_TRY(co_await storeHolds(ledger, ""));
       CO_TRY(co_await transfer::discardSpool(ledger));
       if (flagsLifted_) CO_TRY(co_await transfer::restoreFlags(ledger, *base));
       co_return co_await complete(ledger, base->name);
@@ -160,8 +190,9 @@ class TargetRound {
     auto id = co_await Ledger::identify(ledger.site, *base);
     CO_TRY(id);
     if (!input.base || input.base->data != *id) co_return unexpectedMessage();
+    CO_TRY(co_await storeHolds(ledger, input.snapshot.name));
     CO_TRY(co_await transfer::updateTree(ledger, *base, input));
-    CO_TRY(co_await prune(ledger, offer_.id, offer_.keep, input.snapshot.name));
+    CO_TRY(co_await prune(ledger, offer_.id, offer_.keep, input.snapshot.name, offer_.holds));
     co_return co_await complete(ledger, input.snapshot.name);
   }
 
@@ -179,6 +210,18 @@ class TargetRound {
         "copy");
   }
 
+  Task<Result<void>> refuseChanged(Ledger& ledger, std::string base, std::string path) {
+    auto newest = co_await newestOwnSnapshot(ledger, offer_.id);
+    CO_TRY(newest);
+    const std::string ahead = newest->empty() || *newest == base
+                                  ? ""
+                                  : ", and the source lacks its snapshot " + quotedName(*newest);
+    co_return refuse(
+        "has changed since the snapshot " + quotedName(base) + " (at " + quotedName(path) + ")" +
+        ahead + "; to move the changes into a snapshot and go on, run there: cairn mirror resync " +
+        quotedName(to_.path));
+  }
+
   // Makes sure that the directory equals `base`, except for lifted flags.
   Task<Result<void>> returnTo(Ledger& ledger, Snapshot base) {
     auto unfinished = co_await ledger.get(Ledger::kUnfinished);
@@ -192,11 +235,7 @@ class TargetRound {
     CO_TRY(change->noNewFlag);  // a resync would refuse too
     flagsLifted_ = change->onlyLifted;
     if (!change->allowsReceive() && resync->empty())
-      co_return refuse(
-          "has changed since the snapshot " + quotedName(base.name) + " (at " +
-          quotedName(change->path) +
-          "); to move the changes into a snapshot and go on, run there: cairn mirror resync " +
-          quotedName(to_.path));
+      co_return co_await refuseChanged(ledger, base.name, change->path);
     CO_TRY(co_await store(ledger, Membership{Role::kTarget, offer_.id}));
     if (resync->empty()) co_return {};
     CO_TRY(co_await transfer::rollBackTree(ledger, base));

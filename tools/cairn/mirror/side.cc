@@ -108,7 +108,15 @@ Task<Result<std::vector<Snapshot>>> snapshotsOf(Ledger& ledger) {
   co_return all;
 }
 
-Task<Result<void>> prune(Ledger& ledger, std::string mirrorId, uint64_t keep, std::string base) {
+Task<Result<std::string>> newestOwnSnapshot(Ledger& ledger, std::string mirrorId) {
+  auto own = co_await snapshotsOf(ledger);
+  CO_TRY(own);
+  std::erase_if(*own, [&](const Snapshot& s) { return !isOwnSnapshot(mirrorId, s.name); });
+  co_return own->empty() ? "" : own->back().name;
+}
+
+Task<Result<void>> prune(Ledger& ledger, std::string mirrorId, uint64_t keep, std::string base,
+                         Holds holds) {
   auto own = co_await snapshotsOf(ledger);
   CO_TRY(own);
   // Without the base in the list, this process was stalled, and later rounds have run meanwhile.
@@ -119,7 +127,9 @@ Task<Result<void>> prune(Ledger& ledger, std::string mirrorId, uint64_t keep, st
   own->resize(own->size() - std::min<uint64_t>(keep, own->size()));
   for (const Snapshot& old : *own) {
     if (old.number >= baseNumber) break;
-    if (!old.locked) CO_TRY(co_await transfer::dropSnapshot(ledger.site, ledger.dir.ino, old.name));
+    if (old.locked || holds.has(old.name)) continue;
+    CO_TRY(transfer::checkSession(ledger.site));  // without the lock, `holds` may be outdated
+    CO_TRY(co_await transfer::dropSnapshot(ledger.site, ledger.dir.ino, old.name));
   }
   co_return {};
 }

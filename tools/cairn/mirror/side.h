@@ -10,7 +10,10 @@ namespace cairn::tools::mirror {
 
 using cairn::mirror::Agreement;
 using cairn::mirror::decode;
+using cairn::mirror::Delivered;
 using cairn::mirror::encode;
+using cairn::mirror::Holds;
+using cairn::mirror::kDefaultTarget;
 using cairn::mirror::Membership;
 using cairn::mirror::Offer;
 using cairn::mirror::Progress;
@@ -28,7 +31,7 @@ inline constexpr const char* kResyncNote = "mirror.resync";
 inline constexpr const char* kSendingNote = "mirror.sending";
 inline constexpr const char* kCoverageNote = "mirror.coverage";
 
-// `cairn mirror run` holds this lock on the ledger's file. The lock does not conflict with
+// `cairn mirror run` holds this lock on the file of its route. The lock does not conflict with
 // Ledger::hold().
 inline constexpr client::LockRequest kRunnerLock{LockSpace::kFlock, 2, {.type = LockType::kWrite}};
 
@@ -68,8 +71,11 @@ bool isOwnSnapshot(const std::string& mirrorId, const std::string& name);
 // Lists the snapshots of `ledger.dir`, oldest first. Omits snapshots of single files, and of the
 // directories above.
 Task<Result<std::vector<Snapshot>>> snapshotsOf(Ledger& ledger);
+// Returns an empty string if the directory has no snapshot of this mirror.
+Task<Result<std::string>> newestOwnSnapshot(Ledger& ledger, std::string mirrorId);
 // Removes the mirror's own snapshots that are older than the snapshot `base`. The newest snapshots
-// of the mirror always stay; `keep` is their number.
-Task<Result<void>> prune(Ledger& ledger, std::string mirrorId, uint64_t keep, std::string base);
+// of the mirror always stay; `keep` is their number. The held snapshots stay too.
+Task<Result<void>> prune(Ledger& ledger, std::string mirrorId, uint64_t keep, std::string base,
+                         Holds holds);
 
 }  // namespace cairn::tools::mirror

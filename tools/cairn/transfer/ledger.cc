@@ -24,7 +24,8 @@ std::string idNote(uint64_t snapshot) {
 
 }  // namespace
 
-Task<Result<void>> Ledger::hold(Site& site, Directory dir, Work work, Duration patience) {
+Task<Result<void>> Ledger::hold(Site& site, Directory dir, Work work, Duration patience,
+                                LockPiece piece) {
   auto root = co_await site.fs.getattr(kRootInode);
   CO_TRY(root);
   auto all = co_await client::views::findOrMakeDirectory(site.fs, kRootInode, kLedgers, 0700,
@@ -40,7 +41,7 @@ Task<Result<void>> Ledger::hold(Site& site, Directory dir, Work work, Duration p
     co_return fail(Errc::kInvalid,
                    quotedName(dir.path) +
                        " holds the filesystem's own files; name a directory below the root");
-  auto file = co_await lockFile(site, all->ino, ledgerName(dir.ino), dir.path, patience);
+  auto file = co_await lockFile(site, all->ino, ledgerName(dir.ino), dir.path, patience, piece);
   CO_TRY(file);
   Ledger ledger(site, dir, file->attr.ino);
   auto done = co_await ledger.settle();
@@ -52,6 +53,18 @@ Task<Result<void>> Ledger::hold(Site& site, Directory dir, Work work, Duration p
 Task<Result<Ledger>> Ledger::open(Site& site, Directory dir) {
   auto file = co_await site.fs.lookup(kRootInode, kLedgers);
   if (file) file = co_await site.fs.lookup(file->ino, ledgerName(dir.ino));
+  CO_TRY(file);
+  co_return Ledger(site, dir, file->ino);
+}
+
+Task<Result<Ledger>> Ledger::annex(std::string suffix) {
+  auto all = co_await site.fs.lookup(kRootInode, kLedgers);
+  CO_TRY(all);
+  const std::string name = ledgerName(dir.ino) + suffix;
+  auto file = co_await site.fs.lookup(all->ino, name);
+  if (failedWith(file, Errc::kNotFound))
+    file = co_await site.fs.mknod(all->ino, name, S_IFREG | 0644, 0, ownMaker());
+  if (failedWith(file, Errc::kExists)) file = co_await site.fs.lookup(all->ino, name);
   CO_TRY(file);
   co_return Ledger(site, dir, file->ino);
 }

@@ -13,13 +13,18 @@ class Ledger {
   static constexpr const char* kRestored = "restored";
   static constexpr const char* kPartial = "partial";
 
-  // Locks the ledger of `dir` and runs `work`. Creates the ledger if necessary.
+  // Locks the ledger of `dir` and runs `work`. Creates the ledger if necessary. Commands that
+  // do not change the directory can run side by side, if each locks another `piece`.
   // Errors: kBusy if another command still holds the lock after `patience`.
-  static Task<Result<void>> hold(Site& site, Directory dir, Work work, Duration patience = 0s);
+  static Task<Result<void>> hold(Site& site, Directory dir, Work work, Duration patience = 0s,
+                                 LockPiece piece = kWholeFileLock);
   // Opens the ledger of `dir` without locking it. Errors: kNotFound if `dir` has no ledger.
   static Task<Result<Ledger>> open(Site& site, Directory dir);
   // Returns the unique id of a snapshot. A received snapshot has the id of its original.
   static Task<Result<std::string>> identify(Site& site, Snapshot snapshot);
+
+  // Opens or creates a further file of notes. Its name is the ledger's name with `suffix`.
+  Task<Result<Ledger>> annex(std::string suffix);
 
   // Returns an empty string if the note does not exist.
   Task<Result<std::string>> get(std::string note);

@@ -117,13 +117,13 @@ client::Maker ownMaker() {
 }
 
 Task<Result<client::Filesystem::Opened>> lockFile(Site& site, InodeId dir, std::string name,
-                                                  std::string path, Duration patience) {
+                                                  std::string path, Duration patience,
+                                                  LockPiece piece) {
   // The maker is root, because create() opens an existing file only for root.
   auto file = co_await site.fs.create(dir, name, 0644, {.caller = client::ownCaller()}, O_RDWR);
   if (!file) co_return fail(errorAt(path, file.error()));
   LockDeadline deadline(site.env.reactor, patience);
-  auto locked = co_await site.fs.lock(
-      file->handle, {.owner = 1, .piece = {.type = LockType::kWrite}}, deadline.wait);
+  auto locked = co_await site.fs.lock(file->handle, {.owner = 1, .piece = piece}, deadline.wait);
   // The previous holder may have removed the file.
   auto named = co_await site.fs.lookup(dir, name);
   if (locked && named && named->ino == file->attr.ino) co_return file;

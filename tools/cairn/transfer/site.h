@@ -66,10 +66,12 @@ Task<Result<void>> dropSnapshot(Site& site, InodeId dir, std::string name);
 
 // The user and group of this process, as the owner of new files.
 client::Maker ownMaker();
+inline constexpr LockPiece kWholeFileLock{.type = LockType::kWrite};
 // Opens or creates a file, and locks it. Releasing the handle ends the lock. `path` is used only in
 // messages. Errors: kBusy if another command still holds the lock after `patience`.
 Task<Result<client::Filesystem::Opened>> lockFile(Site& site, InodeId dir, std::string name,
-                                                  std::string path, Duration patience = 0s);
+                                                  std::string path, Duration patience = 0s,
+                                                  LockPiece piece = kWholeFileLock);
 // Returns `length` bytes, or fewer at the end of the file.
 Task<Result<std::string>> readBytes(Site& site, OpenFile file, uint64_t offset, uint64_t length);
 Task<Result<void>> writeBytes(Site& site, OpenFile file, uint64_t offset, std::string_view bytes);

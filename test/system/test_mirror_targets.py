@@ -1,0 +1,95 @@
+#!/usr/bin/env python3
+"""A mirror with several targets, through a failover and back. Its sides a, b and c lie in one cluster."""
+# The harness has no annotations.
+# mypy: allow-untyped-calls
+import contextlib
+import glob
+import os
+
+from harness import check, eventually, fingerprint, same, say, write
+from mirrors import mirror, quick_cluster, running, snapshots, status
+
+KIB = 1 << 10
+
+
+def route(source: str, target: str) -> list[str]:
+    return [source, target] + ([] if target == "b" else [f"--name={target}"])
+
+
+def sync(source: str, target: str, new_file: str = "") -> None:
+    if new_file:
+        write(f"{source}/{new_file}", b"new")
+    mirror("run", "--once", *route(source, target))
+    same(fingerprint(source), fingerprint(target), f"{source} and {target}")
+
+
+def second_target() -> None:
+    os.mkdir("a")
+    mirror("set", "a", "b", "--keep=1")
+    sync("a", "b", "first")
+    check("targets" not in status("a"), "one target has a list")
+    mirror("set", "a", "c", "--name=x/y", fails="is not valid", code=2)
+    mirror("set", "a", "b", "--name=c", fails="is a target already")
+    for command in ("set", "status", "rm"):
+        mirror(command, "a", "--name=c", fails="has no target with the name")
+    mirror("set", *route("a", "c"), "--keep=1")
+    told = status("a")
+    health = {target["name"]: target["healthy"] for target in told["targets"]}
+    check(health == {"default": True, "c": False} and not told["healthy"], f"wrong health: {told}")
+    mirror("status", "a", "--name=default")
+    sync("a", "c")
+    check(snapshots("a") == snapshots("b") == snapshots("c"), "the targets get different snapshots")
+
+
+def slow_target() -> None:
+    write("a/large", os.urandom(256 * KIB))
+    mirror("set", *route("a", "c"), "--bwlimit=1KiB")
+    with running(*route("a", "c")) as slow:
+        eventually(lambda: len(snapshots("a")) == 2, "the slow round takes its snapshot")
+        held = set(snapshots("a"))
+        for name in "12":
+            sync("a", "b", name)
+        slow.terminate()
+        slow.wait(60)
+    check(held < set(snapshots("a")) and held < set(snapshots("b")), "a snapshot of the slow target is pruned")
+    check(len(snapshots("a")) == 3, f"too much is held: {snapshots('a')}")
+    mirror("set", *route("a", "c"), "--bwlimit=0")
+    sync("a", "c", "only-on-c")
+
+
+def failover() -> None:
+    mirror("promote", "b")
+    mirror("set", *route("b", "c"), "--keep=1")
+    mirror("run", "--once", *route("b", "c"), fails="the source lacks its snapshot")
+    mirror("resync", "c")
+    sync("b", "c", "after")
+    check(glob.glob("c/.snap/before-rollback-*/only-on-c"), "the newer target has lost its file")
+    mirror("run", "--once", *route("a", "c"), fails="promoted later")
+    check(status("b")["held_snapshots"], "the old source's base is not held")
+
+
+def failback() -> None:
+    mirror("demote", "a")
+    mirror("resync", "a")
+    mirror("set", *route("b", "a"), "--keep=1")
+    sync("b", "a")
+    check("held_snapshots" not in status("b"), "the hold does not end")
+    mirror("demote", "b")
+    mirror("promote", "a")
+    sync("a", "c", "back")
+    sync("a", "b")  # its second round ends the inherited hold
+
+
+def removal() -> None:
+    with running("a", "b") as runner:
+        eventually(lambda: status("a")["running"], "the runner starts")
+        mirror("rm", "a", "--name=default")
+        check(runner.wait(60) == 0, "the runner of a removed target fails")
+    sync("a", "c", "last")
+    check(snapshots("a", "mirror-") == snapshots("c", "mirror-") == [status("a")["snapshot"]], "holds are left")
+
+
+with quick_cluster("mirror_targets") as cluster, contextlib.chdir(cluster.mount):
+    for part in (second_target, slow_target, failover, failback, removal):
+        say(part.__name__)
+        part()

@@ -1,0 +1,48 @@
+// A *route* is what a source stores about one of its targets (README.md).
+#pragma once
+
+#include "tools/cairn/mirror/side.h"
+
+namespace cairn::tools::mirror {
+
+struct Route {
+  std::string name;
+  Ledger notes;
+  Settings settings = {};  // without the fields that describe the whole mirror
+  Progress progress = {};
+  std::string sending = {};                 // see kSendingNote
+  std::vector<std::string> delivered = {};  // see Delivered; ends with the last known base
+};
+
+// All routes of a directory, as they were stored at one time.
+struct Routes {
+  Settings stored;              // of the ledger itself
+  std::vector<Route> all = {};  // lacks the default route if that has no target
+
+  // Returns null if there is no such route.
+  [[nodiscard]] const Route* find(const std::string& name) const;
+  // The snapshots that no side may prune. Empty for a mirror with one target.
+  [[nodiscard]] Holds holds() const;
+};
+
+Task<Result<Routes>> loadRoutes(Ledger& ledger);
+// The error for a name that Routes::find() does not know.
+std::unexpected<Error> noSuchRoute(const Directory& dir, const std::string& name);
+// Opens the notes of a route. Creates their file if necessary.
+Task<Result<Ledger>> routeNotes(Ledger& ledger, std::string name);
+// The part of the ledger's lock that a round of this route holds.
+LockPiece roundLock(const Ledger& notes);
+
+using RoutesWork = std::function<Task<Result<void>>(Routes&)>;
+// Runs `work` while no other process changes the settings, chooses a snapshot to send, or prunes.
+// All runners wait for it, so `work` must not use a link. Lock order: the ledger's lock is first.
+Task<Result<void>> withRoutes(Ledger& ledger, RoutesWork work);
+
+// Prunes the source after a target has confirmed `base`, and ends holds that are no longer needed.
+// Requires: the call is inside withRoutes().
+Task<Result<void>> pruneSource(Ledger& ledger, std::string mirrorId, std::string base,
+                               Routes& routes);
+// The snapshots of Settings::holds that exist.
+Task<Result<std::vector<std::string>>> inheritedSnapshots(Ledger& ledger, const Routes& routes);
+
+}  // namespace cairn::tools::mirror
