@@ -22,10 +22,6 @@ Result<Record> mirrorNote(StateMachine& state, InodeId ledger) {
   return mirror::decode<Record>(*bytes);
 }
 
-std::string mirrorSubject(InodeId dir) {
-  return "inode." + std::to_string(dir.value);
-}
-
 std::string lagProblem(bool source, Duration every, std::optional<Duration> lag) {
   if (!lag && source) return "";  // the first copy may take days
   if (lag && *lag < mirror::lagLimit(every)) return "";
@@ -38,6 +34,10 @@ std::string lagProblem(bool source, Duration every, std::optional<Duration> lag)
 }
 
 }  // namespace
+
+std::string MirrorWatch::Watched::subject() const {
+  return "inode." + std::to_string(dir.value) + (target.empty() ? "" : "." + target);
+}
 
 void MirrorWatch::look() {
   std::vector<Dentry> page;
@@ -57,34 +57,58 @@ void MirrorWatch::look() {
 void MirrorWatch::examine(const Dentry& ledger) {
   InodeId dir;
   std::from_chars(ledger.name.data(), ledger.name.data() + ledger.name.size(), dir.value);
-  if (ledger.name != ledgerName(dir)) return;
+  const std::string prefix = ledgerName(dir) + kRouteInfix;
+  const Watched watched{dir,
+                        ledger.name.starts_with(prefix) ? ledger.name.substr(prefix.size()) : ""};
+  if (ledger.name != ledgerName(dir) && !mirror::isValidTargetName(watched.target)) return;
   // A ledger outlives its directory.
   const auto inode = state_.inode(dir);
   if (!inode || !inode->isDirectory() || inode->nlink == 0) return;
   std::string problem =
-      problemOf(dir, ledger.ino)
+      problemOf(watched, ledger.ino)
           .value_or("has records that this server cannot read; see: cairn mirror status");
   if (problem.empty()) return;
-  troubled_[dir].problem = std::move(problem);
-  troubled_[dir].pass = pass_;
+  if (!watched.target.empty()) problem = "to the target " + watched.target + " " + problem;
+  troubled_[watched].problem = std::move(problem);
+  troubled_[watched].pass = pass_;
 }
 
-Result<std::string> MirrorWatch::problemOf(InodeId dir, InodeId ledger) {
-  const auto member = mirrorNote<mirror::Membership>(state_, ledger);
+Result<mirror::Role> MirrorWatch::roleOf(const Watched& watched) {
+  using mirror::Role;
+  auto ledger = state_.lookup(kRootInode, kLedgers);
+  if (ledger) ledger = state_.lookup(ledger->ino, ledgerName(watched.dir));
+  if (!ledger) return Role::kNone;
+  const auto member = mirrorNote<mirror::Membership>(state_, ledger->ino);
   TRY(member);
-  if (member->role == mirror::Role::kNone) return "";
+  if (member->role != Role::kSource) return watched.target.empty() ? member->role : Role::kNone;
+  const auto settings = mirrorNote<mirror::Settings>(state_, ledger->ino);
+  TRY(settings);
+  const bool expected = watched.target.empty()
+                            ? !settings->path.empty() || settings->names.empty()
+                            : std::ranges::count(settings->names, watched.target) != 0;
+  return expected ? Role::kSource : Role::kNone;
+}
+
+Result<std::string> MirrorWatch::problemOf(const Watched& watched, InodeId ledger) {
+  const auto role = roleOf(watched);
+  TRY(role);
+  if (*role == mirror::Role::kNone) return "";
   const auto progress = mirrorNote<mirror::Progress>(state_, ledger);
   TRY(progress);
-  Observed& seen = observed_[dir];
+  Observed& seen = observed_[watched];
   observe(seen, *progress);
-  const bool source = member->role == mirror::Role::kSource;
+  const bool source = *role == mirror::Role::kSource;
   Duration every = progress->every;
+  std::string wayOut = "end the mirror: cairn mirror rm";
   if (source) {
     const auto settings = mirrorNote<mirror::Settings>(state_, ledger);
     TRY(settings);
     if (settings->path.empty())
       return "has no target; name one with `cairn mirror set`, or end the mirror: cairn mirror rm";
     every = settings->every;
+    if (!watched.target.empty() || !settings->names.empty())
+      wayOut = "remove the target: cairn mirror rm --name " +
+               (watched.target.empty() ? mirror::kDefaultTarget : watched.target);
   }
   every = std::clamp<Duration>(every, 1s, 365 * 24h);
   const Duration slack = std::min<Duration>(every, 1h);
@@ -100,7 +124,7 @@ Result<std::string> MirrorWatch::problemOf(InodeId dir, InodeId ledger) {
   // A job that calls `cairn mirror run --once` has no runner between its rounds.
   const bool stopped = source && !hasRunner(ledger);
   if (stopped && (!lag || (first ? now - first->endedAt : *lag) >= every + slack))
-    problem = "has no runner; start `cairn mirror run`, or end the mirror: cairn mirror rm";
+    problem = "has no runner; start `cairn mirror run`, or " + wayOut;
   // An error stays in the record during the whole next round, even if that round works.
   if (seen.firstFailure &&
       (stopped || !problem.empty() || seen.lastFailure - *seen.firstFailure >= kMirrorRetriesFor))
@@ -138,24 +162,24 @@ bool MirrorWatch::hasRunner(InodeId ledger) const {
 void MirrorWatch::findPaths() {
   std::vector<InodeId> named;
   bool due = env_.reactor.now() >= pathsDue_;
-  for (const auto& [dir, troubled] : troubled_) {
+  for (const auto& [watched, troubled] : troubled_) {
     if (named.size() == kMirrorsWithOwnAlert) break;
-    named.push_back(dir);
+    named.push_back(watched.dir);
     due |= troubled.path.empty();
   }
   if (!due) return;
   pathsDue_ = env_.reactor.now() + 10s;
-  for (size_t i = 0; const std::string& path : paths_.of(state_, named))
-    troubled_.at(named[i++]).path = path.substr(0, kMirrorTextBytes);
+  for (auto next = troubled_.begin(); const std::string& path : paths_.of(state_, named))
+    (next++)->second.path = path.substr(0, kMirrorTextBytes);
 }
 
 void MirrorWatch::judge(Health& out) const {
-  for (size_t count = 0; const auto& [dir, seen] : observed_) {
+  for (size_t count = 0; const auto& [watched, seen] : observed_) {
     if (!seen.undecided) continue;
-    out.undecided.emplace_back("mirror", mirrorSubject(dir));
+    out.undecided.emplace_back("mirror", watched.subject());
     if (count++ == kMirrorsWithOwnAlert) out.undecided.emplace_back("mirror", "");
   }
-  for (size_t count = 0; const auto& [dir, troubled] : troubled_) {
+  for (size_t count = 0; const auto& [watched, troubled] : troubled_) {
     if (++count > kMirrorsWithOwnAlert) {
       out.alerts.push_back({"mirror", "",
                             "in all, " + std::to_string(troubled_.size()) +
@@ -163,7 +187,7 @@ void MirrorWatch::judge(Health& out) const {
       break;
     }
     const std::string text = "the mirror of " + quotedName(troubled.path) + " " + troubled.problem;
-    out.alerts.push_back({"mirror", mirrorSubject(dir), closestUtf8(printable(text))});
+    out.alerts.push_back({"mirror", watched.subject(), closestUtf8(printable(text))});
   }
 }
 

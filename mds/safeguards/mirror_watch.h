@@ -21,6 +21,14 @@ class MirrorWatch {
   void judge(Health& out) const;
 
  private:
+  struct Watched {
+    InodeId dir;
+    std::string
+        target;  // the name of a source's target; empty for the default one, and on a target
+
+    [[nodiscard]] std::string subject() const;
+    auto operator<=>(const Watched&) const = default;
+  };
   struct Troubled {
     std::string problem;  // the alert's text after "the mirror of DIR "
     std::string path;     // only of mirrors with an alert of their own
@@ -40,8 +48,10 @@ class MirrorWatch {
     uint64_t pass = 0;
   };
   void examine(const Dentry& ledger);
+  // The role of the directory. kNone if the directory does not send to that target.
+  Result<mirror::Role> roleOf(const Watched& watched);
   // Empty if the mirror works or has time left to recover, or if the ledger belongs to no mirror.
-  Result<std::string> problemOf(InodeId dir, InodeId ledger);
+  Result<std::string> problemOf(const Watched& watched, InodeId ledger);
   void observe(Observed& seen, const mirror::Progress& progress) const;
   [[nodiscard]] bool hasRunner(InodeId ledger) const;
   void findPaths();
@@ -49,8 +59,8 @@ class MirrorWatch {
   Env& env_;
   StateMachine& state_;
   const LockTable& locks_;
-  std::map<InodeId, Troubled> troubled_;  // by directory
-  std::map<InodeId, Observed> observed_;  // by directory
+  std::map<Watched, Troubled> troubled_;
+  std::map<Watched, Observed> observed_;
   LoadPaths paths_;
   TimePoint pathsDue_;
   uint64_t pass_ = 0, cookie_ = 0;

@@ -79,6 +79,34 @@ TEST_CASE_FIXTURE(MirrorWatchRig, "mirror watch: a source needs a target and rou
   CHECK(told().contains("cannot read"));
 }
 
+TEST_CASE_FIXTURE(MirrorWatchRig, "mirror watch: each target of a source has its own alert") {
+  addSource();
+  const InodeId first = ledger;
+  note(mirror::Settings{.host = "near", .path = "/home", .names = {"far"}});
+  const InodeId dir = state().lookup(kRootInode, "home")->ino;
+  ledger = inoOf(client.create(ledgers, ledgerName(dir) + kRouteInfix + "far"));
+  note(mirror::Settings{"far", "/home", 1h});
+  CHECK(told().contains("/home to the target far has no runner"));
+  CHECK(health.alerts.at(0).topic() != health.alerts.at(1).topic());
+  startRunner();
+  CHECK(!toldAtLag(2h).contains("far"));
+  CHECK(toldAtLag(4h).contains("far is over 3h behind"));
+  ledger = first;
+  SUBCASE("the default target is removed") {
+    note(mirror::Settings{.host = "", .path = "", .names = {"far"}});
+    CHECK(told().contains("far"));
+  }
+  SUBCASE("the named target is removed") {
+    note(mirror::Settings{"near", "/home"});
+    CHECK(!told().contains("far"));
+  }
+  SUBCASE("the source is demoted") {
+    note(mirror::Membership{mirror::Role::kDemoted});
+    CHECK(!told().contains("far"));
+  }
+  CHECK(health.alerts.size() == 1);
+}
+
 TEST_CASE_FIXTURE(MirrorWatchRig, "mirror watch: a target misses its source") {
   add("home", mirror::Role::kTarget);
   CHECK(toldAtLag(14min) == "");
