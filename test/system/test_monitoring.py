@@ -95,7 +95,7 @@ with c:
     os.mkdir(f"{c.mount}/source")
     os.mkdir(f"{c.mount}/s3")
     write(f"{c.mount}/disk", bytes(4096))
-    mirror = [f"{c.mount}/source", f"{c.mount}/copy"]
+    mirror = [f"{c.mount}/source", f"{c.mount}/copy", "--name=far"]
     c.cairn("mirror", "set", *mirror)
     mds = c.status()["mds"][0]["addr"]
     with contextlib.ExitStack() as processes:

@@ -273,7 +273,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: The mirror of {{ $labels.dir }} is {{ $value | humanizeDuration }} behind.
+          summary: The mirror of {{ $labels.dir }}{{ with $labels.target }} to {{ . }}{{ end }} is {{ $value | humanizeDuration }} behind.
           action: Run `cairn mirror status {{ $labels.dir }}`.
 
       # Mounts
