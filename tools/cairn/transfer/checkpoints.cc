@@ -20,12 +20,13 @@ struct CheckpointSchedule {
   ResumePoint point = input.resumed.value_or(ResumePoint::atStart(input.snapshot, input.base));
   ResumePoint stored = point;
   uint64_t dueBytes = kFirstCheckpointBytes;
-  TimePoint due = site.env.reactor.now() + kCheckpointInterval;
+  TimePoint storedAt = site.env.reactor.now();
   bool receiverFailed = false;
 
-  Task<Result<void>> run() {
+  Task<Result<void>> run(Duration expendable) {
     auto done = co_await input.drain(std::bind_front(&CheckpointSchedule::put, this));
     if (receiverFailed || stored.items == 0) co_return done;
+    if (done && site.env.reactor.now() - storedAt < expendable) co_return done;
     auto taken = co_await checkpoint();
     co_return done ? taken : done;
   }
@@ -33,7 +34,8 @@ struct CheckpointSchedule {
   Task<Result<void>> put(Step step) {
     point.pass(step);
     auto done = co_await sink(std::move(step));
-    if (done && (input.bytesRead() >= dueBytes || site.env.reactor.now() >= due))
+    if (done &&
+        (input.bytesRead() >= dueBytes || site.env.reactor.now() - storedAt >= kCheckpointInterval))
       done = co_await checkpoint();
     receiverFailed = !done;
     co_return done;
@@ -44,7 +46,7 @@ struct CheckpointSchedule {
     CO_TRY(co_await take(point));
     stored = point;
     dueBytes = UINT64_MAX;  // later checkpoints depend only on the time
-    due = site.env.reactor.now() + kCheckpointInterval;
+    storedAt = site.env.reactor.now();
     co_return {};
   }
 };
@@ -52,9 +54,9 @@ struct CheckpointSchedule {
 }  // namespace
 
 Task<Result<void>> drainWithCheckpoints(Site& site, StreamInput& input, StepSink sink,
-                                        TakeCheckpoint take) {
+                                        TakeCheckpoint take, Duration expendable) {
   CheckpointSchedule schedule{site, input, std::move(sink), std::move(take)};
-  co_return co_await schedule.run();
+  co_return co_await schedule.run(expendable);
 }
 
 Result<void> admitStream(const StreamInput& input, const std::string& token,

@@ -9,9 +9,10 @@ namespace cairn::tools::transfer {
 using TakeCheckpoint = std::function<Task<Result<void>>(const ResumePoint&)>;
 
 // Like input.drain(), but calls `take` from time to time, and when the input ends or breaks. A
-// short stream gets no checkpoint.
+// short stream gets no checkpoint. Nor does the end of a whole stream, if the previous checkpoint
+// is younger than `expendable`: that part is cheap to send again.
 Task<Result<void>> drainWithCheckpoints(Site& site, StreamInput& input, StepSink sink,
-                                        TakeCheckpoint take);
+                                        TakeCheckpoint take, Duration expendable = 0s);
 
 // Call before the first step. `token` is that of the last checkpoint of `path`, or empty.
 // Errors: kStale if the stream resumes at another point.

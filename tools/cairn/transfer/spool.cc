@@ -85,7 +85,7 @@ class SpoolWriter {
       CO_TRY(co_await put(*input.base));
     }
     CO_TRY(co_await drainWithCheckpoints(site_, input, std::bind_front(&SpoolWriter::put, this),
-                                         std::bind_front(&SpoolWriter::checkpoint, this)));
+                                         std::bind_front(&SpoolWriter::checkpoint, this), 2s));
     CO_TRY(co_await put({.kind = Step::kEnd}));
     CO_TRY(co_await writeBuffer());
     CO_TRY(co_await site_.fs.flush(file_));
@@ -100,7 +100,7 @@ class SpoolWriter {
 
  private:
   Task<Result<void>> put(Step step) {
-    buffer_ += encoder_.add(step);
+    encoder_.append(step, buffer_);
     if (buffer_.size() < 256 * kKiB) co_return {};
     co_return co_await writeBuffer();
   }

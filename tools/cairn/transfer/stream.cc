@@ -82,14 +82,7 @@ uint64_t wordAt(std::string_view bytes, size_t offset) {
   return codec::Decoder(bytes.substr(offset)).fixed64();
 }
 
-}  // namespace
-
-std::unexpected<Error> illFormed(const std::string& reason) {
-  return fail(Errc::kBadMessage,
-              "the stream is ill-formed: " + reason + "; make a new one with: cairn snapshot send");
-}
-
-std::string encodeStep(const Step& step) {
+void appendStep(const Step& step, std::string& bytes) {
   const int fields = fieldsOf(step.kind);
   codec::Encoder out;
   out.u8(step.kind);
@@ -103,9 +96,23 @@ std::string encodeStep(const Step& step) {
     out.varint(step.stat.mode).varint(step.stat.uid).varint(step.stat.gid).varint(step.stat.size);
     out.delta(step.stat.mtimeNs, 0).delta(step.atimeNs, 0);
   }
-  if (fields & kData) out.bytes(step.data);
   if (fields & kFlags) out.u8(step.flags);
-  return out.take();
+  if (fields & kData) out.varint(step.data.size());
+  bytes += out.take();
+  if (fields & kData) bytes += step.data;
+}
+
+}  // namespace
+
+std::unexpected<Error> illFormed(const std::string& reason) {
+  return fail(Errc::kBadMessage,
+              "the stream is ill-formed: " + reason + "; make a new one with: cairn snapshot send");
+}
+
+std::string encodeStep(const Step& step) {
+  std::string body;
+  appendStep(step, body);
+  return body;
 }
 
 Result<Step> decodeStep(std::string_view body) {
@@ -142,11 +149,20 @@ Result<Step> decodeStep(std::string_view body) {
 }
 
 std::string StreamEncoder::add(const Step& step) {
+  std::string out;
+  append(step, out);
+  return out;
+}
+
+void StreamEncoder::append(const Step& step, std::string& out) {
   const uint64_t version = resumed_ ? kResumedVersion : withFlags_ ? kFlagsVersion : kPlainVersion;
-  const std::string opening = checksum_ ? "" : std::string(kStreamMagic) + asWord(version);
-  const std::string body = encodeStep(step);
+  if (!checksum_) out.append(kStreamMagic).append(asWord(version));
+  const size_t frame = out.size();
+  out.resize(frame + 2 * kWord);
+  appendStep(step, out);
+  const std::string_view body = std::string_view(out).substr(frame + 2 * kWord);
   checksum_ = checksumOf(body, checksum_.value_or(0));
-  return opening + asWord(body.size()) + asWord(*checksum_) + body;
+  out.replace(frame, 2 * kWord, asWord(body.size()) + asWord(*checksum_));
 }
 
 void StreamDecoder::feed(std::string_view bytes) {

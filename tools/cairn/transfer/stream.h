@@ -74,6 +74,8 @@ class StreamEncoder {
       : withFlags_(withFlags), resumed_(resumed) {}
   // Encodes `step`, and returns the bytes to append to the stream.
   std::string add(const Step& step);
+  // Like `out += add(step)`, but copies the step's data only once.
+  void append(const Step& step, std::string& out);
   // The checksum of the last frame. With it, another encoder can continue the stream.
   [[nodiscard]] uint64_t checksum() const { return checksum_.value_or(0); }
   void continueAfter(uint64_t checksum) { checksum_ = checksum; }

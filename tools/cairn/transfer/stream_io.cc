@@ -92,7 +92,7 @@ Task<Result<void>> StreamOutput::put(Step step) {
     encoder_.emplace(step.declaresFlags(), header_.back().kind == Step::kResume);
     for (const Step& first : header_) buffer_ += encoder_->add(first);
   }
-  buffer_ += encoder_->add(step);
+  encoder_->append(step, buffer_);
   if (buffer_.size() < 64 * kKiB && step.kind != Step::kEnd) co_return {};
   auto written = co_await sink_(buffer_);
   buffer_.clear();
