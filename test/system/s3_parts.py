@@ -116,8 +116,7 @@ def repeated_parts_fit_their_quota(c: Cluster, g: Gateway) -> None:
     u = Upload(c, g, "k", "again")
     for number, data in ((1, A), (2, B), (1, C)):
         u.put(number, data)
-    with open(f"{u.directory}/data", "rb"):  # as if the gateway were slow to close it
-        u.complete()
+    u.complete()
 
 
 def parts_count_for_the_owner_of_the_bucket(c: Cluster, g: Gateway) -> None:

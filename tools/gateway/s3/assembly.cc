@@ -143,7 +143,10 @@ Task<Outcome<File>> assembleOnce(Call& call, Upload upload, std::vector<ChosenPa
   if (copied) co_return draft;
   if (copied.error().code == kQuotaExceeded) {
     // Closing the draft would return its share of the quota too late for vacateSlots().
-    CO_TRY(co_await call.store.truncate((*draft)->attr.ino));
+    client::AttrChange change;
+    change.size = 0;
+    change.caller = call.store.caller;
+    CO_TRY(co_await call.store.fs.setattr((*draft)->attr.ino, change));
   }
   co_return fail(copied.error());
 }

@@ -229,7 +229,6 @@ Task<Outcome<bool>> vacateSlots(Call& call, Attr upload) {
   CO_TRY(parts);
   for (const auto& [name, record] : *parts)
     CO_TRY(co_await moveOutOfSlot(call, upload, file, name, record));
-  CO_TRY(co_await store.truncate(file->attr.ino));
   CO_TRY(co_await store.fs.unlink(upload.ino, kSlotFile, store.caller));
   co_return true;
 }

@@ -85,7 +85,10 @@ Task<Outcome<void>> StorageClasses::assign(Store& store, Attr inode, std::string
     co_return Outcome<void>{};
   if (S_ISREG(inode.mode)) {
     // A new file already has a chunk in its directory's pool. A truncation frees that chunk.
-    CO_TRY(co_await store.truncate(inode.ino));
+    client::AttrChange change;
+    change.size = 0;
+    change.caller = store.caller;
+    CO_TRY(co_await store.fs.setattr(inode.ino, change));
   }
   auto set = co_await mds_.ask([&](schema::MdsRequest::Builder request) {
     client::writeCaller(store.caller, request.initCaller());

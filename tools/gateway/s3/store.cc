@@ -135,14 +135,6 @@ Task<Outcome<void>> Store::rewriteRecord(Object object) {
   return setAttribute(object.attr.ino, kRecordXattr, object.record.encode());
 }
 
-Task<Outcome<void>> Store::truncate(InodeId ino) {
-  client::AttrChange change;
-  change.size = 0;
-  change.caller = caller;
-  CO_TRY(co_await fs.setattr(ino, change));
-  co_return Outcome<void>{};
-}
-
 client::Maker Store::makerIn(const Attr& directory) const {
   return {.uid = directory.uid, .gid = directory.gid, .umask = 0, .caller = caller};
 }

@@ -79,8 +79,6 @@ class Store {
   // Creates a *draft*: a file without a name. It gets the directory's permissions, except the
   // execute bits. Returns null if the directory no longer exists.
   Task<Outcome<File>> draft(Attr directory);
-  // Empties a file. Unlike a close or an unlink, this frees its share of the quotas at once.
-  Task<Outcome<void>> truncate(InodeId ino);
   // Makes the draft durable, and stores `record` with it. If `record` has no ETag, the object gets
   // one from etagWithoutMd5().
   Task<Outcome<Object>> seal(File draft, Record record);
