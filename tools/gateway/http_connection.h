@@ -50,6 +50,7 @@ class HttpConnection final : Timer {
   void authenticated() { guest_.leave(); }
   // Makes the next reply the last one. If no request begins soon, the connection ends without one.
   void drain();
+  [[nodiscard]] bool draining() const { return draining_; }
   // Makes the connection end soon. Further reads fail, and each send waits only 2 s for the peer.
   // A handler that sends a long body must test stopped().
   void stop();

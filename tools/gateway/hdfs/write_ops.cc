@@ -150,6 +150,9 @@ Answer changeFile(Call& call, Answer (*work)(Call&, File)) {
 
 // A client may skip the first step.
 Answer createFile(Call& call) {
+  // The second step would find the port closed, and the file would stay empty.
+  if (!call.secondStep() && call.http.draining())
+    co_return share::refuse(503, "the gateway is stopping; repeat the request");
   auto ino = co_await (call.request.number("fileid") ? begunFile(call) : beginFile(call));
   CO_TRY(ino);
   if (!call.secondStep()) co_return call.redirect({{"fileid", std::to_string(ino->value)}});
