@@ -44,6 +44,7 @@ s3:
   directory: s3 # of the buckets, at the top of the filesystem
   role: confined # of the gateways' key; mount: for a directory that has files; admin: also for lifecycle transitions
   settings: {} # of [gateway] in cairn.conf(5), like {s3_domain: s3.example.org}
+  drainDelaySeconds: 5 # how long a pod that ends still accepts connections; a cloud's load balancer may need 30
   drainSeconds: 30 # how long a pod that ends waits for running requests
   serviceType: ClusterIP # or NodePort, or LoadBalancer
   serviceAnnotations: {}

@@ -29,7 +29,7 @@ spec:
     spec:
       {{- include "cairn.pod" . | nindent 6 }}
       {{- include "cairn.pullSecrets" . }}
-      terminationGracePeriodSeconds: {{ add $s3.drainSeconds 40 }} # the delay, the drain, and 30 s for the cluster
+      terminationGracePeriodSeconds: {{ add $s3.drainDelaySeconds $s3.drainSeconds 35 }} # 30 s are for the cluster
       nodeSelector: {{ merge (dict "kubernetes.io/os" "linux") $s3.nodeSelector | toJson }}
       tolerations: {{ toJson $s3.tolerations }}
       topologySpreadConstraints:
@@ -60,7 +60,7 @@ spec:
           command: [cairn-gateway]
           args:
             - --set=gateway.mds={{ $servers }}
-            - --set=gateway.drain_delay=5s # new connections arrive until each node has seen that the pod ends
+            - --set=gateway.drain_delay={{ int $s3.drainDelaySeconds }}s
             - --set=gateway.drain_time={{ int $s3.drainSeconds }}s
             - --set=gateway.key=/run/s3/key
             - --set=gateway.metrics_listen=0.0.0.0:7711
