@@ -1,9 +1,8 @@
 {{/* The values of s3, as JSON. After `helm upgrade --reuse-values`, the defaults of values.yaml may be absent. */}}
 {{- define "cairn.s3" }}
   {{- $s3 := dict "replicas" 2 "directory" "s3" "role" "confined" "drainSeconds" 30 "drainDelaySeconds" 5
-                  "serviceType" "ClusterIP"
-                  "serviceAnnotations" dict "settings" dict "nodeSelector" dict "tolerations" list
-                  "resources" (dict "requests" (dict "cpu" "100m" "memory" "512Mi")) }}
+                  "serviceType" "ClusterIP" "serviceAnnotations" dict "settings" dict "nodeSelector" dict
+                  "tolerations" list "resources" (dict "requests" (dict "cpu" "100m" "memory" "512Mi")) }}
   {{- range $key, $value := .Values.s3 }}
     {{- $_ := set $s3 $key $value }}
   {{- end }}
