@@ -58,7 +58,7 @@ Result<void> setxattr(OpContext& ctx, schema::Setxattr::Reader args) {
   else
     TRY(putXattr(ctx, inode, name, value));
   if (inode.view && inode.worm)
-    return fail(Errc::kNotSupported, "a write-once directory cannot hold a view");
+    return fail(Errc::kPermission, "a write-once directory cannot hold a view");
   if (args.getDropSgid()) inode.mode &= ~static_cast<uint32_t>(S_ISGID);
   ctx.changed(inode);
   ctx.replyAttr(inode);

@@ -19,7 +19,7 @@ def make(top: str, keep: str = "1d", after: str = "1h") -> None:
     c.cairn("worm", "set", top, "--keep", keep, "--after", after)
 
 
-def listed(path: str, field: str = "state") -> dict[str, str]:
+def listed(path: str, field: str = "state") -> dict[str, object]:
     return {row["path"]: row[field] for row in map(json.loads, c.cairn("worm", "ls", path, "--json").splitlines())}
 
 
@@ -46,7 +46,7 @@ def only_the_cluster_key_releases() -> None:
     ends = listed("w", "until")
     c.cairn("worm", "seal", "w", "--for", "1s", "--key", key)
     c.cairn("worm", "seal", "w/log", "--for", "forever", "--key", key)
-    check(listed("w", "until") == {**ends, "w/log": None}, "a retention only grows")
+    check(listed("w", "until") == ends | {"w/log": None}, "a retention only grows")
     fails(f"{CAIRN} worm release w --key {key}", "cluster's key")
     c.cairn("trash", "set", "w", "--keep", "1d")
     c.cairn("worm", "release", "w")
@@ -59,6 +59,7 @@ def only_the_cluster_key_releases() -> None:
 def bad_requests() -> None:
     sh(f"mkdir -p full/empty; {CAIRN} view create kv keys")
     make("outer")
+    check("2557d" in c.cairn("worm", "set", "outer", "--keep", "7y"), "leap days count")
     sh("mkdir outer/inner full/.snap/one")
     for words, says in (("worm set full --keep 1d", "cairn cp"), ("worm set full/empty", "--keep"),
                         ("worm set . --keep 1d", "root"), ("worm set keys --keep 1d", "views"),
@@ -70,10 +71,10 @@ def bad_requests() -> None:
 def rollback_and_expiry() -> None:
     make("home/w", keep="10d")
     sh(f"echo 1 | tee home/f home/w/f; {CAIRN} worm seal home/w; mkdir home/.snap/one; rm home/f")
-    c.cairn("snapshot", "rollback", "home@one")
+    c.cairn("snapshot", "rollback", "home", "one")
     sh(f"rm home/f; echo 2 >home/w/new; {CAIRN} expire set home --after 1d")
     before = fingerprint("home")
-    fails(f"{CAIRN} snapshot rollback home@one", "write-once")
+    fails(f"{CAIRN} snapshot rollback home one", "write-once")
     same(before, fingerprint("home"), "the tree after a refused rollback")
     for within, due in (("9d", False), ("11d", True)):
         check(("w/f" in c.cairn("expire", "ls", "home", "--within", within)) == due, f"expiry within {within}")

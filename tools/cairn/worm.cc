@@ -25,7 +25,12 @@ struct Arguments {
 };
 
 Result<uint32_t> parseRetention(const std::string& text) {
-  return text == "forever" ? kForever : parseSeconds(text);
+  constexpr uint32_t kDaySec = 86400;
+  if (text == "forever") return kForever;
+  auto seconds = parseSeconds(text);
+  // Laws count calendar years, so add as many leap days as these years can have.
+  if (seconds && text.ends_with('y')) *seconds += (*seconds / (365 * kDaySec) + 3) / 4 * kDaySec;
+  return seconds;
 }
 
 std::string spanText(uint32_t seconds) {

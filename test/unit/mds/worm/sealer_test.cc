@@ -135,7 +135,7 @@ TEST_CASE_FIXTURE(World, "worm: nothing crosses the border") {
   CHECK(change(changes::rename(kRootInode, "dir", sub, "in")) == Errc::kCrossDevice);
   CHECK(change(changes::rename(sub, "kept", dir, "file", 2)) == Errc::kCrossDevice);
   CHECK(change(changes::rename(kRootInode, "other", dir, "whole")) == Errc::kOk);
-  CHECK(change(changes::setxattr(sub, "user.cairn.kind", "kv")) == Errc::kNotSupported);
+  CHECK(change(changes::setxattr(sub, "user.cairn.kind", "kv")) == Errc::kPermission);
   CHECK(set(dir, 1h, 1h) == Errc::kNotEmpty);
   CHECK(set(sub, 1h, 1h) == Errc::kInvalid);
 }
