@@ -78,14 +78,14 @@ Call openSession(Context& c, const char* mds, const char* keyFile, uint32_t time
   auto options = takeOptions(c, optionText != nullptr ? optionText : "", machine.nodename);
   CO_TRY(options);
   options->mds = std::move(*addresses);
-  const bool batches = options->batches;
+  c.batches = options->batches;
   auto mounted = co_await client::Filesystem::mount(
       c.env, std::move(*options),
       {.mountPoint = "libcairn", .host = machine.nodename, .pid = c.maker.caller.pid});
   CO_TRY(mounted);
   c.fs = std::move(*mounted);
   c.root = c.fs->root();
-  Outcome<> ready = client::checkBatchKey(c.env, batches);
+  Outcome<> ready = client::checkBatchKey(c.env, c.batches);
   if (ready && !subdirectory.empty()) ready = co_await changeRoot(c, subdirectory);
   if (!ready) (void)co_await c.fs->unmount();
   CO_TRY(ready);
@@ -94,7 +94,9 @@ Call openSession(Context& c, const char* mds, const char* keyFile, uint32_t time
 
 Call closeSession(Context& c) {
   for (const auto& [fd, descriptor] : c.descriptors) descriptor->interruptLocks();
-  CO_TRY(co_await c.fs->unmount());
+  const auto ended = co_await c.fs->unmount();
+  if (c.firstLoss) co_return fail(*c.firstLoss);
+  CO_TRY(ended);
   co_return 0;
 }
 
@@ -103,7 +105,11 @@ Call setUmask(Context& c, uint32_t mask) {
 }
 
 Call sync(Context& c) {
-  CO_TRY(co_await c.fs->sync());
+  const auto synced = co_await c.fs->sync();
+  // The core reports the loss of a closed file once, and the file may be another thread's.
+  if (c.batches && !synced && !c.firstLoss) c.firstLoss = synced.error();
+  if (c.firstLoss) co_return fail(*c.firstLoss);
+  CO_TRY(synced);
   co_return 0;
 }
 

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 
 #include "client/api/cache_slot.h"
@@ -47,6 +48,8 @@ struct Context {
   InodeId root = {};                            // paths start here
   Duration timeout = {};                        // 0: none
   bool readOnly = false;
+  bool batches = false;
+  std::optional<Failure> firstLoss = {};  // see sync()
   client::Maker maker = {};
   std::map<int, std::shared_ptr<Descriptor>> descriptors = {};
   int lastFd = 0;
