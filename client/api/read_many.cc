@@ -7,6 +7,8 @@
 #include <cstdlib>
 #include <memory>
 #include <span>
+#include <utility>
+#include <vector>
 
 #include "client/api/calls.h"
 #include "common/reactor/pulse.h"
@@ -53,7 +55,12 @@ Call readOpenFile(Context& c, int fd, cairn_read& r) {
 Call readByPath(Context& c, cairn_read& r) {
   const auto fd = co_await open(c, r.path, O_RDONLY, 0);
   CO_TRY(fd);
-  const auto done = co_await readOpenFile(c, *fd, r);
+  Outcome<int64_t> done;
+  try {
+    done = co_await readOpenFile(c, *fd, r);
+  } catch (...) {
+    done = fail(caughtFailure());
+  }
   (void)co_await close(c, *fd);  // has nothing to store
   co_return done;
 }
@@ -63,14 +70,20 @@ Task<void> workThrough(Context& c, ReadList& list) {
   for (bool timedOut = false; !timedOut && list.next < list.reads.size();) {
     const size_t index = list.next++;
     const TimePoint start = c.reactor.now();
-    const int64_t& result = list.reads[index].result;
+    cairn_read& r = list.reads[index];
+    const bool allocates = r.data == nullptr;
     Outcome<int64_t> done = refuse(ESTALE);
-    for (int i = 0; i < kPathTries && !done && done.error().number == ESTALE; ++i)
-      done = co_await readByPath(c, list.reads[index]);
+    try {
+      co_await yield(c.reactor);  // cached reads never wait, and would delay recalls
+      for (int i = 0; i < kPathTries && !done && done.error().number == ESTALE; ++i)
+        done = co_await readByPath(c, r);
+    } catch (...) {
+      if (allocates) std::free(std::exchange(r.data, nullptr));
+      done = fail(caughtFailure());
+    }
     list.finish(index, std::move(done));
     timedOut =
-        result == -EIO && c.timeout != Duration::zero() && c.reactor.now() - start >= c.timeout;
-    co_await yield(c.reactor);  // cached reads never wait, and would delay recalls
+        r.result == -EIO && c.timeout != Duration::zero() && c.reactor.now() - start >= c.timeout;
   }
 }
 
@@ -85,8 +98,12 @@ Call readMany(Context& c, cairn_read* reads, size_t count, uint32_t concurrency,
   if (concurrency == 0) concurrency = kDefaultConcurrency;
   ReadList list{.reads = {reads, count}, .firstFailure = *first};
   TaskScope workers(c.reactor);
-  for (size_t i = 0; i < count && i < concurrency; ++i) workers.spawn(workThrough(c, list));
-  co_await workers.join();
+  // Making a task can throw, so all are made before the first one starts.
+  std::vector<Task<void>> tasks;
+  for (size_t i = 0; i < count && i < concurrency; ++i) tasks.push_back(workThrough(c, list));
+  Task<void> joined = workers.join();
+  for (Task<void>& task : tasks) workers.spawn(std::move(task));
+  co_await std::move(joined);
   while (list.next < count) list.finish(list.next++, refuse(ECANCELED));
   co_return list.failures;
 }
