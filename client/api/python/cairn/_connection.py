@@ -11,6 +11,16 @@ import weakref
 from . import _native
 
 
+class ProcessLock:
+    """A lock for each process, because a fork could copy a single lock while it is held."""
+
+    def __init__(self) -> None:
+        self._locks: dict[int, threading.RLock] = {}
+
+    def held(self) -> contextlib.AbstractContextManager[bool]:
+        return self._locks.setdefault(os.getpid(), threading.RLock())
+
+
 class Connection:
     """A cairn_fs. It ends with close(), with its last reference, or with the process."""
 

@@ -14,7 +14,7 @@ from stat import S_ISDIR, S_ISREG
 from typing import IO, Any, Literal, NamedTuple, overload
 
 from . import _native
-from ._connection import Connection
+from ._connection import Connection, ProcessLock
 from ._file import RawFile, buffered, flags_of, raw_of
 from ._native import Path, encode
 from ._options import Value, option_text
@@ -46,6 +46,10 @@ class Filesystem:
 
         `options` are those of libcairn(3), such as ro=True or cache_bytes="1GiB".
         """
+        self._configure(mds, key_file, timeout, options)
+        self._connection()
+
+    def _configure(self, mds: str, key_file: Path | None, timeout: float | None, options: dict[str, Value]) -> None:
         if timeout is not None and timeout <= 0:
             raise ValueError("the timeout must be positive, or None")
         self._arguments = (encode(mds), os.path.abspath(encode(key_file)) if key_file else None,
@@ -53,10 +57,13 @@ class Filesystem:
         self._umask: int | None = None
         self._closed = False
         self._connections: dict[int, Connection] = {}  # by process id
-        self._connection()
+        self._lock = ProcessLock()
 
     def __getstate__(self) -> dict[str, Any]:
-        return {**self.__dict__, "_connections": {}}
+        return {**self.__dict__, "_connections": {}, "_lock": None}
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        self.__dict__.update(state, _lock=ProcessLock())
 
     def __enter__(self) -> Filesystem:
         return self
@@ -67,19 +74,25 @@ class Filesystem:
     def close(self) -> None:
         """Closes all files, and disconnects."""
         self._closed = True
-        if connection := self._connections.pop(os.getpid(), None):
-            connection.close()
+        self._disconnect()
+
+    def _disconnect(self) -> None:
+        with self._lock.held():
+            if connection := self._connections.pop(os.getpid(), None):
+                connection.close()
 
     def _connection(self) -> Connection:
-        if self._closed:
-            raise ValueError("operation on a closed Filesystem")
         if known := self._connections.get(os.getpid()):
             return known
-        # No lock, which a fork could copy while it is held. If two threads connect, one connection is dropped.
-        connection = Connection(*self._arguments)
-        if self._umask is not None:
-            _native.call("umask", connection.handle, self._umask)
-        return self._connections.setdefault(os.getpid(), connection)
+        with self._lock.held():  # a second connection would reserve a second disk cache
+            if self._closed:
+                raise ValueError("operation on a closed Filesystem")
+            if os.getpid() not in self._connections:
+                connection = Connection(*self._arguments)
+                if self._umask is not None:
+                    _native.call("umask", connection.handle, self._umask)
+                self._connections[os.getpid()] = connection
+            return self._connections[os.getpid()]
 
     def _call(self, name: str, path: Path, *arguments: object, path2: Path | None = None) -> int:
         return _native.call(name, self._connection().handle, encode(path), *arguments, path=path, path2=path2)
