@@ -1,35 +1,84 @@
 """An fsspec filesystem for cairn://HOST:PORT/PATH. Only this module needs fsspec."""
 import contextlib
 import datetime
+import errno
+import functools
 import os
 import shutil
 import stat
+import weakref
 from collections.abc import Iterable
 from typing import IO, Any
 
 import fsspec  # type: ignore
 
+from ._connection import ProcessLock
 from ._filesystem import Filesystem
-from ._options import NAMES
+from ._options import NAMES, Value
 from ._reads import Range
 
 _SCHEME = "cairn://"
 
 
-class CairnFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
+class _Client(Filesystem):
+    """Connects at its first use, and again after close(), because fsspec keeps its instances in a cache."""
+
+    def __init__(self, mds: str, key_file: str | None, timeout: float | None, options: dict[str, Value]) -> None:
+        self._configure(mds, key_file, timeout, options)
+
+    def close(self) -> None:
+        self._disconnect()
+
+
+# fsspec makes an instance for each thread, but a sync must cover all threads, and one disk cache is enough.
+_clients: weakref.WeakValueDictionary[object, _Client] = weakref.WeakValueDictionary()
+_clients_lock = ProcessLock()
+
+
+class _Sharing(type(fsspec.AbstractFileSystem)):  # type: ignore[misc]
+    """Passes skip_instance_cache on to __init__(). The metaclass of fsspec removes it."""
+
+    def __call__(cls, *arguments: Any, **options: Any) -> Any:
+        if not options.get("skip_instance_cache"):
+            return super().__call__(*arguments, **options)
+        instance = super().__call__(*arguments, _shared=False, **options)
+        del instance.storage_options["_shared"]
+        return instance
+
+
+@functools.cache
+def _base_returns_errors() -> bool:
+    """In some releases, such as 2022.11, cat_ranges() raises in spite of on_error="return". Callers rely on that."""
+    class Failing(fsspec.AbstractFileSystem):  # type: ignore[misc]
+        def cat_file(self, *arguments: Any, **options: Any) -> bytes:
+            raise FileNotFoundError
+
+    try:
+        Failing().cat_ranges(["file"], [0], [1], on_error="return")
+    except FileNotFoundError:
+        return False
+    return True
+
+
+class CairnFileSystem(fsspec.AbstractFileSystem, metaclass=_Sharing):  # type: ignore[misc]
     """Takes the arguments of cairn.Filesystem. `mds` defaults to $CAIRN_CLUSTER."""
 
     protocol = "cairn"
     root_marker = "/"
 
     def __init__(self, mds: str | None = None, key_file: str | None = None, timeout: float | None = None,
-                 **options: Any) -> None:
+                 *, _shared: bool = True, **options: Any) -> None:
         super().__init__(**options)
         mds = mds or os.environ.get("CAIRN_CLUSTER")
         if not mds:
             raise ValueError("no cluster is named: use cairn://HOST:PORT/PATH, or set CAIRN_CLUSTER")
         # fsspec and its callers add keywords of their own.
-        self.client = Filesystem(mds, key_file, timeout, **{name: options[name] for name in options if name in NAMES})
+        self.client = _Client(mds, key_file, timeout, {name: options[name] for name in options if name in NAMES})
+        if _shared:
+            *server, words = self.client._arguments
+            with _clients_lock.held():
+                self.client = _clients.setdefault((*server, frozenset(words.split(b","))), self.client)
+        self.client._connection()
 
     @classmethod
     def _strip_protocol(cls, path: Any) -> Any:
@@ -99,8 +148,11 @@ class CairnFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
         paths = self.expand_path(path, recursive=recursive)
         if not isinstance(path, list) and paths == [self._strip_protocol(path)]:
             return self.cat_file(paths[0], **options)
-        found = self.cat_ranges(paths, options.get("start"), options.get("end"),
-                                on_error="raise" if on_error == "raise" else "return")
+        found = self._read_ranges(paths, options.get("start"), options.get("end"), on_error != "raise")
+        # Also with "return", because fsspec's mapper asks for that and then omits the errors itself.
+        for one, data in zip(paths, found):
+            if isinstance(data, OSError) and data.errno == errno.ECANCELED:
+                raise OSError(data.errno, "not read, because earlier reads timed out; check the cluster", one)
         return {one: data for one, data in zip(paths, found) if on_error == "return" or isinstance(data, bytes)}
 
     def cat_ranges(self, paths: list[str], starts: Any, ends: Any, max_gap: int | None = None,
@@ -109,6 +161,9 @@ class CairnFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
             return list(super().cat_ranges(paths, starts, ends, max_gap, on_error=on_error, **options))
         if not isinstance(paths, list):
             raise TypeError("cat_ranges takes a list of paths")
+        return self._read_ranges(paths, starts, ends, on_error == "return" and _base_returns_errors())
+
+    def _read_ranges(self, paths: list[str], starts: Any, ends: Any, return_errors: bool) -> list[bytes | OSError]:
         starts, ends = (list(each) if isinstance(each, Iterable) else [each] * len(paths) for each in (starts, ends))
         if not len(paths) == len(starts) == len(ends):
             raise ValueError("cat_ranges needs one start and one end for each path")
@@ -118,10 +173,10 @@ class CairnFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
             try:
                 ranges[index] = self._range(self._strip_protocol(path), starts[index] or 0, ends[index])
             except OSError as error:
-                if on_error != "return":
+                if not return_errors:
                     raise
                 results[index] = error
-        results.update(zip(ranges, self.client.read_many(ranges.values(), return_errors=on_error == "return")))
+        results.update(zip(ranges, self.client.read_many(ranges.values(), return_errors=return_errors)))
         return [results[index] for index in range(len(paths))]
 
     def _range(self, path: str, start: int, end: int | None) -> Range:
