@@ -17,15 +17,17 @@ from errno import ECANCELED, EFAULT, EINVAL, EIO, EISDIR, ENOENT
 from pathlib import Path
 from typing import Any
 
-from harness import Cluster, check, say, sh, skip
+from harness import SETTINGS, Cluster, check, eventually, say, sh, skip
 from library_random import Comparison, outcome
 from library_tools import ENVIRONMENT, ROOT, cairn, libcairn
 from view_tools import equal
 
 LARGE = os.urandom((2 << 20) + 5)
 FILES = {f"/set/{number}": os.urandom(number * 100) for number in range(80)}
+# Leases must not lapse while a daemon is stopped.
+LONG_LEASES = SETTINGS.replace("[mds]", '[mds]\nclient_lease = "30s"\nosd_lease = "30s"')
 FSSPEC_USE = """
-import itertools, pickle, sys, fsspec, cairn.fsspec
+import concurrent.futures, errno, itertools, pickle, sys, fsspec, cairn.fsspec
 fs = pickle.loads(pickle.dumps(fsspec.filesystem("cairn", mds=sys.argv[1] + ":/set", ro=True, auto_mkdir=True)))
 data = fs.cat("1")
 assert fs.cat("7*", start=3) == fsspec.AbstractFileSystem.cat(fs, "7*", start=3)
@@ -38,6 +40,19 @@ for call in (lambda: fs.cat(["1", "no"]), lambda: fs.rm("1")):
         call()
     except OSError as error:
         print(error.strerror)
+def ending(function, *arguments, **options):
+    try:
+        return type(function(*arguments, **options))
+    except OSError as error:
+        return error.errno
+assert ending(fs.cat_ranges, ["no"], [0], [1]) == ending(fsspec.AbstractFileSystem.cat_ranges, fs, ["no"], [0], [1])
+other = concurrent.futures.ThreadPoolExecutor().submit(type(fs), **fs.storage_options).result()
+assert other.client is fs.client is not type(fs)(**fs.storage_options, skip_instance_cache=True).client
+other.client.close()
+assert fs.cat("1") == data
+fs.client.read_many = lambda *_, **__: [OSError(errno.ECANCELED, "")]
+for many in (fs.cat, fs.get_mapper("/").getitems):
+    assert ending(many, ["1"], on_error="omit") == errno.ECANCELED
 """
 
 
@@ -154,6 +169,8 @@ def parallel() -> None:
 
 def disk_cache() -> None:
     def work(warm: bool) -> None:
+        with ThreadPoolExecutor(3) as pool:  # the threads take one slot
+            list(pool.map(ours.stat, ["set"] * 3))
         equal(ours.read_many(FILES), list(FILES.values()))
         counters = ours.counters()
         equal((counters["disk_cache_hit_bytes"] > 0, counters["disk_cache_miss_bytes"] > 0), (warm, not warm))
@@ -177,6 +194,9 @@ def disk_cache() -> None:
     put(fs, "set/2", data := os.urandom(200))
     with ours:
         equal(ours.read_many(["set/2"]), [data])
+    for slot in Path(c.root, "cache").iterdir():
+        os.chown(slot, 1, 1)
+    connect(disk_cache=f"{c.root}/cache", disk_cache_bytes="64MiB").close()
 
 
 def many_reads() -> None:
@@ -200,14 +220,19 @@ def many_reads() -> None:
 
 
 def reads_in_an_outage() -> None:
-    with connect(timeout=2) as ours, stopped(c.osd_names()[0]):
+    def impatient() -> cairn.Filesystem | None:
+        with contextlib.suppress(OSError):  # the timeout also limits the connect
+            return connect(timeout=2)
+        return None
+
+    with eventually(impatient, "a connection") as ours, stopped(c.osd_names()[0]):
         failed = ours.read_many([("large", 8192, 1)] * 50, concurrency=2, return_errors=True)
     equal([getattr(one, "errno", one) for one in failed], [EIO] * 2 + [ECANCELED] * 48)
 
 
 if os.geteuid() != 0:
     skip("needs root, because the library checks no permissions")
-with Cluster("library_jobs", osds=1, replicas=1, osd_size="512MiB") as c:
+with Cluster("library_jobs", osds=1, replicas=1, osd_size="512MiB", settings=LONG_LEASES) as c:
     mds = c.status()["mds"][0]["addr"]
     with connect() as fs:
         for part in (bad_options, batch, read_only, subdirectory, limits, parallel, disk_cache, many_reads,
