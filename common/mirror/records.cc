@@ -38,13 +38,17 @@ void fields(Delivered& r, auto visit) {
 // The *tail* of a record has the fields that only a mirror with several targets needs.
 void tailFields(auto&, auto) {}
 
+bool needsTail(const Holds& holds) {
+  return holds.apply() || holds.promotions != 0;
+}
+
 void tailFields(Settings& r, auto visit) {
-  visit(!r.names.empty() || r.holds.apply(), r.names, r.holds.promotions, r.holds.targets,
+  visit(!r.names.empty() || needsTail(r.holds), r.names, r.holds.promotions, r.holds.targets,
         r.holds.snapshots);
 }
 
 void tailFields(Offer& r, auto visit) {
-  visit(r.holds.apply(), r.holds.promotions, r.holds.targets, r.holds.snapshots);
+  visit(needsTail(r.holds), r.holds.promotions, r.holds.targets, r.holds.snapshots);
 }
 
 struct FieldWriter : codec::Encoder {

@@ -53,7 +53,10 @@ Task<Result<void>> clearRounds(Ledger& ledger) {
 Task<Result<void>> countPromotions(Ledger& ledger, bool promoted) {
   auto stored = co_await load<Settings>(ledger);
   CO_TRY(stored);
-  stored->holds.promotions = promoted ? stored->holds.promotions + 1 : 0;
+  Holds& holds = stored->holds;
+  // A mirror with one target begins no count, because older releases could not read it.
+  if (holds.promotions == 0 && !holds.apply() && stored->names.empty()) co_return {};
+  holds.promotions = promoted ? holds.promotions + 1 : 0;
   co_return co_await store(ledger, *stored);
 }
 

@@ -60,7 +60,7 @@ const Route* Routes::find(const std::string& name) const {
 Holds Routes::holds() const {
   Holds holds = stored.holds;
   holds.targets = std::max<uint64_t>(holds.targets, all.size());
-  if (!holds.apply()) return {};
+  if (!holds.apply()) return {.promotions = holds.promotions};
   for (const Route& route : all) {
     holds.add(route.sending);
     // A route paired with itself gives its base.

@@ -21,7 +21,7 @@ struct Routes {
 
   // Returns null if there is no such route.
   [[nodiscard]] const Route* find(const std::string& name) const;
-  // The snapshots that no side may prune. Empty for a mirror with one target.
+  // The snapshots that no side may prune. A mirror with one target has none.
   [[nodiscard]] Holds holds() const;
 };
 

@@ -89,7 +89,6 @@ class TargetRound {
 
   // After a failover, the runners of the old source may start again.
   Task<Result<void>> checkNotReplaced(Ledger& ledger) {
-    if (!offer_.holds.apply()) co_return {};
     auto member = co_await load<Membership>(ledger);
     CO_TRY(member);
     auto stored = co_await load<Settings>(ledger);
