@@ -177,7 +177,6 @@ class TargetRound {
     auto next = co_await link_.receive();
     CO_TRY(next);
     if (next->kind == Link::kIdle) {
-      CO_TRY(co_await storeHolds(ledger, ""));
       CO_TRY(co_await transfer::discardSpool(ledger));
       if (flagsLifted_) CO_TRY(co_await transfer::restoreFlags(ledger, *base));
       co_return co_await complete(ledger, base->name);
@@ -235,6 +234,8 @@ class TargetRound {
     flagsLifted_ = change->onlyLifted;
     if (!change->allowsReceive() && resync->empty())
       co_return co_await refuseChanged(ledger, base.name, change->path);
+    // Before the role: a demoted side may have a higher count of promotions than its source.
+    CO_TRY(co_await storeHolds(ledger, base.name));
     CO_TRY(co_await store(ledger, Membership{Role::kTarget, offer_.id}));
     if (resync->empty()) co_return {};
     CO_TRY(co_await transfer::rollBackTree(ledger, base));
