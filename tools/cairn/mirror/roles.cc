@@ -103,6 +103,9 @@ Task<Result<void>> storeRoute(const Arguments& args, Ledger& ledger, std::string
   const std::string name = args.name.value_or(kDefaultTarget);
   auto notes = co_await routeNotes(ledger, name);
   CO_TRY(notes);
+  // An only target has its base just in Progress, which a change of its address or role clears.
+  if (routes.all.size() == 1 && !routes.find(name))
+    CO_TRY(co_await store(routes.all[0].notes, Delivered{routes.all[0].delivered}));
   if (name == kDefaultTarget || routes.find(name)) co_return co_await storeSettings(args, *notes);
   // The file may be that of a removed target.
   CO_TRY(co_await clearRoute(*notes));
