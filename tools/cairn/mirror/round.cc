@@ -131,11 +131,25 @@ class SourceRound {
 
   Task<Result<bool>> isIdle(Agreement agreed) {
     if (!agreed.current || attempt_.resumed) co_return false;
+    auto behind = co_await isBehindOthers();
+    CO_TRY(behind);
+    if (*behind) co_return false;
     auto base = co_await transfer::findSnapshot(site_, ledger_.dir, agreed.base);
     CO_TRY(base);
     auto change = co_await transfer::findChange(ledger_, *base);
     CO_TRY(change);
     co_return change->path.empty();
+  }
+
+  // True if another target has a newer snapshot. Even if it has the same files, a failover needs it.
+  Task<Result<bool>> isBehindOthers() {
+    auto routes = co_await loadRoutes(ledger_);
+    CO_TRY(routes);
+    // A failing target takes a snapshot at each attempt. Those would displace this one's history.
+    for (Route& route : routes->all) route.sending.clear();
+    auto shared = co_await findShared(*routes);
+    CO_TRY(shared);
+    co_return shared->has_value();
   }
 
   // Finds the oldest snapshot after the base that another target has as its base, or is receiving.
