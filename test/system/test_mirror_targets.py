@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A mirror with several targets, through a failover and back. Its sides a, b and c lie in one cluster."""
+"""A mirror with several targets, through a failover and back. Its sides a to d lie in one cluster."""
 # The harness has no annotations.
 # mypy: allow-untyped-calls
 import contextlib
@@ -81,6 +81,9 @@ def failback() -> None:
 
 
 def removal() -> None:
+    mirror("rm", "a", "--name=c")
+    mirror("set", *route("a", "c"), "--keep=1")
+    sync("a", "c")  # the count of promotions has survived
     with running("a", "b") as runner:
         eventually(lambda: status("a")["running"], "the runner starts")
         mirror("rm", "a", "--name=default")
@@ -89,7 +92,33 @@ def removal() -> None:
     check(snapshots("a", "mirror-") == snapshots("c", "mirror-") == [status("a")["snapshot"]], "holds are left")
 
 
+def moved_target() -> None:
+    """The first target is down while a second one is added, and returns with a new address."""
+    mirror("rm", "a", "--name=c")
+    mirror("set", "a", "c", "--keep=1")
+    mirror("run", "--once", "a", "c")
+    mirror("set", *route("a", "d"), "--keep=1")
+    os.rename("b", "removed")
+    os.rename("c", "b")
+    mirror("set", "a", "b")
+    sync("a", "d", "moved")
+    sync("a", "b")
+
+
+def third_target() -> None:
+    """The first copy of an idle source is interrupted."""
+    mirror("set", *route("a", "c"), "--keep=1", "--bwlimit=1KiB")
+    with running(*route("a", "c")) as slow:
+        eventually(lambda: status("a")["targets"][-1]["bytes_sent"], "the first copy begins")
+        slow.terminate()
+        slow.wait(60)
+    mirror("set", *route("a", "c"), "--bwlimit=0")
+    for target in "cbd":
+        sync("a", target)
+    check(len({status(target)["snapshot"] for target in "bcd"}) == 1, "the targets end at different snapshots")
+
+
 with quick_cluster("mirror_targets") as cluster, contextlib.chdir(cluster.mount):
-    for part in (second_target, slow_target, failover, failback, removal):
+    for part in (second_target, slow_target, failover, failback, removal, moved_target, third_target):
         say(part.__name__)
         part()
