@@ -141,7 +141,7 @@ class SourceRound {
     co_return change->path.empty();
   }
 
-  // True if another target has a newer snapshot. Even if it has the same files, a failover needs it.
+  // True if another target has a newer snapshot. A failover needs it even if no file differs.
   Task<Result<bool>> isBehindOthers() {
     auto routes = co_await loadRoutes(ledger_);
     CO_TRY(routes);
