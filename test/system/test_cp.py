@@ -180,6 +180,59 @@ def as_a_user() -> None:
     check(done["copied"] == done["updated"] == 0, f"other owners are no difference: {done}")
 
 
+def deletes() -> None:
+    here("mkdir -p d/gone/deep d/dir/in d/both && cd d && touch gone/deep/f both/a both/b file && ln -s ../outside link")
+    cp("d", "m/d")
+    here("mkdir m/d/.snap/s && cd d && rm -r gone dir file link both/a && mkdir file link && touch dir file/f link/f")
+    before, outside = names("m/d"), fingerprint(f"{public}/m/outside")
+    planned = cp("--delete", "--dry-run", "d", "m/d")
+    doomed = sorted(change["path"][4:] for change in planned["changes"] if change["action"] == "delete")
+    check(doomed == sorted(set(before) - {"both", "both/b"}), f"{planned}")
+    check("--max-delete 8" in cp("--delete", "--max-delete", "7", "d", "m/d", code=1)["told"], "too many")
+    check(names("m/d") == before, "a dry run and a refused run change nothing")
+    done = cp("--delete", "--max-delete", "8", "d", "m/d")
+    check((done["deleted"], done["copied"]) == (8, planned["copied"]), f"{done}")
+    equal("d", "m/d")
+    same(outside, fingerprint(f"{public}/m/outside"), "behind a removed link")
+    here("touch m/d/extra && touch -r d m/d")
+    cp("--delete", "--dry-run", "--verify", "d", "m/d", code=1)
+    cp("--delete", "m/d/.snap/s", "m/d")
+    equal("m/d/.snap/s", "m/d")
+
+
+def deletes_with_care() -> None:
+    here(f"""mkdir -p void holder/bound m/p/old/point m/p/in/in m/p/.cairn-s3 && touch m/p/in/in/f m/p/old/a.o m/p/old/a.c &&
+         {CAIRN} view create kv m/p/kv && echo v > m/p/kv/key""")
+    before = names("m/p")
+    with mounted(f"{public}/holder/bound", "mount", "--bind", f"{public}/m/p/in"):
+        for source in ("m/p/in", f"{c.mount}/p/in/in", "holder/bound/in", "holder", "void"):
+            told = cp("--delete", source, "m/p", code=1)["told"]
+            check(("is empty" if source == "void" else "shows files of m/p") in told and names("m/p") == before, told)
+    for shown in ("m/p", "m"):
+        with mounted(f"{public}/holder/bound", "mount", "--bind", f"{public}/{shown}"):
+            check("shows files" in cp("--delete", "holder", "m/p", code=1)["told"] and names("m/p") == before, shown)
+    check("shows files" in cp("--delete", "m/d/both/.snap/s", "m/d", code=1)["told"], "a snapshot of a subdirectory")
+    with mounted(f"{public}/m/p/old/point", "mount", "--bind", f"{public}/m/d/both"):
+        done = cp("--delete", "--max-delete", "9", "--exclude", "*.o", "void", "m/p", code=1)
+    check(done["errors"] == 3 and names("m/d/both") == ["a", "b"], f"{done}")
+    check(set(before) - set(names("m/p")) == {"in", "in/in", "in/in/f", "old/a.c"}, f"left: {names('m/p')}")
+
+    here("""mkdir -p left/.volumes m/moved/dir m/moved/.volumes && cd m/moved && echo only | tee file dir/f .volumes/v &&
+         ln -s $PWD/file $PWD/dir ../../left && ln -s ../.. way""")
+    done = cp("--delete", "m/moved/way/left", "m/moved", code=1)
+    check((done["errors"], done["deleted"]) == (3, 1), f"{done}")
+    check(here("cd m/moved && cat file dir/f .volumes/v") == "only\n" * 3, "a volume and data that was moved by hand stay")
+
+    here("rm u/fixed/b")
+    for mode in ("700", "744"):
+        here(f"chmod {mode} u/fixed")
+        cp("--delete", "u", "m/u", user=USER, code=1)
+        check(names("m/u/fixed") == ["a", "b"], "an unreadable source is not an empty one")
+    here("chmod 555 u/fixed m/u/fixed")
+    cp("--delete", "u", "m/u", user=USER)
+    check(here("ls m/u/fixed; stat -c %a m/u/fixed") == "a\n555\n", "in a read-only copy")
+
+
 @contextlib.contextmanager
 def under_way(source: str, target: str) -> Iterator[subprocess.Popen[str]]:
     """A copy from the mount `slow` that has written a part of a file. The limit holds it there until the block ends."""
@@ -262,6 +315,6 @@ with Cluster("cp", osds=1, replicas=1, osd_size="512MiB", settings=SHORT_LEASE) 
     shutil.copy(CAIRN, public)
     with cairn_mount("m"):
         for part in (keeps_everything, copies_what_differs, shares_blocks, refuses, sees_through_mounts, stays_in_the_target,
-                     trusts_no_old_link, as_a_user, is_interrupted, runs_out_of_room, is_durable):
+                     trusts_no_old_link, as_a_user, deletes, deletes_with_care, is_interrupted, runs_out_of_room, is_durable):
             say(part.__name__.replace("_", " "))
             part()

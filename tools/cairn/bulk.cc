@@ -1,6 +1,7 @@
 #include "tools/cairn/bulk.h"
 
 #include <CLI/CLI.hpp>
+#include <climits>
 
 #include "tools/cairn/bulk/commands.h"
 
@@ -18,10 +19,19 @@ void addCpCommand(CLI::App& app, int& exitCode) {
   c->add_option("--exclude", o->excluded, "Leave out the entries that match; may be repeated")
       ->type_name("PATTERN")
       ->allow_extra_args(false);
-  c->add_flag("-n,--dry-run", o->dryRun, "List what would be copied, and change nothing");
+  c->add_flag("--delete", o->deletes, "First remove the entries of TARGET that SOURCE lacks");
+  auto most = std::make_shared<size_t>();
+  auto* limit =
+      c->add_option("--max-delete", *most, "Change nothing if more entries would be removed")
+          ->check(CLI::Range(0, INT_MAX))
+          ->needs("--delete");
+  c->add_flag("-n,--dry-run", o->dryRun, "List the changes, and make none");
   c->add_flag("--verify", o->verify, "Compare the contents of all files, new and unchanged");
   c->add_flag("--json", o->json, "Print JSON");
-  c->callback([o, &exitCode] { exitCode = copyTree(*o); });
+  c->callback([o, most, limit, &exitCode] {
+    if (*limit) o->maxDelete = *most;
+    exitCode = copyTree(*o);
+  });
 }
 
 void addDuCommand(CLI::App& app, int& exitCode) {

@@ -3,6 +3,9 @@
 // remaining files. Each function returns its command's exit code.
 #pragma once
 
+#include <cstdint>
+#include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -29,8 +32,12 @@ int removeTrees(const RemovalOptions& options);
 struct CopyOptions {
   std::string source, target;
   std::vector<std::string> excluded;  // patterns
-  bool dryRun = false, verify = false, json = false;
+  std::optional<uint64_t> maxDelete;
+  bool deletes = false, dryRun = false, verify = false, json = false;
 };
+// A dry run calls this for each change, with "copy", "update" or "delete" and the target's path.
+// The calls do not overlap.
+using ChangeSink = std::function<void(const char* action, const std::string& path)>;
 // Either side may be on any filesystem.
 int copyTree(const CopyOptions& options);
 

@@ -1,6 +1,5 @@
 #include "tools/cairn/bulk/copier.h"
 
-#include <fnmatch.h>
 #include <sys/sysmacros.h>
 
 #include <algorithm>
@@ -11,21 +10,11 @@
 #include "common/config/config.h"
 #include "tools/cairn/bulk/copy_attributes.h"
 #include "tools/cairn/bulk/copy_data.h"
+#include "tools/cairn/bulk/exclusion.h"
 
 namespace cairn::tools::bulk {
 
 namespace {
-
-// `path` is relative to the source.
-bool matchesPattern(std::string pattern, const TreeEntry& entry, const std::string& path) {
-  if (pattern.ends_with('/')) {
-    if (entry.type != DT_DIR) return false;
-    pattern.pop_back();
-  }
-  if (!pattern.contains('/')) return ::fnmatch(pattern.c_str(), entry.name.c_str(), 0) == 0;
-  const size_t start = pattern.starts_with("./") ? 2 : pattern.starts_with('/') ? 1 : 0;
-  return ::fnmatch(pattern.c_str() + start, path.c_str(), FNM_PATHNAME) == 0;
-}
 
 dev_t specialDevice(const Node& node) {
   return makedev(node.status.stx_rdev_major, node.status.stx_rdev_minor);
@@ -40,11 +29,16 @@ bool mayBeNamedUnsynced(const Node& source, const Node& copy) {
 
 }  // namespace
 
-Copier::Copier(const CopyOptions& options, const CopyEnds& ends, ChangeSink onChange)
+Copier::Copier(const CopyOptions& options, const CopyEnds& ends, const Pruned& pruned,
+               ChangeSink onChange)
     : options_(options),
       ends_(ends),
+      pruned_(pruned),
       onChange_(std::move(onChange)),
-      unsynced_(std::bind_front(&Copier::notDurable, this)) {}
+      unsynced_(std::bind_front(&Copier::notDurable, this)) {
+  counts.deleted = pruned.deleted;
+  counts.errors = pruned.errors;
+}
 
 // ---- Paths and reports ----
 
@@ -100,9 +94,7 @@ bool Copier::begin(TreeEntry& top) {
 
 bool Copier::listed(TreeEntry& entry) {
   if (options_.excluded.empty()) return true;
-  const std::string path = below(entry);
-  const auto matches = [&](const std::string& p) { return matchesPattern(p, entry, path); };
-  if (std::ranges::none_of(options_.excluded, matches)) return true;
+  if (!isExcluded(options_.excluded, below(entry), entry.type == DT_DIR)) return true;
   ++counts.excluded;
   return false;
 }
@@ -128,9 +120,14 @@ Result<Place> Copier::findPlace(const TreeEntry& entry, std::optional<Node>& old
   place.taken = old.has_value();
   if (old && entry.parent && old->type() == S_IFDIR && isSameInode(*old, *ends_.top))
     return fail(Errc::kInvalid, "its copy would be the source itself; use --exclude");
-  if (old && (old->type() == S_IFDIR) != (entry.type == DT_DIR))
+  if (old && entry.type == DT_LNK && leadsInto(entry.at(), entry.name, *old))
+    return fail(Errc::kInvalid, "is a link to " + quotedName(targetPath(entry)) +
+                                    ", and would replace it; use --exclude");
+  if (!old || (old->type() == S_IFDIR) == (entry.type == DT_DIR)) return place;
+  if (!options_.dryRun || !pruned_.replaced.contains(below(entry)))
     return fail(Errc::kExists, quotedName(targetPath(entry)) + " is in the way, and is " +
                                    (entry.type == DT_DIR ? "no" : "a") + " directory; remove it");
+  old.reset();
   return place;
 }
 

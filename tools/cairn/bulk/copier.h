@@ -12,23 +12,21 @@
 #include "tools/cairn/bulk/commands.h"
 #include "tools/cairn/bulk/copy_ends.h"
 #include "tools/cairn/bulk/new_file.h"
+#include "tools/cairn/bulk/pruning.h"
 #include "tools/cairn/bulk/unsynced_files.h"
 
 namespace cairn::tools::bulk {
 
 struct CopyCounts {
   std::atomic<uint64_t> copied = 0, updated = 0, unchanged = 0;  // entries of all kinds
-  std::atomic<uint64_t> excluded = 0, errors = 0, mismatches = 0;
+  std::atomic<uint64_t> deleted = 0, excluded = 0, errors = 0, mismatches = 0;
   std::atomic<uint64_t> copiedBytes = 0, verifiedBytes = 0;
 };
 
 class Copier : public TreeVisitor {
  public:
-  // A dry run calls this for each change, with "copy" or "update" and the target's path. The calls
-  // do not overlap.
-  using ChangeSink = std::function<void(const char* action, const std::string& path)>;
-
-  Copier(const CopyOptions& options, const CopyEnds& ends, ChangeSink onChange);
+  Copier(const CopyOptions& options, const CopyEnds& ends, const Pruned& pruned,
+         ChangeSink onChange);
 
   bool begin(TreeEntry& top) override;
   bool listed(TreeEntry& entry) override;
@@ -86,6 +84,7 @@ class Copier : public TreeVisitor {
 
   const CopyOptions& options_;
   const CopyEnds& ends_;
+  const Pruned& pruned_;
   const ChangeSink onChange_;
   UnsyncedFiles unsynced_;
   std::optional<Node> target_;  // set before any entry below the top is listed

@@ -14,6 +14,7 @@ nlohmann::json copyAsJson(const CopyCounts& c, double seconds) {
   return {{"copied", c.copied.load()},
           {"updated", c.updated.load()},
           {"unchanged", c.unchanged.load()},
+          {"deleted", c.deleted.load()},
           {"excluded", c.excluded.load()},
           {"errors", c.errors.load()},
           {"mismatches", c.mismatches.load()},
@@ -26,6 +27,7 @@ void printCopy(const CopyOptions& options, const CopyCounts& c, double seconds) 
   std::string text = options.dryRun ? "dry run: " : "";
   text += std::to_string(c.copied) + " copied (" + formatBytes(c.copiedBytes) + "), " +
           std::to_string(c.updated) + " updated, " + std::to_string(c.unchanged) + " unchanged";
+  if (options.deletes) text += ", " + std::to_string(c.deleted) + " deleted";
   if (c.excluded != 0) text += ", " + std::to_string(c.excluded) + " excluded";
   if (options.verify) text += ", " + formatBytes(c.verifiedBytes) + " verified";
   if (c.errors != 0)
@@ -37,15 +39,20 @@ void printCopy(const CopyOptions& options, const CopyCounts& c, double seconds) 
 
 int copyTree(const CopyOptions& options) {
   const auto start = std::chrono::steady_clock::now();
-  const auto ends = findEnds(options.source, options.target);
+  // The given path may lead through a link that is deleted.
+  const auto ends =
+      findEnds(options.deletes ? resolved(options.source) : options.source, options.target);
   if (!ends) return exitCodeOf(fail(ends.error()));
   ::umask(0);
   auto changes = nlohmann::json::array();
-  Copier copier(options, *ends, [&](const char* action, const std::string& path) {
+  const ChangeSink onChange = [&](const char* action, const std::string& path) {
     if (options.json) return setName(changes.emplace_back() = {{"action", action}}, "path", path);
     if (::isatty(STDOUT_FILENO) == 1) std::fputs("\r\x1b[K", stdout);  // the line of progress
     std::printf("%-6s %s\n", action, shownName(path).c_str());
-  });
+  };
+  const auto pruned = pruneTarget(options, *ends, onChange);
+  if (!pruned) return exitCodeOf(fail(pruned.error()));
+  Copier copier(options, *ends, *pruned, onChange);
   // Linux locks a directory for each new name, so the threads gain most in different directories.
   walkTrees({ends->source}, copier,
             {.crossMounts = true, .filesTogether = true, .idleThreadsHelp = true});
@@ -59,7 +66,8 @@ int copyTree(const CopyOptions& options) {
     printCopy(options, copier.counts, took.count());
   }
   const CopyCounts& counts = copier.counts;
-  const bool differs = options.dryRun && options.verify && counts.copied + counts.updated != 0;
+  const bool differs =
+      options.dryRun && options.verify && counts.copied + counts.updated + counts.deleted != 0;
   return counts.errors == 0 && !differs ? 0 : 1;
 }
 

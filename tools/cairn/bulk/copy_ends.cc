@@ -8,6 +8,7 @@
 #include "client/views/views.h"
 #include "common/base/snapshot_inodes.h"
 #include "common/base/text.h"
+#include "tools/cairn/bulk/exclusion.h"
 #include "tools/cairn/command.h"
 
 namespace cairn::tools::bulk {
@@ -43,19 +44,29 @@ Result<std::unique_ptr<Node>> openTrusted(int from, const std::filesystem::path&
   return at;
 }
 
-// Checks `directory` and the directories above it.
-Result<void> checkAbove(const Node& directory, const CopyEnds& ends) {
+// Calls `check` for `directory` and the directories above it. `isTree` is true for `tree` itself,
+// and for a mount through which `directory` lies in `tree`.
+Result<void> checkAbove(const Node& directory, const Node& tree,
+                        const std::function<Result<void>(const Node& at, bool isTree)>& check) {
   for (auto at = std::make_unique<Node>(directory.fd(), "."); at->error == 0;) {
     const bool ownMount = at->status.stx_mnt_id == directory.status.stx_mnt_id;
-    if (isSameInode(*at, *ends.top) || (ownMount && isMountedFrom(*at, *ends.top)))
-      return fail(Errc::kInvalid, quotedName(ends.target) + " is inside the source " +
-                                      quotedName(ends.source) + "; choose a target outside it");
-    TRY(checkTakesCopies(*at, ends.target));
+    TRY(check(*at, isSameInode(*at, tree) || (ownMount && isMountedFrom(*at, tree))));
     auto above = std::make_unique<Node>(at->fd(), "..");
     if (above->id() == at->id() && above->status.stx_mnt_id == at->status.stx_mnt_id) break;
     at = std::move(above);
   }
   return {};
+}
+
+// The absolute path, with a final slash.
+std::string prefixOf(const Node& node) {
+  return std::filesystem::path(resolved(node.path())) / "";
+}
+
+// The top bit of the number marks the entries that a view derives.
+bool isInSnapshots(const Node& node) {
+  const InodeId ino(node.status.stx_ino);
+  return isOnCairn(node) && inSnapshot(ino) && viewOf(ino) <= kListView;
 }
 
 }  // namespace
@@ -103,9 +114,8 @@ bool isMountedFrom(const Node& directory, const Node& tree) {
 }
 
 Result<void> checkTakesCopies(const Node& directory, const std::string& path) {
-  // In `.snap`, mkdir(2) would take a snapshot. The top bit marks what a view derives.
-  const InodeId ino(directory.status.stx_ino);
-  if (isOnCairn(directory) && inSnapshot(ino) && viewOf(ino) <= kListView)
+  // In `.snap`, mkdir(2) would take a snapshot.
+  if (isInSnapshots(directory))
     return fail(Errc::kReadOnly,
                 quotedName(path) + " is in .snap, which is read-only; choose another target");
   if (isView(directory))
@@ -145,8 +155,43 @@ Result<CopyEnds> findEnds(std::string source, std::string target) {
   // Replacing /dev/null or a disk's device file is never what the user means.
   if (old.error == 0 && old.type() != ends.top->type())
     return refuse(" is another kind of file than the source; remove it, or choose another target");
-  TRY(checkAbove(old.type() == S_IFDIR ? old : *ends.parent, ends));
+  const auto check = [&](const Node& at, bool isSource) {
+    if (!isSource) return checkTakesCopies(at, target);
+    return Result<void>(
+        refuse(" is inside the source " + quotedName(source) + "; choose a target outside it"));
+  };
+  TRY(checkAbove(old.type() == S_IFDIR ? old : *ends.parent, *ends.top, check));
   return ends;
+}
+
+Result<void> checkSourceIsOutside(const CopyEnds& ends, const Node& target,
+                                  const std::vector<std::string>& excluded) {
+  const auto refusing = [&](const std::string& path) {
+    return [&](const Node&, bool overlaps) -> Result<void> {
+      if (!overlaps) return {};
+      return fail(Errc::kInvalid, quotedName(path) + " shows files of " + quotedName(ends.target) +
+                                      ", which --delete could remove; move or unmount it first");
+    };
+  };
+  const std::string top = prefixOf(*ends.top), snapshots = prefixOf(target) + ".snap/";
+  if (isInSnapshots(*ends.top) && top.starts_with(snapshots) && top != snapshots) return {};
+  TRY(checkAbove(*ends.top, target, refusing(ends.source)));
+  for (const client::MountLine& m : client::mountTable()) {
+    if (!m.directory.starts_with(top) || liesInExcluded(excluded, m.directory.substr(top.size())))
+      continue;
+    const Node mounted(AT_FDCWD, m.directory);
+    TRY(refusing(m.directory)(mounted, isMountedFrom(mounted, target)));
+    TRY(checkAbove(target, mounted, refusing(m.directory)));
+  }
+  return {};
+}
+
+bool leadsInto(int directory, const std::string& link, const Node& copy) {
+  if (copy.type() == S_IFLNK) return false;
+  const Node end(::openat(directory, link.c_str(), O_PATH | O_CLOEXEC));
+  if (end.error != 0) return false;
+  const bool oneName = copy.type() == S_IFDIR || copy.status.stx_nlink == 1;
+  return (oneName && isSameInode(end, copy)) || prefixOf(end).starts_with(prefixOf(copy));
 }
 
 }  // namespace cairn::tools::bulk

@@ -26,4 +26,11 @@ bool isMountedFrom(const Node& directory, const Node& tree);
 // not make an ordinary entry. For example, mkdir in .snap takes a snapshot.
 Result<void> checkTakesCopies(const Node& directory, const std::string& path);
 
+// Fails if a removal in `target`, the existing top of the copy, could remove a part of the source.
+Result<void> checkSourceIsOutside(const CopyEnds& ends, const Node& target,
+                                  const std::vector<std::string>& excluded);
+// True if a symbolic link of the source leads to `copy`, or below it. People leave such a link when
+// they move data to the target by hand, so `copy` then holds the only data.
+bool leadsInto(int directory, const std::string& link, const Node& copy);
+
 }  // namespace cairn::tools::bulk

@@ -1,0 +1,25 @@
+// `cairn cp --delete`: removes the entries of the target that the source lacks. This runs before
+// the copy, which then finds room and free names, and sets the attributes of changed directories.
+//
+// An entry is removed only if a lookup in the source gives ENOENT, or if only one side has a
+// directory under its name. Any other error in the source keeps the entry.
+#pragma once
+
+#include <set>
+
+#include "tools/cairn/bulk/commands.h"
+#include "tools/cairn/bulk/copy_ends.h"
+
+namespace cairn::tools::bulk {
+
+struct Pruned {
+  uint64_t deleted = 0, errors = 0;
+  // The removed paths, relative to the target, at which the source has another kind of entry.
+  std::set<std::string> replaced;
+};
+
+// Prints and counts the errors of single entries. If it fails, it has changed nothing.
+Result<Pruned> pruneTarget(const CopyOptions& options, const CopyEnds& ends,
+                           const ChangeSink& onChange);
+
+}  // namespace cairn::tools::bulk
