@@ -7,8 +7,6 @@
 
 namespace cairn::tools::bulk {
 
-namespace {
-
 void addCpCommand(CLI::App& app, int& exitCode) {
   auto o = std::make_shared<CopyOptions>();
   auto* c =
@@ -63,14 +61,6 @@ void addRmCommand(CLI::App& app, int& exitCode) {
   c->add_flag("-r,--recursive", o->recursive, "Remove directories and everything in them");
   c->add_flag("-f,--force", o->force, "Ignore a missing PATH, and remove write-protected files");
   c->callback([o, &exitCode] { exitCode = removeTrees(*o); });
-}
-
-}  // namespace
-
-void addCommands(CLI::App& app, int& exitCode) {
-  addCpCommand(app, exitCode);
-  addDuCommand(app, exitCode);
-  addRmCommand(app, exitCode);
 }
 
 }  // namespace cairn::tools::bulk

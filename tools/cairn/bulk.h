@@ -8,6 +8,8 @@ class App;
 namespace cairn::tools::bulk {
 
 // Adds the subcommands to `app`. When one of them runs, it sets `exitCode`.
-void addCommands(CLI::App& app, int& exitCode);
+void addCpCommand(CLI::App& app, int& exitCode);
+void addDuCommand(CLI::App& app, int& exitCode);
+void addRmCommand(CLI::App& app, int& exitCode);
 
 }  // namespace cairn::tools::bulk

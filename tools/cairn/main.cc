@@ -28,6 +28,64 @@
 
 namespace {
 
+// Adding all commands takes a third of a short command's time. So if `wanted` names a command, this
+// adds only that one.
+void addCommands(CLI::App& app, std::string_view wanted, int& exitCode) {
+  using namespace cairn::tools;
+  static constexpr std::pair<std::string_view, void (*)(CLI::App&, int&)> kCommands[] = {
+      {"up", addUpCommand},
+      {"down", addDownCommand},
+      {"mount", addMountCommand},
+      {"sync", addSyncCommand},
+      {"reload", addReloadCommand},
+      {"cache", addCacheCommand},
+      {"cp", bulk::addCpCommand},
+      {"du", bulk::addDuCommand},
+      {"rm", bulk::addRmCommand},
+      {"trace", speed::addTraceCommand},
+      {"bench", speed::addBenchCommand},
+      {"limit", addLimitCommand},
+      {"status", addStatusCommand},
+      {"history", addHistoryCommand},
+      {"notify", notify::addCommand},
+      {"top", addTopCommand},
+      {"web", addWebCommand},
+      {"df", addDfCommand},
+      {"plan", addPlanCommand},
+      {"osd", addOsdCommand},
+      {"client", addClientCommand},
+      {"config", addConfigCommand},
+      {"pool", addPoolCommand},
+      {"layout", addLayoutCommand},
+      {"stat", addStatCommand},
+      {"why", addWhyCommand},
+      {"find", finder::addCommand},
+      {"report", bugreport::addCommand},
+      {"scrub", addScrubCommand},
+      {"volume", addVolumeCommand},
+      {"fsck", addFsckCommand},
+      {"mds", addMdsCommand},
+      {"snapshot", addSnapshotCommand},
+      {"mirror", mirror::addCommand},
+      {"quota", addQuotaCommand},
+      {"readonly", addReadOnlyCommand},
+      {"worm", addWormCommand},
+      {"trash", addTrashCommand},
+      {"expire", addExpireCommand},
+      {"tier", tier::addCommand},
+      {"dedupe", addDedupeCommand},
+      {"audit", addAuditCommand},
+      {"watch", watch::addCommand},
+      {"proof", proof::addProofCommand},
+      {"verify", proof::addVerifyCommand},
+      {"key", addKeyCommand},
+      {"view", addViewCommand},
+  };
+  for (const auto& [name, add] : kCommands)
+    if (name == wanted) return add(app, exitCode);
+  for (const auto& [name, add] : kCommands) add(app, exitCode);
+}
+
 void removeEndMarks(CLI::App& command) {
   for (CLI::Option* option : command.get_options())
     option->transform([](std::string value) {
@@ -79,51 +137,7 @@ int main(int argc, char** argv) {
   app.set_version_flag("--version", std::string("cairn ") + std::string(cairn::versionText()));
   app.require_subcommand(1);
   int exitCode = 0;
-  addUpCommand(app, exitCode);
-  addDownCommand(app, exitCode);
-  addMountCommand(app, exitCode);
-  addSyncCommand(app, exitCode);
-  addReloadCommand(app, exitCode);
-  addCacheCommand(app, exitCode);
-  bulk::addCommands(app, exitCode);
-  speed::addTraceCommand(app, exitCode);
-  speed::addBenchCommand(app, exitCode);
-  addLimitCommand(app, exitCode);
-  addStatusCommand(app, exitCode);
-  addHistoryCommand(app, exitCode);
-  notify::addCommand(app, exitCode);
-  addTopCommand(app, exitCode);
-  addWebCommand(app, exitCode);
-  addDfCommand(app, exitCode);
-  addPlanCommand(app, exitCode);
-  addOsdCommand(app, exitCode);
-  addClientCommand(app, exitCode);
-  addConfigCommand(app, exitCode);
-  addPoolCommand(app, exitCode);
-  addLayoutCommand(app, exitCode);
-  addStatCommand(app, exitCode);
-  addWhyCommand(app, exitCode);
-  finder::addCommand(app, exitCode);
-  bugreport::addCommand(app, exitCode);
-  addScrubCommand(app, exitCode);
-  addVolumeCommand(app, exitCode);
-  addFsckCommand(app, exitCode);
-  addMdsCommand(app, exitCode);
-  addSnapshotCommand(app, exitCode);
-  mirror::addCommand(app, exitCode);
-  addQuotaCommand(app, exitCode);
-  addReadOnlyCommand(app, exitCode);
-  addWormCommand(app, exitCode);
-  addTrashCommand(app, exitCode);
-  addExpireCommand(app, exitCode);
-  tier::addCommand(app, exitCode);
-  addDedupeCommand(app, exitCode);
-  addAuditCommand(app, exitCode);
-  watch::addCommand(app, exitCode);
-  proof::addProofCommand(app, exitCode);
-  proof::addVerifyCommand(app, exitCode);
-  addKeyCommand(app, exitCode);
-  addViewCommand(app, exitCode);
+  addCommands(app, argc > 1 ? argv[1] : "", exitCode);
   // A closed pipe or terminal is no failure: its reader wants no more output.
   const bool printsToFile = ::lseek(STDOUT_FILENO, 0, SEEK_CUR) >= 0;
   try {
