@@ -57,6 +57,7 @@ fs.rm("/spec/link", recursive=True)
 print(fs.glob("/spec/in/*"), fs.cat_file("/spec/in/c", -3), fs.open("/spec/in/a.gz", "r", compression="gzip").read())
 fs.rm(top, recursive=True)
 """
+INHERITED_MASK = signal.pthread_sigmask(signal.SIG_BLOCK, [])
 
 
 def equal(got: object, wanted: object) -> None:
@@ -160,7 +161,7 @@ def threads() -> None:
     statuses = [task.read_text() for task in Path("/proc/self/task").glob("*/status")]
     masks = [int(re.findall(r"SigBlk:\s*(\w+)", text)[0], 16) for text in statuses if "\tlibcairn\n" in text]
     equal([mask >> (signal.SIGINT - 1) & 1 for mask in masks], [1])
-    equal(signal.pthread_sigmask(signal.SIG_BLOCK, []), set())
+    equal(signal.pthread_sigmask(signal.SIG_BLOCK, []), INHERITED_MASK)
 
 
 def fork() -> None:
