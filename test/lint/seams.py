@@ -23,11 +23,15 @@ RULES = [
      ("common/reactor/", "common/kv/", "tools/cairn/tree_walk.cc", "tools/cairn/speed/bench_run.cc")),
 ]
 COMMENT = re.compile(r"//.*")
+# Each match of a rule contains one of these words, which are much quicker to search for.
+SUSPECT = re.compile("clock|time|rand|mt19937|sleep|thread|async")
 
 
 def check(path, text):
     rules = [(what, re.compile(pattern)) for what, pattern, seam in RULES if not str(path).startswith(seam)]
     for number, line in enumerate(text.split("\n"), 1):
+        if not SUSPECT.search(line):
+            continue
         code = COMMENT.sub("", line)
         for what, pattern in rules:
             if pattern.search(code):

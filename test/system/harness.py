@@ -25,6 +25,8 @@ CAIRN_MDS = os.path.join(BUILD, "mds/cairn-mds")
 # Built with -Db_sanitize: the programs are several times slower.
 with open(os.path.join(BUILD, "meson-info/intro-buildoptions.json"), encoding="utf-8") as _file:
     SANITIZED = any(o["name"] == "b_sanitize" and o["value"] != "none" for o in json.load(_file))
+# `tools/check --all` sets this variable. Without it, the tests under load repeat their steps less often.
+LONG = "CAIRN_LONG_TESTS" in os.environ and not SANITIZED
 
 # Sanitized programs write what they find here, one file a process, wherever their output goes and
 # whoever looks at their exit code. One report fails the test.

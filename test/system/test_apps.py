@@ -3,10 +3,10 @@
 import os
 import sqlite3
 
-from harness import SANITIZED, Cluster, check, need, say, sh
+from harness import LONG, Cluster, check, need, say, sh
 
 need("git", "fio", "dbench")
-TRANSACTIONS = 250 if SANITIZED else 1000
+TRANSACTIONS = 1000 if LONG else 250
 SOURCE = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 with Cluster("apps", osd_size="2GiB") as c:
@@ -34,12 +34,12 @@ with Cluster("apps", osd_size="2GiB") as c:
     say("fio, verified: buffered and direct, sequential and random, mmap")
     for name, extra in {"buffered": "--rw=randrw --bs=512-64k --ioengine=psync", "direct": "--rw=randwrite --bs=4k --direct=1 --ioengine=libaio --iodepth=16",
                         "sequential": "--rw=write --bs=1M --ioengine=psync", "mmap": "--rw=randwrite --bs=4k --ioengine=mmap"}.items():
-        sh(f"fio --name={name} --directory={m} --size={16 if SANITIZED else 32}M --verify=crc32c --verify_fatal=1 --do_verify=1 --verify_state_save=0 --end_fsync=1 {extra}", timeout=300)
+        sh(f"fio --name={name} --directory={m} --size={32 if LONG else 16}M --verify=crc32c --verify_fatal=1 --do_verify=1 --verify_state_save=0 --end_fsync=1 {extra}", timeout=300)
 
     say("dbench 4")
     loadfile = "/usr/share/dbench/client.txt"
     # dbench takes the semaphore with the number 0, the first of a machine, for none: it gets the second.
-    out = sh(f"unshare --ipc sh -c 'ipcmk -S 1 && exec dbench -c {loadfile} -D {m} -t 10 4'", timeout=120)
+    out = sh(f"unshare --ipc sh -c 'ipcmk -S 1 && exec dbench -c {loadfile} -D {m} -t {10 if LONG else 5} 4'", timeout=120)
     say(out.strip().splitlines()[-1])
     bad = [line for line in out.splitlines() if "fail" in line.lower() or "error" in line.lower()]
     check("Throughput" in out and not bad, f"dbench ran through: {bad[:5]}")

@@ -14,9 +14,9 @@ import subprocess
 import sys
 import time
 
-from harness import CAIRN, DEFAULT_SETTINGS, SANITIZED, Cluster, check, say, sh
+from harness import CAIRN, DEFAULT_SETTINGS, LONG, Cluster, check, say, sh
 
-ROUNDS = 300 if SANITIZED else 1000
+ROUNDS = 1000 if LONG else 300
 FLOCK = struct.pack("hhqqi4x", fcntl.F_WRLCK, os.SEEK_SET, 0, 0, 0)
 FREE = struct.pack("hhqqi4x", fcntl.F_UNLCK, os.SEEK_SET, 0, 0, 0)
 libc = ctypes.CDLL(None, use_errno=True)

@@ -3,7 +3,7 @@
 import os
 import signal
 
-from harness import SANITIZED, Cluster, say
+from harness import LONG, Cluster, say
 from osd_failures import Failures
 
 with Cluster("stripe_failure", osds=6, osd_size="512MiB") as c:
@@ -14,7 +14,7 @@ with Cluster("stripe_failure", osds=6, osd_size="512MiB") as c:
     osds = Failures(c, root, "stripes")
     osds.fail_and_return(["osd1", "osd4"], signal.SIGKILL)
     osds.fail_and_return(["osd2", "osd3"], signal.SIGSTOP)
-    if not SANITIZED:
+    if LONG:
         osds.fail_and_return(["osd5", "osd6"], signal.SIGKILL)
     osds.all_at_once()
     osds.flipped_bytes("osd2")

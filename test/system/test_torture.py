@@ -4,7 +4,7 @@ import os
 import subprocess
 import sys
 
-from harness import CAIRN, DEFAULT_SETTINGS, SANITIZED, Cluster, check, say, sh
+from harness import CAIRN, DEFAULT_SETTINGS, LONG, SANITIZED, Cluster, check, say, sh
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../torture"))
 import database  # noqa: E402
@@ -16,7 +16,7 @@ from fsx import Fsx  # noqa: E402
 # The same ones each time: a new seed may find an old bug, and that is for test/torture/run.
 SEEDS = ["1", "2", os.environ.get("CAIRN_SEED", "3")]
 MODEL_SEEDS = SEEDS + ["11"]  # leans to mappings and locks
-SHARE = 0.25 if SANITIZED else 1.0
+SHARE = 1.0 if LONG else 0.25 if SANITIZED else 0.5
 CHUNK_BORDER = 67_000_000  # 64 MiB is in the window of fsx from here
 
 model.prepare()
