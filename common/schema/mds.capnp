@@ -1064,11 +1064,13 @@ struct QuotaSet {
   hardInodes @4 :UInt64 = .QuotaSet.keep;
   graceSec @5 :UInt32;        # 0: leaves it as it is
   owner @6 :QuotaOwner;       # instead of `dir`
+  subdirs @7 :Bool;           # sets the default for the subdirectories of `dir`
 }
 
 struct QuotaRemove {
   dir @0 :UInt64;
   owner @1 :QuotaOwner;       # instead of `dir`
+  subdirs @2 :Bool;           # removes the default for the subdirectories of `dir`
 }
 
 struct QuotaReserve {
@@ -1081,6 +1083,7 @@ struct QuotaReserve {
 struct QuotaList {
   ino @0 :UInt64;             # lists the quotas that apply to this inode; 0: all
   after @1 :UInt64;           # the last `dir` of the previous page
+  subdirs @2 :Bool;           # instead, lists the quotas of `ino` itself and of its subdirectories
 }
 
 struct OwnerQuotaList {
@@ -1097,13 +1100,15 @@ struct QuotaReport {
     bytes @3 :Meter;
     inodes @4 :Meter;
     owner @5 :QuotaOwner;     # instead of `dir` and `path`
-    ownLimits @6 :Bool;       # false if the owner has the default limits
+    ownLimits @6 :Bool;       # false if the limits are a default; for a directory, see `knowsSubdirs`
+    subdirs @7 :Entry;        # the default for the subdirectories of `dir`, without a usage; absent: none
   }
   entries @0 :List(Entry);
   more @1 :Bool;              # another page follows
   counting @2 :Bool;          # a recount is in progress, so the usage may be out of date
   clockNs @3 :Int64;          # the time of day at the MDS
   ownerQuotas @4 :Bool;       # users or groups have quotas; otherwise their usage is not counted
+  knowsSubdirs @5 :Bool;      # false from an older MDS, which ignores `subdirs` and sets no `ownLimits` for a directory
 }
 
 # ---- the trash: mds/trash/README.md. The MDS checks the rights of MdsRequest.caller. ----

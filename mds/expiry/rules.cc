@@ -221,9 +221,11 @@ Result<WallNs> ExpiryRules::dueNs(const ExpiryTerms& terms, const Inode& entry) 
   TRY(ownRule);
   auto readOnly = ReadOnlyRecords(state_).contains(entry.ino);
   TRY(readOnly);
+  const Quota* quota = state_.quotas.find(entry.ino);
   const auto isTop = [&](const auto& key) { return key.second.realm == entry.ino; };
   if (*ownRule || *readOnly || entry.view || entry.worm == entry.ino ||
-      state_.quotas.find(entry.ino) != nullptr || state_.snapshots.shownOf(entry.ino) ||
+      (quota != nullptr && (quota->ownLimits || quota->subdirs)) ||
+      state_.snapshots.shownOf(entry.ino) ||
       std::ranges::any_of(state_.cluster.map.keys.all, isTop))
     return kNever;
   auto markNs = markOf(entry.ino);

@@ -10,10 +10,8 @@ Result<void> quotaRemove(OpContext& ctx, schema::QuotaRemove::Reader args) {
   if (args.hasOwner()) return ctx.owners().remove(QuotaOwner::read(args.getOwner()));
   auto dir = ctx.directory(InodeId(args.getDir()));
   TRY(dir);
-  if (!ctx.quotas().hasQuota((*dir)->ino))
-    return fail(Errc::kNotFound, "the directory has no quota of its own; see: cairn quota ls");
-  ctx.quotas().remove(**dir);
-  return {};
+  return args.getSubdirs() ? ctx.quotas().dropSubdirLimits(**dir)
+                           : ctx.quotas().dropOwnLimits(**dir);
 }
 
 }  // namespace cairn::mds::ops

@@ -2,7 +2,7 @@
 // the current usage.
 //
 // Errors: kStale, kNotFound, kNotDirectory, kBusy, kInvalid (a soft limit above the hard one, or
-// user or group 0).
+// user or group 0), kTooManyLinks (subdirectories).
 #include "mds/ops/ops.h"
 
 namespace cairn::mds::ops {
@@ -20,7 +20,7 @@ Result<void> setLimits(QuotaMeter& meter, uint64_t soft, uint64_t hard, const st
 Result<void> setAllLimits(QuotaAccount& quota, schema::QuotaSet::Reader args) {
   if (args.getGraceSec() != 0) {
     quota.graceSec = args.getGraceSec();
-    quota.bytes.graceEndsNs = quota.inodes.graceEndsNs = 0;  // running periods start again
+    quota.restartGrace();
   }
   TRY(setLimits(quota.bytes, args.getSoftBytes(), args.getHardBytes(), "bytes"));
   return setLimits(quota.inodes, args.getSoftInodes(), args.getHardInodes(), "inodes");
@@ -49,7 +49,7 @@ Result<void> quotaSet(OpContext& ctx, schema::QuotaSet::Reader args) {
                 "the metadata of an earlier release is still being converted; try again later");
   auto dir = ctx.directory(InodeId(args.getDir()));
   TRY(dir);
-  auto found = ctx.quotas().ensure(**dir);
+  auto found = args.getSubdirs() ? ctx.quotas().subdirLimits(**dir) : ctx.quotas().ownLimits(**dir);
   TRY(found);
   return setAllLimits(**found, args);
 }

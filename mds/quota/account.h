@@ -45,6 +45,8 @@ struct QuotaAccount {
   void add(const Charge& charge);
   // Copies the limits and the length of the grace period.
   void takeLimits(const QuotaAccount& from);
+  // Makes the next updateGrace() begin the running periods anew.
+  void restartGrace() { bytes.graceEndsNs = inodes.graceEndsNs = 0; }
   // Starts and ends grace periods. Call after a change of the usage or the limits.
   void updateGrace(int64_t nowNs);
   // True if the usage has grown since `before`, and is above the limit in force.

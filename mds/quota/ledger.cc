@@ -38,11 +38,16 @@ Result<Inode*> QuotaLedger::existing(InodeId ino) {
 
 // ---- Creating and removing quotas ----
 
+const QuotaAccount* QuotaLedger::defaultIn(InodeId dir) const {
+  const Quota* quota = find(dir);
+  return quota != nullptr && quota->subdirs ? &*quota->subdirs : nullptr;
+}
+
 Result<Quota*> QuotaLedger::ensure(Inode& dir) {
   if (hasQuota(dir.ino)) return &change(dir.ino);
   TRY(placeFromRoot(dir));
   Quota& quota = change(dir.ino);
-  quota.removed = false;
+  quota.removed = quota.ownLimits = false;
   nest(quota, dir.quota);
   enqueue(dir);
   return &quota;
@@ -50,9 +55,74 @@ Result<Quota*> QuotaLedger::ensure(Inode& dir) {
 
 void QuotaLedger::remove(const Inode& dir) {
   Quota& quota = change(dir.ino);
-  quota.removed = true;
+  quota.removed = quota.ownLimits = true;  // as older releases store it
+  quota.subdirs.reset();
   quota.takeLimits({});
   enqueue(dir);
+}
+
+// Gives a directory without its own limits the default `given`, which may be null. Removes its
+// quota if that has no purpose left.
+Result<void> QuotaLedger::follow(Inode& dir, const QuotaAccount* given) {
+  if (hasQuota(dir.ino) && find(dir.ino)->ownLimits) return {};
+  if (given == nullptr && defaultIn(dir.ino) == nullptr) {
+    if (hasQuota(dir.ino)) remove(dir);
+    return {};
+  }
+  const QuotaAccount limits = given != nullptr ? *given : QuotaAccount();
+  auto quota = ensure(dir);
+  TRY(quota);
+  if ((*quota)->graceSec != limits.graceSec) (*quota)->restartGrace();
+  (*quota)->takeLimits(limits);
+  return {};
+}
+
+// For a directory that has lost limits. Whether it takes a default depends on its name, which only
+// a recount of the parent finds.
+Result<void> QuotaLedger::reconsider(Inode& dir) {
+  if (dir.ino == kRootInode || defaultIn(dir.parent) == nullptr) return follow(dir, nullptr);
+  queued_[dir.parent] = 0;
+  return {};
+}
+
+Result<QuotaAccount*> QuotaLedger::ownLimits(Inode& dir) {
+  auto quota = ensure(dir);
+  TRY(quota);
+  (*quota)->ownLimits = true;
+  return *quota;
+}
+
+Result<QuotaAccount*> QuotaLedger::subdirLimits(Inode& dir) {
+  if (defaultIn(dir.ino) == nullptr && dir.nlink - 2 > kMaxSubdirs)
+    return fail(Errc::kTooManyLinks, "a default serves at most " + std::to_string(kMaxSubdirs) +
+                                         " subdirectories; spread them over several directories");
+  auto quota = ensure(dir);
+  TRY(quota);
+  enqueue(dir);
+  auto& limits = (*quota)->subdirs;
+  return limits ? &*limits : &limits.emplace();
+}
+
+Result<void> QuotaLedger::dropOwnLimits(Inode& dir) {
+  if (!hasQuota(dir.ino))
+    return fail(Errc::kNotFound, "the directory has no quota of its own; see: cairn quota ls");
+  if (!find(dir.ino)->ownLimits)
+    return fail(Errc::kNotFound, defaultIn(dir.ino) != nullptr
+                                     ? "the directory has no quota of its own; to remove the "
+                                       "default for its subdirectories, add --subdirs"
+                                     : "the directory has no quota of its own, but the default of "
+                                       "its parent; to exempt it, set its limits to 'none'");
+  change(dir.ino).ownLimits = false;
+  return reconsider(dir);
+}
+
+Result<void> QuotaLedger::dropSubdirLimits(Inode& dir) {
+  if (defaultIn(dir.ino) == nullptr)
+    return fail(Errc::kNotFound,
+                "the directory has no default for its subdirectories; see: cairn quota ls");
+  change(dir.ino).subdirs.reset();
+  enqueue(dir);
+  return reconsider(dir);
 }
 
 // ---- Names ----
@@ -60,6 +130,11 @@ void QuotaLedger::remove(const Inode& dir) {
 Result<void> QuotaLedger::attached(const Inode& dir, std::string_view name, const Inode& child) {
   if (!active()) return {};
   renamed_.push_back(child.ino);
+  if (child.isDirectory() && defaultIn(dir.ino) != nullptr && takesDefault(name)) {
+    if (dir.nlink - 2 >= kMaxSubdirs && !ctx_.command().hasBatched())
+      return fail(Errc::kTooManyLinks);
+    underDefault_.insert(child.ino);
+  }
   if (child.isDirectory() || child.nlink == 1) return {};
   if (inside(dir)) table_.putLink(child.ino, dir.ino, name);
   if (!child.parent) return {};
@@ -146,6 +221,8 @@ Result<size_t> QuotaLedger::recountEntries(InodeId ino, uint64_t cookie, size_t 
       if (inside(dir)) table_.putLink(entry.ino, ino, entry.name);
     }
     TRY(place(**child));
+    if ((*child)->isDirectory())
+      TRY(follow(**child, takesDefault(entry.name) ? defaultIn(ino) : nullptr));
   }
   return entries->size();
 }
@@ -154,7 +231,10 @@ Result<void> QuotaLedger::recount() {
   for (InodeId ino : renamed_) {
     auto inode = ctx_.storedInode(ino);
     TRY(inode);
-    if (*inode != nullptr && (*inode)->nlink != 0) TRY(place(**inode));
+    if (*inode == nullptr || (*inode)->nlink == 0) continue;
+    TRY(place(**inode));
+    if ((*inode)->isDirectory())
+      TRY(follow(**inode, underDefault_.contains(ino) ? defaultIn((*inode)->parent) : nullptr));
   }
   // The newest directory comes first. That is roughly depth first, which keeps the queue short.
   auto older = table_.queue().rbegin();
@@ -190,7 +270,8 @@ Result<void> QuotaLedger::judge() {
   if (ctx_.command().hasBatched()) return {};  // the client has already reported success
   for (const Inode* dir : enforced_) {
     for (const Quota* quota = find(inside(*dir)); quota != nullptr; quota = find(quota->outer)) {
-      if (quota->grewPastLimit(table_.all().at(quota->dir), now))
+      const Quota* before = table_.find(quota->dir);
+      if (quota->grewPastLimit(before != nullptr ? *before : Quota(), now))
         return fail(Errc::kQuota, "the directory's quota is used up; see: cairn quota ls");
     }
   }

@@ -18,6 +18,8 @@ class QuotaLedger {
   // A *recount* corrects Inode::quota below a directory that has gained or lost a quota, or has
   // moved into another quota. One command recounts at most this many directory entries.
   static constexpr size_t kEntriesAtOnce = 1024;
+  // The most subdirectories under one default. Each has a quota, which stays in memory.
+  static constexpr uint32_t kMaxSubdirs = 100'000;
 
   QuotaLedger(OpContext& ctx, QuotaTable& table) : ctx_(ctx), table_(table) {}
 
@@ -30,9 +32,14 @@ class QuotaLedger {
   // Makes the command fail if it pushes a quota over a limit. Applies to the quota inside(dir), and
   // to all quotas that enclose that one.
   void enforce(const Inode& dir) { enforced_.push_back(&dir); }
-  // Returns the directory's quota for the caller to change. Creates the quota if there is none.
-  Result<Quota*> ensure(Inode& dir);
-  // Requires: hasQuota(dir.ino).
+  // These two return limits for the caller to change, and create them if there are none: the
+  // directory's own limits, or the default for its subdirectories.
+  Result<QuotaAccount*> ownLimits(Inode& dir);
+  Result<QuotaAccount*> subdirLimits(Inode& dir);
+  // Errors: kNotFound.
+  Result<void> dropOwnLimits(Inode& dir);
+  Result<void> dropSubdirLimits(Inode& dir);
+  // Ends the quota, whatever limits it has. Requires: hasQuota(dir.ino).
   void remove(const Inode& dir);
   // Makes this command continue the recounts that earlier commands left in QuotaTable::queue().
   void resume() { resumes_ = true; }
@@ -54,6 +61,10 @@ class QuotaLedger {
  private:
   [[nodiscard]] const Quota* find(InodeId dir) const;
   Quota& change(InodeId dir);
+  [[nodiscard]] const QuotaAccount* defaultIn(InodeId dir) const;
+  Result<Quota*> ensure(Inode& dir);
+  Result<void> follow(Inode& dir, const QuotaAccount* given);
+  Result<void> reconsider(Inode& dir);
   Result<Inode*> existing(InodeId ino);
   Result<void> place(Inode& inode);
   Result<void> placeFromRoot(Inode& dir);
@@ -68,6 +79,7 @@ class QuotaLedger {
   std::map<InodeId, uint64_t> queued_;  // as QuotaTable::queue()
   std::set<InodeId> taken_;             // directories that this command has taken off the queue
   std::vector<InodeId> renamed_;        // inodes that gained or lost a name
+  std::set<InodeId> underDefault_;      // those of them whose new name takes a default
   std::vector<InodeId> covered_;        // for QuotaTable::onCovered
   std::vector<const Inode*> enforced_;
   bool resumes_ = false;

@@ -165,26 +165,33 @@ Task<Result<void>> QuotaService::prepare(schema::MdsRequest::Reader request, Cal
 }
 
 Result<OutMessage> QuotaService::list(schema::QuotaList::Reader request) {
-  constexpr size_t kEntryBytes = 128;
+  constexpr size_t kEntryBytes = 136;
   const QuotaTable& table = state_.quotas();
   const auto around = table.chain(quotaInside(request.getIno()));
+  const auto wanted = [&, ino = InodeId(request.getIno())](const Quota& quota) {
+    if (!ino || quota.dir == ino) return true;
+    if (!request.getSubdirs()) return std::ranges::count(around, &quota) != 0;
+    if (quota.outer != (around.empty() ? InodeId() : around.front()->dir)) return false;
+    const auto dir = state_.inode(quota.dir);
+    return dir && dir->parent == ino;
+  };
   PathFinder paths(state_);
   std::vector<std::pair<const Quota*, std::string>> page;
   size_t bytes = 0;
   auto next = table.all().upper_bound(InodeId(request.getAfter()));
   for (; next != table.all().end() && bytes < kMaxReplyBytes; ++next) {
     const Quota* quota = &next->second;
-    if (quota->removed || (request.getIno() != 0 && std::ranges::count(around, quota) == 0))
-      continue;
+    if (quota->removed || !wanted(*quota)) continue;
     auto path = paths.shown(quota->dir);
     TRY(path);
-    bytes += kEntryBytes + path->size();
+    bytes += kEntryBytes * (quota->subdirs ? 2 : 1) + path->size();
     page.emplace_back(quota, std::move(*path));
   }
   OutMessage out;
   auto report = out.body<schema::MdsReply>().initQuotas();
   report.setMore(next != table.all().end());
   report.setCounting(!table.queue().empty());
+  report.setKnowsSubdirs(true);
   report.setOwnerQuotas(state_.owners().active());
   report.setClockNs(env_.reactor.wallNow());
   auto entries = report.initEntries(static_cast<uint32_t>(page.size()));
@@ -193,6 +200,8 @@ Result<OutMessage> QuotaService::list(schema::QuotaList::Reader request) {
     entries[i].setDir(quota->dir.value);
     entries[i].setPath(kj::arrayPtr(path.data(), path.size()).asBytes());
     writeAccount(*quota, entries[i]);
+    entries[i].setOwnLimits(quota->ownLimits);
+    if (quota->subdirs) writeAccount(*quota->subdirs, entries[i].initSubdirs());
   }
   return out;
 }

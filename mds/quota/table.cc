@@ -9,11 +9,16 @@
 namespace cairn::mds {
 namespace {
 
+constexpr uint8_t kQuotaRemoved = 1, kQuotaFollows = 2, kQuotaHasDefault = 4, kKnownQuotaFlags = 7;
+
 std::string encodeQuota(const Quota& q) {
   Encoder out;
-  out.u8(kRecordVersion).u8(q.removed ? 1 : 0);
+  out.u8(kRecordVersion);
+  out.u8((q.removed ? kQuotaRemoved : 0) | (q.ownLimits ? 0 : kQuotaFollows) |
+         (q.subdirs ? kQuotaHasDefault : 0));
   out.varint(q.outer.value);
   q.encode(out);
+  if (q.subdirs) q.subdirs->encode(out);
   return out.take();
 }
 
@@ -25,10 +30,13 @@ Result<Quota> decodeQuota(std::string_view key, std::string_view value) {
   Quota q;
   q.dir = InodeId(keys::be64(key, 2));
   const uint8_t flags = in.u8();
-  q.removed = flags == 1;
+  q.removed = (flags & kQuotaRemoved) != 0;
+  q.ownLimits = (flags & kQuotaFollows) == 0;
   q.outer = InodeId(in.varint());
   q.decode(in);
-  if (version != kRecordVersion || flags > 1 || !in.done()) return fail(damaged(key, version));
+  if ((flags & kQuotaHasDefault) != 0) q.subdirs.emplace().decode(in);
+  if (version != kRecordVersion || flags > kKnownQuotaFlags || !in.done())
+    return fail(damaged(key, version));
   return q;
 }
 

@@ -17,11 +17,18 @@ namespace cairn::mds {
 class Txn;
 
 struct Quota : QuotaAccount {
-  InodeId dir;           // identifies the quota
-  InodeId outer;         // the quota that this one is nested in; 0: none
-  bool removed = false;  // a removed quota has no limits, and stays until `members` is 0
+  InodeId dir;            // identifies the quota
+  InodeId outer;          // the quota that this one is nested in; 0: none
+  bool removed = false;   // a removed quota has no limits, and stays until `members` is 0
+  bool ownLimits = true;  // false: the limits are the parent's `subdirs`, or there are none
+  std::optional<QuotaAccount> subdirs;  // the default limits of the subdirectories; has no usage
   bool operator==(const Quota&) const = default;
 };
+
+// Hidden subdirectories take no default. Gateways and transfers keep the data of many users there.
+inline bool takesDefault(std::string_view name) {
+  return !name.starts_with('.');
+}
 
 class QuotaTable {
  public:

@@ -33,6 +33,21 @@ Result<void> verifyUsage(const QuotaTable& table, const InodesByNumber& inodes) 
 }
 
 // Requires: no recount is in progress.
+Result<void> verifyDefault(State& state, const Inode& dir, std::string_view name) {
+  const Quota* parent = state.quotas.find(dir.parent);
+  const bool exempt = parent == nullptr || !parent->subdirs || !takesDefault(name);
+  const Quota* quota = state.quotas.find(dir.ino);
+  if (quota == nullptr || quota->removed)
+    return exempt ? Result<void>() : quotaFault(dir.ino, "lacks the default quota");
+  if (quota->ownLimits) return {};
+  if (exempt && !quota->subdirs) return quotaFault(dir.ino, "has a quota without a purpose");
+  Quota following = *quota;
+  following.takeLimits(exempt ? QuotaAccount() : *parent->subdirs);
+  if (following != *quota) return quotaFault(dir.ino, "has limits that differ from the default");
+  return {};
+}
+
+// Requires: no recount is in progress.
 Result<void> verifyPlaces(State& state, InodesByNumber& inodes) {
   std::map<InodeId, InodeId> expected;
   std::map<std::pair<InodeId, InodeId>, int64_t> unindexed;  // names, by file and directory
@@ -42,6 +57,7 @@ Result<void> verifyPlaces(State& state, InodesByNumber& inodes) {
     const InodeId quota = state.quotas.inside(inodes[dir]);
     if (!expected[entry.ino]) expected[entry.ino] = quota;
     if (quota && !inodes[entry.ino].parent) ++unindexed[{entry.ino, dir}];
+    if (inodes[entry.ino].isDirectory()) TRY(verifyDefault(state, inodes[entry.ino], entry.name));
   }
   TRY(eachRecord(state.txn, keys::quotaLinks(), [&](std::string_view key, std::string_view) {
     --unindexed[{InodeId(keys::be64(key, 2)), InodeId(keys::be64(key, 10))}];

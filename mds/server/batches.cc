@@ -78,6 +78,8 @@ bool Server::mayBatch(SessionId session) const {
 // changes that are durable when they return.
 bool Server::isDelegable(const Inode& inode) {
   const QuotaTable& quotas = state_.quotas();
+  // The client would take a new subdirectory for delegated, and not know of its quota.
+  if (const Quota* own = quotas.find(inode.ino); own != nullptr && own->subdirs) return false;
   return !inode.realm && !inode.worm && farFromLimits(quotas, quotas.inside(inode)) &&
          placed_.contains(inode.pool) && !state_.trail().watched(inode) &&
          !readOnly_.covers(inode.ino) && !(inode.isDirectory() && mayBeInView(state_, inode));

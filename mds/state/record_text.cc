@@ -93,6 +93,8 @@ void showMeters(std::ostream& out, const QuotaAccount& q) {
 void show(std::ostream& out, std::string_view, const Quota& q) {
   out << "quota " << q.dir.value << " outer=" << q.outer.value << " removed=" << q.removed;
   showMeters(out, q);
+  if (!q.ownLimits) out << " follows_default";
+  if (q.subdirs) showMeters(out << " subdirs:", *q.subdirs);
 }
 
 void show(std::ostream& out, std::string_view, const OwnerQuota& q) {

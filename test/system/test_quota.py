@@ -11,8 +11,10 @@ import subprocess
 import tempfile
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 from harness import CAIRN, CAIRN_MDS, Cluster, check, eventually, say, sh, write
+from view_tools import another_mount
 
 MIB = 1 << 20
 PIECE = os.urandom(1 << 16)
@@ -257,6 +259,32 @@ def users_see_only_their_own_usage() -> None:
     check(f"user={ANN}" in c.admin("audit", "search", "--op", "quota-set"), "the audit trail")
 
 
+def each_subdirectory() -> None:
+    def listed() -> dict[str, tuple[str, int | None]]:
+        rows = json.loads(c.cairn("quota", "ls", home, "--subdirs", "--json"))
+        return {os.path.basename(q["dir"]): (q["limits"], q["bytes"]["hard"]) for q in rows}
+
+    with another_mount(c, "batched", "-o", "batch") as batched:
+        os.makedirs(f"{batched}/homes/old")
+        home = limited("homes", "--subdirs", "--size", "1MiB")
+        os.mkdir(f"{batched}/homes/new")
+        for name in ("new", "old"):
+            files = (f"{batched}/homes/{name}/{n}" for n in range(20))
+            check(sum(not refused(Path(path).write_bytes, PIECE) for path in files) == 16, f"{name} takes 1 MiB")
+    check(os.statvfs(f"{other}/homes/new").f_blocks * 4096 == MIB, "df shows the default")
+    limited("homes/old", "--inodes", "99")
+    limited("homes", "--subdirs", "--size", "2MiB")
+    check(listed() == {"homes": ("none", None), "old": ("own", MIB), "new": ("default", 2 * MIB)}, f"{listed()}")
+    c.cairn("trash", "set", home, "--keep", "1d")
+    sh(f"rm -r new && {CAIRN} trash restore new", cwd=home)
+    check(usage(f"{home}/new") == (MIB, 20), "a restored directory has the default again")
+    limited("homes", "--subdirs", "--size", "1MiB")
+    sh(f"mkdir .snap/s && for f in */*; do mv $f $f.moved; done && {CAIRN} snapshot rollback . s", cwd=home)
+    check(not list(Path(home).glob("*/*.moved")), "a rollback may move more than one default holds")
+    c.cairn("quota", "rm", home, "--subdirs")
+    check(listed() == {"old": ("own", MIB)}, f"{listed()}")
+
+
 def bad_input() -> None:
     q = limited("bad", "--size", "1MiB")
     write(f"{q}/f", b"")
@@ -280,7 +308,8 @@ with Cluster("quota", replicas=2) as c:
     as_others = (a_user_is_limited_on_all_mounts, a_group_and_a_default,
                  users_see_only_their_own_usage) if os.geteuid() == 0 else ()
     for part in (writers_share_the_limit, every_way_to_grow, open_files_learn_of_a_quota, grace_period,
-                 preallocated_space_is_kept, slack_returns_after_a_recall, recount_survives_a_kill, *as_others, bad_input):
+                 preallocated_space_is_kept, slack_returns_after_a_recall, recount_survives_a_kill,
+                 each_subdirectory, *as_others, bad_input):
         say(part.__name__.replace("_", " "))
         part()
     sh(["umount", other])

@@ -27,7 +27,7 @@ struct Arguments {
   uint64_t graceSec = 0;
   bool json = false;
   std::optional<QuotaOwner> owner;
-  bool users = false, groups = false, mine = false;
+  bool users = false, groups = false, mine = false, subdirs = false;
 
   [[nodiscard]] bool ofOwners() const { return owner || users || groups; }
 };
@@ -72,6 +72,7 @@ Task<Result<InMessage>> fetchPage(MdsConnection& mds, const Arguments& a, After 
         } else {
           b.initQuotas().setIno(a.ino.value);
           b.getQuotas().setAfter(after.dir);
+          b.getQuotas().setSubdirs(a.subdirs);
         }
       },
       kAnswerWithin);
@@ -85,13 +86,17 @@ Task<Result<void>> list(Env&, MdsConnection& mds, const Arguments& a) {
     auto page = co_await fetchPage(mds, a, after);
     CO_TRY(page);
     const auto report = page->body<schema::MdsReply>().getQuotas();
+    if (a.subdirs && !report.getKnowsSubdirs()) co_return fail(Errc::kNotSupported);
     more = report.getMore();
     ownerQuotas = report.getOwnerQuotas();
     for (auto q : report.getEntries()) {
-      const auto usage = client::QuotaUsage::read(report, q);
+      auto usage = client::QuotaUsage::read(report, q);
       after = {q.getDir(), usage.owner};
       const bool unwanted = a.users != a.groups && usage.owner.isUser() != a.users;
-      if (!unwanted) lines.push_back({usage, nameText(q.getPath())});
+      if (unwanted) continue;
+      if (!a.ofOwners() && !report.getKnowsSubdirs()) usage.ownLimits = 1;
+      lines.push_back({usage, nameText(q.getPath())});
+      if (q.hasSubdirs()) lines.back().subdirs = client::QuotaUsage::read(report, q.getSubdirs());
     }
   }
   printReport(std::move(lines), a.json);
@@ -112,10 +117,25 @@ Result<void> listMine(const Arguments& a) {
   return {};
 }
 
-// An older MDS would ignore the owner in a change, but it refuses this query.
+// An older MDS would ignore `owner` and `subdirs` in a change. A query shows whether it knows them.
 Task<Result<void>> checkSupported(MdsConnection& mds, const Arguments& a) {
-  if (a.owner) CO_TRY(co_await fetchPage(mds, a, {}));
+  if (!a.owner && !a.subdirs) co_return Result<void>{};
+  auto page = co_await fetchPage(mds, a, {UINT64_MAX});
+  CO_TRY(page);
+  if (a.subdirs && !page->body<schema::MdsReply>().getQuotas().getKnowsSubdirs())
+    co_return fail(Errc::kNotSupported);
   co_return Result<void>{};
+}
+
+Task<Result<void>> awaitCount(Env& env, MdsConnection& mds, const Arguments& a) {
+  for (int polls = 0;; ++polls) {
+    auto page = co_await fetchPage(mds, a, {UINT64_MAX});
+    CO_TRY(page);
+    if (!page->body<schema::MdsReply>().getQuotas().getCounting()) co_return Result<void>{};
+    if (polls == 10)
+      std::cerr << "cairn: the change is made; counting the files (this goes on after Ctrl-C)\n";
+    co_await sleepFor(env.reactor, 100ms);
+  }
 }
 
 Task<Result<void>> set(Env& env, MdsConnection& mds, const Arguments& a) {
@@ -124,6 +144,7 @@ Task<Result<void>> set(Env& env, MdsConnection& mds, const Arguments& a) {
       [&](schema::MdsRequest::Builder b) {
         auto q = b.initMutate().initQuotaSet();
         q.setDir(a.ino.value);
+        q.setSubdirs(a.subdirs);
         if (a.owner) a.owner->write(q.initOwner());
         q.setSoftBytes(a.softBytes);
         q.setHardBytes(a.hardBytes);
@@ -132,26 +153,23 @@ Task<Result<void>> set(Env& env, MdsConnection& mds, const Arguments& a) {
         q.setGraceSec(static_cast<uint32_t>(a.graceSec));
       },
       kAnswerWithin));
-  for (int polls = 0;; ++polls) {
-    auto page = co_await fetchPage(mds, a, {UINT64_MAX});
-    CO_TRY(page);
-    if (!page->body<schema::MdsReply>().getQuotas().getCounting()) break;
-    if (polls == 10)
-      std::cerr << "cairn: the quota is set; counting its files (this goes on after Ctrl-C)\n";
-    co_await sleepFor(env.reactor, 100ms);
-  }
-  co_return co_await list(env, mds, a);
+  CO_TRY(co_await awaitCount(env, mds, a));
+  Arguments shown = a;
+  shown.subdirs = false;  // there can be very many
+  co_return co_await list(env, mds, shown);
 }
 
-Task<Result<void>> remove(Env&, MdsConnection& mds, const Arguments& a) {
+Task<Result<void>> remove(Env& env, MdsConnection& mds, const Arguments& a) {
   CO_TRY(co_await checkSupported(mds, a));
   CO_TRY(co_await mds.ask(
       [&](schema::MdsRequest::Builder b) {
         auto q = b.initMutate().initQuotaRemove();
         q.setDir(a.ino.value);
+        q.setSubdirs(a.subdirs);
         if (a.owner) a.owner->write(q.initOwner());
       },
       kAnswerWithin));
+  if (a.subdirs) CO_TRY(co_await awaitCount(env, mds, a));
   co_return Result<void>{};
 }
 
@@ -175,7 +193,7 @@ Result<std::vector<Endpoint>> locate(Arguments& a, bool changes) {
   if (viewOf(at->ino) != 0)
     return fail(Errc::kInvalid, quotedName(*a.path) +
                                     " is inside a snapshot or a view; name an ordinary directory");
-  if (changes && !at->isDirectory)
+  if ((changes || a.subdirs) && !at->isDirectory)
     return fail(Errc::kNotDirectory,
                 quotedName(*a.path) + " is not a directory; only directories have quotas");
   a.ino = at->ino;
@@ -241,6 +259,12 @@ void addOwnerOptions(CLI::App& command, Arguments& a, bool lists) {
   };
   addNamed("--user", "NAME|UID", Kind::kUser, "The quota of this user, in the whole filesystem");
   addNamed("--group", "NAME|GID", Kind::kGroup, "The quota of this group, in the whole filesystem");
+  choices.push_back(exclusive(
+      command
+          .add_flag("--subdirs", a.subdirs,
+                    lists ? "The quotas of this directory and of those directly in it"
+                          : "The limits of each subdirectory without a quota, also of future ones")
+          ->needs(lists ? "PATH" : "DIR")));
   if (lists) {
     choices.push_back(
         exclusive(command.add_flag("--mine", a.mine, "Your own user and groups; needs no key")));

@@ -21,11 +21,18 @@ bool isOver(Meter m) {
   return m.graceEndsNs != 0 || (m.hard != 0 && m.used >= m.hard);
 }
 
-nlohmann::json meterJson(Meter m) {
-  nlohmann::json j{{"used", m.used}, {"exceeded", isOver(m)}};
-  j["soft"] = j["hard"] = j["grace_ends"] = nullptr;
+nlohmann::json limitsJson(Meter m) {
+  nlohmann::json j{{"soft", nullptr}, {"hard", nullptr}};
   if (m.soft != 0) j["soft"] = m.soft;
   if (m.hard != 0) j["hard"] = m.hard;
+  return j;
+}
+
+nlohmann::json meterJson(Meter m) {
+  nlohmann::json j = limitsJson(m);
+  j["used"] = m.used;
+  j["exceeded"] = isOver(m);
+  j["grace_ends"] = nullptr;
   if (m.graceEndsNs != 0) j["grace_ends"] = timeText(m.graceEndsNs);
   return j;
 }
@@ -45,7 +52,7 @@ void addColumns(std::vector<std::string>& row, Meter m, std::string (*text)(uint
   row.push_back(graceLeft(m, nowNs));
 }
 
-// Where an owner's limits come from.
+// Where the limits come from.
 const char* limitsSource(const client::QuotaUsage& u) {
   if (u.ownLimits != 0) return "own";
   return (u.bytes.soft | u.bytes.hard | u.inodes.soft | u.inodes.hard) != 0 ? "default" : "none";
@@ -56,33 +63,38 @@ nlohmann::json lineJson(const Line& line) {
   nlohmann::json j{{"bytes", meterJson(u.bytes)},
                    {"inodes", meterJson(u.inodes)},
                    {"grace_seconds", u.graceSec},
-                   {"counting", u.counting != 0}};
+                   {"counting", u.counting != 0},
+                   {"limits", limitsSource(u)}};
   if (!line.dir.empty()) {
     setName(j, "dir", line.dir);
+    j["subdirs"] = nullptr;
+    if (const auto& each = line.subdirs)
+      j["subdirs"] = {{"bytes", limitsJson(each->bytes)},
+                      {"inodes", limitsJson(each->inodes)},
+                      {"grace_seconds", each->graceSec}};
     return j;
   }
   j["type"] = (u.owner.isDefault() ? "default-" : "") + u.owner.type();
-  j["limits"] = limitsSource(u);
   j["id"] = j["name"] = nullptr;
   if (!u.owner.isDefault()) j["id"] = u.owner.id;
   if (const auto name = ownerName(u.owner)) setName(j, "name", *name);
   return j;
 }
 
-std::vector<std::string> lineCells(const Line& line) {
-  const client::QuotaUsage& u = line.usage;
+std::string holderText(const Line& line) {
+  if (!line.dir.empty()) return shownName(line.dir);
+  const QuotaOwner owner = line.usage.owner;
+  const auto name = ownerName(owner);
+  return name ? owner.type() + " " + shownName(*name) : owner.text();
+}
+
+// A default has no usage.
+std::vector<std::string> meterCells(const client::QuotaUsage& u, bool isDefault) {
   std::vector<std::string> row;
   addColumns(row, u.bytes, formatBytes, u.clockNs);
   const size_t inodesAt = row.size();
   addColumns(row, u.inodes, std::to_string, u.clockNs);
-  if (!line.dir.empty()) {
-    row.push_back(shownName(line.dir));
-    return row;
-  }
-  if (u.owner.isDefault()) row[0] = row[inodesAt] = "-";
-  const auto name = ownerName(u.owner);
-  row.emplace_back(limitsSource(u));
-  row.push_back(name ? u.owner.type() + " " + shownName(*name) : u.owner.text());
+  if (isDefault) row[0] = row[inodesAt] = "-";
   return row;
 }
 
@@ -95,15 +107,24 @@ void printReport(std::vector<Line> lines, bool json) {
     return printJson(all);
   }
   if (lines.empty()) return;
-  std::vector<std::vector<std::string>> rows{
-      {"SIZE", "SOFT", "HARD", "GRACE", "INODES", "SOFT", "HARD", "GRACE"}};
-  if (lines[0].dir.empty()) {
-    rows[0].insert(rows[0].end(), {"LIMITS", "OWNER"});
-  } else {
-    rows[0].emplace_back("DIRECTORY");
-    std::ranges::sort(lines, {}, &Line::dir);
+  const bool ofOwners = lines[0].dir.empty();
+  if (!ofOwners) std::ranges::sort(lines, {}, &Line::dir);
+  const bool hasDefaults = ofOwners || std::ranges::any_of(lines, [](const Line& line) {
+                             return line.subdirs || line.usage.ownLimits == 0;
+                           });
+  std::vector<std::vector<std::string>> rows;
+  const auto add = [&](std::vector<std::string> row, const char* source, std::string holder) {
+    if (hasDefaults) row.emplace_back(source);
+    row.push_back(std::move(holder));
+    rows.push_back(std::move(row));
+  };
+  add({"SIZE", "SOFT", "HARD", "GRACE", "INODES", "SOFT", "HARD", "GRACE"}, "LIMITS",
+      ofOwners ? "OWNER" : "DIRECTORY");
+  for (const Line& line : lines) {
+    const client::QuotaUsage& u = line.usage;
+    add(meterCells(u, ofOwners && u.owner.isDefault()), limitsSource(u), holderText(line));
+    if (line.subdirs) add(meterCells(*line.subdirs, true), "subdirs", holderText(line));
   }
-  for (const Line& line : lines) rows.push_back(lineCells(line));
   printTable(rows);
   if (lines[0].usage.counting != 0)
     std::cout << "Files are still being counted, so the usage may be out of date.\n";

@@ -1,6 +1,7 @@
 // Prints quotas as a table or as JSON, for `cairn quota`.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -10,7 +11,8 @@ namespace cairn::tools::quota {
 
 struct Line {
   client::QuotaUsage usage;
-  std::string dir = {};  // empty for a user or a group
+  std::string dir = {};                            // empty for a user or a group
+  std::optional<client::QuotaUsage> subdirs = {};  // the default for the subdirectories of `dir`
 };
 
 // Requires: `lines` does not mix quotas of directories with quotas of users or groups.

@@ -91,6 +91,9 @@ Task<Outcome<void>> createBucket(Call& call) {
       co_return refuse(kBucketExists, "the bucket exists");
     co_return refuse(kPathConflict, name + " exists in gateway.s3_root, but is not a directory");
   }
+  if (!made && made.error().code == Errc::kTooManyLinks)
+    co_return refuse(Code{"TooManyBuckets", 400},
+                     "gateway.s3_root can hold no more buckets; remove one");
   CO_TRY(made);
   co_return co_await call.reply(200, {{"Location", "/" + name}});
 }

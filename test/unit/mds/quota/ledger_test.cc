@@ -19,8 +19,21 @@ struct QuotaMds : Mds {
            })
         .code();
   }
-  Errc lift(InodeId dir) {
-    return run([&](auto m) { m.initQuotaRemove().setDir(dir.value); }).code();
+  Errc limitSubdirs(InodeId dir, uint64_t inodes) {
+    return run([&](auto m) {
+             auto q = m.initQuotaSet();
+             q.setDir(dir.value);
+             q.setSubdirs(true);
+             q.setHardInodes(inodes);
+           })
+        .code();
+  }
+  Errc lift(InodeId dir, bool subdirs = false) {
+    return run([&](auto m) {
+             m.initQuotaRemove().setDir(dir.value);
+             m.getQuotaRemove().setSubdirs(subdirs);
+           })
+        .code();
   }
   InodeId limited(std::string_view name, uint64_t bytes, uint64_t inodes, InodeId in = kRootInode) {
     const InodeId made = dir(name, in);
@@ -152,6 +165,43 @@ TEST_CASE("quota: two quotas can swap their nesting during a recount and a resta
   CHECK(mds.inodes(b) == 1);
 }
 
+TEST_CASE("quota: a default reaches old, new and moved subdirectories, but no deeper ones") {
+  QuotaMds mds;
+  const auto home = mds.dir("home"), old = mds.dir("old", home), moved = mds.dir("moved");
+  const auto own = mds.limited("own", 0, 5, home), deep = mds.dir("deep", old);
+  REQUIRE(mds.limitSubdirs(home, 1) == Errc::kOk);
+  const auto fresh = mds.dir("new", home), work = mds.dir(".cairn-s3", home);
+  for (InodeId dir : {fresh, moved, own, work}) mds.file("a", dir);
+  for (InodeId dir : {moved, own, work}) mds.file("b", dir);
+  CHECK(mds.rename(kRootInode, "moved", home, "moved").ok());
+  CHECK(mds.lift(own) == Errc::kOk);
+  CHECK(mds.lift(own) == Errc::kNotFound);
+  mds.reopen();
+  for (InodeId dir : {deep, fresh, moved, own})
+    CHECK(mds.make(dir, "c", S_IFREG).code() == Errc::kQuota);
+  CHECK(mds->quotas().find(deep) == nullptr);
+  CHECK(mds.rename(home, "moved", kRootInode, "moved").ok());
+  REQUIRE(mds.limitSubdirs(home, 2) == Errc::kOk);
+  for (InodeId dir : {deep, fresh, moved}) CHECK(mds.make(dir, "c", S_IFREG).ok());
+  mds.settle();
+  CHECK(mds.lift(home, true) == Errc::kOk);
+  CHECK(mds->quotas().all().empty());
+}
+
+TEST_CASE("quota: a default for many subdirectories is applied in steps, across a restart") {
+  QuotaMds mds;
+  constexpr size_t kMany = QuotaLedger::kEntriesAtOnce + 100;
+  for (size_t i = 0; i < kMany; ++i) mds.dir(std::to_string(i));
+  REQUIRE(mds.limitSubdirs(kRootInode, 1) == Errc::kOk);
+  mds.reopen();
+  REQUIRE(mds.counting());
+  mds.settle();
+  CHECK(mds->quotas().all().size() == kMany + 1);
+  CHECK(mds.lift(kRootInode, true) == Errc::kOk);
+  mds.settle();
+  CHECK(mds->quotas().all().empty());
+}
+
 TEST_CASE("quota: the usage stays exact under random changes, also during recounts") {
   QuotaMds mds;
   SeededRandom random(1);
@@ -166,8 +216,12 @@ TEST_CASE("quota: the usage stays exact under random changes, also during recoun
     const std::string name = anyName(), newName = anyName();
     const auto file = mds->lookup(from, name);
     duringRecounts += mds.counting();
-    const uint64_t kind = random.below(20);
-    if (kind == 0) {
+    const uint64_t kind = random.below(23);
+    if (kind == 20) {
+      mds.limitSubdirs(from, random.below(3) * 2000);
+    } else if (kind > 20) {
+      mds.lift(from, true);
+    } else if (kind == 0) {
       mds.limit(from, random.below(2) * 2 * kMiB, 0);
     } else if (kind == 1) {
       mds.lift(from);
@@ -188,7 +242,8 @@ TEST_CASE("quota: the usage stays exact under random changes, also during recoun
     if (i % 100 == 0) mds.settle();
   }
   CHECK(duringRecounts > 100);
-  for (InodeId dir : dirs) mds.lift(dir);
+  for (InodeId dir : dirs)
+    for (bool subdirs : {false, true}) mds.lift(dir, subdirs);
   mds.settle();
   CHECK(mds->quotas().all().empty());
 }
