@@ -8,7 +8,6 @@
 #include <memory>
 #include <span>
 #include <utility>
-#include <vector>
 
 #include "client/api/calls.h"
 #include "common/reactor/pulse.h"
@@ -98,11 +97,13 @@ Call readMany(Context& c, cairn_read* reads, size_t count, uint32_t concurrency,
   if (concurrency == 0) concurrency = kDefaultConcurrency;
   ReadList list{.reads = {reads, count}, .firstFailure = *first};
   TaskScope workers(c.reactor);
-  // Making a task can throw, so all are made before the first one starts.
-  std::vector<Task<void>> tasks;
-  for (size_t i = 0; i < count && i < concurrency; ++i) tasks.push_back(workThrough(c, list));
+  // Making a task can throw, and started workers must be joined.
   Task<void> joined = workers.join();
-  for (Task<void>& task : tasks) workers.spawn(std::move(task));
+  try {
+    for (size_t i = 0; i < count && i < concurrency; ++i) workers.spawn(workThrough(c, list));
+  } catch (const std::bad_alloc&) {
+    if (workers.size() == 0) throw;
+  }
   co_await std::move(joined);
   while (list.next < count) list.finish(list.next++, refuse(ECANCELED));
   co_return list.failures;

@@ -235,9 +235,9 @@ TaskScope::~TaskScope() {
 }
 
 void TaskScope::spawn(Task<void> task) {
+  reactor_.post(run(*this, std::move(task)).handle);  // first, because it can throw
   ++running_;
   idle_.reset();
-  reactor_.post(run(*this, std::move(task)).handle);
 }
 
 Task<void> TaskScope::join() {
