@@ -70,6 +70,11 @@ Result<void> create(const ViewOptions& o) {
         return fail(Errc::kNotEmpty, dir +
                                          ": only an empty directory can become a view; name a "
                                          "new one");
+      if (err == EPERM)
+        return fail(Errc::kPermission,
+                    dir +
+                        ": not permitted; a view needs a directory that you own, and that is "
+                        "neither protected nor in a write-once tree");
       if (err == EOPNOTSUPP)
         return fail(Errc::kNotSupported,
                     dir + ": this mount has no views of the kind " + o.kind +
