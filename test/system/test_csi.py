@@ -141,6 +141,30 @@ def deletion_stays_in_the_volume() -> None:
     check(os.listdir(outside) == ["precious"], "the deletion has left the volume")
 
 
+def refuses_deletion(volume: str, cause: str) -> None:
+    before = fingerprint(data(volume))
+    fails("FAILED_PRECONDITION: " + cause, lambda: d.DeleteVolume(m.Id(volume)))
+    same(before, fingerprint(publish(volume, "pod")), "the volume after a refused deletion")
+    unpublish(volume, pods + "/pod")
+
+
+def future_protections_keep_a_volume_whole() -> None:
+    volume = d.create("a")
+    top, worm = data(volume), data(volume) + "/w\udcff"
+    os.mkdir(worm)
+    c.cairn("worm", "set", worm, "--keep", "1d")
+    write(worm + "/f", b"record")
+    for verb in ("seal", "release"):
+        refuses_deletion(volume, f"{worm!r} is write-once")
+        c.cairn("worm", verb, worm)
+    os.unlink(worm + "/f")
+    c.cairn("snapshot", "schedule", top, "--every", "1d", "--lock", "1d")
+    refuses_deletion(volume, f"'{top}' has a schedule")
+    c.cairn("snapshot", "schedule", "rm", top)
+    for name in os.listdir(top + "/.snap"):
+        c.cairn("snapshot", "unlock", top, name)
+
+
 def a_protected_volume_stays_whole() -> None:
     volume = d.create("a")
     top, deep = data(volume), "/d" * 20
@@ -149,14 +173,13 @@ def a_protected_volume_stays_whole() -> None:
     before = fingerprint(top)
     for name, flag, word in ((deep + "/log", "a", "append-only"), ("/z", "i", "immutable"), ("", "i", "immutable")):
         sh(["chattr", "+" + flag, top + name])
-        fails(f"FAILED_PRECONDITION: '{top}{name}' is {word}", lambda: d.DeleteVolume(m.Id(volume)))
-        same(before, fingerprint(publish(volume, "pod")), "the volume after a refused deletion")
-        unpublish(volume, pods + "/pod")
+        refuses_deletion(volume, f"'{top}{name}' is {word}")
         d.DeleteVolume(m.Id(d.create("clone", source=m.Source(volume=m.Id(volume)))))
         sh(["chattr", "-" + flag, top + name])
-    c.cairn("readonly", "set", top + "/z")
-    fails("FAILED_PRECONDITION", lambda: d.DeleteVolume(m.Id(volume)))
-    c.cairn("readonly", "unset", top + "/z")
+    for path in (top + "/z", os.path.dirname(top), home + "/trees"):
+        c.cairn("readonly", "set", path)
+        refuses_deletion(volume, f"'{path}' is read-only")
+        c.cairn("readonly", "unset", path)
     snapshot = d.snapshot(volume, "locked")
     c.cairn("snapshot", "lock", os.path.dirname(top), snapshot)
     c.cairn("snapshot", "create", top + "/z", "inner", "--lock", "1d")
@@ -304,7 +327,7 @@ with c:
                  a_protected_volume_stays_whole, a_snapshot_is_deleted_without_a_list_of_all,
                  nomksnap_leaves_snapshots_to_the_driver, a_controller_without_its_lock_changes_no_record,
                  pods_survive_the_driver, a_driver_starts_while_the_mount_waits, a_lost_mount_is_reported,
-                 options_are_documented):
+                 future_protections_keep_a_volume_whole, options_are_documented):
         say(case.__name__.replace("_", " "))
         case()
         delete_all()

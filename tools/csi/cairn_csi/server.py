@@ -16,6 +16,7 @@ _THREADS = 512  # started on demand; a call for each volume of a node may wait f
 _CHANGES = ("Create", "Delete", "ControllerExpand", "NodePublish", "NodeUnpublish")
 _ADVICE = {errno.ENOTCONN: "; the node's Cairn mount has ended, so mount it again",
            errno.ENOSYS: "; the node needs Linux 5.12 or later",
+           errno.EROFS: "; the mount or a directory is read-only, see `cairn readonly ls`",
            errno.EPERM: "; give the driver the privileges that cairn-csi(8) lists"}
 
 

@@ -3,7 +3,6 @@
 Invariant: a record is written before its directory or snapshot is made, and removed after it. It is ready only while
 that is whole. So the repetition of an interrupted call finds a record that is not ready, and removes what it names.
 """
-import base64
 import contextlib
 import errno
 import fcntl
@@ -15,9 +14,11 @@ import struct
 import subprocess
 import time
 from collections.abc import Callable, Iterator
+from typing import Any
 
 from .errors import Code, Failure
 from .mounts import closing, open_below, open_filesystem
+from .obstacles import Obstacles, check_unlocked, exact
 from .protection import check_unprotected
 from .records import Record, Records
 from .removal import empty_tree
@@ -38,6 +39,7 @@ class Store:
         self.volumes = Records("volume", self.subdirectory("volumes"), self.check_locks)
         self.snapshots = Records("snapshot", self.subdirectory("snapshots"), self.check_locks)
         self._site = site
+        self._root = root
         self._servers = mount.source.partition(":/")[0]
         self._trees = self.subdirectory("trees")
         self._path = f"{site.mount}/{site.directory}/trees"  # only for cairn(1), which refuses an unmounted path
@@ -69,7 +71,7 @@ class Store:
     def free_bytes(self, pool: str) -> int:
         """Of the pool that volumes get by default, if `pool` is empty."""
         pool = pool or json.loads(self._cairn("layout", "get", self._path, "--json"))["pool"]
-        report = json.loads(self._cairn("df", "--json", "--cluster", self._servers))
+        report = self._ask_cluster("df")
         free: dict[str, int] = {each["name"]: each["bytes_free"] for each in report["pools"]}
         if pool not in free:
             raise Failure(Code.INVALID_ARGUMENT, f"there is no pool {pool!r}; the pools are: {', '.join(free)}")
@@ -95,18 +97,15 @@ class Store:
         self.volumes.write(volume)
 
     def remove_volume(self, volume: Record) -> None:
-        """If a file is protected or read-only, or a snapshot in the volume is locked, fails and leaves the volume whole."""
-        self._check_unprotected(volume)
-        if volume.ready:
-            # The MDS cannot list the snapshots of a subtree, and it scans all snapshots for each .snap that is read.
-            # So one list of all is cheapest. Its paths begin at the filesystem's root, which may lie above the mount.
-            self._check_unlocked(["--cluster", self._servers],
-                                 lambda directory, _: f"/{self._site.directory}/trees/{volume.id}/" in directory)
-            self._check_writable(volume)
+        """If anything in the volume is protected, fails and leaves the volume whole."""
+        data = f"{self._path}/{volume.id}/data"
+        if data in self._check_removable(volume):
+            self._cairn("snapshot", "schedule", "rm", data)  # a new snapshot could stop the removal of the directory
         try:
             self._remove_volume(volume)
-        except PermissionError:
-            self._check_unprotected(volume)  # names a flag that was set meanwhile
+        except OSError as error:
+            if error.errno in (errno.EPERM, errno.EROFS, errno.EXDEV):
+                self._check_removable(volume)  # names a protection that was set meanwhile
             raise
 
     def make_snapshot(self, snapshot: Record) -> None:
@@ -123,27 +122,24 @@ class Store:
         if snapshot.ready:
             # An administrator may have removed the snapshot, and the tree has then gone with its volume.
             with contextlib.suppress(FileNotFoundError), open_below(self._trees, snapshot.from_volume):
-                self._check_unlocked([f"{self._path}/{snapshot.from_volume}"], lambda _, name: name == snapshot.id)
+                path = f"{self._path}/{snapshot.from_volume}"
+                for each in json.loads(self._cairn("snapshot", "ls", "--json", path)):
+                    if each["name"] == snapshot.id:
+                        check_unlocked(path, each)
         snapshot.ready = False
         self.snapshots.write(snapshot)
         self._drop_snapshot(snapshot.from_volume, snapshot.id)
         self.snapshots.remove(snapshot)
 
-    def _check_unlocked(self, scope: list[str], wanted: Callable[[str, str], bool]) -> None:
-        """`scope` holds arguments of `cairn snapshot ls`. `wanted` selects snapshots by their directory and their name."""
-        for each in json.loads(self._cairn("snapshot", "ls", "--json", *scope)):
-            if each.get("locked_until") and wanted(each["dir"], each["name"]):
-                raise Failure(Code.FAILED_PRECONDITION, f"the snapshot {each['name']!r} of {each['dir']!r} is locked; "
-                              "wait for the end of the lock, or lift it with: cairn snapshot unlock")
-
-    def _check_writable(self, volume: Record) -> None:
-        for each in json.loads(self._cairn("readonly", "ls", "--json", "--cluster", self._servers)):
-            if f"/{self._site.directory}/trees/{volume.id}/" in each["dir"] + "/":
-                raise Failure(Code.FAILED_PRECONDITION, f"{each['dir']!r} is read-only; lift that with: cairn readonly unset")
-
-    def _check_unprotected(self, volume: Record) -> None:
-        with contextlib.suppress(FileNotFoundError), open_below(self._trees, volume.id) as tree:
-            check_unprotected(tree, f"{self._path}/{volume.id}")
+    def _check_removable(self, volume: Record) -> list[str]:
+        """Returns the result of Obstacles.check(). Needs no key for a volume that was never ready."""
+        scheduled = []
+        if volume.time_ns:  # before the flags, because a sealed file looks immutable
+            tree = f"/{self._site.directory}/trees/{volume.id}"
+            scheduled = Obstacles(self._ask_cluster, self._root, self._site.mount, tree).check()
+        with contextlib.suppress(FileNotFoundError), open_below(self._trees, volume.id) as top:
+            check_unprotected(top, f"{self._path}/{volume.id}")
+        return scheduled
 
     def _remove_volume(self, volume: Record) -> None:
         volume.ready = False
@@ -203,8 +199,7 @@ class Store:
             return
         path = f"{self._path}/{directory}"
         # Unlike .snap, this list lacks the snapshots of the directories above.
-        names = {os.fsdecode(base64.b64decode(each.get("name_base64", "")) or each["name"].encode())
-                 for each in json.loads(self._cairn("snapshot", "ls", path, "--json"))}
+        names = {exact(each, "name") for each in json.loads(self._cairn("snapshot", "ls", path, "--json"))}
         for name in filter(wanted, names):
             self._cairn("snapshot", "rm", path, operand=name)
 
@@ -219,6 +214,9 @@ class Store:
     def _set_lock(self, kind: int, start: int, length: int, wait: bool = False) -> None:
         command = fcntl.F_OFD_SETLKW if wait else fcntl.F_OFD_SETLK
         fcntl.fcntl(self._locks, command, struct.pack("hhqqi4x", kind, os.SEEK_SET, start, length, 0))
+
+    def _ask_cluster(self, *words: str) -> Any:
+        return json.loads(self._cairn(*words, "--json", "--cluster", self._servers))
 
     def _cairn(self, *words: str, operand: str = "") -> str:
         """`operand` may look like an option."""

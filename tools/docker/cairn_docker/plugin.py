@@ -41,6 +41,7 @@ def open_cluster(site: Site) -> Iterator[Store]:
                       "or give cairn-docker another --mount") from error
     except OSError as error:
         advice = {errno.ENOTCONN: f"; the mount at {site.mount} has ended, so unmount it and mount it again",
+                  errno.EROFS: "; the mount or a directory is read-only, see `cairn readonly ls`",
                   errno.EACCES: "; run cairn-docker as root"}
         raise Failure(Code.UNAVAILABLE, str(error) + advice.get(error.errno, "")) from error
 
