@@ -60,7 +60,8 @@ def volumes_are_limited_and_grow() -> None:
 
 
 def bad_requests_change_nothing() -> None:
-    for parameters in ({"pool": "missing"}, {"inodes": "-1"}, {"pol": "other"}):
+    for parameters in ({"pool": "missing"}, {"inodes": "-1"}, {"pol": "other"}, {"trash": "7"}, {"expire": "1m"},
+                       {"snapshot-every": "53w"}, {"snapshot-keep": "7d"}):
         fails("INVALID_ARGUMENT", lambda: d.create("bad", **parameters))
     for access in (m.Access(m.Empty(), None, WRITE.mode), m.Access(None, m.MountAccess(flags=["suid"]), WRITE.mode)):
         fails("INVALID_ARGUMENT", lambda: d.CreateVolume(m.CreateVolume("bad", access=[access])))
@@ -236,6 +237,25 @@ def interrupted_calls_can_be_repeated() -> None:
     check(keyless.process.wait() == 0, "the exit status after SIGTERM")
 
 
+def a_class_gives_rules() -> None:
+    def row(*command: str) -> dict[str, object]:
+        return next(each for each in json.loads(c.admin(*command, "--json")) if each["dir"] == top[len(c.mount):])
+
+    rules = {"trash": "1h", "expire": "2h", "snapshot-every": "1d", "snapshot-keep": "3d"}
+    interrupt("expire set", lambda driver: driver.create("a", **rules))
+    top = data(volume := d.create("a", **rules))
+    fails("ALREADY_EXISTS", lambda: d.create("a", trash="1h"))
+    check(b"rules" not in os.getxattr(home + "/volumes/a", "user.cairn.csi"), "an older release refuses the record")
+    d.ControllerExpandVolume(m.ExpandVolume(volume, m.SizeRange(8 * MIB)))
+    check(row("trash", "status").items() >= {"keep_seconds": 3600, "limit": 8 * MIB}.items(), "the trash")
+    check(row("expire", "status")["after_seconds"] == 7200, "the expiry")
+    check(row("snapshot", "schedule", "ls")["keep"] == "3d", "the schedule")
+    write(top + "/f", b"contents")
+    eventually(lambda: os.listdir(top + "/.snap"), "the schedule takes a snapshot")
+    d.DeleteVolume(m.Id(volume))
+    check(not json.loads(c.admin("snapshot", "schedule", "ls", "--json")), "the schedule is left")
+
+
 def a_controller_without_its_lock_changes_no_record() -> None:
     gate, wrapper = Path(c.root, "gate"), Path(c.root, "waiter")
     os.mkfifo(gate)
@@ -327,7 +347,7 @@ with c:
                  a_protected_volume_stays_whole, a_snapshot_is_deleted_without_a_list_of_all,
                  nomksnap_leaves_snapshots_to_the_driver, a_controller_without_its_lock_changes_no_record,
                  pods_survive_the_driver, a_driver_starts_while_the_mount_waits, a_lost_mount_is_reported,
-                 future_protections_keep_a_volume_whole, options_are_documented):
+                 future_protections_keep_a_volume_whole, a_class_gives_rules, options_are_documented):
         say(case.__name__.replace("_", " "))
         case()
         delete_all()

@@ -108,7 +108,7 @@ def volumes_are_shared_and_limited() -> None:
     check(a.call("/Plugin.Activate") == {"Implements": ["VolumeDriver"]}, "the handshake")
     check(a.call("Capabilities") == {"Capabilities": {"Scope": "global"}}, "the scope")
     c.admin("pool", "create", "other", "--replicas", "1")
-    name, options = "App_data.1", "size=1MiB inodes=50 pool=other owner=7:8 mode=2750"
+    name, options = "App_data.1", "size=1MiB inodes=50 pool=other owner=7:8 mode=2750 trash=1h"
     with ThreadPoolExecutor() as pool:
         here, there = sorted(set(pool.map(Host.create, [a, b] * 2, [name] * 4, [options] * 4)))
     check([a.mount(name), b.mount(name)] == [here, there] and b.names() == [name], "the hosts differ")
@@ -119,7 +119,9 @@ def volumes_are_shared_and_limited() -> None:
     write(here + "/f", bytes(2 * MIB))
     check(json.loads(c.cairn("layout", "get", there + "/f", "--json"))["pool"] == "other", "the pool is not used")
     status = {"state": "ready", "size": "2.5MiB", "used": "2MiB", "inodes": 50, "pool": "other", "hosts": ["a", "b"]}
-    eventually(lambda: b.status(name) == dict(status, directory=there), "the status is complete")
+    eventually(lambda: b.status(name) == dict(status, directory=there, trash="1h"), "the status is complete")
+    os.unlink(here + "/f")
+    c.cairn("trash", "restore", there + "/f")
     c.cairn("snapshot", "create", here, "monday")
     clone = b.create("c" * 128, "from=" + name)
     same(fingerprint(here), fingerprint(clone), "the clone")
@@ -133,7 +135,7 @@ def bad_requests_change_nothing() -> None:
     for options, text in {"sise=1G": "unknown option 'sise'", "size=10": "valid size", "size=big": "valid size",
                           "inodes=-1": "inodes", "owner=ann": "owner", "owner=4294967296": "owner", "mode=999": "mode",
                           "pool=missing": "the pools are", "from=bad": "no such volume", "from=../v": "to clone from",
-                          "from=v pool=other": "cannot change the pool"}.items():
+                          "from=v pool=other": "cannot change the pool", "expire=soon": "give a time"}.items():
         fails(text, lambda: a.create("bad", options))
     for call in ("Create", "Remove", "Mount", "Unmount", "Path", "Get"):
         for name in ("", "../locks", "v,a", "n" * 129):

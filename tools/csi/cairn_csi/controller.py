@@ -64,7 +64,8 @@ class Controller:
         require(name=request.name, volume_capabilities=request.access)
         requests.check_access(request.access)
         key = key_of_name(request.name)
-        new = Record(new_id(key), requests.choose_size(request.size, 0), *requests.pool_and_inodes(request.parameters))
+        pool, inodes, rules = requests.storage_class(request.parameters)
+        new = Record(new_id(key), requests.choose_size(request.size, 0), pool, inodes, rules=rules)
         if request.source:
             if request.source.snapshot:
                 new.from_snapshot = request.source.snapshot.id
@@ -76,7 +77,7 @@ class Controller:
             old = store.volumes.read(key)
             if old and old.ready:
                 same = (old.pool, old.inodes, _volume(old).volume.source) == (new.pool, new.inodes, request.source)
-                if not same or not requests.fits(old.size, request.size):
+                if not same or old.rules != rules or not requests.fits(old.size, request.size):
                     raise Failure(Code.ALREADY_EXISTS, f"the volume {request.name!r} exists with another size, source "
                                   "or parameters; choose another name")
                 return _volume(old)
@@ -123,7 +124,7 @@ class Controller:
         return m.VolumePage([_volume(record) for record in page], token)
 
     def GetCapacity(self, request: m.GetCapacity) -> m.Number:
-        pool, _ = requests.pool_and_inodes(request.parameters)
+        pool, _, _ = requests.storage_class(request.parameters)
         if any(access.block for access in request.access):
             return m.Number(0)
         with open_store(self._site) as store:

@@ -10,9 +10,11 @@ from collections.abc import Callable
 
 from .errors import Code, Failure
 from .mounts import closing
+from .rules import Rules
 
 _FORMAT = 1
 _ATTRIBUTE = "user.cairn.csi"
+_RULES = "user.cairn.csi.rules"  # apart, because an older release refuses a record with an unknown field
 _ID = re.compile(r"([A-Za-z0-9_][A-Za-z0-9_.-]{0,127})\.[0-9a-f]{12}")  # cairn-docker uses its names as keys
 
 
@@ -26,6 +28,7 @@ class Record:
     from_snapshot: str = ""
     time_ns: int = 0
     ready: bool = False  # false while it is being made or removed
+    rules: Rules = dataclasses.field(default_factory=dict)
 
 
 def key_of_name(name: str) -> str:
@@ -58,6 +61,8 @@ class Records:
         try:
             with closing(self._open(key)) as file:
                 fields = dict(json.loads(os.getxattr(file, _ATTRIBUTE)))
+                if _RULES in os.listxattr(file):
+                    fields["rules"] = dict(json.loads(os.getxattr(file, _RULES)))
             if fields.pop("format", None) != _FORMAT:
                 raise ValueError("unknown format")
             record = Record(**fields)
@@ -86,7 +91,11 @@ class Records:
     def write(self, record: Record) -> None:
         with closing(self._open(key_of_id(record.id), os.O_CREAT)) as file:
             self._check_locks()
-            os.setxattr(file, _ATTRIBUTE, json.dumps({"format": _FORMAT, **vars(record)}).encode())
+            fields = {"format": _FORMAT, **vars(record)}
+            del fields["rules"]
+            os.setxattr(file, _ATTRIBUTE, json.dumps(fields).encode())
+            if record.rules:  # they never change, and the first record is not ready
+                os.setxattr(file, _RULES, json.dumps(record.rules).encode())
             os.fsync(file)
 
     def remove(self, record: Record) -> None:

@@ -2,6 +2,7 @@
 
 Each step names one entry of an open directory. So neither a symbolic link nor a mount leads out of the tree.
 """
+import contextlib
 import errno
 import os
 import uuid
@@ -35,7 +36,8 @@ def _clear(tree: int, directory: int, depth: int) -> None:
     with os.scandir(directory) as entries:
         for entry in entries:
             if not entry.is_dir(follow_symlinks=False):
-                os.unlink(entry.name, dir_fd=directory)
+                with contextlib.suppress(FileNotFoundError):  # it has expired meanwhile
+                    os.unlink(entry.name, dir_fd=directory)
                 continue
             if depth < _MAX_DEPTH:
                 with open_below(directory, entry.name) as child:

@@ -4,6 +4,7 @@ import re
 from . import messages as m
 from .errors import Code, Failure, require
 from .mounts import FLAGS
+from .rules import RULE_NAMES, Rules, parse_rules
 
 _DEFAULT_SIZE = 1 << 30
 
@@ -37,11 +38,12 @@ def parameters(pairs: list[m.Pair], *known: str) -> dict[str, str]:
     return given
 
 
-def pool_and_inodes(pairs: list[m.Pair]) -> tuple[str, int]:
-    given = parameters(pairs, "pool", "inodes")
+def storage_class(pairs: list[m.Pair]) -> tuple[str, int, Rules]:
+    """The pool, the most inodes, and the rules."""
+    given = parameters(pairs, "pool", "inodes", *RULE_NAMES)
     if "inodes" in given and not re.fullmatch(r"[1-9][0-9]{0,17}", given["inodes"]):
         raise Failure(Code.INVALID_ARGUMENT, f"the parameter inodes is {given['inodes']!r}; give a number like 1000000")
-    return given.get("pool", ""), int(given.get("inodes", 0))
+    return given.get("pool", ""), int(given.get("inodes", 0)), parse_rules(given)
 
 
 def fits(size: int, wanted: m.SizeRange) -> bool:

@@ -22,6 +22,7 @@ from .obstacles import Obstacles, check_unlocked, exact
 from .protection import check_unprotected
 from .records import Record, Records
 from .removal import empty_tree
+from .rules import rule_commands, trash_commands
 from .site import Site
 
 _FOR_CLONE = "for_clone."  # begins the name of a temporary snapshot, and no id of a snapshot
@@ -85,6 +86,8 @@ class Store:
             self._fill(volume)
             prepare()
             self._set_quota(volume, "--inodes", str(volume.inodes or "none"))
+            for words in rule_commands(volume.rules, self._data_path(volume), volume.size):
+                self._cairn(*words)
         except (Failure, OSError):
             self.remove_volume(volume)
             raise
@@ -94,11 +97,13 @@ class Store:
     def resize_volume(self, volume: Record, size: int) -> None:
         volume.size = size
         self._set_quota(volume)
+        for words in trash_commands(volume.rules, self._data_path(volume), size):
+            self._cairn(*words)
         self.volumes.write(volume)
 
     def remove_volume(self, volume: Record) -> None:
         """If anything in the volume is protected, fails and leaves the volume whole."""
-        data = f"{self._path}/{volume.id}/data"
+        data = self._data_path(volume)
         if data in self._check_removable(volume):
             self._cairn("snapshot", "schedule", "rm", data)  # a new snapshot could stop the removal of the directory
         try:
@@ -178,8 +183,11 @@ class Store:
         os.rename(tree + "/copy/data", tree + "/data", src_dir_fd=self._trees, dst_dir_fd=self._trees)
         os.rmdir(tree + "/copy", dir_fd=self._trees)
 
+    def _data_path(self, volume: Record) -> str:
+        return f"{self._path}/{volume.id}/data"
+
     def _set_quota(self, volume: Record, *more: str) -> None:
-        self._cairn("quota", "set", f"{self._path}/{volume.id}/data", "--size", str(volume.size or "none"), *more)
+        self._cairn("quota", "set", self._data_path(volume), "--size", str(volume.size or "none"), *more)
 
     def _drop_snapshot(self, tree: str, name: str) -> None:
         with contextlib.suppress(FileNotFoundError):

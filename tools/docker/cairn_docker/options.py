@@ -1,9 +1,10 @@
 """The names and the options of volumes, as users write them."""
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from fractions import Fraction
 
 from cairn_csi.errors import Code, Failure
+from cairn_csi.rules import RULE_NAMES, Rules, parse_rules
 
 _UNITS = "KMGTP"
 
@@ -18,6 +19,7 @@ class Options:
     uid: int = -1
     gid: int = -1
     mode: int | None = None
+    rules: Rules = field(default_factory=dict)
 
 
 def _invalid(what: str, text: str, advice: str) -> Failure:
@@ -65,7 +67,7 @@ def _parse_owner(text: str) -> tuple[int, int]:
 
 
 def parse_options(given: dict[str, str]) -> Options:
-    options = Options()
+    options = Options(rules=parse_rules(given))
     for key, text in given.items():
         match key:
             case "size":
@@ -80,6 +82,7 @@ def parse_options(given: dict[str, str]) -> Options:
                 options.uid, options.gid = _parse_owner(text)
             case "mode":
                 options.mode = int(_match("mode", text, r"0?[0-7]{3,4}", "octal digits like 750, in quotes in YAML")[0], 8)
-            case _:
-                raise Failure(Code.INVALID_ARGUMENT, f"unknown option {key!r}; use size, inodes, pool, owner, mode or from")
+            case _ if key not in RULE_NAMES:
+                raise Failure(Code.INVALID_ARGUMENT, f"unknown option {key!r}; use size, inodes, pool, owner, mode, "
+                              f"{', '.join(RULE_NAMES)} or from")
     return options

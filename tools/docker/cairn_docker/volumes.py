@@ -43,6 +43,7 @@ def _plan(store: Store, name: str, options: Options) -> Record:
         volume.size = options.size
     if options.inodes is not None:
         volume.inodes = options.inodes
+    volume.rules = options.rules
     return volume
 
 
@@ -98,6 +99,6 @@ def status(store: Store, name: str, volume: Record) -> dict[str, object]:
     if not volume.ready:
         return {"state": "incomplete"}
     optional = {"used": volume.size and format_size(_used_bytes(store, volume)), "inodes": volume.inodes,
-                "pool": volume.pool, "from": key_of_id(volume.from_volume)}
+                "pool": volume.pool, "from": key_of_id(volume.from_volume), **volume.rules}
     return {"state": "ready", "size": format_size(volume.size) if volume.size else "none",
             "hosts": ClusterUses(store).hosts(name), **{key: value for key, value in optional.items() if value}}
