@@ -12,6 +12,7 @@ install_man('cairn-outages.7', 'cairn-restart.7')
 install_man('cairn-config.7', 'cairn-disks.7', 'cairn-hdd.7', 'cairn-limits.7', 'cairn-placement.7', 'cairn-pools.7', 'cairn-top.7')
 install_man('cairn-plan.7')
 install_man('libcairn.3')
+install_man('cairn-kubernetes-network.7')
 install_man('cairn-csi.8', 'cairn-kubernetes.7', 'cairn-deploy.8', 'cairn-docker.8', 'cairn-proxmox.7')
 install_man('cairn-install.7', 'cairn-speed.7')
 

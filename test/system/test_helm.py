@@ -124,15 +124,21 @@ def the_chart_renders() -> None:
         check(word in sh([*quick, "--set", value]) and word not in text, f"{value} does not decide on '{word}'")
 
     extras = ["--api-versions=monitoring.coreos.com/v1", "--set=monitoring.enabled=true",
-              "--set=encryption.secret=disk,s3.enabled=true,s3.settings.usage_names=9"]
+              "--set=encryption.secret=disk,s3.enabled=true,s3.settings.usage_names=9",
+              "--set=s3.ingress.host=s3.test,s3.settings.s3_domain=s3.test,web.secret=page",
+              "--set=networkPolicy.enabled=true,networkPolicy.metricsFrom[0].ipBlock.cidr=192.0.2.0/24"]
     full = sh([*quick, *extras])
-    for word in ("cairn-gateway", "mds.disk_key", "osd.disk_key", "PodMonitor", "alert: CairnNoLeader"):
+    for word in ("cairn-gateway", "mds.disk_key", "osd.disk_key", "PodMonitor", "alert: CairnNoLeader",
+                 "kind: Ingress", 'host: "*.s3.test"', "cairn web", "NetworkPolicy"):
         check(word in full and word not in text, f"no value decides on '{word}'")
     for role in ("mds", "osd", "gateway"):
         sh([f"cairn-{role}", "--check-config", *re.findall(rf'--set={role}\.[^"\n]+', full)])
+    policies = "".join(part for part in full.split("\n---") if "kind: NetworkPolicy" in part)
+    closed = set(re.findall(r"[pP]ort: (7\d+)", full)) - set(re.findall(r"port: (\d+)", policies))
+    check(closed == {"7704"}, f"the policies should close only the port of etcd's probe, but close {closed}")
     # `helm upgrade --reuse-values` uses the values.yaml of the installed chart.
     older = shutil.copytree(CHART, root / "older") / "values.yaml"
-    older.write_text(re.sub(r"(?m)^(s3|encryption|monitoring):\n( .*\n)+", "", older.read_text()))
+    older.write_text(re.sub(r"(?m)^(s3|encryption|monitoring|web|networkPolicy):.*\n( .*\n)+", "", older.read_text()))
     reuse = [str(older.parent) if word == str(CHART) else word for word in quick]
     check(sh([*reuse, *extras]) == full and sh(reuse) == sh(quick), "old values change the result")
 
@@ -142,7 +148,9 @@ def the_chart_renders() -> None:
                   "s3.enabled=true,s3.directory=kubernetes", "s3.enabled=true,s3.settings.s3_root=/", "s3.role=root",
                   "cluster.enabled=false,s3.enabled=true", "monitoring.enabled=true", "encryption.secret=cairn",
                   "encryption.secret=a,osd.settings.disk_key=b", "cluster.enabled=false,encryption.secret=a",
-                  "s3.keysSecret=a,encryption.secret=a"):
+                  "s3.keysSecret=a,encryption.secret=a", "s3.ingress.host=a", "web.secret=cairn",
+                  "s3.enabled=true,s3.settings.s3_domain=b,s3.ingress.host=a.b", "networkPolicy.nodes={192.0.2.1}",
+                  "cluster.enabled=false,networkPolicy.enabled=true"):
         done = subprocess.run([*quick, "--set", wrong], text=True, capture_output=True)
         check(done.returncode and re.split("[.=]", wrong)[-2] in done.stderr, f"{wrong}: {done.stderr}")
 

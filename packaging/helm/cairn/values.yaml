@@ -6,7 +6,7 @@ imagePullSecrets: [] # like [{name: registry}]
 cluster:
   enabled: true # false: only the driver, for a cluster outside Kubernetes
   copies: 3 # of the first pool; change it later with `cairn pool set`
-  createSecrets: true # false: you create the Secrets cairn and cairn-etcd, and those of s3
+  createSecrets: true # false: you create the Secrets cairn and cairn-etcd, and those of s3 and web
   seccompProfile: {type: Unconfined} # RuntimeDefault forbids io_uring, which makes small requests slower
 
 zones:
@@ -48,6 +48,11 @@ s3:
   drainSeconds: 30 # how long a pod that ends waits for running requests
   serviceType: ClusterIP # or NodePort, or LoadBalancer
   serviceAnnotations: {}
+  ingress: # see cairn-kubernetes-network(7)
+    host: "" # like s3.example.org; empty: no Ingress
+    className: "" # empty: the default class
+    tlsSecret: "" # has the certificate for the host; empty: the default one of the ingress controller
+    annotations: {} # add to those for ingress-nginx, or replace them
   resources:
     requests: {cpu: 100m, memory: 512Mi}
   nodeSelector: {}
@@ -66,6 +71,17 @@ monitoring:
 notify:
   secret: "" # has the url of a webhook, and a key with the role monitor; empty: no notifications
   options: [] # of `cairn notify`, like [--name=lab, --delay=5min]
+
+web: # see cairn-kubernetes-network(7)
+  secret: "" # has a token for viewers, and a key with the role monitor; empty: no web page
+  tlsSecret: "" # has tls.crt and tls.key; empty: cairn-web-tls, with a generated certificate
+
+networkPolicy: # see cairn-kubernetes-network(7)
+  enabled: false # true: close the ports of etcd, and those that need no key
+  nodes: [] # the networks from which the nodes connect to pods, like [10.0.0.0/24]; empty: all sources
+  s3From: [] # as `from` in a NetworkPolicy; empty: all sources
+  webFrom: [] # the same
+  metricsFrom: [] # the same, but empty: no source
 
 csi:
   mountPods: true # false: the nodes mount an outside cluster themselves

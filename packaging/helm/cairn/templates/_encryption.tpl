@@ -64,7 +64,7 @@ exec python3 /chart/pod.py start-mds "$@"
   {{- with $secret }}
     {{- $s3 := include "cairn.s3" $ | fromJson }}
     {{- if has . (list "cairn" "cairn-etcd" $.Values.csi.adminSecret $.Values.csi.mountSecret ($.Values.notify).secret
-                       $s3.keysSecret $s3.tlsSecret) }}
+                       $s3.keysSecret $s3.tlsSecret ($.Values.web).secret ($.Values.web).tlsSecret) }}
       {{- fail (cat "encryption.secret:" . "also has another use; give the disk key a Secret of its own") }}
     {{- else if and (lookup "v1" "Secret" $namespace .) (not $ids) }}
       {{- fail (cat "encryption.secret:" . "has no entry disk-key with a file of `cairn key new --disk`;" $manual) }}

@@ -4,11 +4,22 @@
   {{- fail "image: is not set; build packaging/kubernetes/Containerfile, push it, and add --set image=NAME:TAG" }}
 {{- end }}
 
+{{- $strongSecrets := list "cairn" "cairn-etcd" .Values.csi.adminSecret .Values.csi.mountSecret }}
 {{- with (.Values.notify).secret }}
   {{- if not $.Values.cluster.enabled }}
     {{- fail "notify.secret: the chart watches only its own cluster; remove it, and see SETUP in cairn-notify(7)" }}
-  {{- else if has . (list "cairn" "cairn-etcd" $.Values.csi.adminSecret $.Values.csi.mountSecret) }}
+  {{- else if has . $strongSecrets }}
     {{- fail (cat "notify.secret:" . "has a key with more rights than needed; see NOTIFICATIONS in cairn-kubernetes(7)") }}
+  {{- end }}
+{{- end }}
+
+{{- with (.Values.web).secret }}
+  {{- if not $.Values.cluster.enabled }}
+    {{- fail "web.secret: the chart shows only its own cluster; remove it, and see AS A SERVICE in cairn-web(7)" }}
+  {{- else if has . $strongSecrets }}
+    {{- fail (cat "web.secret:" . "has a key with more rights than needed; see WEB PAGE in cairn-kubernetes-network(7)") }}
+  {{- else if eq (toString $.Values.web.tlsSecret) "cairn-etcd" }}
+    {{- fail "web.tlsSecret: cairn-etcd gives access to etcd; name another Secret, or none" }}
   {{- end }}
 {{- end }}
 

@@ -8,10 +8,13 @@
 {{- $form := "[default]\naws_access_key_id = CAIRN%s\naws_secret_access_key = %s\n" }}
 {{- $_ := printf $form (randAlphaNum 15 | upper) (randAlphaNum 40) | b64enc | dict "credentials" | set $new "cairn-s3" }}
 {{- end }}
-{{- if and (.Values.s3).enabled (not .Values.s3.tlsSecret) }}
-{{- $name := print "s3." .Release.Namespace }}
-{{- $hosts := list "localhost" "s3" $name (print $name ".svc") (print $name ".svc.cluster.local") }}
-{{- $_ := include "cairn.certificate" (list "S3 authority" "s3" $hosts) | fromJson | set $new "cairn-s3-tls" }}
+{{- range $service, $wanted := dict "s3" (.Values.s3).enabled "web" (.Values.web).secret }}
+{{- if and $wanted (not (get $.Values $service).tlsSecret) }}
+{{- $name := print $service "." $.Release.Namespace }}
+{{- $hosts := list "localhost" $service $name (print $name ".svc") (print $name ".svc.cluster.local") }}
+{{- $data := include "cairn.certificate" (list (cat (title $service) "authority") $service $hosts) | fromJson }}
+{{- $_ := set $new (print "cairn-" $service "-tls") $data }}
+{{- end }}
 {{- end }}
 {{- range $name, $data := $new }}
 ---

@@ -1,0 +1,50 @@
+{{- if (.Values.networkPolicy).enabled }}
+{{- $policy := .Values.networkPolicy }}
+{{- if not .Values.cluster.enabled }}
+  {{- fail "networkPolicy.enabled: the driver alone has no port that a policy can close; set it to false" }}
+{{- else if and (.Values.monitoring).enabled (not $policy.metricsFrom) }}
+  {{- fail (cat "networkPolicy.metricsFrom: is empty, so monitoring.enabled would get no metrics; name the pods of"
+                "Prometheus, as in cairn-kubernetes-network(7)") }}
+{{- end }}
+{{- $apps := list "mds" "osd" "tierd" "csi-node" (and (.Values.s3).enabled "s3") (and (.Values.web).secret "web")
+                  (and (.Values.notify).secret "notify") }}
+{{- range $app := compact $apps }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: cairn-{{ $app }}
+  namespace: {{ $.Release.Namespace }}
+spec:
+  podSelector:
+    matchLabels: {app: cairn-{{ $app }}}
+  policyTypes: [Ingress]
+  ingress: # a rule without `from` admits all sources
+    {{- if has $app (list "mds" "osd") }}
+    {{- $isMds := eq $app "mds" }}
+    - ports: [{port: {{ $isMds | ternary 7700 7800 }}}]
+      {{- with $policy.nodes }}
+      from:
+        - podSelector:
+            matchExpressions:
+              - key: app
+                operator: In
+                values: [cairn-mds, cairn-osd, cairn-tierd, cairn-s3{{ if $isMds }}, cairn-web, cairn-notify{{ end }}]
+        {{- range . }}
+        - ipBlock: {cidr: {{ quote . }}}
+        {{- end }}
+      {{- end }}
+    - ports: {{ $isMds | ternary "[{port: 7702}, {port: 7703}] # etcd" "[{port: 7801}] # EMPTY_PORT of pod.py" }}
+      from: [{podSelector: {matchLabels: {app: cairn-mds}}}]
+    {{- else if has $app (list "s3" "web") }}
+    - ports: [{port: {{ eq $app "s3" | ternary 7712 7780 }}}]
+      {{- with get $policy (print $app "From") }}
+      from: {{ toJson . }}
+      {{- end }}
+    {{- end }}
+    {{- with and $policy.metricsFrom (get (dict "mds" 7701 "osd" 7900 "tierd" 7721 "s3" 7711) $app) }}
+    - ports: [{port: {{ . }}}]
+      from: {{ toJson $policy.metricsFrom }}
+    {{- end }}
+{{- end }}
+{{- end }}
