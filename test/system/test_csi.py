@@ -238,8 +238,8 @@ def interrupted_calls_can_be_repeated() -> None:
 
 
 def a_class_gives_rules() -> None:
-    def row(*command: str) -> dict[str, object]:
-        return next(each for each in json.loads(c.admin(*command, "--json")) if each["dir"] == top[len(c.mount):])
+    def row(path: str, *command: str) -> dict[str, object]:
+        return next(each for each in json.loads(c.admin(*command, "--json")) if each["dir"] == path[len(c.mount):])
 
     rules = {"trash": "1h", "expire": "2h", "snapshot-every": "1d", "snapshot-keep": "3d"}
     interrupt("expire set", lambda driver: driver.create("a", **rules))
@@ -247,12 +247,15 @@ def a_class_gives_rules() -> None:
     fails("ALREADY_EXISTS", lambda: d.create("a", trash="1h"))
     check(b"rules" not in os.getxattr(home + "/volumes/a", "user.cairn.csi"), "an older release refuses the record")
     d.ControllerExpandVolume(m.ExpandVolume(volume, m.SizeRange(8 * MIB)))
-    check(row("trash", "status").items() >= {"keep_seconds": 3600, "limit": 8 * MIB}.items(), "the trash")
-    check(row("expire", "status")["after_seconds"] == 7200, "the expiry")
-    check(row("snapshot", "schedule", "ls")["keep"] == "3d", "the schedule")
-    write(top + "/f", b"contents")
+    trash = row(os.path.dirname(top), "trash", "status")
+    check(trash.items() >= {"keep_seconds": 3600, "limit": 8 * MIB}.items(), "the trash")
+    check(row(top, "expire", "status")["after_seconds"] == 7200, "the expiry")
+    check(row(top, "snapshot", "schedule", "ls")["keep"] == "3d", "the schedule")
+    os.makedirs(deep := top + "/d" * 20)
+    write(deep + "/deepest", b"contents")
     eventually(lambda: os.listdir(top + "/.snap"), "the schedule takes a snapshot")
     d.DeleteVolume(m.Id(volume))
+    check("/deepest" in c.cairn("trash", "ls", "--all", os.path.dirname(top)), "the trash lacks a deep file")
     check(not json.loads(c.admin("snapshot", "schedule", "ls", "--json")), "the schedule is left")
 
 

@@ -32,16 +32,20 @@ def _objection(name: str, rules: Rules) -> str:
     return ""
 
 
-def trash_commands(rules: Rules, path: str, size: int) -> Iterator[list[str]]:
-    """Arguments of cairn(1). A trash does not count for the quota, so it gets a limit of the same size."""
+def trash_commands(rules: Rules, tree: str, size: int) -> Iterator[list[str]]:
+    """Arguments of cairn(1). A trash does not count for the quota, so it gets a limit of the same size.
+
+    It covers the whole tree, because a deletion moves deep directories out of `data`.
+    """
     if "trash" in rules:
-        yield ["trash", "set", path, "--keep", rules["trash"], *(["--size", str(size)] if size else [])]
+        yield ["trash", "set", tree, "--keep", rules["trash"], *(["--size", str(size)] if size else [])]
 
 
-def rule_commands(rules: Rules, path: str, size: int) -> Iterator[list[str]]:
-    yield from trash_commands(rules, path, size)
+def rule_commands(rules: Rules, tree: str, size: int) -> Iterator[list[str]]:
+    yield from trash_commands(rules, tree, size)
+    data = tree + "/data"
     if "expire" in rules:
-        yield ["expire", "set", path, "--after", rules["expire"]]
+        yield ["expire", "set", data, "--after", rules["expire"]]
     if "snapshot-every" in rules:
         keep = ["--keep", rules["snapshot-keep"]] if "snapshot-keep" in rules else []
-        yield ["snapshot", "schedule", path, "--every", rules["snapshot-every"], *keep]
+        yield ["snapshot", "schedule", data, "--every", rules["snapshot-every"], *keep]

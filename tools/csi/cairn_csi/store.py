@@ -86,7 +86,7 @@ class Store:
             self._fill(volume)
             prepare()
             self._set_quota(volume, "--inodes", str(volume.inodes or "none"))
-            for words in rule_commands(volume.rules, self._data_path(volume), volume.size):
+            for words in rule_commands(volume.rules, f"{self._path}/{volume.id}", volume.size):
                 self._cairn(*words)
         except (Failure, OSError):
             self.remove_volume(volume)
@@ -97,7 +97,7 @@ class Store:
     def resize_volume(self, volume: Record, size: int) -> None:
         volume.size = size
         self._set_quota(volume)
-        for words in trash_commands(volume.rules, self._data_path(volume), size):
+        for words in trash_commands(volume.rules, f"{self._path}/{volume.id}", size):
             self._cairn(*words)
         self.volumes.write(volume)
 
