@@ -148,6 +148,14 @@ def bad_requests_change_nothing() -> None:
     check(a.names() == ["v"], "a refused call has made a volume")
 
 
+def a_backup_does_not_protect_its_volume() -> None:
+    os.makedirs(copy := c.mount + "/backup" + a.create("v").removeprefix(c.mount))
+    c.cairn("snapshot", "schedule", copy, "--every", "1d")
+    c.cairn("readonly", "set", copy)
+    a.remove("v")
+    c.cairn("snapshot", "schedule", "rm", copy)
+
+
 def a_volume_in_use_stays() -> None:
     a.create("v")
     with open(b.mount("v") + "/f", "wb", buffering=0) as file:
@@ -256,7 +264,7 @@ with Cluster("docker", osds=1, replicas=1) as c, another_mount(c, "second") as s
     for case in (volumes_are_shared_and_limited, bad_requests_change_nothing, a_volume_in_use_stays,
                  either_mount_or_remove_wins, a_host_can_be_released, a_reboot_ends_the_uses_of_its_host,
                  an_interrupted_clone_is_not_mounted, a_waiting_mount_hides_no_volume, nothing_goes_to_the_local_disk,
-                 options_are_documented):
+                 a_backup_does_not_protect_its_volume, options_are_documented):
         say(case.__name__.replace("_", " "))
         case()
         for each in a.names() * 2:

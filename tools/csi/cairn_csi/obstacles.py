@@ -11,6 +11,7 @@ from typing import Any
 from .errors import Code, Failure
 from .mounts import open_below
 
+_ROOT_INODE = 1  # kRootInode of common/base/ids.h
 # An MDS that is older than `cairn worm` answers with these words: to the cluster's key, and to a client key.
 _NO_WORM = ("has no write-once directories", "the request needs the cluster's key")
 
@@ -62,9 +63,14 @@ class Obstacles:
         return list(schedules)
 
     def _inside(self, rows: Any) -> Iterator[tuple[str, Any]]:
-        """The rows for paths below the tree, each with its path on the mount."""
+        """The rows for paths below the tree, each with its path on the mount.
+
+        A mount of a subdirectory may not know its own path. There, the rows of a copy of the tree match too.
+        """
+        in_subdirectory = os.fstat(self.root).st_ino != _ROOT_INODE
         for row in rows:
-            if rest := exact(row, "dir").partition(self.tree + "/")[2]:
+            above, _, rest = exact(row, "dir").partition(self.tree + "/")
+            if rest and (in_subdirectory or not above):
                 yield f"{self.mount}{self.tree}/{rest}", row
 
     def _check_writable(self) -> None:
