@@ -1,6 +1,4 @@
 // MKDIRS, RENAME, DELETE and snapshots.
-#include <cstdio>
-
 #include "common/base/snapshot_inodes.h"
 #include "common/base/text.h"
 #include "tools/gateway/hdfs/call.h"
@@ -10,7 +8,6 @@ namespace cairn::hdfs {
 
 namespace {
 
-// Without `overwrite`, the MDS refuses an existing name, so only one of two renames succeeds.
 Task<Outcome<void>> moveEntry(Tree& tree, const Resource& from, const Resource& to,
                               bool overwrite) {
   if (to.attr && (!overwrite || to.path == from.path))
@@ -19,21 +16,7 @@ Task<Outcome<void>> moveEntry(Tree& tree, const Resource& from, const Resource& 
     co_return kRefused(shown(from.path) + " and " + shown(to.path) +
                        " overlap, or only one of them is a directory");
   CO_TRY(co_await checkParent(tree, to));
-  CO_TRY(co_await tree.mayRemove(from));
-  CO_TRY(co_await (to.attr ? tree.mayRemove(to) : tree.mayWrite(to)));
-  if (from.isDirectory() && from.parent->ino != to.parent->ino)  // as in rename(2)
-    CO_TRY(co_await tree.may(W_OK, *from.attr, from.path));
-  // For two links to one file, rename() would keep both names.
-  if (to.attr && to.attr->ino == from.attr->ino && to.attr->nlink > 1 && !to.isDirectory()) {
-    CO_TRY(co_await tree.fs.unlink(from.parent->ino, from.name(), tree.user.caller));
-    co_return Outcome<void>{};
-  }
-  // In a sticky directory, only the file whose owner was checked may be replaced.
-  const bool sticky = (to.parent->mode & S_ISVTX) != 0;
-  const uint32_t flags = overwrite && (to.attr || !sticky) ? 0 : RENAME_NOREPLACE;
-  CO_TRY(co_await tree.fs.rename(from.parent->ino, from.name(), to.parent->ino, to.name(), flags,
-                                 tree.user.caller, {}, sticky && to.attr ? &*to.attr : nullptr));
-  co_return Outcome<void>{};
+  co_return co_await tree.move(from, to, overwrite);
 }
 
 Task<Outcome<void>> moveToDestination(Call& call, bool plain) {

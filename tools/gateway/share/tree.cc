@@ -2,6 +2,8 @@
 
 #include <fcntl.h>
 
+#include <cstdio>
+
 #include "client/core/acl.h"
 #include "common/base/reserved_names.h"
 #include "common/base/snapshot_inodes.h"
@@ -168,6 +170,24 @@ Task<Outcome<void>> Tree::mayRemove(const Resource& r) {
     co_return refuse(403,
                      shown(r.path) + " is in a sticky directory; only its owner may remove it");
   co_return co_await may(W_OK, *r.parent, parentOf(r.path));
+}
+
+Task<Outcome<void>> Tree::move(const Resource& from, const Resource& to, bool overwrite) {
+  CO_TRY(co_await mayRemove(from));
+  CO_TRY(co_await (to.attr ? mayRemove(to) : mayWrite(to)));
+  if (from.isDirectory() && from.parent->ino != to.parent->ino)  // as in rename(2)
+    CO_TRY(co_await may(W_OK, *from.attr, from.path));
+  // For two links to one file, rename() would keep both names.
+  if (to.attr && to.attr->ino == from.attr->ino && to.attr->nlink > 1 && !to.isDirectory()) {
+    CO_TRY(co_await fs.unlink(from.parent->ino, from.name(), user.caller));
+    co_return Outcome<void>{};
+  }
+  // In a sticky directory, only the file whose owner was checked may be replaced.
+  const bool sticky = (to.parent->mode & S_ISVTX) != 0;
+  const uint32_t flags = overwrite && (to.attr || !sticky) ? 0 : RENAME_NOREPLACE;
+  CO_TRY(co_await fs.rename(from.parent->ino, from.name(), to.parent->ino, to.name(), flags,
+                            user.caller, {}, sticky && to.attr ? &*to.attr : nullptr));
+  co_return Outcome<void>{};
 }
 
 }  // namespace cairn::share

@@ -78,6 +78,10 @@ class Tree {
   Task<Outcome<void>> mayWrite(const Resource& resource);
   Task<Outcome<void>> mayRemove(const Resource& resource);
 
+  // Checks the permissions, and renames. Without `overwrite`, the MDS refuses an existing name, so
+  // only one of two renames succeeds. Requires: `from` exists, and the paths differ.
+  Task<Outcome<void>> move(const Resource& from, const Resource& to, bool overwrite);
+
   [[nodiscard]] bool owns(const Attr& attr) const {
     return user.caller.uid == 0 || user.caller.uid == attr.uid;
   }
