@@ -1,4 +1,4 @@
-// The facts about one HTTP request, for the access log and the usage metrics (usage/README.md).
+// The facts about one request, for the access log and the usage metrics (usage/README.md).
 // No field may hold a secret. A text is empty if it is unknown, or does not apply.
 #pragma once
 
@@ -28,6 +28,11 @@ struct RequestRecord {
   std::string error = {};                     // a code; a message could quote the request
   Duration delayed = {};                      // by limits
   bool overLimit = false;                     // a limit has refused the request
+};
+
+// The facts that an HTTP request has in its head and its connection.
+struct RequestOrigin {
+  std::string_view client, method, path, userAgent, forwardedFor = {};
 };
 
 }  // namespace cairn::gateway

@@ -56,18 +56,26 @@ class JsonLine {
 
 std::string accessLine(std::string_view protocol, const HttpConnection& http, Clock& clock) {
   const HttpHead& head = http.head();
-  const RequestRecord& record = http.record();
+  const std::string path = percentDecoded(head.path).value_or(head.path);
+  return accessLine(
+      protocol,
+      {http.peerHost(), head.method, path, head.field("user-agent"), head.field("x-forwarded-for")},
+      http.record(), clock);
+}
+
+std::string accessLine(std::string_view protocol, const RequestOrigin& origin,
+                       const RequestRecord& record, Clock& clock) {
   const Duration took = clock.now() - record.began;
   JsonLine line;
   line.text("time", formatUtc(clock.wallNow() - took / 1ns));
   line.text("request_id", record.id);
   line.text("protocol", protocol);
-  line.text("client", http.peerHost());
+  line.text("client", origin.client);
   line.text("login", record.login);
   line.text("account", record.account);
   line.text("role_user", record.roleUser);
-  line.text("method", head.method);
-  line.path("path", percentDecoded(head.path).value_or(head.path));
+  line.text("method", origin.method);
+  line.path("path", origin.path);
   line.text("operation", record.operation);
   line.text("action", record.action);
   line.path("bucket", record.bucket);
@@ -82,8 +90,8 @@ std::string accessLine(std::string_view protocol, const HttpConnection& http, Cl
   line.number("bytes_out", record.sentBytes);
   line.number("duration_us", took / 1us);
   line.number("delayed_us", record.delayed / 1us);
-  line.text("user_agent", head.field("user-agent"));
-  line.text("forwarded_for", head.field("x-forwarded-for"));
+  line.text("user_agent", origin.userAgent);
+  line.text("forwarded_for", origin.forwardedFor);
   return line.finish();
 }
 

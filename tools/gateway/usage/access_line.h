@@ -7,5 +7,7 @@ namespace cairn::gateway {
 
 // Describes the request that has just ended. Returns a JSON object in ASCII, and a newline.
 std::string accessLine(std::string_view protocol, const HttpConnection& http, Clock& clock);
+std::string accessLine(std::string_view protocol, const RequestOrigin& origin,
+                       const RequestRecord& record, Clock& clock);
 
 }  // namespace cairn::gateway
