@@ -10,6 +10,7 @@
 
 #include "common/base/text.h"
 #include "tools/gateway/http_content.h"
+#include "tools/gateway/share/path.h"
 
 namespace cairn::share {
 
@@ -32,15 +33,45 @@ std::optional<UnixIds> parseIds(std::string text) {
   return UnixIds{numbers[0], {numbers.begin() + 1, numbers.end()}};
 }
 
+bool isKeyLine(const std::vector<std::string>& words) {
+  return words.size() >= 3 && words[2].starts_with("AAAA") &&
+         (words[1].starts_with("ssh-") || words[1].starts_with("ecdsa-") ||
+          words[1].starts_with("sk-"));
+}
+
+Result<void> addPublicKey(Accounts& accounts, const std::vector<std::string>& words) {
+  const auto account = accounts.find(words[0]);
+  if (account == accounts.end())
+    return fail(Errc::kInvalid,
+                "the key has no user; write NAME PASSWORD UNIX-USER on an earlier line");
+  if (words[1].contains("-cert-") || !fromBase64(words[2]).value_or("").contains(words[1]))
+    return fail(Errc::kInvalid,
+                "the key is damaged or is a certificate; copy the whole line of a public key");
+  account->second.publicKeys.push_back(words[2]);
+  return {};
+}
+
 Result<void> addAccount(Accounts& accounts, const std::vector<std::string>& words) {
-  const bool readOnly = words.size() == 4 && words[3] == "read-only";
-  if (words.size() != 3 && !readOnly)
-    return fail(Errc::kInvalid, "expected NAME PASSWORD UNIX-USER, and optionally read-only");
+  constexpr const char* kForm =
+      "expected NAME PASSWORD UNIX-USER, and optionally read-only and directory=/PATH; "
+      "or NAME and a public key in OpenSSH's format";
+  if (words.size() < 3) return fail(Errc::kInvalid, kForm);
   const std::string& name = words[0];
-  const Account account{words[1], words[2], parseIds(words[2]), readOnly};
+  Account account{words[1], words[2], parseIds(words[2])};
+  for (const std::string& option : std::span(words).subspan(3)) {
+    if (option == "read-only") {
+      account.readOnly = true;
+    } else if (option.starts_with("directory=/") && account.directory.empty()) {
+      const auto path = parsePath(urlOf(option.substr(option.find('/')), false), "");
+      if (!path) return fail(Errc::kInvalid, "directory: " + path.error().message);
+      account.directory = *path;
+    } else {
+      return fail(Errc::kInvalid, kForm);
+    }
+  }
   if (name.size() > kLongestUserName || name != percentEncoded(name, "@"))
     return fail(Errc::kInvalid, "a name has at most 60 letters, digits and characters of -_.~@");
-  TRY(checkStoredPassword(account.password));
+  if (account.password != kNoPassword) TRY(checkStoredPassword(account.password));
   if (!account.ids && (account.unixUser.contains(':') || gateway::wholeNumber(account.unixUser)))
     return fail(Errc::kInvalid, "write the Unix user as a name, or in numbers as UID:GID[,GID...]");
   if (!accounts.emplace(name, account).second)
@@ -70,7 +101,7 @@ Result<Accounts> parseAccounts(std::string_view text) {
     std::istringstream in(line);
     const std::vector<std::string> words(std::istream_iterator<std::string>(in), {});
     if (words.empty() || words[0].starts_with('#')) continue;
-    if (auto added = addAccount(accounts, words); !added)
+    if (auto added = (isKeyLine(words) ? addPublicKey : addAccount)(accounts, words); !added)
       return fail(Errc::kInvalid, "line " + std::to_string(number) + ": " + added.error().message);
   }
   return accounts;
@@ -96,6 +127,7 @@ Task<Outcome<Accounts::value_type>> authenticate(Passwords& passwords, const Acc
 Users::Users(Env& env, const Protocol& protocol, std::string path)
     : reactor_(env.reactor),
       prefix_(protocol.prefix),
+      ssh_(protocol.ssh),
       file_(env, std::move(path), parseAccounts, protocol.complaint),
       passwords_(std::make_unique<Passwords>(env.reactor)) {}
 
@@ -146,6 +178,10 @@ Task<Outcome<User>> Users::trust(std::string name) {
 }
 
 Task<Outcome<User>> Users::userOf(std::string name, Account account) {
+  // WebDAV's locks need the same paths for all users, and WebHDFS derives tokens from the password.
+  if (!ssh_ && (!account.directory.empty() || account.password == kNoPassword))
+    co_return refuse(403, name + " has a directory or no password in the file " + setting() +
+                              ", and so can use only SFTP");
   if (!account.ids) account.ids = co_await idsOf(account.unixUser);
   if (!account.ids)
     co_return refuse(403, "the gateway's machine has no Unix user " + quotedName(account.unixUser) +

@@ -1,5 +1,5 @@
-// The users that may sign in, and the Unix ids with which they act. cairn-webdav(7) has the format
-// of their file. One reactor thread.
+// The users that may sign in, and the Unix ids with which they act. cairn-webdav(7) and
+// cairn-sftp(7) have the format of their file. One reactor thread.
 #pragma once
 
 #include <map>
@@ -17,12 +17,16 @@ struct UnixIds {
   std::vector<uint32_t> groups = {};  // the primary group comes first
 };
 
-// A line of the file.
+// In place of a password. It is too short to match any login.
+inline constexpr std::string_view kNoPassword = "-";
+
 struct Account {
   std::string password;  // in its stored form (passwords.h)
   std::string unixUser;
   std::optional<UnixIds> ids;  // set if `unixUser` consists of numbers
   bool readOnly = false;
+  std::string directory = {};                // the path (path.h) to which the user is confined
+  std::vector<std::string> publicKeys = {};  // in base64, as in OpenSSH's files
 };
 using Accounts = std::map<std::string, Account>;
 // Errors: kInvalid. The message names the line, and never quotes it.
@@ -44,6 +48,7 @@ struct Protocol {
   const char* prefix;  // of its settings, and of process names in the audit trail
   const char* manual;
   const char* complaint;  // logged when its file of users becomes invalid
+  bool ssh = false;       // if false, accounts with a directory or without a password are refused
 };
 
 class Users {
@@ -51,7 +56,8 @@ class Users {
   // Reads the file. If it does not exist, creates it with one user. `env` must outlive the result.
   static Result<Users> load(Env& env, const Protocol& protocol, std::string path);
 
-  // Errors: 401; 503; 403 if this machine does not know the account's Unix user.
+  // Errors: 401; 503; 403 if this machine does not know the account's Unix user, or if the
+  // account does not fit the protocol.
   Task<Outcome<User>> signIn(std::optional<Login> login);
   // Signs in without a password. Errors: 403, also if the account has the uid 0 or the group 0.
   Task<Outcome<User>> trust(std::string name);
@@ -73,6 +79,7 @@ class Users {
   };
   Reactor& reactor_;
   std::string prefix_;
+  bool ssh_;
   gateway::ReloadedFile<Accounts> file_;
   std::unique_ptr<Passwords> passwords_;
   std::map<std::string, Cached> unixUsers_;
