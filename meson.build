@@ -59,6 +59,7 @@ dep_pugixml = dependency('pugixml', include_type: 'system')
 dep_crypt = dependency('libcrypt', include_type: 'system')
 dep_curl = dependency('libcurl', version: '>=7.88', include_type: 'system')
 dep_jose = dependency('jose', include_type: 'system')
+dep_ssh = dependency('libssh', version: '>=0.10', include_type: 'system')
 dep_leveldb = compiler.find_library('leveldb')
 dep_threads = dependency('threads')
 dep_doctest = declare_dependency()  # header only: doctest/doctest.h

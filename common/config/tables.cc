@@ -462,9 +462,25 @@ constexpr Setting kGateway[] = {
      Unit::kPath, ""},
     {"gateway.hdfs_private_key", "PEM file with the private key of gateway.hdfs_certificate.",
      Unit::kPath, ""},
+    {"gateway.sftp_root",
+     "The directory that SFTP clients get, as a path from the root of the filesystem. Unset: SFTP "
+     "is not served.",
+     Unit::kText, ""},
+    {"gateway.sftp_listen", "Address and port for SFTP clients.", Unit::kEndpoint,
+     "127.0.0.1:7716"},
+    {"gateway.sftp_users",
+     "File with the names, passwords and public keys of SFTP users: see cairn-sftp(7). The gateway "
+     "creates it with one user at its first start, readable only by the gateway's user.",
+     Unit::kPath, ""},
+    {"gateway.sftp_host_key",
+     "File with the private SSH key that identifies the gateway. Make it with ssh-keygen(1), "
+     "without a passphrase, and give all gateways the same file.",
+     Unit::kPath, ""},
+    {"gateway.sftp_sign_in_time", "How long an SFTP client may take to sign in.", Unit::kDuration,
+     "60s", kSecond, kHour},
     {"gateway.access_log",
-     "File that gets a line of JSON for each request to S3, websites, WebDAV and WebHDFS: see "
-     "cairn-gateway(8). Unset: requests are not logged.",
+     "File that gets a line of JSON for each request to S3, websites, WebDAV, WebHDFS and SFTP: "
+     "see cairn-gateway(8). Unset: requests are not logged.",
      Unit::kPath, ""},
     {"gateway.usage_names",
      "How many accounts, and how many buckets, get usage metrics of their own. The others are "

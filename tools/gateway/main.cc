@@ -1,5 +1,5 @@
-// cairn-gateway: views over HTTP and for Redis clients, and files over S3, WebDAV and WebHDFS.
-// See cairn-gateway(8).
+// cairn-gateway: views over HTTP and for Redis clients, and files over S3, WebDAV, WebHDFS and
+// SFTP. See cairn-gateway(8).
 #include <cstdlib>
 #include <cstring>
 
@@ -12,6 +12,7 @@
 #include "tools/gateway/redis_server.h"
 #include "tools/gateway/s3/service.h"
 #include "tools/gateway/service.h"
+#include "tools/gateway/sftp/server.h"
 #include "tools/gateway/token.h"
 #include "tools/gateway/unsent_data.h"
 #include "tools/gateway/usage/access_line.h"
@@ -44,6 +45,8 @@ struct Plan {
   std::optional<share::Users> davUsers;
   hdfs::Service::Options hdfs;
   std::optional<share::Users> hdfsUsers;
+  sftp::Options sftp;
+  std::optional<share::Users> sftpUsers;
   std::string sessionFile;
   std::string accessLog;
   size_t usageNames = 0;
@@ -138,16 +141,22 @@ Result<void> planS3(Env& env, const Config& config, Plan& plan) {
   return {};
 }
 
+Result<void> planUsers(Env& env, const Config& config, const std::string& setting,
+                       const share::Protocol& protocol, std::optional<share::Users>& users,
+                       Plan& plan) {
+  TRY(config.require(setting));
+  auto loaded = share::Users::load(env, protocol, config.text(setting));
+  TRY(loaded);
+  users.emplace(std::move(*loaded));
+  if (plan.sessionFile.empty()) plan.sessionFile = config.text(setting) + ".session";
+  return {};
+}
+
 Result<void> planDav(Env& env, const Config& config, Plan& plan) {
   plan.davRoot = config.text("gateway.dav_root");
   TRY(planPort(config, "gateway.dav_listen", "gateway.dav_certificate", "gateway.dav_private_key",
                plan.davPort));
-  TRY(config.require("gateway.dav_users"));
-  auto users = share::Users::load(env, dav::kProtocol, config.text("gateway.dav_users"));
-  TRY(users);
-  plan.davUsers.emplace(std::move(*users));
-  if (plan.sessionFile.empty()) plan.sessionFile = config.text("gateway.dav_users") + ".session";
-  return {};
+  return planUsers(env, config, "gateway.dav_users", dav::kProtocol, plan.davUsers, plan);
 }
 
 Result<void> planHdfs(Env& env, const Config& config, Plan& plan) {
@@ -157,28 +166,35 @@ Result<void> planHdfs(Env& env, const Config& config, Plan& plan) {
   plan.hdfs.tls = plan.hdfsPort.tls.has_value();
   plan.hdfs.tokenLifetime = config.duration("gateway.hdfs_token_lifetime");
   plan.hdfs.trustNames = config.boolean("gateway.hdfs_trust_names");
-  TRY(config.require("gateway.hdfs_users"));
-  auto users = share::Users::load(env, hdfs::kProtocol, config.text("gateway.hdfs_users"));
-  TRY(users);
-  plan.hdfsUsers.emplace(std::move(*users));
-  if (plan.sessionFile.empty()) plan.sessionFile = config.text("gateway.hdfs_users") + ".session";
-  return {};
+  return planUsers(env, config, "gateway.hdfs_users", hdfs::kProtocol, plan.hdfsUsers, plan);
+}
+
+Result<void> planSftp(Env& env, const Config& config, Plan& plan) {
+  TRY(config.require("gateway.sftp_listen"));
+  auto at = parseEndpoint(config.text("gateway.sftp_listen"));
+  TRY(at);
+  TRY(config.require("gateway.sftp_host_key"));
+  auto keys = sftp::loadHostKeys(config.text("gateway.sftp_host_key"));
+  TRY(keys);
+  plan.sftp = {config.text("gateway.sftp_root"), *at, *keys,
+               config.duration("gateway.sftp_sign_in_time")};
+  return planUsers(env, config, "gateway.sftp_users", sftp::kProtocol, plan.sftpUsers, plan);
 }
 
 Result<Plan> readPlan(Env& env, const Config& config) {
   TRY(config.require("gateway.mds"));
   const bool views = config.isSet("gateway.views") || config.isSet("gateway.redis_views");
   if (!views && !config.isSet("gateway.s3_root") && !config.isSet("gateway.dav_root") &&
-      !config.isSet("gateway.hdfs_root"))
-    return fail(
-        Errc::kInvalid,
-        config.require("gateway.views").error().message +
-            "; or set gateway.redis_views, gateway.s3_root, gateway.dav_root or gateway.hdfs_root");
+      !config.isSet("gateway.hdfs_root") && !config.isSet("gateway.sftp_root"))
+    return fail(Errc::kInvalid, config.require("gateway.views").error().message +
+                                    "; or set gateway.redis_views, gateway.s3_root, "
+                                    "gateway.dav_root, gateway.hdfs_root or gateway.sftp_root");
   Plan plan;
   if (views) TRY(planViews(config, plan));
   if (config.isSet("gateway.s3_root")) TRY(planS3(env, config, plan));
   if (config.isSet("gateway.dav_root")) TRY(planDav(env, config, plan));
   if (config.isSet("gateway.hdfs_root")) TRY(planHdfs(env, config, plan));
+  if (config.isSet("gateway.sftp_root")) TRY(planSftp(env, config, plan));
   if (config.isSet("gateway.website_listen") || config.isSet("gateway.website_domain") ||
       config.isSet("gateway.website_certificate"))
     TRY(planWebsites(config, plan));
@@ -220,13 +236,17 @@ class Servers {
     if (plan.s3Keys) s3_.emplace(env, fs, plan.s3, *plan.s3Keys);
     if (plan.davUsers) dav_.emplace(env, fs, plan.davRoot, std::move(*plan.davUsers));
     if (plan.hdfsUsers) hdfs_.emplace(env, fs, plan.hdfs, std::move(*plan.hdfsUsers));
+    if (plan.sftpUsers)
+      sftp_.emplace(env, fs, plan.sftp, std::move(*plan.sftpUsers),
+                    std::bind_front(&Servers::reportSftp, this));
     s3Http_.observe({"x-amz-request-id", std::bind_front(&Servers::report, this, "s3")});
     websiteHttp_.observe({"x-amz-request-id", std::bind_front(&Servers::report, this, "website")});
     davHttp_.observe({"X-Request-Id", std::bind_front(&Servers::report, this, "dav")});
     hdfsHttp_.observe({"X-Request-Id", std::bind_front(&Servers::report, this, "hdfs")});
   }
 
-  // Returns the addresses that are served, in the order HTTP, Redis, S3, WebDAV, websites, WebHDFS.
+  // Returns the addresses that are served, in the order HTTP, Redis, S3, WebDAV, websites, WebHDFS,
+  // SFTP.
   Task<Result<std::string>> start() {
     std::string addresses;
     if (!plan_.httpViews.empty()) {
@@ -260,6 +280,10 @@ class Servers {
       CO_TRY(hdfsHttp_.start(hdfs::kMostConnections));
       addresses += " " + Endpoint{plan_.hdfsPort.at.host, hdfsHttp_.port()}.text();
     }
+    if (sftp_) {
+      CO_TRY(co_await sftp_->start());
+      addresses += " " + Endpoint{plan_.sftp.at.host, sftp_->port()}.text();
+    }
     co_return addresses.erase(0, 1);
   }
 
@@ -267,6 +291,7 @@ class Servers {
     TRY(fs_.health());
     if (dav_) TRY(dav_->health());
     if (hdfs_) TRY(hdfs_->health());
+    if (sftp_) TRY(sftp_->health());
     return s3_ ? s3_->health() : Result<void>{};
   }
 
@@ -276,6 +301,7 @@ class Servers {
     TaskScope ports(env_.reactor);
     for (HttpServer* server : {&http_, &s3Http_, &websiteHttp_, &davHttp_, &hdfsHttp_})
       if (server->port() != 0) ports.spawn(drainPort(*server));
+    if (sftp_) ports.spawn(drainPort(*sftp_));
     co_await ports.join();
   }
 
@@ -288,13 +314,14 @@ class Servers {
     if (dav_) co_await dav_->close();
     co_await hdfsHttp_.close();
     if (hdfs_) co_await hdfs_->close();
+    if (sftp_) co_await sftp_->close();
     co_await redis_.close();
     co_await http_.close();
     co_await views_.close();
   }
 
  private:
-  Task<void> drainPort(HttpServer& server) {
+  Task<void> drainPort(auto& server) {
     const TimePoint deadline = env_.reactor.now() + plan_.drainTime;
     if (const size_t left = co_await server.drain(deadline); left != 0)
       env_.log.warning("gateway.drain_time has passed: closing the remaining connections",
@@ -307,6 +334,11 @@ class Servers {
   void report(std::string_view protocol, const HttpConnection& http) {
     usage_.count(protocol, http.record());
     if (accessLog_) accessLog_->add(accessLine(protocol, http, env_.reactor.clock()));
+  }
+
+  void reportSftp(const RequestOrigin& origin, const RequestRecord& record) {
+    usage_.count("sftp", record);
+    if (accessLog_) accessLog_->add(accessLine("sftp", origin, record, env_.reactor.clock()));
   }
 
   const Plan& plan_;
@@ -323,6 +355,7 @@ class Servers {
   HttpServer davHttp_;
   std::optional<hdfs::Service> hdfs_;
   HttpServer hdfsHttp_;
+  std::optional<sftp::Server> sftp_;
 };
 
 // Gives the current start or stop this much time from now on, whatever the unit's timeout is.
@@ -377,7 +410,8 @@ Task<Result<int>> run(Daemon& daemon) {
   auto near = client::parseLocation(daemon.config().text("gateway.read_near"), Daemon::hostName());
   CO_TRY(near);
   options.readNear = *near;
-  const bool onlyViews = plan->s3.root.empty() && plan->davRoot.empty() && plan->hdfs.root.empty();
+  const bool onlyViews = plan->s3.root.empty() && plan->davRoot.empty() &&
+                         plan->hdfs.root.empty() && plan->sftp.root.empty();
   CO_TRY(configureCaches(daemon.config(), onlyViews, options));
   if (options.diskCacheKeys) extendUnitTimeout(1h);  // to overwrite a cache that was plain
   if (onlyViews) {
@@ -422,7 +456,8 @@ int main(int argc, char** argv) {
   DaemonSpec spec;
   spec.program = "cairn-gateway";
   spec.description =
-      "Serves files over S3, WebDAV and WebHDFS, time series over HTTP, and keys to Redis clients.";
+      "Serves files over S3, WebDAV, WebHDFS and SFTP, time series over HTTP, and keys to Redis "
+      "clients.";
   spec.section = "gateway";
   spec.settings = gatewaySettings();
   return runDaemon(argc, argv, spec, gateway::run);

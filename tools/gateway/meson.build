@@ -19,5 +19,7 @@ subdir('share')
 subdir('dav')
 subdir('s3')
 subdir('hdfs')
-cairn_gateway = executable('cairn-gateway', 'main.cc', dependencies: [dep_dav, dep_hdfs, dep_redis, dep_s3, dep_cli11],
+subdir('sftp')
+cairn_gateway = executable('cairn-gateway', 'main.cc',
+  dependencies: [dep_dav, dep_hdfs, dep_redis, dep_s3, dep_sftp, dep_cli11],
   include_directories: root_inc, install: true, kwargs: edge_code)

@@ -1,0 +1,54 @@
+// An SSH channel, as two bounded queues between libssh and a session. One reactor thread.
+#pragma once
+
+#include <libssh/callbacks.h>
+
+#include "common/base/buffer.h"
+#include "common/reactor/sync.h"
+
+namespace cairn::sftp {
+
+class Channel {
+ public:
+  // Owns `channel`. Sets `wake`, which must outlive the object, when transfer() has work.
+  Channel(Reactor& reactor, ssh_channel channel, Event& wake);
+  ~Channel();
+
+  // ---- For the session. These do not call libssh. ----
+  // Fills `into`. Returns false if the input ends before that.
+  Task<bool> read(MutBytes into);
+  // Queues the bytes, and then waits while the queue is full.
+  Task<void> write(std::string bytes);
+  // Queues a line for the client's standard error, unless another one is waiting.
+  void tell(const std::string& line);
+  [[nodiscard]] bool isCut() const { return cut_; }
+  bool busy = false;  // a request is running, or a file is open
+
+  // ---- For the connection ----
+  // Returns false if this is not `channel`, or if it has had a session already.
+  bool beginSession(ssh_channel channel);
+  void endSession(int exitStatus);
+  // Moves bytes between the queues and libssh. Returns false if the connection must end.
+  bool transfer();
+  // Drops the queued requests, and all further replies.
+  void cut();
+  [[nodiscard]] bool idle() const { return !busy && out_.empty(); }
+  [[nodiscard]] bool finished() const { return peerClosed_ && stage_ != kServing; }
+
+ private:
+  uint32_t receive(std::string_view bytes);
+  bool send(std::string& bytes, decltype(::ssh_channel_write) writer);
+
+  const ssh_channel channel_;
+  ssh_channel_callbacks_struct callbacks_{};
+  Event& wake_;
+  Event changed_;
+  std::string in_, out_, notice_;
+  size_t consumed_ = 0;  // bytes at the front of `in_`
+  uint32_t held_ = 0;    // bytes that wait in libssh, because `in_` was full
+  enum : uint8_t { kNew, kServing, kEnding, kClosed } stage_ = kNew;
+  int exitStatus_ = 0;
+  bool inputEnded_ = false, peerClosed_ = false, cut_ = false;
+};
+
+}  // namespace cairn::sftp
