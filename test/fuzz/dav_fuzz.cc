@@ -1,11 +1,12 @@
 // Arbitrary bytes as a URL, a header or the XML body of a WebDAV request, and as a file of users.
-// Also as the query or the token of a WebHDFS request.
+// Also as the query or the token of a WebHDFS request, and as the fields of an SFTP request.
 #include "common/base/assert.h"
 #include "common/base/text.h"
 #include "tools/gateway/dav/if_header.h"
 #include "tools/gateway/dav/xml.h"
 #include "tools/gateway/hdfs/delegation.h"
 #include "tools/gateway/hdfs/request.h"
+#include "tools/gateway/sftp/packet.h"
 #include "tools/gateway/share/path.h"
 #include "tools/gateway/share/users.h"
 
@@ -20,6 +21,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     CAIRN_ASSERT(!(*path + '/').contains("/../"), "a path stays in the exported directory");
     CAIRN_ASSERT(share::parsePath(share::urlOf(*path, true), "h") == *path, "a URL names its path");
   }
+  if (sftp::Request fields; sftp::PacketReader({data, size}).parse("ph48da", fields))
+    CAIRN_ASSERT(!(fields.paths[0] + '/').contains("/../"), "a path stays in the user's directory");
   (void)hdfs::parseXattrValue(text);
   (void)hdfs::parseToken(std::string(text));
   if (const auto login = hdfs::parseToken(toBase64(text.substr(0, gateway::kMaxHeadBytes)))) {

@@ -1,6 +1,6 @@
 # libFuzzer targets. tools/fuzz builds and runs them.
 foreach name, parser : {
-  'dav_fuzz': [dep_dav, dep_hdfs],
+  'dav_fuzz': [dep_dav, dep_hdfs, dep_sftp],
   'disk_cache_fuzz': declare_dependency(sources: files('../../client/disk_cache/summary.cc'), dependencies: dep_xxhash),
   'document_fuzz': dep_redis,
   'frame_fuzz': dep_common,
