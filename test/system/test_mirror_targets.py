@@ -5,8 +5,9 @@
 import contextlib
 import glob
 import os
+import subprocess
 
-from harness import check, eventually, fingerprint, same, say, write
+from harness import CAIRN, check, eventually, fingerprint, same, say, write
 from mirrors import mirror, quick_cluster, running, snapshots, status
 
 KIB = 1 << 10
@@ -118,7 +119,19 @@ def third_target() -> None:
     check(len({status(target)["snapshot"] for target in "bcd"}) == 1, "the targets end at different snapshots")
 
 
+def busy_demotion() -> None:
+    write("a/large", os.urandom(256 * KIB))
+    before = set(snapshots("a"))
+    mirror("set", *route("a", "c"), "--bwlimit=1KiB")
+    with running(*route("a", "c")):
+        eventually(lambda: set(snapshots("a")) - before, "the slow round takes its snapshot")
+        demotion = subprocess.Popen([CAIRN, "mirror", "demote", "a"], stderr=subprocess.PIPE, text=True)
+        check(demotion.stderr and "waiting" in demotion.stderr.readline(), "the demotion does not wait")
+        mirror("run", "--once", "a", "b", fails="waits to change its role")
+    check(demotion.wait(60) == 0 and status("a")["role"] == "target", "the demotion fails")
+
+
 with quick_cluster("mirror_targets") as cluster, contextlib.chdir(cluster.mount):
-    for part in (second_target, slow_target, failover, failback, removal, moved_target, third_target):
+    for part in (second_target, slow_target, failover, failback, removal, moved_target, third_target, busy_demotion):
         say(part.__name__)
         part()

@@ -26,16 +26,6 @@ struct Report {
   std::optional<transfer::Coverage> round = {};  // of a running or interrupted round
 };
 
-Task<Result<bool>> hasRunner(Ledger& ledger) {
-  client::Filesystem& fs = ledger.site.fs;
-  auto file = co_await fs.open(ledger.file(), O_RDONLY, false, client::ownCaller());
-  CO_TRY(file);
-  auto held = co_await fs.testLock(file->handle, kRunnerLock);
-  co_await fs.release(file->handle);
-  CO_TRY(held);
-  co_return held->type != LockType::kNone;
-}
-
 std::string problemOf(const Report& r, std::optional<Duration> maxLag) {
   const Duration every = r.source ? r.settings.every : r.progress.every;
   const Duration limit = maxLag.value_or(cairn::mirror::lagLimit(every));
@@ -109,7 +99,7 @@ void printAsText(const Report& r) {
 }
 
 Task<Result<Report>> reportOf(Route route, bool source, std::optional<Duration> maxLag) {
-  auto running = co_await hasRunner(route.notes);
+  auto running = co_await isLocked(route.notes, kRunnerLock);
   CO_TRY(running);
   auto fence = co_await route.notes.get(kFenceNote);
   CO_TRY(fence);

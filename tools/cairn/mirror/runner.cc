@@ -175,6 +175,7 @@ class Runner {
     attempt_ = {};
     CO_TRY(co_await checkSource(ledger));
     auto done = co_await checkPath(ledger.dir);
+    if (done) done = co_await checkNoWaiter(ledger);
     if (done)
       done = co_await Ledger::hold(ledger.site, ledger.dir,
                                    std::bind_front(&Runner::connectAndSend, this, mayShare), 0s,
@@ -193,6 +194,16 @@ class Runner {
     co_return fail(Errc::kStale, quotedName(dir.path) +
                                      " now names another directory; check it with `cairn mirror "
                                      "status`, and start the runner again");
+  }
+
+  static Task<Result<void>> checkNoWaiter(Ledger& ledger) {
+    auto waits = co_await isLocked(ledger, kWaiterLock);
+    CO_TRY(waits);
+    if (!*waits) co_return {};
+    co_return fail(
+        Errc::kBusy,
+        quotedName(ledger.dir.path) +
+            ": another command is using it, or waits to change its role; wait for its end");
   }
 
   static Task<Result<Membership>> checkSource(Ledger& ledger) {

@@ -134,4 +134,14 @@ Task<Result<void>> prune(Ledger& ledger, std::string mirrorId, uint64_t keep, st
   co_return {};
 }
 
+Task<Result<bool>> isLocked(Ledger& ledger, client::LockRequest lock) {
+  client::Filesystem& fs = ledger.site.fs;
+  auto file = co_await fs.open(ledger.file(), O_RDONLY, false, client::ownCaller());
+  CO_TRY(file);
+  auto held = co_await fs.testLock(file->handle, lock);
+  co_await fs.release(file->handle);
+  CO_TRY(held);
+  co_return held->type != LockType::kNone;
+}
+
 }  // namespace cairn::tools::mirror

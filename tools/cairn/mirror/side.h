@@ -34,6 +34,10 @@ inline constexpr const char* kCoverageNote = "mirror.coverage";
 // `cairn mirror run` holds this lock on the file of its route. The lock does not conflict with
 // Ledger::hold().
 inline constexpr client::LockRequest kRunnerLock{LockSpace::kFlock, 2, {.type = LockType::kWrite}};
+// A command that waits for the whole ledger holds this byte of it meanwhile. No round starts then.
+inline constexpr client::LockRequest kWaiterLock{.owner = 1, .piece = {0, 0, LockType::kWrite}};
+// True if another process holds a lock on the file of `ledger` that conflicts with `lock`.
+Task<Result<bool>> isLocked(Ledger& ledger, client::LockRequest lock);
 
 using DirectoryWork = std::function<Task<Result<void>>(Site&, Directory)>;
 // Runs `work` in a session with the cluster that is mounted at `path`. No system call reaches the
