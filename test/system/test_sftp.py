@@ -130,6 +130,18 @@ def only_sftp_is_served() -> None:
     check(second.sock.recv_exit_status() == 1 and owner.stat("order"), "a huge packet ends only its channel")
 
 
+def tiny_packets_end_the_connection() -> None:
+    transport = session(one, "owner").sock.transport
+    transport._sanitize_packet_size = lambda size: size
+    with paramiko.SFTPClient.from_transport(transport, max_packet_size=512).open("d/a") as file:
+        check(file.read(9000) == DATA[:9000], "small packets are served")
+    channel = transport.open_session(max_packet_size=10)  # leaves libssh 0.10 no room for data
+    channel.invoke_subsystem("sftp")
+    channel.sendall(struct.pack(">IBI", 5, paramiko.sftp.CMD_INIT, 3))
+    eventually(lambda: not transport.is_active(), "the connection ends")
+    owner.stat("/")
+
+
 def signing_in() -> None:
     guest = connect(one)
     refused("Authentication", guest.auth_publickey, "root", paramiko.Ed25519Key(filename=f"{c.root}/host"))
@@ -192,7 +204,7 @@ with untyped.Cluster("sftp", osds=1, replicas=1, osd_size="512MiB") as c:
     with gateway(c, access_log=str(log), dav_root="/share", dav_listen=dav, dav_users=f"{c.root}/users") as one:
         owner = session(one, "owner")
         for test in (files_go_both_ways, requests_keep_their_order, permissions_apply, users_stay_in_their_directory,
-                     only_sftp_is_served, signing_in, a_full_quota_is_explained, a_closed_file_survives_a_crash,
-                     a_stop_waits_for_open_files):
+                     only_sftp_is_served, tiny_packets_end_the_connection, signing_in, a_full_quota_is_explained,
+                     a_closed_file_survives_a_crash, a_stop_waits_for_open_files):
             untyped.say(test.__name__)
             test()

@@ -3,6 +3,7 @@
 #include <libssh/server.h>
 
 #include "common/base/text.h"
+#include "tools/gateway/sftp/guarded_write.h"
 
 namespace cairn::sftp {
 
@@ -100,7 +101,7 @@ bool Channel::send(std::string& bytes, decltype(::ssh_channel_write) writer) {
   if (length == 0 ||
       (::ssh_get_status(::ssh_channel_get_session(channel_)) & SSH_WRITE_PENDING) != 0)
     return true;
-  const int sent = writer(channel_, bytes.data(), length);
+  const int sent = guardedWrite(writer, channel_, {bytes.data(), length});
   if (sent > 0) bytes.erase(0, static_cast<size_t>(sent));
   return sent >= 0;
 }

@@ -1,6 +1,6 @@
 sftp_lib = static_library('cairn_sftp',
-  files('attribute_ops.cc', 'channel.cc', 'connection.cc', 'file_ops.cc', 'host_keys.cc', 'name_ops.cc', 'packet.cc',
-    'server.cc', 'session.cc', 'sign_in.cc'),
+  files('attribute_ops.cc', 'channel.cc', 'connection.cc', 'file_ops.cc', 'guarded_write.cc', 'host_keys.cc',
+    'name_ops.cc', 'packet.cc', 'server.cc', 'session.cc', 'sign_in.cc'),
   kwargs: edge_code,
   include_directories: root_inc,
   dependencies: [dep_share, dep_ssh])
