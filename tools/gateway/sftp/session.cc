@@ -80,6 +80,13 @@ Answer perform(const Operation& operation, PacketReader& in, Call& call) {
   co_return co_await operation.run(call);
 }
 
+// The text of a failure in the cluster can name its machines and their files.
+Fault forClient(const Fault& fault) {
+  const bool internal =
+      fault.status >= 500 && fault.code != Errc::kOk && fault.code != Errc::kQuota;
+  return internal ? Fault(Error(fault.code)) : fault;
+}
+
 // `fault` is null after a success.
 void account(const Operation& operation, const Call& call, TimePoint began, const Fault* fault) {
   Session& session = call.session;
@@ -91,12 +98,13 @@ void account(const Operation& operation, const Call& call, TimePoint began, cons
         {.began = began, .complete = true, .operation = operation.name, .destination = path(1)},
         path(0), fault);
   if (fault == nullptr || fault->status < 500) return;
-  const std::string notice = shown(path(0)) + ": " + fault->message;
+  const std::string notice = shown(path(0)) + ": " + forClient(*fault).message;
   if (std::exchange(session.lastNotice, notice) == notice) return;  // queued writes all fail alike
   if (session.connection.hidesMessages()) session.channel.tell(notice);
-  if (fault->status != 507)
-    session.env.log.warning("an SFTP request failed",
-                            {{"user", call.tree.user.name}, {"reason", notice}});
+  if (fault->code != Errc::kQuota)
+    session.env.log.warning(
+        "an SFTP request failed",
+        {{"user", call.tree.user.name}, {"path", shown(path(0))}, {"reason", fault->message}});
 }
 
 Task<std::string> answer(Session& session, Buffer packet) {
@@ -117,7 +125,7 @@ Task<std::string> answer(Session& session, Buffer packet) {
   auto reply = co_await perform(*operation, in, call);
   if (reply || (reply.error().status != 500 && reply.error().status != 503)) timer.ok();
   account(*operation, call, began, reply ? nullptr : &reply.error());
-  co_return (reply ? std::move(*reply) : Reply(reply.error())).finish(id);
+  co_return (reply ? std::move(*reply) : Reply(forClient(reply.error()))).finish(id);
 }
 
 }  // namespace
