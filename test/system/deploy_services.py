@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""One cluster file gives encrypted disks, S3 with TLS on two hosts, metrics and smartmontools.
+"""One cluster file gives encrypted disks, SFTP and S3 with TLS on two hosts, metrics and smartmontools.
 
 This takes minutes, so tools/check leaves it out. Run it like a test: test/system/deploy_services.py build
 """
@@ -20,6 +20,10 @@ s3_listen = "0.0.0.0:7712"
 s3_keys = { copy = "s3-keys" }
 s3_certificate = { copy = "s3.crt" }
 s3_private_key = { copy = "s3.key" }
+sftp_root = "/services/sftp"
+sftp_listen = "0.0.0.0:7716"
+sftp_users = { copy = "sftp-users" }
+sftp_host_key = { copy = "sftp-key" }
 [hosts.a]
 roles = ["mds"]
 disks = [{ data = "/srv/a" }]
@@ -69,6 +73,22 @@ def serves(site: Site, secret: str) -> list[bool]:
     return [s3(site, secret, f"https://{host}:7712/photos/cat") == "whiskers" for host in "bd"]
 
 
+def admit_to_sftp(site: Site, user: str) -> None:
+    """One key serves as the host key and as the user's key."""
+    key = site.hosts.root / "sftp-key"
+    if not key.exists():
+        sh(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key])
+    public = key.with_suffix(".pub").read_text()
+    put(site.hosts.root / "sftp-users", f"{user} - root\n{user} {public}")
+    put(site.hosts.path("c", "srv/known"), f"* {public}")
+    sh(["install", "-m600", key, site.hosts.path("c", "srv/id")])
+
+
+def copy_over_sftp(site: Site, user: str) -> None:
+    scp = f"scp -B -F none -P 7716 -i /srv/id -oUserKnownHostsFile=/srv/known -oUser={user}"
+    site.hosts.run("c", f"cd /srv && {scp} known b:{user} && {scp} d:{user} back && cmp known back")
+
+
 def gateways(site: Site) -> list[str]:
     return [site.hosts.run(host, "systemctl show -p InvocationID cairn-gateway") for host in "bd"]
 
@@ -89,6 +109,7 @@ def create(site: Site) -> None:
     sh([f"{BUILD}/tools/cairn", "key", "new", "--disk", hosts.root / "disk.key"])
     write_keys(site, FIRST)
     certify(site)
+    admit_to_sftp(site, "ann")
     unshared = Site(hosts, site.text.replace('{ copy = "s3-keys" }', '"/var/lib/cairn/gateway/keys"'))
     check("d will create its own s3_keys" in unshared.deploy("plan", code=3), "differing keys get a warning")
     for host in "abc":
@@ -101,8 +122,9 @@ def create(site: Site) -> None:
     s3(site, FIRST, "-X PUT https://b:7712/photos")
     s3(site, FIRST, "-X PUT -d whiskers https://d:7712/photos/cat")
     check(all(serves(site, FIRST)), "both gateways accept the key")
+    copy_over_sftp(site, "ann")
     hosts.run("a", "grep -rq whiskers /srv/a; test $? = 1")
-    check(hosts.run("b", "stat -c%U:%a /etc/cairn/copies/*").split() == ["cairn:600"] * 4, "the copies are private")
+    check(hosts.run("b", "stat -c%U:%a /etc/cairn/copies/*").split() == ["cairn:600"] * 6, "the copies are private")
     web = "/proc/$(systemctl show --value -p MainPID cairn-web)/root"
     check(not hosts.run("b", f"ls {web}/etc/cairn/copies"), "the web page cannot see them")
     hosts.run("b", "! grep fuse.cairn /proc/mounts")
@@ -126,7 +148,9 @@ def renew(site: Site) -> None:
     certify(site, "other.key")
     check("s3.crt cannot be used with" in apply(site, 1), "a certificate needs its own key")
     certify(site)
+    admit_to_sftp(site, "bob")
     apply(site)
+    copy_over_sftp(site, "bob")
     check(all(serves(site, SECOND)) and not any(serves(site, FIRST)), "the new key and certificate are in use")
     check(gateways(site) == before, "no gateway has restarted")
 
@@ -169,7 +193,7 @@ def add_metrics(site: Site) -> None:
     hosts.run("d", "install /srv/old /usr/sbin/cairn")
     hosts.run("b", "systemd-run --unit firewalld --remain-after-exit true")
     told = apply(site)
-    check("clients: 7712\n  for Prometheus only: 7711, 7900\n" in told, "the warning names the public ports")
+    check("clients: 7712, 7716\n  for Prometheus only: 7711, 7900\n" in told, "the warning names the public ports")
     check("reload" not in told and "is left out" in site.deploy("targets"), "an old mount is left alone")
     hosts.run("d", "rm /usr/sbin/cairn")
     check("[1/1] d: reload" in apply(site), "a new one is reloaded")

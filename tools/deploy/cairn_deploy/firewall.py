@@ -6,7 +6,7 @@ from .host import WEB_OPTIONS, Host
 from .plan import Plan
 from .spec import port_of, public_port
 
-GATEWAY_LISTENERS = ("s3_listen", "website_listen", "dav_listen", "hdfs_listen")
+GATEWAY_LISTENERS = ("s3_listen", "website_listen", "dav_listen", "hdfs_listen", "sftp_listen")
 
 
 def ports_on(plan: Plan, host: Host) -> list[int]:

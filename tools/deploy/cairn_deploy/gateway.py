@@ -8,7 +8,7 @@ from .steps import say
 
 UNIT = "cairn-gateway.service"
 # The settings of each protocol's directory, and of its accounts.
-ACCOUNTS = {"s3_root": "s3_keys", "dav_root": "dav_users", "hdfs_root": "hdfs_users"}
+ACCOUNTS = {"s3_root": "s3_keys", "dav_root": "dav_users", "hdfs_root": "hdfs_users", "sftp_root": "sftp_users"}
 # One command, so that it also unmounts after a lost connection. Arguments: the servers, and relative paths.
 MAKE_DIRECTORIES = f"""\
 set -e
