@@ -110,6 +110,11 @@ def users_stay_in_their_directory() -> None:
     refused("symbolic link", partner.open, "up/order")
     refused("links", partner.symlink, "/", "link")
     refused("must stay", partner.rmdir, "/")
+    (share / ".snap/s").mkdir()
+    check(partner.listdir(".snap/s") == partner.listdir(".snap/../..") == ["in"], "a snapshot shows only the directory")
+    for action, path in ((partner.mkdir, ".snap/new"), (partner.rmdir, ".snap/s"), (partner.rmdir, ".snap/s/in")):
+        refused("snapshot", action, path)
+    (share / ".snap/s").rmdir()
     check("only SFTP" in sh(f"curl -s --noproxy '*' -u partner:{PASSWORD} http://{dav}/"), "WebDAV refuses the user")
 
 
@@ -132,8 +137,8 @@ def only_sftp_is_served() -> None:
 
 def tiny_packets_end_the_connection() -> None:
     transport = session(one, "owner").sock.transport
-    transport._sanitize_packet_size = lambda size: size
-    with paramiko.SFTPClient.from_transport(transport, max_packet_size=512).open("d/a") as file:
+    transport._sanitize_packet_size = lambda size: size or 512
+    with transport.open_sftp_client().open("d/a") as file:
         check(file.read(9000) == DATA[:9000], "small packets are served")
     channel = transport.open_session(max_packet_size=10)  # leaves libssh 0.10 no room for data
     channel.invoke_subsystem("sftp")
@@ -149,6 +154,12 @@ def signing_in() -> None:
         refused("", guest.auth_password, "root", password)
     eventually(lambda: not guest.is_active(), "six wrong passwords end the connection")
     logged(operation="sign_in", login="root", status=401)
+    mismatched: Any = paramiko.Ed25519Key(filename=f"{c.root}/id")
+    mismatched.sign_ssh_data = paramiko.Ed25519Key(filename=f"{c.root}/host").sign_ssh_data
+    guest = connect(one)
+    guest.auth_timeout = 0.3  # libssh 0.10 does not answer a wrong signature
+    refused("", guest.auth_publickey, "root", mismatched)
+    guest.close()
     by_password, by_key = connect(one), session(one, "other")
     by_password.auth_password("other", PASSWORD)
     sh("sed -i '/^other ssh-/d' users", cwd=c.root)
