@@ -49,6 +49,7 @@ class Channel {
   enum : uint8_t { kNew, kServing, kEnding, kClosed } stage_ = kNew;
   int exitStatus_ = 0;
   bool inputEnded_ = false, peerClosed_ = false, cut_ = false;
+  bool packetsFit_ = false;  // see guarded_write.h
 };
 
 }  // namespace cairn::sftp
