@@ -53,8 +53,9 @@ struct Settings {
   uint64_t keep = 12;
   uint64_t rateBytesPerSec = 0;  // 0: no limit
 
-  // These fields describe the whole mirror. They are part of the default target's record, because
-  // a release that would ignore the holds then refuses to run.
+  // These fields describe the whole mirror. They are stored in the default target's record. An
+  // older release, which does not know holds, then cannot decode that record. So it refuses to run,
+  // and cannot prune a held snapshot.
   std::vector<std::string> names = {};  // of the other targets
   Holds holds = {};                     // as last received; a promoted side inherits them
 
@@ -85,7 +86,7 @@ struct Delivered {
   std::vector<std::string> snapshots;
 };
 
-// A mirror with this interval is unhealthy from this lag on.
+// Returns the lag at which a mirror becomes unhealthy. `every` is the interval of its rounds.
 inline Duration lagLimit(Duration every) {
   return std::max<Duration>(3 * every, 1min);
 }

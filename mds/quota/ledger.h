@@ -18,7 +18,8 @@ class QuotaLedger {
   // A *recount* corrects Inode::quota below a directory that has gained or lost a quota, or has
   // moved into another quota. One command recounts at most this many directory entries.
   static constexpr size_t kEntriesAtOnce = 1024;
-  // The most subdirectories under one default. Each has a quota, which stays in memory.
+  // The maximum number of subdirectories in a directory that sets default limits for them. Each one
+  // that takes the default has a quota, which stays in memory.
   static constexpr uint32_t kMaxSubdirs = 100'000;
 
   QuotaLedger(OpContext& ctx, QuotaTable& table) : ctx_(ctx), table_(table) {}
@@ -79,7 +80,7 @@ class QuotaLedger {
   std::map<InodeId, uint64_t> queued_;  // as QuotaTable::queue()
   std::set<InodeId> taken_;             // directories that this command has taken off the queue
   std::vector<InodeId> renamed_;        // inodes that gained or lost a name
-  std::set<InodeId> underDefault_;      // those of them whose new name takes a default
+  std::set<InodeId> underDefault_;      // directories in `renamed_` that a default quota covers
   std::vector<InodeId> covered_;        // for QuotaTable::onCovered
   std::vector<const Inode*> enforced_;
   bool resumes_ = false;

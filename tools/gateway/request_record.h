@@ -30,7 +30,8 @@ struct RequestRecord {
   bool overLimit = false;                     // a limit has refused the request
 };
 
-// The facts that an HTTP request has in its head and its connection.
+// The sender and the subject of a request. For HTTP, these facts come from the head of the
+// request and from the connection. SFTP leaves `method` and `forwardedFor` empty.
 struct RequestOrigin {
   std::string_view client, method, path, userAgent, forwardedFor = {};
 };

@@ -1,5 +1,6 @@
 // `cairn cp --delete`: removes the entries of the target that the source lacks. This runs before
-// the copy, which then finds room and free names, and sets the attributes of changed directories.
+// the copy, to free space and names for it. A removal changes the attributes of its directory; the
+// copy corrects them afterwards.
 //
 // An entry is removed only if a lookup in the source gives ENOENT, or if only one side has a
 // directory under its name. Any other error in the source keeps the entry.
@@ -18,7 +19,8 @@ struct Pruned {
   std::set<std::string> replaced;
 };
 
-// Prints and counts the errors of single entries. If it fails, it has changed nothing.
+// Prints and counts the errors of single entries. Those do not fail the call. If the call does
+// return an error, it has changed nothing.
 Result<Pruned> pruneTarget(const CopyOptions& options, const CopyEnds& ends,
                            const ChangeSink& onChange);
 

@@ -34,7 +34,8 @@ inline constexpr const char* kCoverageNote = "mirror.coverage";
 // `cairn mirror run` holds this lock on the file of its route. The lock does not conflict with
 // Ledger::hold().
 inline constexpr client::LockRequest kRunnerLock{LockSpace::kFlock, 2, {.type = LockType::kWrite}};
-// A command that waits for the whole ledger holds this byte of it meanwhile. No round starts then.
+// While a command waits to lock the whole ledger, it holds this lock on the ledger's first byte. No
+// round starts while this lock is held.
 inline constexpr client::LockRequest kWaiterLock{.owner = 1, .piece = {0, 0, LockType::kWrite}};
 // True if another process holds a lock on the file of `ledger` that conflicts with `lock`.
 Task<Result<bool>> isLocked(Ledger& ledger, client::LockRequest lock);

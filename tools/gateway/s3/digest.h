@@ -21,8 +21,8 @@ class Digest {
 
   explicit Digest(Kind kind);
   void add(Bytes bytes);
-  // Like add() for `length` bytes whose own digest is `crc`. Returns false and adds nothing unless
-  // the kind is a CRC, and `crc` has its size.
+  // Like add() for `length` bytes whose own digest is `crc`. Returns false and adds nothing if the
+  // kind is not a CRC, or if `crc` has the wrong size for that kind.
   bool addByCrc(std::string_view crc, uint64_t length);
   // Returns the digest as bytes, most significant first, and starts a new one.
   std::string finish();

@@ -25,7 +25,8 @@ class Channel {
   bool busy = false;  // a request is running, or a file is open
 
   // ---- For the connection ----
-  // Returns false if this is not `channel`, or if it has had a session already.
+  // Returns false if this object does not wrap `channel`, if it has had a session already, or if
+  // the client has closed the channel.
   bool beginSession(ssh_channel channel);
   void endSession(int exitStatus);
   // Moves bytes between the queues and libssh. Returns false if the connection must end.

@@ -58,7 +58,7 @@ class Connection final : private Timer {
   bool cut_ = false;
 
   int failedSignIns_ = 0;
-  std::optional<std::string> keyRefusedFor_;  // a name; not reported yet
+  std::optional<std::string> keyRefusedFor_;  // the user whose key was refused; not reported yet
   std::optional<share::User> user_;
   share::Account account_;  // at the time of the sign-in
   std::string publicKey_;   // empty after a sign-in with a password

@@ -8,7 +8,7 @@ namespace cairn::sftp {
 
 using share::Fault, share::Outcome;
 
-// OpenSSH's clients accept no longer packet.
+// The size of the largest packet that OpenSSH's clients accept.
 inline constexpr uint32_t kMostPacketBytes = 256 * kKiB;
 inline constexpr uint32_t kMostDataBytes = kMostPacketBytes - 4 * kKiB;
 
@@ -29,8 +29,8 @@ class PacketReader {
   uint32_t u32() { return static_cast<uint32_t>(number(4)); }
   uint64_t number(size_t bytes);
   std::string_view string() { return take(u32()); }
-  // `form` has a character for each field: p(ath), h(andle), d(ata), a(ttributes), or the bytes of
-  // a number. Errors: 400; 414.
+  // `form` has a character for each field: p(ath), h(andle), d(ata), a(ttributes), or '4' or '8'
+  // for a number of that many bytes. Errors: 400; 414.
   Outcome<void> parse(std::string_view form, Request& request);
 
  private:

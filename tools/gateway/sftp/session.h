@@ -21,8 +21,9 @@ struct Handle {
   share::File file = {};  // null for a directory
   bool readable = false, writable = false;
   share::Tree::Page page = {};
-  // The first failure of a write. Later writes repeat it, because they would leave a gap that a
-  // resumed upload does not fill. The close repeats it for clients that ignore replies to writes.
+  // The first failure of a write. Later writes fail with the same error. Otherwise they would leave
+  // a gap that a resumed upload does not fill. The close returns the error too, for clients that
+  // ignore replies to writes.
   Outcome<void> written = {};
   Outcome<void> read = {};  // the last failure of a read, for the access log
   gateway::RequestRecord record = {};

@@ -17,7 +17,8 @@ struct UnixIds {
   std::vector<uint32_t> groups = {};  // the primary group comes first
 };
 
-// In place of a password. It is too short to match any login.
+// The value of Account::password for an account without a password. No login matches this
+// value, because makeLogin() refuses such a short password.
 inline constexpr std::string_view kNoPassword = "-";
 
 struct Account {
