@@ -73,8 +73,8 @@ Result<void> create(const ViewOptions& o) {
       if (err == EPERM)
         return fail(Errc::kPermission,
                     dir +
-                        ": not permitted; a view needs a directory that you own, and that is "
-                        "neither protected nor in a write-once tree");
+                        ": not permitted; choose a directory that is not protected, write-once, "
+                        "or sticky and owned by another user");
       if (err == EOPNOTSUPP)
         return fail(Errc::kNotSupported,
                     dir + ": this mount has no views of the kind " + o.kind +
