@@ -203,8 +203,7 @@ def a_stop_waits_for_open_files() -> None:
             two.process.terminate()
             eventually(lambda: idle.sock.closed, "the idle connection ends")
             file.write("late")
-        busy.sock.transport.close()
-        two.process.wait(50)
+        two.process.wait(50)  # the gateway ends the other connection too
     check((share / "late").read_text() == "late", "the upload has finished")
 
 

@@ -14,6 +14,7 @@ namespace cairn::sftp {
 
 namespace {
 constexpr size_t kMostChannels = 10;
+constexpr Duration kIdleAfter = 500ms;
 constexpr uint64_t kTurnBytes = 256 * kKiB;  // read before the reactor's other work gets a turn
 // libssh answers some messages by itself. So the input pauses after this many bytes, if the client
 // does not take the output.
@@ -72,8 +73,15 @@ void Connection::cut() {
   wake_.set();
 }
 
-bool Connection::idleFor(Duration time) const {
-  return reactor_.now() - lastActive_ >= time && std::ranges::all_of(channels_, &Channel::idle);
+void Connection::cutIfIdle() {
+  if (reactor_.now() - lastActive_ >= kIdleAfter && std::ranges::all_of(channels_, &Channel::idle))
+    cut();
+}
+
+void Connection::drain() {
+  draining_ = true;
+  cutIfIdle();
+  wake_.set();
 }
 
 Task<void> Connection::poll(unsigned event) {
@@ -87,6 +95,7 @@ Task<void> Connection::await(bool input, bool output) {
     if ((event & ~polled_) != 0) tasks_.spawn(poll(event));
     polled_ |= event;
   }
+  while (draining_ && alive() && !co_await wake_.waitFor(kIdleAfter)) cutIfIdle();
   if (alive()) co_await wake_.wait();
   wake_.reset();
   lastActive_ = reactor_.now();

@@ -17,8 +17,8 @@ class Connection final : private Timer {
   Task<void> run();
   // Makes run() end as soon as the running requests have ended.
   void cut();
-  // True if no file is open, and nothing has happened for that time.
-  [[nodiscard]] bool idleFor(Duration time) const;
+  // Cuts the connection once it has no open file, and has been quiet for a moment.
+  void drain();
 
   // Completes the record, and passes it to the server's observer. `fault` is null after a success.
   void report(gateway::RequestRecord record, std::string_view path, const share::Fault* fault);
@@ -28,6 +28,7 @@ class Connection final : private Timer {
  private:
   void fire() override { cut(); }  // the time to sign in has passed
   bool attach();
+  void cutIfIdle();
   [[nodiscard]] bool alive() const;
   [[nodiscard]] bool hasUnsent() const;
   [[nodiscard]] uint64_t traffic() const { return counter_.in_bytes + counter_.out_bytes; }
@@ -55,7 +56,7 @@ class Connection final : private Timer {
   Event wake_;
   unsigned polled_ = 0;  // the events for which a poll() is running
   TimePoint lastActive_;
-  bool cut_ = false;
+  bool cut_ = false, draining_ = false;
 
   int failedSignIns_ = 0;
   std::optional<std::string> keyRefusedFor_;  // the user whose key was refused; not reported yet

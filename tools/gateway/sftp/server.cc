@@ -20,6 +20,7 @@ Server::Server(Env& env, client::Filesystem& fs, Options options, share::Users u
           "sftp_sign_ins_refused",
           "SFTP passwords that were refused, and connections without a fitting key")),
       portClosed_(env.reactor),
+      drained_(env.reactor),
       tasks_(env.reactor) {}
 
 Task<Result<void>> Server::start() {
@@ -39,11 +40,8 @@ void Server::closePort() {
 
 Task<size_t> Server::drain(TimePoint deadline) {
   closePort();
-  while (!connections_.empty() && env_.reactor.now() < deadline) {
-    for (Connection* connection : connections_)
-      if (connection->idleFor(500ms)) connection->cut();
-    co_await sleepFor(env_.reactor, 20ms);
-  }
+  for (Connection* connection : connections_) connection->drain();
+  if (!connections_.empty()) co_await drained_.waitFor(deadline - env_.reactor.now());
   co_return connections_.size();
 }
 
@@ -76,6 +74,7 @@ Task<void> Server::serve(std::unique_ptr<Stream> stream) {
   connections_.insert(&connection);
   co_await connection.run();
   connections_.erase(&connection);
+  if (portClosed_.isSet() && connections_.empty()) drained_.set();
 }
 
 }  // namespace cairn::sftp

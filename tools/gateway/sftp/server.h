@@ -57,6 +57,7 @@ class Server {
   std::set<Connection*> connections_;
   std::multiset<std::string> signedIn_;  // the user of each connection that has one
   Event portClosed_;
+  Event drained_;  // the port is closed, and the last connection has ended
   TaskScope tasks_;
 };
 
