@@ -2,7 +2,7 @@
 import os
 from collections.abc import Iterator
 
-from .host import KEY
+from . import directories
 from .service import Service
 from .spec import is_wildcard
 from .steps import Failure, say
@@ -10,17 +10,6 @@ from .steps import Failure, say
 UNIT = "cairn-gateway.service"
 # The settings of each protocol's directory, and of its accounts.
 ACCOUNTS = {"s3_root": "s3_keys", "dav_root": "dav_users", "hdfs_root": "hdfs_users", "sftp_root": "sftp_users"}
-# Begins a script that works on a temporary mount, and also unmounts after a lost connection.
-# Arguments: the servers, and relative paths.
-ON_MOUNT = f"""\
-set -e
-place=$(mktemp -d /run/cairn-deploy.XXXXXX)
-trap 'cd /; umount -q "$place" || true; rmdir "$place"' EXIT
-cairn mount --config /dev/null --set client.key={KEY} --log /dev/null "$1" "$place"
-shift
-cd "$place"
-"""
-MAKE_DIRECTORIES = 'mkdir -p "$@"'
 
 
 def new_roots(service: Service) -> list[str]:
@@ -33,10 +22,9 @@ def new_roots(service: Service) -> list[str]:
 def make_roots(service: Service) -> None:
     """Uses the gateway's own key, which may see only a part of the filesystem."""
     if roots := new_roots(service):
-        paths = ["." + root for root in roots]
-        done = service.host.attempt("sh", "-c", ON_MOUNT + MAKE_DIRECTORIES, "sh", service.settings["mds"], *paths)
-        if done.code:  # a gateway needs no FUSE, and the directories may exist
-            say(f"    warning: cannot make sure that {', '.join(roots)} exists: {done.complaint}")
+        # This only warns, because a gateway needs no FUSE, and the directories may exist.
+        if complaint := directories.make(service.host, service.settings["mds"], dict.fromkeys(roots, "")):
+            say(f"    warning: cannot make sure that {', '.join(roots)} exists: {complaint}")
 
 
 def warnings(services: list[Service]) -> Iterator[str]:

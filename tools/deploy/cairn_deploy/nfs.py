@@ -4,11 +4,10 @@ import zlib
 from collections.abc import Iterator
 from functools import partial
 
-from . import keepalived
+from . import directories, keepalived
 from .address_spec import AddressSpec
 from .cluster import Cluster
 from .export_spec import ExportSpec
-from .gateway import MAKE_DIRECTORIES, ON_MOUNT
 from .host import KEY, Host
 from .nfs_server import PORT, STATE, is_key_of
 from .steps import Failure, Step
@@ -64,12 +63,6 @@ EXPORT {{
   FSAL {{ Name = VFS; fsid_type = Major64; }}
 {clients}}}
 """
-# mkdir would follow a link, also to the host's own files. nfs_server.py would then serve no export of the address.
-REFUSE_LINKS = """\
-for path; do
-  test "$(realpath -m "$path")" = "$place${path#.}" || { echo "${path#.} leads through a symbolic link" >&2; exit 1; }
-done
-"""
 OTHER_SERVERS = ("nfs-ganesha", "nfs-server")
 FILES = ("ganesha", "nfs_server.py")
 
@@ -122,10 +115,8 @@ def directory_steps(cluster: Cluster, wanted: AddressSpec, served: set[str]) -> 
 
 def make_directories(cluster: Cluster, host: Host, paths: list[str]) -> None:
     cluster.ask("status")
-    script = ON_MOUNT + REFUSE_LINKS + MAKE_DIRECTORIES
-    done = host.attempt("sh", "-c", script, "sh", cluster.spec.servers, *("." + path for path in paths))
-    if done.code:
-        raise Failure(f"{host.name}: cannot export {', '.join(paths)}: {done.complaint}")
+    if complaint := directories.make(host, cluster.spec.servers, dict.fromkeys(paths, "")):
+        raise Failure(f"{host.name}: cannot export {', '.join(paths)}: {complaint}")
 
 
 def revoke_keys(cluster: Cluster, name: str, host: Host) -> None:
