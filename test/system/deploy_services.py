@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""One cluster file gives encrypted disks, SFTP and S3 with TLS on two hosts, metrics and smartmontools.
+"""One cluster file gives encrypted disks, SFTP, Kerberos and S3 with TLS on two hosts, metrics and smartmontools.
 
 This takes minutes, so tools/check leaves it out. Run it like a test: test/system/deploy_services.py build
 """
@@ -11,6 +11,7 @@ import subprocess
 
 from booted_hosts import PACKAGES, BootedHosts, make_packages, put, stanza
 from harness import BUILD, check, eventually, say, sh
+from kerberos_server import HOME, SERVICE, kdc
 from test_deploy import SETTINGS, WRITER, Site, scrape
 
 FILE = SETTINGS.replace("poll =", 'disk_key = { copy = "disk.key" }\npoll =') + """\
@@ -155,6 +156,39 @@ def renew(site: Site) -> None:
     check(gateways(site) == before, "no gateway has restarted")
 
 
+def kerberos(site: Site) -> None:
+    hosts, keytab = site.hosts, site.hosts.root / "keytab"
+    put(hosts.root / "dav-users", f"ann - 5001:5001\nkerberos:*@{HOME}\n")
+    site.change("[gateway]", '[gateway]\ndav_root = "/services/dav"\ndav_users = { copy = "dav-users" }\n'
+                             'kerberos_keytab = { copy = "keytab" }')
+    hosts.run("d", "ln -s /srv /mnt/my-files/link")
+    with kdc(hosts.root / "kdc") as realm:
+        def signs_in() -> None:
+            """With a ticket for the newest key. The host cannot reach the KDC."""
+            cache = realm.cache("ann", fresh=True)
+            sh(["kvno", "-c", cache, SERVICE])
+            sh(["cp", cache, realm.home / "conf", hosts.path("b", "srv")])
+            hosts.run("b", f"KRB5_CONFIG=/srv/conf KRB5CCNAME=/srv/{cache.name} "
+                           "curl -4sS --fail-with-body --negotiate -u : -X PROPFIND -H Depth:0 http://localhost:7713/")
+
+        realm.add("ann")
+        keytab.write_text("text")
+        check("is no keytab" in apply(site, 1), "another file is refused")
+        keytab.unlink()
+        realm.new_key(keytab)
+        linked = Site(hosts, site.text.replace("/services/dav", "/link/dav"))
+        told = subprocess.run(linked.command("apply", "--yes"), capture_output=True, text=True, check=False).stdout
+        check("/link/dav leads through a symbolic link" in told and not hosts.path("b", "srv/dav").exists(),
+              f"no directory is created behind a link: {told}")
+        apply(site)
+        signs_in()
+        before = gateways(site)
+        realm.new_key(keytab)
+        apply(site)
+        signs_in()
+        check(gateways(site) == before, "a new keytab needs no restart")
+
+
 def rotate(site: Site) -> None:
     key, before = site.hosts.root / "disk.key", gateways(site)
     sh([f"{BUILD}/tools/cairn", "key", "rotate", key])
@@ -210,6 +244,7 @@ def main() -> None:
     writer = subprocess.Popen(hosts.ssh("d", "python3 /srv/writer"), stdout=subprocess.PIPE, text=True)
     atexit.register(writer.kill)
     renew(site)
+    kerberos(site)
     rotate(site)
     add_metrics(site)
     hosts.path("d", "srv/end").touch()

@@ -64,6 +64,12 @@ def read(patterns: list[str]) -> dict[str, str]:
 
 
 @call
+def read_encoded(path: str) -> str:
+    with open(path, "rb") as file:
+        return base64.b64encode(file.read()).decode()
+
+
+@call
 def write(path: str, encoded: str, mode: int, group: str, owner: str) -> None:
     """Replaces the file atomically and durably."""
     directory, draft = os.path.dirname(path), path + ".cairn-deploy"

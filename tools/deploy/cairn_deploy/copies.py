@@ -1,4 +1,6 @@
 """The files of this machine that settings name as { copy = "FILE" }. No message shows their content."""
+import base64
+import codecs
 import hmac
 import os
 import re
@@ -11,11 +13,17 @@ from .steps import Failure
 
 COPIES = "/etc/cairn/copies"
 TLS_PAIRS = {f"{name}_certificate": f"{name}_private_key" for name in ("s3", "website", "dav", "hdfs")}
+KEYTAB = "kerberos_keytab"
 # A running daemon notices a change of these files.
 LIVE = ("s3_keys", "dav_users", "hdfs_users", "sftp_users", "ldap_ca", "ldap_bind_password_file", "bucket_credentials",
-        *TLS_PAIRS, *TLS_PAIRS.values())
+        KEYTAB, *TLS_PAIRS, *TLS_PAIRS.values())
 COPYABLE = (*LIVE, "token", "sftp_host_key", "disk_key", "disk_cache_key", "etcd_ca", "etcd_cert", "etcd_key")
 MAX_LENGTH = 1 << 20
+
+
+def is_binary(path: str) -> bool:
+    """The text of such a copy is its content in Base64."""
+    return path.startswith(COPIES + "/") and path.endswith("." + KEYTAB)
 
 
 @dataclass
@@ -32,15 +40,19 @@ class Copy:
         """Read on first use, because a cluster must be able to stop without the file. Decoded as in agent.read()."""
         where = f"{self.setting}: {self.source}"
         try:
-            with open(self.source, encoding="utf-8-sig") as file:
-                text = file.read(MAX_LENGTH + 1)
+            with open(self.source, "rb") as file:
+                content = file.read(MAX_LENGTH + 1)
+            if not content.removeprefix(codecs.BOM_UTF8).strip() or len(content) > MAX_LENGTH:
+                raise Failure(f"{where} is empty, or has more than 1 MiB; check the file and its path")
+            if self.setting != KEYTAB:
+                return re.sub(r"\r\n?", "\n", content.decode("utf-8-sig"))
         except OSError as error:
             raise Failure(f"{where}: {error.strerror}; copy must name a readable file on this machine") from None
         except UnicodeDecodeError:
             raise Failure(f"{where} is not UTF-8 text; save it as UTF-8, or a certificate as PEM") from None
-        if not text.strip() or len(text) > MAX_LENGTH:
-            raise Failure(f"{where} is empty, or has more than 1 MiB; check the file and its path")
-        return text
+        if not content.startswith((b"\5\1", b"\5\2")):
+            raise Failure(f"{where} is no keytab; name the file that ktadd has written, see cairn-kerberos(7)")
+        return base64.b64encode(content).decode()
 
 
 def copy_of(where: str, setting: str, table: dict[str, Any], directory: str) -> Copy:

@@ -10,7 +10,7 @@ import tempfile
 import tomllib
 from typing import Any, NamedTuple
 
-from .copies import COPIES
+from .copies import COPIES, is_binary
 from .spec import HostSpec, Settings
 from .steps import Failure
 
@@ -110,6 +110,7 @@ class Host:
 
     def survey(self) -> None:
         self.files = self.call("read", SURVEYED)
+        self.files |= {path: self.call("read_encoded", path) for path in self.files if is_binary(path)}
 
     def attempt(self, *words: str, given: str = "") -> Done:
         return Done(*self.call("run", words, given))

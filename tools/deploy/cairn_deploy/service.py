@@ -1,10 +1,11 @@
 """A systemd unit on a host, with the files that it should have."""
+import base64
 import json
 import re
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from .copies import LIVE, Copy, keys_only_in
+from .copies import LIVE, Copy, is_binary, keys_only_in
 from .host import KEY, NOTES, UNITS, Host
 from .spec import DERIVED, Settings, Spec
 from .steps import Failure, Step, wait_while
@@ -91,7 +92,8 @@ class Service:
 
     def write(self, path: str, text: str) -> None:
         owner = "cairn" if path in self.copies and not self.unit.endswith(".mount") else "root"
-        self.host.write(path, text, 0o644 if path in self.files else 0o600, owner=owner)
+        content = base64.b64decode(text) if is_binary(path) else text
+        self.host.write(path, content, 0o644 if path in self.files else 0o600, owner=owner)
 
     def write_files(self) -> None:
         for path in self.changed_files():
