@@ -1,4 +1,4 @@
-"""Failures of the host that holds a floating address, for deploy_addresses.py and deploy_nfs.py."""
+"""Failures of the host that holds a floating address, for deploy_addresses.py, deploy_nfs.py and deploy_smb.py."""
 # mypy: allow-untyped-calls
 import pathlib
 import subprocess
@@ -8,11 +8,11 @@ from harness import check, eventually, sh
 from test_deploy import Site, wait_for_group
 
 SERVERS = "abc"
-PRESENT = ("keepalived", "nfs-ganesha", "nfs-ganesha-vfs")
+PRESENT = ("keepalived", "nfs-ganesha", "nfs-ganesha-vfs", "samba", "samba-vfs-modules")
 
 
 class AddressHosts(BootedHosts):
-    """They have the rights that keepalived and the NFS server need. They have no repository, but this machine's /usr."""
+    """They have the rights that keepalived and the file servers need. They have no repository, but this machine's /usr."""
 
     def install(self, host: str) -> None:
         super().install(host)

@@ -18,11 +18,13 @@ from nfs_guest import Guest, block_of
 from test_deploy import SETTINGS, Site
 
 IP = "192.0.2.100"
-FILE = SETTINGS.replace("256MiB", "1GiB") + "".join(
+ADDRESS = SETTINGS.replace("256MiB", "1GiB") + "".join(
     f'[hosts.{host}]\nroles = ["mds"]\nmount = "/mnt/cairn"\ndisks = [{{ data = "/srv/osd" }}]\n' for host in SERVERS) + f"""\
 [addresses.nas]
 address = "{IP}/24"
 hosts = ["a", "b", "c"]
+"""
+FILE = ADDRESS + """\
 [exports.files]
 address = "nas"
 clients = ["192.0.2.0/24"]
@@ -40,11 +42,12 @@ MOUNT_PROCESS = "$(pgrep -f '^cairn mount --foreground')"
 
 
 class Load:
-    def __init__(self, site: Site, guest: Guest) -> None:
+    def __init__(self, site: Site, guest: Guest, may_repeat: bool = False) -> None:
+        """`may_repeat`: the client repeats a call that fails with EAGAIN."""
         self.site = site
         self.journal = site.hosts.root / "journal"
         self.journal.touch()
-        guest.start_load("/mnt/files", self.journal)
+        guest.start_load("/mnt/files", self.journal, may_repeat)
 
     def times(self) -> dict[str, list[float]]:
         text = self.journal.read_text()
@@ -80,7 +83,8 @@ class Load:
         count = len(times["files"])
         check(run("a", f"cd /mnt/cairn/files && cat $(seq -f file%g 0 {count - 1})") == "".join(map(str, range(count))),
               "each closed file is there")
-        say(f"{sum(map(len, times.values()))} acknowledged writes are intact")
+        say(f"{sum(map(len, times.values()))} acknowledged writes are intact; "
+            f"the client repeated {self.journal.read_text().count('repeated')} calls")
 
 
 def refusals(site: Site) -> None:
@@ -90,6 +94,32 @@ def refusals(site: Site) -> None:
     hosts.run("b", "systemctl stop other.socket && systemd-run --unit firewalld --remain-after-exit true")
     check("for the NFS clients: 2049" in site.deploy("plan", code=3), "the firewall's warning names the port")
     hosts.run("b", "systemctl stop firewalld")
+
+
+def failing_starts(site: Site) -> None:
+    def failed_starts() -> int:
+        return sum(site.hosts.run(host, "journalctl -u cairn-address-nas").count("Ganesha has ended") for host in SERVERS)
+
+    for host in SERVERS:
+        site.hosts.run(host, "ln -s /bin/false /usr/local/sbin/ganesha.nfsd")
+    site.hosts.run(holder(site.hosts, IP), "systemctl restart cairn-address-nas")
+    eventually(lambda: failed_starts() >= 8, "each host fails several times", 120)
+    keys = json.loads(site.hosts.run("a", "cairn key ls --json"))
+    check(len(keys) <= 5, f"beside the cluster's key and that of the first server, each host has used one: {keys}")
+    for host in SERVERS:
+        site.hosts.run(host, "rm /usr/local/sbin/ganesha.nfsd")
+    settle(site)
+
+
+def missing_export(site: Site) -> None:
+    """access() then uses the new directory."""
+    first = holder(site.hosts, IP)
+    site.hosts.run("a", "rmdir /mnt/cairn/projects/safe")
+    eventually(lambda: "but cannot serve /projects/safe" in site.deploy("plan"), "a deleted export is reported")
+    check(holder(site.hosts, IP) == first, "the other export stays in service")
+    check("but cannot serve /projects/safe" in site.deploy("restart", first, "--yes"), "the next holder starts without it")
+    site.hosts.run("a", "mkdir /mnt/cairn/projects/safe")
+    settle(site)
 
 
 def access(site: Site, writer: Guest, reader: Guest) -> None:
@@ -135,15 +165,15 @@ def planned(site: Site, load: Load, writer: Guest, reader: Guest) -> None:
         check(site.deploy("apply", "--yes").count("away first") == 2, "the address moves once")
 
 
-def failures(site: Site, load: Load) -> None:
+def failures(site: Site, load: Load, server: str) -> None:
     hosts = site.hosts
 
     def moves_from(host: str) -> None:
         eventually(lambda: set(holders(hosts, IP)) - {host}, "another host takes the address", 60)
         load.goes_on()
 
-    for what, command in (("Ganesha is killed", "kill -KILL $(pgrep -x ganesha.nfsd)"),
-                          ("Ganesha hangs", "kill -STOP $(pgrep -x ganesha.nfsd)"),
+    for what, command in ((f"{server} is killed", f"kill -KILL $(pgrep -x {server})"),
+                          (f"{server} hangs", f"kill -STOP $(pgrep -x {server})"),
                           ("its mount is killed", f"kill -KILL {MOUNT_PROCESS}"),
                           ("its mount hangs", f"kill -STOP {MOUNT_PROCESS}"),
                           ("all its processes are killed",
@@ -182,7 +212,7 @@ def removal(site: Site) -> None:
     site.deploy("plan")
     check(not holders(site.hosts, IP) and valid_keys(site, "a") == ["(cluster)"], "the address and its keys are gone")
     for host in SERVERS:
-        check(not site.hosts.run(host, "ls /etc/cairn/addresses; pgrep -x ganesha.nfsd || true"), "no server is left")
+        check(not site.hosts.run(host, "ls /etc/cairn/addresses; pgrep -x 'ganesha.nfsd|smbd' || true"), "no server is left")
 
 
 def main() -> None:
@@ -193,13 +223,15 @@ def main() -> None:
     site = Site(hosts, FILE)
     refusals(site)
     site.deploy("apply", "--yes")
+    failing_starts(site)
+    missing_export(site)
     access(site, writer, reader)
     load = Load(site, writer)
     planned(site, load, writer, reader)
     with load.measured("the cluster stops and starts"):  # a host that loses its power still counts as a client
         site.deploy("stop", "--yes")
         site.deploy("apply", "--yes")
-    failures(site, load)
+    failures(site, load, "ganesha.nfsd")
     load.verify()
     removal(site)
     say("ok")

@@ -1,4 +1,4 @@
-"""The NFS client of Linux, in a User-Mode Linux that sees this machine's files. This machine's kernel needs no NFS.
+"""The NFS and SMB clients of Linux, in a User-Mode Linux that sees this machine's files. This machine's kernel needs no NFS.
 
 Run as a program, this file is the guest's process 1. It mounts, and runs the load of deploy_nfs.py.
 """
@@ -13,6 +13,7 @@ import sys
 import threading
 import time
 import traceback
+from collections.abc import Callable
 
 SLOTS, BLOCK = 16, 4096
 
@@ -57,50 +58,56 @@ class Guest:
     def console(self) -> str:
         return (self.directory / "console").read_text(errors="replace")[-1500:]
 
-    def start_load(self, directory: str, journal: pathlib.Path) -> None:
-        self.run(f"python3 -B {os.path.abspath(__file__)} load {directory} {journal} >>{journal} 2>&1 &")
+    def start_load(self, directory: str, journal: pathlib.Path, may_repeat: bool) -> None:
+        self.run(f"python3 -B {os.path.abspath(__file__)} load {directory} {journal} {may_repeat} >>{journal} 2>&1 &")
 
 
 def block_of(number: int) -> bytes:
     return b"%15d\n" % number * (BLOCK // 16)
 
 
-def load(directory: str, journal: str) -> None:
+def load(directory: str, journal: str, may_repeat: str) -> None:
     """Keeps two files open and one locked. Appends "KIND NUMBER TIME" to the journal for each acknowledged round."""
     notes = os.open(journal, os.O_WRONLY | os.O_APPEND)
+    slots, block = os.open(f"{directory}/slots", os.O_CREAT | os.O_RDWR | os.O_DIRECT), mmap.mmap(-1, BLOCK)
+    fcntl.lockf(slots, fcntl.LOCK_EX)
+    log = os.open(f"{directory}/log", os.O_CREAT | os.O_WRONLY)
 
-    def overwrite() -> None:
+    def rounds(kind: bytes, pause: float, *calls: Callable[[int], object]) -> None:
+        for number in range(sys.maxsize):
+            for call in calls:
+                while True:
+                    try:
+                        call(number)
+                        break
+                    except BlockingIOError:
+                        if may_repeat != "True":
+                            raise
+                        os.write(notes, b"repeated %s\n" % kind)
+            os.write(notes, b"%s %d %f\n" % (kind, number, time.monotonic()))
+            time.sleep(pause)  # limits the load
+
+    def compare(number: int) -> None:
         """A late write of an old server would show as an old block."""
-        file, block = os.open(f"{directory}/slots", os.O_CREAT | os.O_RDWR | os.O_DIRECT), mmap.mmap(-1, BLOCK)
-        fcntl.lockf(file, fcntl.LOCK_EX)
-        for number in range(sys.maxsize):
-            place = number % SLOTS * BLOCK
-            if number >= SLOTS:
-                os.preadv(file, [block], place)
-                assert block[:] == block_of(number - SLOTS), f"block {number - SLOTS} reads as {block[:16]!r}"
-            block[:] = block_of(number)
-            os.pwrite(file, block, place)
-            os.write(notes, b"slots %d %f\n" % (number, time.monotonic()))
-            time.sleep(0.05)  # limits the load
+        if number >= SLOTS:
+            os.preadv(slots, [block], number % SLOTS * BLOCK)
+            assert block[:] == block_of(number - SLOTS), f"block {number - SLOTS} reads as {block[:16]!r}"
 
-    def append() -> None:
-        file = os.open(f"{directory}/log", os.O_CREAT | os.O_WRONLY)
-        for number in range(sys.maxsize):
-            os.write(file, block_of(number))
-            os.fsync(file)
-            os.write(notes, b"log %d %f\n" % (number, time.monotonic()))
-            time.sleep(0.1)
+    def overwrite(number: int) -> None:
+        block[:] = block_of(number)
+        os.pwrite(slots, block, number % SLOTS * BLOCK)
 
-    def create() -> None:
-        for number in range(sys.maxsize):
-            pathlib.Path(f"{directory}/file{number}").write_bytes(b"%d" % number)
-            os.write(notes, b"files %d %f\n" % (number, time.monotonic()))
-            time.sleep(0.5)
+    def append(number: int) -> None:
+        os.pwrite(log, block_of(number), number * BLOCK)
+        os.fsync(log)
+
+    def create(number: int) -> None:
+        pathlib.Path(f"{directory}/file{number}").write_bytes(b"%d" % number)
 
     threading.excepthook = lambda failure: os.write(
         notes, b"FAILED " + "".join(traceback.format_exception(failure.exc_value)).encode())
-    for work in (overwrite, append, create):
-        threading.Thread(target=work).start()
+    for work in ((b"slots", 0.05, compare, overwrite), (b"log", 0.1, append), (b"files", 0.5, create)):
+        threading.Thread(target=rounds, args=work).start()
 
 
 def serve(directory: pathlib.Path, number: str) -> None:

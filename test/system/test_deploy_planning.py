@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""cairn-deploy refuses wrong floating addresses and exports, and orders their steps. The hosts are imitated."""
+"""cairn-deploy refuses wrong floating addresses, exports and shares, and orders their steps. The hosts are imitated."""
 # mypy: allow-untyped-calls
 import json
 import pathlib
 import sys
+import tempfile
 import types
 from typing import Any, cast
 
@@ -17,11 +18,25 @@ from cairn_deploy.addresses import Addresses  # noqa: E402
 from cairn_deploy.clients import Clients  # noqa: E402
 from cairn_deploy.holder import HOLDS, STANDS_BY  # noqa: E402
 from cairn_deploy.host import Done, Host  # noqa: E402
+from cairn_deploy.md4 import md4  # noqa: E402
 from cairn_deploy.steps import Failure  # noqa: E402
 
 CLUSTER = '[gateway]\ns3_listen = "0.0.0.0:7712"\n' + "".join(f'[hosts.{name}]\nroles = ["mds", "gateway"]\n' for name in "abc")
 S3 = '[addresses.s3]\naddress = "192.0.2.100/24"\nhosts = ["a", "b"]\nservices = ["gateway"]\n'
 EXPORT = '[exports.files]\naddress = "s3"\nclients = ["192.0.2.0/24"]\n'
+SECRETS = tempfile.TemporaryDirectory()
+PASSWORD = pathlib.Path(SECRETS.name, "password")
+SHARE = f"""\
+[smb_groups]
+staff = 2000
+empty = 2001
+[smb_users]
+ann = {{ uid = 1001, groups = ["staff"], password = {{ copy = "{PASSWORD}" }} }}
+bob = {{ uid = 1002, password = {{ copy = "{PASSWORD}" }} }}
+[shares.docs]
+address = "s3"
+users = ["@staff"]
+"""
 
 
 class ImitatedHost(Host):
@@ -64,7 +79,9 @@ class Site:
             host.spec = table
         cluster: Any = types.SimpleNamespace(spec=wanted, hosts=self.hosts)
         clients = Clients(cluster)
-        return clients, Addresses(cluster, clients.daemons)
+        addresses = Addresses(cluster, clients.daemons)
+        addresses.read_passwords()
+        return clients, addresses
 
     def plan(self, text: str) -> list[str]:
         clients, addresses = self.parts(text)
@@ -83,7 +100,7 @@ class Site:
             self.plan(text)
         except Failure as failure:
             told = str(failure)
-        check(words in told, f"the refusal says {words!r}, not {told!r}")
+        check(words in told and "SECRET" not in told, f"the refusal says {words!r}, not {told!r}")
 
 
 def wrong_addresses() -> None:
@@ -149,11 +166,53 @@ def exports() -> None:
     check(both.index("192.0.2.7;") < both.index("192.0.2.0/24;"), "the smaller network decides")
 
 
+def wrong_shares() -> None:
+    site, text = Site(CLUSTER), CLUSTER + S3 + SHARE
+    PASSWORD.write_text("SECRET\nSECRET\n")
+    site.refuses(text, "must have one line")
+    PASSWORD.write_text("SECRET\n")
+    for old, new, words in [
+            (f'{{ copy = "{PASSWORD}" }}', '"SECRET"', "put the password into a file"), ("uid = 1002,", "", "uid must be a number"),
+            ("1002", "0", "uid must be a number"), ("1002", "1001", "ann and bob both have the uid"), ("bob =", "root =", "itself"),
+            ("2001", "2000", "both have the gid"), ("bob =", '"b b" =', "small letters"), ("bob =", "staff =", "a group has this"),
+            ('["staff"]', '["stuff"]', "add it to [smb_groups]"), ("@staff", "staff", "did you mean '@staff'"),
+            ("@staff", "@empty", "no user may use it"), ("shares.docs", "shares.Global", "special meaning"),
+            ('address = "s3"', "", "a table [addresses.NAME]"), ("users = [", 'path = "/.cairn-nfs"\nusers = [', "holds the state")]:
+        site.refuses(text.replace(old, new), words)
+    site.refuses(text + '[shares.DOCS]\naddress = "s3"\nusers = ["bob"]', "the same name for SMB")
+    site.refuses(text + S3.replace("s3", "other").replace(".100", ".101")
+                 + '[shares.inner]\naddress = "other"\npath = "/docs/inner"\nusers = ["bob"]', "give them the same address")
+
+
+def shares() -> None:
+    text, moves = CLUSTER + S3 + SHARE + 'read_only_users = ["ann", "bob"]\n', ("b restart moving", "a restart moving")
+    PASSWORD.write_text("password\r\n")
+    Site(CLUSTER + S3).plans(text, "a create", *moves)
+    site = Site(text)
+    site.plans(text)
+    site.plans(CLUSTER + S3 + EXPORT.replace("files", "docs"), *moves, "a remove", "b remove")
+    files = {path.rpartition("/")[2]: content for path, content in site.hosts[0].files.items()}
+    check("valid users = ann bob\nwrite list = ann\n" in files["samba"], "only the members of the group write")
+    check("ann:1001:" + "X" * 32 + ":8846F7EAEE8FB117AD06BDD830B7586C:" in files["smbpasswd"], "the host gets the NT hash")
+    check(md4(b"1234567890" * 8).hex() == "e33b4ddc9c38f2199c3e7b164fcc0536", "a long password has the hash of RFC 1320")
+    check("S-1-5-21-1130457458-1851880307-1835168098\n" in files["samba.sh"] and ":1001:64445:" in files["passwd"],
+          "the ids in stored ACLs do not depend on the release")
+    example = (pathlib.Path(__file__).resolve().parents[2] / "packaging/example/shares/smb.conf").read_text()
+    lacking = {line for line in example.partition("[files]")[0].splitlines() if line[:1] != "#"} - set(files["samba"].split("\n"))
+    check(not lacking, f"Samba has the settings of cairn-shares(7): {lacking}")
+    PASSWORD.write_text("another")
+    site.plans(text, *moves)
+    details = [line for service in site.parts(text)[1].services for line in service.differences()]
+    check(set(details) == {"/etc/cairn/addresses/s3/smbpasswd: a new secret"}, f"the plan shows no hash: {details}")
+
+
 def main() -> None:
     wrong_addresses()
     order_of_steps()
     wrong_exports()
     exports()
+    wrong_shares()
+    shares()
     say("ok")
 
 

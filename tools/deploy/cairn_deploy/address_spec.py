@@ -7,6 +7,7 @@ from ipaddress import IPv4Interface
 from typing import Any
 
 from .export_spec import ExportSpec
+from .share_spec import ShareSpec
 from .steps import Failure
 from .values import check_known, value_of
 
@@ -23,10 +24,21 @@ class AddressSpec:
     services: list[str]
     router_id: int
     exports: list[ExportSpec] = field(default_factory=list)
+    shares: list[ShareSpec] = field(default_factory=list)
 
     @property
     def where(self) -> str:
         return f"[addresses.{self.name}]"
+
+    @property
+    def paths(self) -> dict[str, list[str]]:
+        """The served directories, for each protocol that has some."""
+        paths = {"nfs": [export.path for export in self.exports], "smb": [share.path for share in self.shares]}
+        return {protocol: served for protocol, served in paths.items() if served}
+
+    @property
+    def protocols(self) -> str:
+        return " and ".join(map(str.upper, self.paths))
 
 
 def interface_of(where: str, text: str) -> IPv4Interface:

@@ -7,10 +7,10 @@ from dataclasses import dataclass
 from functools import partial
 from ipaddress import IPv4Address, IPv4Interface
 
-from . import gateway, keepalived, network, nfs, web
+from . import file_service, gateway, keepalived, network, web
 from .address_spec import AddressSpec
 from .cluster import Cluster
-from .holder import HOLDS, LISTENS, NFS_FAILED, STANDS_BY, parse_settings
+from .holder import FAILED, HOLDS, LACKS, LISTENS, STANDS_BY, UNHEALTHY, parse_settings
 from .host import ADDRESSES, UNITS, Host
 from .packages import Packages
 from .service import Service, is_managed
@@ -34,6 +34,10 @@ def status_of(service: Service) -> str:
 def claims(status: str) -> bool:
     """Whether the host has the address, even if it does not serve yet."""
     return status.startswith(HOLDS)
+
+
+def serves(status: str) -> bool:
+    return status == HOLDS or status.startswith(LACKS)
 
 
 def has_own_keepalived(host: Host) -> bool:
@@ -70,7 +74,7 @@ class Address:
 
     def absence(self) -> str:
         statuses = self.statuses()
-        if HOLDS in statuses.values():
+        if any(map(serves, statuses.values())):
             return ""
         return f"no host serves {self}: " + "; ".join(f"{host}: {status}" for host, status in statuses.items())
 
@@ -94,9 +98,9 @@ class Address:
             service.host.run("systemctl", "disable", "--now", service.unit)
             raise Failure(f"{' and '.join(rivals)} both took {self}, so it was stopped on {service.host.name}; "
                           "let VRRP (IP protocol 112) pass between them")
-        if status.endswith(NFS_FAILED):
-            raise Failure(f"{service.host.name}: {NFS_FAILED}:\n{service.log()}")
-        return "" if status in (HOLDS, STANDS_BY) else f"{service.host.name}: {service.unit}: {status}"
+        if status.endswith(FAILED):
+            raise Failure(f"{service.host.name}: {status.removeprefix(UNHEALTHY)}:\n{service.log()}")
+        return "" if serves(status) or status == STANDS_BY else f"{service.host.name}: {service.unit}: {status}"
 
     def join(self, service: Service) -> None:
         """Starts the unit, and waits until the host serves the address or could take it over."""
@@ -113,9 +117,9 @@ class Address:
         self.join(service)
 
     def restart_reason(self, service: Service, packages: Packages) -> str:
-        """Only the holder runs a mount and Ganesha."""
+        """Only the holder runs a mount and the file servers."""
         upgraded = packages.names(service.host)
-        if self.spec.exports and "cairn-tools" in upgraded and claims(status_of(service)):
+        if self.spec.paths and "cairn-tools" in upgraded and claims(status_of(service)):
             return "new release"
         return service.restart_reason(upgraded)
 
@@ -142,7 +146,7 @@ class Addresses:
             checks["gateway"] = gateway.health_address(daemon, wanted.where)
         if "web" in wanted.services:
             checks["web"] = web.health_address(host, wanted.where)
-        return checks | (nfs.settings(self.cluster, wanted, host) if wanted.exports else {})
+        return checks | file_service.settings(self.cluster, wanted, host)
 
     def address_for(self, wanted: AddressSpec) -> Address:
         for host, found in self.links.items():
@@ -152,12 +156,20 @@ class Addresses:
         links = {host.name: network.link_for(wanted, host, self.links[host], self.floating_on(host)) for host in hosts}
         return Address(wanted, links, [
             Service(host, keepalived.unit_of(wanted.name), "keepalived",
-                    keepalived.files(wanted, host.name, links, self.checks_on(wanted, host)) | nfs.files(wanted))
+                    keepalived.files(wanted, host.name, links, self.checks_on(wanted, host))
+                    | file_service.files(self.cluster, wanted))
             for host in hosts])
 
     @staticmethod
     def floating_on(host: Host) -> set[IPv4Address]:
         return {IPv4Interface(settings["address"]).ip for settings in installed_on(host).values()}
+
+    def read_passwords(self) -> None:
+        """Only a plan needs them. A cluster must be able to stop without their files."""
+        for address in self.all:
+            secrets = file_service.secrets(self.cluster, address.spec)
+            for service in address.services:
+                service.secrets = secrets
 
     def check(self) -> None:
         floating = {ip for host in self.cluster.hosts for ip in self.floating_on(host)}
@@ -166,8 +178,7 @@ class Addresses:
                 if address.spec.name not in installed_on(host) and has_own_keepalived(host):
                     raise Failure(f"{host.name} has its own {OWN_CONFIGURATION}, which could conflict with {address}; "
                                   "stop keepalived there and remove that file, or choose other hosts")
-                if address.spec.exports:
-                    nfs.check_port(address.spec, host)
+                file_service.check_ports(address.spec, host)
             if address.spec.address.ip not in floating:
                 first = address.services[0].host
                 network.check_unused(address.spec, first, address.links[first.name])
@@ -187,9 +198,9 @@ class Addresses:
         for address in self.all:
             if address.spec.name == name and address.is_on(host):
                 address.leave(Service(host, keepalived.unit_of(name)))
-        if "nfs" in installed_on(host)[name]:
+        if "key_prefix" in installed_on(host)[name]:
             Service(host, keepalived.unit_of(name)).stop()
-            nfs.revoke_keys(self.cluster, name, host)
+            file_service.revoke_keys(self.cluster, name, host)
         remove(host, name)
         # A later step may set up another address under this name, and must then write all its files.
         host.files = {path: text for path, text in host.files.items()
@@ -197,8 +208,8 @@ class Addresses:
 
     def directory_steps(self) -> Iterator[Step]:
         for address in self.all:
-            old = (installed_on(host).get(address.spec.name, {}) for host in self.cluster.hosts)
-            yield from nfs.directory_steps(self.cluster, address.spec, {path for s in old for path in s.get("nfs", "").split()})
+            old = [installed_on(host).get(address.spec.name, {}) for host in self.cluster.hosts]
+            yield from file_service.directory_steps(self.cluster, address.spec, old)
 
     def around(self, steps: Iterable[Step]) -> Iterator[Step]:
         """Makes each restart of a role move the addresses that depend on it away first."""
@@ -228,7 +239,7 @@ class Addresses:
                                        partial(address.restart, service))
             for service in address.services:
                 if address.is_on(service.host):
-                    yield from nfs.removals(self.cluster, address.spec, service.host)
+                    yield from file_service.removals(self.cluster, address.spec, service)
 
     def stops(self) -> Iterator[Step]:
         for service in sorted(self.services, key=lambda service: claims(status_of(service))):
@@ -238,6 +249,6 @@ class Addresses:
     def report(self) -> Iterator[str]:
         for address in self.all:
             statuses = address.statuses()
-            holders = [host for host, status in statuses.items() if status == HOLDS]
+            holders = [host for host, status in statuses.items() if serves(status)]
             problems = [f"; {host}: {status}" for host, status in statuses.items() if status not in (HOLDS, STANDS_BY)]
             yield f"{address} is on {' and '.join(holders) or 'no host'}" + "".join(problems)

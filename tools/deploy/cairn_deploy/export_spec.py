@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from ipaddress import IPv4Network
 from typing import Any
 
-from .nfs_server import STATE
+from .file_server import STATE
 from .steps import Failure
 from .values import check_known, path_of, value_of
 
@@ -52,16 +52,22 @@ def clients_of(where: str, table: dict[str, Any]) -> dict[IPv4Network, str]:
     return clients
 
 
+def place_of(where: str, name: str, table: dict[str, Any], addresses: Collection[str]) -> tuple[str, str]:
+    """The address and the path of an export or a share."""
+    if (address := value_of(where, table, "address", "")) not in addresses:
+        raise Failure(f'{where}: set address = "NAME", where NAME is that of a table [addresses.NAME]')
+    path = "/" if table.get("path") == "/" else path_of(where, table.get("path", f"/{name}"))
+    if path.split("/")[1] == STATE:
+        raise Failure(f"{where}: /{STATE} holds the state of the file servers; choose another directory")
+    return address, path
+
+
 def export_of(name: str, table: dict[str, Any], addresses: Collection[str]) -> ExportSpec:
     where = f"[exports.{name}]"
     if not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9._-]{0,63}", name):
         raise Failure(f"{where}: the name has at most 64 letters, digits and ._-; clients mount ADDRESS:/NAME")
     check_known(where, table, ("address", "path", *ACCESS, "root_squash", "privileged_ports"))
-    if (address := value_of(where, table, "address", "")) not in addresses:
-        raise Failure(f'{where}: set address = "NAME", where NAME is that of a table [addresses.NAME]')
-    path = "/" if table.get("path") == "/" else path_of(where, table.get("path", f"/{name}"))
-    if path.split("/")[1] == STATE:
-        raise Failure(f"{where}: /{STATE} holds the state of the NFS servers; export another directory")
+    address, path = place_of(where, name, table, addresses)
     return ExportSpec(name, address, path, clients_of(where, table), value_of(where, table, "root_squash", True),
                       value_of(where, table, "privileged_ports", True))
 

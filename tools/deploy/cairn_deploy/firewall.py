@@ -1,8 +1,8 @@
 """Names the ports that a host's firewall must let through. It neither reads nor changes the rules."""
 from . import web
 from .etcd import PEER_PORT
+from .file_server import PORTS
 from .host import Host
-from .nfs_server import PORT as NFS_PORT
 from .plan import Plan
 from .spec import port_of, public_port
 
@@ -41,7 +41,7 @@ def firewall_warning(plan: Plan, host: Host) -> str:
     groups = {"the other hosts": set(ports_on(plan, host)),
               "the gateway's clients": ports_of_settings(plan, host, *GATEWAY_LISTENERS),
               "the web page's users": web_ports(host),
-              "the NFS clients": {NFS_PORT} if host.spec.serves_nfs else set(),
+              **{f"the {protocol.upper()} clients": {PORTS[protocol]} for protocol in sorted(host.spec.protocols)},
               "Prometheus only": ports_of_settings(plan, host, "metrics_listen")}
     needs = "".join(f"\n  for {users}: {', '.join(map(str, sorted(ports)))}"
                     for users, ports in groups.items() if ports)

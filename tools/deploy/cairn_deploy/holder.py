@@ -1,5 +1,5 @@
 """Runs on a host, as the unit of one floating address: runs keepalived, and tells it whether this host is healthy.
-If the address has exports, it also runs nfs_server.py while this host holds the address.
+If the address has exports or shares, it also runs file_server.py while this host holds the address.
 
 Arguments: the directory of the address's files, and one in /run. The unit's status text says what the host does.
 It imports only Python's own modules, and must run on Python 3.9.
@@ -9,7 +9,6 @@ from __future__ import annotations
 import contextlib
 import http.client
 import os
-import re
 import select
 import signal
 import socket
@@ -21,15 +20,15 @@ import time
 from collections.abc import Callable
 
 HOLDS, STANDS_BY, LISTENS, UNHEALTHY = "holds the address", "stands by", "listens for a holder", "unhealthy: "
-STARTS_NFS = HOLDS + ", and starts NFS"
-NFS_FAILED = "the NFS server has failed"
+STARTS, LACKS = HOLDS + ", and starts ", HOLDS + ", but cannot serve "
+FAILED = " server has failed"
 # A standby that hears no holder takes the address within 4 s. So one that has waited longer does hear it.
 ELECTION_SECONDS = 4.5
 CHECK_SECONDS = 3
 TICK_SECONDS = 0.25
 # A host that has failed as the holder leaves the address to the others for this long.
 REST_SECONDS = 10
-NFS_STOP_SECONDS = 3
+STOP_SECONDS = 3
 
 
 def parse_settings(text: str) -> dict[str, str]:
@@ -73,7 +72,7 @@ class Health(threading.Thread):
     def __init__(self, settings: dict[str, str]) -> None:
         super().__init__(daemon=True)
         checks = {"gateway": lambda: gateway_complaint(settings["gateway"]), "web": lambda: web_complaint(settings["web"]),
-                  "nfs": lambda: cluster_complaint(settings["cluster"], settings["key"])}
+                  "cluster": lambda: cluster_complaint(settings["cluster"], settings["key"])}
         self.checks: dict[str, Callable[[], str]] = {name: check for name, check in checks.items() if name in settings}
         self.complaint = "not checked yet"
         self.ending = threading.Event()
@@ -131,31 +130,38 @@ class Keepalived:
                     self.state, self.since = words[2], time.monotonic()
 
 
-class NfsServer:
-    """One run of nfs_server.py. Its mount is private, and disappears with its processes."""
+class FileServer:
+    """One run of file_server.py. Its mount is private, and disappears with its processes."""
 
     def __init__(self, directory: str, run: str) -> None:
         self.process = subprocess.Popen(
-            ["unshare", "--mount", "--propagation=slave", sys.executable, "-I", f"{directory}/nfs_server.py", directory, run],
+            ["unshare", "--mount", "--propagation=slave", sys.executable, "-I", f"{directory}/file_server.py", directory, run],
             stdout=subprocess.PIPE, start_new_session=True)
         self.serves = self.gives_up = self.has_ended = False
         self.term = 0
+        self.missing = ""
+        self.unread = b""
 
     def follow(self, seconds: float = 0) -> None:
         """The process is not reaped here, so that its id still names its group."""
         assert self.process.stdout
         if select.select([self.process.stdout], [], [], seconds)[0]:
-            told = os.read(self.process.stdout.fileno(), 100)
+            told = os.read(self.process.stdout.fileno(), 1 << 16)
             self.has_ended = not told
-            self.gives_up |= self.has_ended or b"ending" in told
-            self.serves |= b"serving" in told
-            if match := re.search(rb"term (\d+)", told):
-                self.term = int(match[1])
+            self.gives_up |= self.has_ended
+            *lines, self.unread = (self.unread + told).split(b"\n")
+            for word, _, rest in (line.decode().partition(" ") for line in lines):
+                self.gives_up |= word == "ending"
+                self.serves |= word == "serving"
+                if word == "term":
+                    self.term = int(rest)
+                elif word == "missing":
+                    self.missing = rest
 
     def stop(self) -> None:
         """A mount that cannot reach the cluster does not end in order."""
         os.kill(self.process.pid, signal.SIGTERM)
-        end = time.monotonic() + NFS_STOP_SECONDS
+        end = time.monotonic() + STOP_SECONDS
         while not self.has_ended and (left := end - time.monotonic()) > 0:
             self.follow(left)
         with contextlib.suppress(ProcessLookupError):
@@ -176,7 +182,8 @@ class Holder:
         self.keepalived = Keepalived(directory, run)
         self.failure, self.rest_ends = "", 0.0
         self.directories = directory, run
-        self.nfs: NfsServer | None = None
+        self.protocols = " and ".join(protocol.upper() for protocol in ("nfs", "smb") if protocol in self.settings)
+        self.server: FileServer | None = None
 
     def give_up(self, failure: str) -> None:
         self.failure, self.rest_ends = failure, time.monotonic() + REST_SECONDS
@@ -190,31 +197,34 @@ class Holder:
                 return self.failure
         return self.health.complaint
 
-    def run_nfs(self, wanted: bool) -> None:
-        if self.nfs:
-            self.nfs.follow()
-            if self.nfs.gives_up and wanted:
-                self.give_up(NFS_FAILED)
+    def run_server(self, wanted: bool) -> None:
+        if self.server:
+            self.server.follow()
+            if self.server.gives_up and wanted:
+                self.give_up(f"the {self.protocols}{FAILED}")
                 self.keepalived.tell("unhealthy", 1)
-            if self.nfs.gives_up or not wanted:
-                self.nfs.stop()
-                self.nfs = None
-        elif wanted and "nfs" in self.settings:
-            self.nfs = NfsServer(*self.directories)
+            if self.server.gives_up or not wanted:
+                self.server.stop()
+                self.server = None
+        elif wanted and self.protocols:
+            self.server = FileServer(*self.directories)
 
     def rank(self) -> int:
         """A later term has a higher priority, except once in 250 terms. So a paused holder yields when it wakes up.
 
         Otherwise the clients would meet its old Ganesha before that is killed, and be told that their locks are lost.
         """
-        return 2 + self.nfs.term % 250 - int(self.settings["priority"]) if self.nfs and self.nfs.term else 0
+        term = self.server.term if self.server else 0
+        return term and 2 + term % 250 - int(self.settings["priority"])
 
     def status(self, complaint: str) -> str:
         state = self.keepalived.state
         if complaint or state == "FAULT":
             return UNHEALTHY + (complaint or "keepalived is in the state FAULT")
         if state == "MASTER":
-            return STARTS_NFS if "nfs" in self.settings and not (self.nfs and self.nfs.serves) else HOLDS
+            if self.protocols and not (self.server and self.server.serves):
+                return STARTS + self.protocols
+            return LACKS + self.server.missing if self.server and self.server.missing else HOLDS
         return STANDS_BY if state == "BACKUP" and time.monotonic() - self.keepalived.since > ELECTION_SECONDS else LISTENS
 
     def serve(self) -> None:
@@ -226,7 +236,7 @@ class Holder:
             self.keepalived.follow()
             complaint = self.complaint()
             self.keepalived.tell("unhealthy", int(bool(complaint)))
-            self.run_nfs(self.keepalived.state == "MASTER" and not complaint)
+            self.run_server(self.keepalived.state == "MASTER" and not complaint)
             self.keepalived.tell("rank", self.rank())
             status = self.status(complaint)
             self.systemd.send(f"READY=1\nWATCHDOG=1\nSTATUS={status}".encode())
@@ -234,7 +244,7 @@ class Holder:
                 print(told := status, flush=True)
         self.keepalived.process.terminate()  # a holder tells the others, so that one of them takes over at once
         self.health.ending.set()
-        self.run_nfs(False)
+        self.run_server(False)
         self.health.join(CHECK_SECONDS)
         self.keepalived.process.wait()
 

@@ -1,16 +1,8 @@
-"""The files, directories and keys that the exports of a floating address need; nfs_server.py serves them."""
-import re
-import zlib
-from collections.abc import Iterator
-from functools import partial
-
-from . import directories, keepalived
+"""The file with which Ganesha serves the exports of a floating address."""
+from . import keepalived
 from .address_spec import AddressSpec
-from .cluster import Cluster
 from .export_spec import ExportSpec
-from .host import KEY, Host
-from .nfs_server import PORT, STATE, is_key_of
-from .steps import Failure, Step
+from .file_server import STATE
 
 # Beyond the example of cairn-shares(7):
 # - Each host claims to be the same server, and reads the same record of clients. So these may reclaim their state.
@@ -63,8 +55,7 @@ EXPORT {{
   FSAL {{ Name = VFS; fsid_type = Major64; }}
 {clients}}}
 """
-OTHER_SERVERS = ("nfs-ganesha", "nfs-server")
-FILES = ("ganesha", "nfs_server.py")
+FILES = ("ganesha",)
 
 
 def export_text(export: ExportSpec, top: str) -> str:
@@ -79,61 +70,7 @@ def export_text(export: ExportSpec, top: str) -> str:
 
 
 def files(wanted: AddressSpec) -> dict[str, str]:
-    if not wanted.exports:
-        return {}
+    """By their names."""
     top = keepalived.run_directory_of(wanted.name) + "/cairn"
     text = SERVER.format(ip=wanted.address.ip, state=f"{top}/{STATE}/{wanted.name}")
-    return {f"{keepalived.directory_of(wanted.name)}/ganesha": text + "".join(export_text(e, top) for e in wanted.exports),
-            **keepalived.program(wanted.name, "nfs_server.py")}
-
-
-def key_prefix(name: str, host: Host) -> str:
-    """With the 8 digits of a term, a key's name has at most 63 characters."""
-    short = host.name if len(host.name) <= 32 else f"{host.name[:23]}-{zlib.crc32(host.name.encode()):08x}"
-    return f"nfs.{name}.{short}."
-
-
-def settings(cluster: Cluster, wanted: AddressSpec, host: Host) -> dict[str, str]:
-    return {"nfs": " ".join(export.path for export in wanted.exports), "cluster": cluster.spec.servers, "key": KEY,
-            "key_prefix": key_prefix(wanted.name, host)}
-
-
-def check_port(wanted: AddressSpec, host: Host) -> None:
-    """The server of another floating address is no obstacle: it listens only on that address."""
-    listens = re.search(rf"\s(\*|0\.0\.0\.0|\[::]):{PORT}\s", host.run("ss", "-Hlnt"))
-    if listens or any(host.attempt("systemctl", "is-enabled", unit).output.strip() == "enabled" for unit in OTHER_SERVERS):
-        raise Failure(f"{wanted.where}: {host.name} runs an NFS server already; stop and disable "
-                      f"{' or '.join(OTHER_SERVERS)} there, or choose other hosts")
-
-
-def directory_steps(cluster: Cluster, wanted: AddressSpec, served: set[str]) -> Iterator[Step]:
-    """If a directory that was `served` is missing, an empty one must not hide the loss."""
-    if new := [export.path for export in wanted.exports if export.path not in served and export.path != "/"]:
-        host = next(host for host in cluster.hosts if host.name in wanted.hosts)
-        yield Step(host.name, f"create {', '.join(new)} for NFS, if missing", partial(make_directories, cluster, host, new))
-
-
-def make_directories(cluster: Cluster, host: Host, paths: list[str]) -> None:
-    cluster.ask("status")
-    if complaint := directories.make(host, cluster.spec.servers, dict.fromkeys(paths, "")):
-        raise Failure(f"{host.name}: cannot export {', '.join(paths)}: {complaint}")
-
-
-def revoke_keys(cluster: Cluster, name: str, host: Host) -> None:
-    """Requires that the host does not serve the address."""
-    for key in cluster.ask("key", "ls"):
-        if not key["revoked"] and is_key_of(key_prefix(name, host), key["name"]):
-            cluster.run("key", "revoke", key["name"])
-
-
-def removals(cluster: Cluster, wanted: AddressSpec, host: Host) -> Iterator[Step]:
-    """For an address that stays without its exports."""
-    paths = [f"{keepalived.directory_of(wanted.name)}/{file}" for file in FILES]
-
-    def remove() -> None:
-        revoke_keys(cluster, wanted.name, host)
-        for path in paths:
-            host.call("remove", path)
-
-    if not wanted.exports and any(path in host.files for path in paths):
-        yield Step(host.name, f"remove the NFS server of the address {wanted.name}, and revoke its key", remove)
+    return {"ganesha": text + "".join(export_text(export, top) for export in wanted.exports)}

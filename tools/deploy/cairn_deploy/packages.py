@@ -12,6 +12,8 @@ from .steps import Failure, Step, in_parallel
 # A witness needs the unit of etcd and the user cairn, which come with cairn-mds.
 ROLE_PACKAGES = {"mds": "cairn-mds", "backup": "cairn-mds", "tierd": "cairn-tierd", "gateway": "cairn-gateway",
                  "web": "cairn-tools", "witness": "cairn-mds"}
+# Debian would start these units of a new package, and they would take their ports on all addresses.
+MASKED = {"nfs-ganesha": ("nfs-ganesha.service",), "samba": ("smbd.service", "nmbd.service")}
 UPLOADS = "/var/cache/cairn-deploy"
 PORTABLE = "cairn-portable"
 # The portable package conflicts with these, and has the programs of CONTAINED.
@@ -29,8 +31,10 @@ def needed_on(spec: Spec, host: Host) -> set[str]:
         names.add("cairn-tools")
     if any(host.name in address.hosts for address in spec.addresses):
         names.add("keepalived")
-    if host.spec.serves_nfs:
+    if "nfs" in host.spec.protocols:
         names |= {"nfs-ganesha", "nfs-ganesha-vfs"}
+    if "smb" in host.spec.protocols:
+        names |= {"samba"} if host.uses_dnf else {"samba", "samba-vfs-modules"}
     if host.spec in spec.etcd_hosts:
         names |= {"etcd-server", "etcd-client", "openssl"}
     return names and names | {"cairn-tools"}
@@ -122,8 +126,8 @@ class Packages:
                 names.append(name)
         if "etcd-server" in names:
             host.write(f"{NOTES}/etcd-server", "")
-        if "nfs-ganesha" in names:  # Debian would start it, and it would take the port on all addresses
-            host.run("systemctl", "mask", "nfs-ganesha.service")
+        if units := [unit for name in names for unit in MASKED.get(name, ())]:
+            host.run("systemctl", "mask", *units)
         done = manager.install(host, names, files)
         host.run("rm", "-rf", UPLOADS)
         if done.code:

@@ -53,6 +53,7 @@ class Plan:
     def steps(self) -> list[Step]:
         for service in self.services:
             distribution.check(service)
+        self.addresses.read_passwords()
         self.addresses.check()
         is_new = not self.metadata.holders
         if is_new:

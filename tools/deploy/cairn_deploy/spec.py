@@ -6,12 +6,13 @@ import os
 import re
 import tomllib
 from collections.abc import Collection
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from .address_spec import AddressSpec, addresses_of
 from .copies import COPYABLE, Copy, copy_of
 from .export_spec import exports_of
+from .share_spec import Accounts, accounts_of, shares_of
 from .steps import Failure
 from .values import PATH, check_known, path_of, value_of
 
@@ -39,7 +40,7 @@ class HostSpec:
     mount: str
     mount_options: str
     settings: dict[str, Settings]  # by section; includes the settings for all hosts
-    serves_nfs: bool = False
+    protocols: set[str] = field(default_factory=set)  # those of its floating addresses: "nfs" and "smb"
 
     def endpoint(self, port: int) -> str:
         return f"[{self.address}]:{port}" if ":" in self.address else f"{self.address}:{port}"
@@ -53,8 +54,8 @@ class HostSpec:
 
     @property
     def is_server(self) -> bool:
-        """Whether the host needs the cluster's key. An NFS server creates and revokes client keys."""
-        return self.has_server_daemons or self.serves_nfs
+        """Whether the host needs the cluster's key. A file server creates and revokes client keys."""
+        return self.has_server_daemons or bool(self.protocols)
 
     @property
     def has_server_daemons(self) -> bool:
@@ -76,6 +77,7 @@ class Spec:
     hosts: list[HostSpec]
     notify: Settings  # empty without the table
     addresses: list[AddressSpec]
+    accounts: Accounts
 
     @property
     def mds_hosts(self) -> list[HostSpec]:
@@ -232,18 +234,20 @@ def check_cluster(spec: Spec) -> None:
             raise Failure(f"{names[host.address]} and {host.name} have the address {host.address}; correct one")
 
 
-def add_exports(spec: Spec, tables: Settings) -> None:
-    exports = exports_of(tables, [address.name for address in spec.addresses])
+def add_directories(spec: Spec, export_tables: Settings, share_tables: Settings) -> None:
+    names = [address.name for address in spec.addresses]
+    exports, shares = exports_of(export_tables, names), shares_of(share_tables, names, spec.accounts)
     for address in spec.addresses:
         address.exports = sorted((export for export in exports if export.address == address.name), key=lambda e: e.name)
+        address.shares = [share for share in shares if share.address == address.name]
     for host in spec.hosts:
-        host.serves_nfs = any(address.exports and host.name in address.hosts for address in spec.addresses)
+        host.protocols = {protocol for address in spec.addresses if host.name in address.hosts for protocol in address.paths}
 
 
 def check_addresses(spec: Spec) -> None:
     for address in spec.addresses:
-        if not address.services and not address.exports:
-            raise Failure(f'{address.where}: nothing is served there; add services = ["gateway"], or an export')
+        if not address.services and not address.paths:
+            raise Failure(f'{address.where}: nothing is served there; add services = ["gateway"], an export or a share')
         for host in spec.hosts:
             if host.address == str(address.address.ip):
                 raise Failure(f"{address.where}: {host.address} is the address of {host.name}; choose a free address")
@@ -261,7 +265,8 @@ def parse(content: bytes, directory: str) -> Spec:
         remedy = "replace its no-break spaces by blanks" if b"\xc2\xa0" in content else "cairn-deploy(8) has an example"
         raise Failure(f"this is not TOML in UTF-8: {error}; {remedy}") from None
     where = "before the first table"
-    check_known("at the top level", table, ("packages", "metrics", "hosts", "notify", "addresses", "exports", *SECTIONS))
+    check_known("at the top level", table, ("packages", "metrics", "hosts", "notify", "addresses", "exports", "shares",
+                                            "smb_users", "smb_groups", *SECTIONS))
     shared = sections_of("", table, directory)
     hosts: Settings = value_of(where, table, "hosts", Settings())
     packages = os.path.expanduser(value_of(where, table, "packages", ""))
@@ -269,8 +274,10 @@ def parse(content: bytes, directory: str) -> Spec:
                 hosts=[host_of(name, value_of("[hosts]", hosts, name, Settings()), shared, directory)
                        for name in hosts],
                 notify=notify_of(value_of(where, table, "notify", Settings()), hosts) if "notify" in table else {},
-                addresses=addresses_of(value_of(where, table, "addresses", Settings()), hosts))
-    add_exports(spec, value_of(where, table, "exports", Settings()))
+                addresses=addresses_of(value_of(where, table, "addresses", Settings()), hosts),
+                accounts=accounts_of(value_of(where, table, "smb_users", Settings()),
+                                     value_of(where, table, "smb_groups", Settings()), directory))
+    add_directories(spec, value_of(where, table, "exports", Settings()), value_of(where, table, "shares", Settings()))
     check_cluster(spec)
     check_addresses(spec)
     return spec
