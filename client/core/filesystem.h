@@ -308,9 +308,11 @@ class Filesystem {
   virtual Task<Result<void>> removexattr(InodeId ino, std::string name, Caller caller = {}) = 0;
   // The capacity of the filesystem, or of the quota that applies to `ino`.
   virtual Task<Result<Capacity>> statfs(InodeId ino) = 0;
-  // Fills in `usage` for the user or group in `usage.owner`. Errors: kNotFound if no user or group
-  // has a quota.
-  virtual Task<Result<void>> ownerUsage(QuotaUsage& usage) = 0;
+  // Fills in `usage` for the user or group in `usage.owner`. With `dir` 0, that is the usage in the
+  // whole filesystem. Otherwise it is the usage in the nearest directory at or above `dir` that has
+  // quotas of users or groups, and the result is that directory. Errors: kNotFound if there are no
+  // such quotas.
+  virtual Task<Result<InodeId>> ownerUsage(QuotaUsage& usage, InodeId dir) = 0;
   [[nodiscard]] virtual ClientStats stats() const = 0;
   [[nodiscard]] virtual const DiskCacheStats& diskCacheStats() const = 0;
   // Waits while the disk cache is behind with its writes. A cache that falls far behind does not

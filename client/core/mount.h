@@ -61,7 +61,7 @@ class Mount final : public Filesystem, private Succession {
                               bool dropSgid, Caller caller = {}) override;
   Task<Result<void>> removexattr(InodeId ino, std::string name, Caller caller = {}) override;
   Task<Result<Capacity>> statfs(InodeId ino) override;
-  Task<Result<void>> ownerUsage(QuotaUsage& usage) override;
+  Task<Result<InodeId>> ownerUsage(QuotaUsage& usage, InodeId dir) override;
   [[nodiscard]] ClientStats stats() const override;
   [[nodiscard]] const DiskCacheStats& diskCacheStats() const override { return diskCache_.stats(); }
   Task<void> awaitDiskCache() override { return diskCache_.awaitRoom(); }

@@ -5,6 +5,9 @@
 
 #include <cstdint>
 
+#include "common/base/ids.h"
+#include "common/base/result.h"
+#include "common/reactor/task.h"
 #include "common/schema/quota_owner.h"
 
 namespace cairn::client {
@@ -26,5 +29,11 @@ struct QuotaUsage {
                          schema::QuotaReport::Entry::Reader entry);
 };
 static_assert(sizeof(QuotaUsage) == 88);
+
+class Filesystem;
+
+// The bytes that files of this user and group can still take in `dir`: the free space of statfs(),
+// capped by the quotas of these owners. A soft limit counts like a hard one.
+Task<Result<uint64_t>> bytesLeftFor(Filesystem& fs, InodeId dir, uint32_t uid, uint32_t gid);
 
 }  // namespace cairn::client

@@ -23,6 +23,12 @@ constexpr unsigned kListTrash = _IOWR(0xCA, 2, TrashPage);
 // a group. The caller must be that user, a member of that group, or root. Errors: EPERM for any
 // other caller; ENOTTY as above.
 constexpr unsigned kOwnerUsage = _IOWR(0xCA, 3, QuotaUsage);
+// Like kOwnerUsage, but an ioctl(2) on a directory, for the quotas that a directory sets.
+struct ScopeUsage {
+  QuotaUsage usage;
+  InodeId scope = {};  // the directory that sets the quota
+};
+constexpr unsigned kScopeUsage = _IOWR(0xCA, 12, ScopeUsage);
 
 // An ioctl(2) on any file or directory: Filesystem::diskCacheStats(). Errors: ENOTTY as above.
 constexpr unsigned kDiskCacheStats = _IOR(0xCA, 4, DiskCacheStats);

@@ -54,15 +54,29 @@ Task<Result<void>> purgeFromTrash(fuse_req_t request, InodeId dir, Result<TrashP
   co_return co_await replyDone(request, e.fs.trash().purge(dir, *what, e.callerOf(request)));
 }
 
-Task<Result<void>> tellOwnerUsage(fuse_req_t request, Result<QuotaUsage> usage) {
-  CO_TRY(usage);
-  const QuotaOwner owner = usage->owner;
-  if (owner.isDefault() || !owner.known()) co_return fail(Errc::kInvalid);
+Result<void> checkMayAsk(fuse_req_t request, QuotaOwner owner) {
+  if (owner.isDefault() || !owner.known()) return fail(Errc::kInvalid);
   const Asker asker(request);
   const bool own = owner.isUser() ? asker.is(owner.id) : asker.inGroup(owner.id);
-  if (!own && !asker.isRoot()) co_return fail(Errc::kPermission);
-  CO_TRY(co_await FuseEdge::of(request).fs.ownerUsage(*usage));
+  if (!own && !asker.isRoot()) return fail(Errc::kPermission);
+  return {};
+}
+
+Task<Result<void>> tellOwnerUsage(fuse_req_t request, Result<QuotaUsage> usage) {
+  CO_TRY(usage);
+  CO_TRY(checkMayAsk(request, usage->owner));
+  CO_TRY(co_await FuseEdge::of(request).fs.ownerUsage(*usage, {}));
   fuse_reply_ioctl(request, 0, &*usage, sizeof *usage);
+  co_return Result<void>{};
+}
+
+Task<Result<void>> tellScopeUsage(fuse_req_t request, InodeId dir, Result<ScopeUsage> asked) {
+  CO_TRY(asked);
+  CO_TRY(checkMayAsk(request, asked->usage.owner));
+  auto scope = co_await FuseEdge::of(request).fs.ownerUsage(asked->usage, dir);
+  CO_TRY(scope);
+  asked->scope = *scope;
+  fuse_reply_ioctl(request, 0, &*asked, sizeof *asked);
   co_return Result<void>{};
 }
 
@@ -148,6 +162,8 @@ void ioctl(fuse_req_t r, fuse_ino_t ino, unsigned command, void*, fuse_file_info
     return e.run(r, "trash_list", listTrash(r, InodeId(ino), argumentOf<TrashPage>(bytes)));
   if (command == kOwnerUsage)
     return e.run(r, "quota", tellOwnerUsage(r, argumentOf<QuotaUsage>(bytes)));
+  if (command == kScopeUsage)
+    return e.run(r, "quota", tellScopeUsage(r, InodeId(ino), argumentOf<ScopeUsage>(bytes)));
   if (command == kOpenTrace) return e.run(r, "trace", openTrace(r));
   if (command == kThrottleStats) return e.run(r, "limit", tellThrottleStats(r, &Throttle::stats));
   if (command == kMoreThrottleStats)

@@ -56,7 +56,10 @@ class MountedViews final : public Filesystem, private KernelCache, private Succe
     return below_->diskCacheStats();
   }
   Task<void> awaitDiskCache() override { return below_->awaitDiskCache(); }
-  Task<Result<void>> ownerUsage(QuotaUsage& usage) override { return below_->ownerUsage(usage); }
+  Task<Result<InodeId>> ownerUsage(QuotaUsage& usage, InodeId dir) override {
+    const auto place = places_.find(dir);
+    return below_->ownerUsage(usage, place != places_.end() ? place->second.view->directory : dir);
+  }
   Throttle& throttle() override { return below_->throttle(); }
   Trash& trash() override { return below_->trash(); }
   [[nodiscard]] Result<void> health() const override { return below_->health(); }

@@ -1065,13 +1065,13 @@ struct QuotaSet {
   softInodes @3 :UInt64 = .QuotaSet.keep;
   hardInodes @4 :UInt64 = .QuotaSet.keep;
   graceSec @5 :UInt32;        # 0: leaves it as it is
-  owner @6 :QuotaOwner;       # instead of `dir`
+  owner @6 :QuotaOwner;       # its quota in the scope `dir`; `dir` 0: in the whole filesystem. See `knowsScopes`
   subdirs @7 :Bool;           # sets the default for the subdirectories of `dir`
 }
 
 struct QuotaRemove {
   dir @0 :UInt64;
-  owner @1 :QuotaOwner;       # instead of `dir`
+  owner @1 :QuotaOwner;       # as in QuotaSet
   subdirs @2 :Bool;           # removes the default for the subdirectories of `dir`
 }
 
@@ -1086,11 +1086,13 @@ struct QuotaList {
   ino @0 :UInt64;             # lists the quotas that apply to this inode; 0: all
   after @1 :UInt64;           # the last `dir` of the previous page
   subdirs @2 :Bool;           # instead, lists the quotas of `ino` itself and of its subdirectories
+  scopes @3 :Bool;            # lists only scopes: all of them, or the one that covers `ino`
 }
 
 struct OwnerQuotaList {
   only @0 :QuotaOwner;        # absent: all owners, for administrators
   after @1 :QuotaOwner;       # the last owner of the previous page
+  ino @2 :UInt64;             # lists the quotas in the scope that covers this inode; 0: in the whole filesystem
 }
 
 struct QuotaReport {
@@ -1101,9 +1103,10 @@ struct QuotaReport {
     graceSec @2 :UInt32;
     bytes @3 :Meter;
     inodes @4 :Meter;
-    owner @5 :QuotaOwner;     # instead of `dir` and `path`
+    owner @5 :QuotaOwner;     # instead of `path`; `dir` is then the scope, or 0
     ownLimits @6 :Bool;       # false if the limits are a default; for a directory, see `knowsSubdirs`
     subdirs @7 :Entry;        # the default for the subdirectories of `dir`, without a usage; absent: none
+    scope @8 :Bool;           # users or groups have quotas in `dir`
   }
   entries @0 :List(Entry);
   more @1 :Bool;              # another page follows
@@ -1111,6 +1114,7 @@ struct QuotaReport {
   clockNs @3 :Int64;          # the time of day at the MDS
   ownerQuotas @4 :Bool;       # users or groups have quotas; otherwise their usage is not counted
   knowsSubdirs @5 :Bool;      # false from an older MDS, which ignores `subdirs` and sets no `ownLimits` for a directory
+  knowsScopes @6 :Bool;       # false from an older MDS, which takes each quota of an owner for the whole filesystem
 }
 
 # ---- the trash: mds/trash/README.md. The MDS checks the rights of MdsRequest.caller. ----

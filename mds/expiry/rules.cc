@@ -224,7 +224,7 @@ Result<WallNs> ExpiryRules::dueNs(const ExpiryTerms& terms, const Inode& entry) 
   const Quota* quota = state_.quotas.find(entry.ino);
   const auto isTop = [&](const auto& key) { return key.second.realm == entry.ino; };
   if (*ownRule || *readOnly || entry.view || entry.worm == entry.ino ||
-      (quota != nullptr && (quota->ownLimits || quota->subdirs)) ||
+      (quota != nullptr && (quota->ownLimits || quota->subdirs || quota->isScope)) ||
       state_.snapshots.shownOf(entry.ino) ||
       std::ranges::any_of(state_.cluster.map.keys.all, isTop))
     return kNever;

@@ -226,9 +226,9 @@ Result<void> OpContext::chargeOwners() {
 
 Result<void> OpContext::chargeQuotas() {
   if (failure_) return fail(*failure_);
-  if (counters_.ownerQuotas) TRY(chargeOwners());
-  if (!quotas_.active()) return {};
+  if (!quotas_.active()) return counters_.ownerQuotas ? chargeOwners() : Result<void>{};
   TRY(quotas_.recount());
+  TRY(chargeOwners());
   for (const auto& [ino, entry] : inodes_)
     if (entry.gone || entry.dirty)
       quotas_.transfer(entry.charged, entry.gone ? Charge() : Charge::of(entry.inode));

@@ -86,6 +86,7 @@ Result<void> make(OpContext& ctx, schema::Make::Reader args) {
   TRY(reserved);
   Inode& made = ctx.newInode(mode, args.getUid(), gid, dir, *reserved);
   made.quota = ctx.quotas().inside(dir);
+  made.scope = ctx.quotas().scopeInside(dir);
   ctx.quotas().enforce(dir);
   ctx.owners().enforce();
   if (S_ISCHR(mode) || S_ISBLK(mode)) made.rdev = args.getRdev();

@@ -7,9 +7,15 @@
 namespace cairn::mds::ops {
 
 Result<void> quotaRemove(OpContext& ctx, schema::QuotaRemove::Reader args) {
-  if (args.hasOwner()) return ctx.owners().remove(QuotaOwner::read(args.getOwner()));
-  auto dir = ctx.directory(InodeId(args.getDir()));
+  const InodeId ino(args.getDir());
+  const auto owner = QuotaOwner::read(args.getOwner());
+  if (args.hasOwner() && !ino) return ctx.owners().remove(owner);
+  auto dir = ctx.directory(ino);
   TRY(dir);
+  if (args.hasOwner()) {
+    TRY(ctx.owners().remove({owner, ino}));
+    return ctx.quotas().setScope(**dir, ctx.owners().hasLimits(ino));
+  }
   return args.getSubdirs() ? ctx.quotas().dropSubdirLimits(**dir)
                            : ctx.quotas().dropOwnLimits(**dir);
 }

@@ -33,7 +33,7 @@ Result<void> setOwnerQuota(OpContext& ctx, schema::QuotaSet::Reader args) {
     return fail(Errc::kInvalid, owner.text() +
                                     " is root, which is never limited; to limit root's files, give "
                                     "their directory a quota");
-  auto accounts = ctx.owners().ensure(owner);
+  auto accounts = ctx.owners().ensure({owner, InodeId(args.getDir())});
   TRY(accounts);
   for (QuotaAccount* account : *accounts) TRY(setAllLimits(*account, args));
   return {};
@@ -42,13 +42,17 @@ Result<void> setOwnerQuota(OpContext& ctx, schema::QuotaSet::Reader args) {
 }  // namespace
 
 Result<void> quotaSet(OpContext& ctx, schema::QuotaSet::Reader args) {
-  if (args.hasOwner()) return setOwnerQuota(ctx, args);
+  if (args.hasOwner() && args.getDir() == 0) return setOwnerQuota(ctx, args);
   // fillParents() does not maintain the link index.
   if (!ctx.state().parentsFilled)
     return fail(Errc::kBusy,
                 "the metadata of an earlier release is still being converted; try again later");
   auto dir = ctx.directory(InodeId(args.getDir()));
   TRY(dir);
+  if (args.hasOwner()) {
+    TRY(ctx.quotas().setScope(**dir, true));
+    return setOwnerQuota(ctx, args);
+  }
   auto found = args.getSubdirs() ? ctx.quotas().subdirLimits(**dir) : ctx.quotas().ownLimits(**dir);
   TRY(found);
   return setAllLimits(**found, args);

@@ -114,6 +114,7 @@ Result<void> rename(OpContext& ctx, schema::Rename::Reader args) {
     ctx.quotas().enforce(from);
     ctx.quotas().enforce(to);
   }
+  if (ctx.quotas().scopeInside(from) != ctx.quotas().scopeInside(to)) ctx.owners().enforce();
   ctx.modified(from);
   ctx.modified(to);
   ctx.changed(*source);

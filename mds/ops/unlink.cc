@@ -80,6 +80,7 @@ Result<void> dropName(OpContext& ctx, Inode& dir, std::string_view name, Inode& 
   TRY(trashName(ctx, dir, name, victim));
   victim.nlink = victim.isDirectory() ? 0 : victim.nlink - 1;
   if (victim.nlink != 0) return {};
+  if (ctx.quotas().isScope(victim.ino)) ctx.owners().removeAll(victim.ino);
   if (ctx.quotas().hasQuota(victim.ino)) ctx.quotas().remove(victim);
   const bool kept = keep && !victim.isRegular() && ctx.state().sessions.contains(ctx.session());
   if (kept) ctx.reply().setKept(victim.ino.value);

@@ -21,6 +21,11 @@ bool QuotaLedger::hasQuota(InodeId dir) const {
   return quota != nullptr && !quota->removed;
 }
 
+bool QuotaLedger::isScope(InodeId dir) const {
+  const Quota* quota = find(dir);
+  return quota != nullptr && quota->isScope;
+}
+
 Quota& QuotaLedger::change(InodeId dir) {
   const Quota* stored = table_.find(dir);
   Quota& quota = changed_.try_emplace(dir, stored != nullptr ? *stored : Quota()).first->second;
@@ -57,6 +62,7 @@ void QuotaLedger::remove(const Inode& dir) {
   Quota& quota = change(dir.ino);
   quota.removed = quota.ownLimits = true;  // as older releases store it
   quota.subdirs.reset();
+  quota.isScope = false;
   quota.takeLimits({});
   enqueue(dir);
 }
@@ -65,7 +71,7 @@ void QuotaLedger::remove(const Inode& dir) {
 // quota if that has no purpose left.
 Result<void> QuotaLedger::follow(Inode& dir, const QuotaAccount* given) {
   if (hasQuota(dir.ino) && find(dir.ino)->ownLimits) return {};
-  if (given == nullptr && defaultIn(dir.ino) == nullptr) {
+  if (given == nullptr && defaultIn(dir.ino) == nullptr && !isScope(dir.ino)) {
     if (hasQuota(dir.ino)) remove(dir);
     return {};
   }
@@ -106,6 +112,10 @@ Result<QuotaAccount*> QuotaLedger::subdirLimits(Inode& dir) {
 Result<void> QuotaLedger::dropOwnLimits(Inode& dir) {
   if (!hasQuota(dir.ino))
     return fail(Errc::kNotFound, "the directory has no quota of its own; see: cairn quota ls");
+  if (!find(dir.ino)->ownLimits && isScope(dir.ino))
+    return fail(Errc::kNotFound,
+                "the directory has no quota of its own; to remove the quota of a user or a group "
+                "in it, add --user, --group, --default-user or --default-group");
   if (!find(dir.ino)->ownLimits)
     return fail(Errc::kNotFound, defaultIn(dir.ino) != nullptr
                                      ? "the directory has no quota of its own; to remove the "
@@ -123,6 +133,15 @@ Result<void> QuotaLedger::dropSubdirLimits(Inode& dir) {
   change(dir.ino).subdirs.reset();
   enqueue(dir);
   return reconsider(dir);
+}
+
+Result<void> QuotaLedger::setScope(Inode& dir, bool on) {
+  if (isScope(dir.ino) == on) return {};
+  auto quota = ensure(dir);
+  TRY(quota);
+  (*quota)->isScope = on;
+  enqueue(dir);
+  return on ? Result<void>{} : reconsider(dir);
 }
 
 // ---- Names ----
@@ -153,18 +172,19 @@ Result<void> QuotaLedger::detached(const Inode& dir, std::string_view name, cons
 
 // ---- Recounting ----
 
-// Sets the inode's quota from its directory. Requires: the inode has a name.
+// Sets the inode's quota and scope from its directory. Requires: the inode has a name.
 Result<void> QuotaLedger::place(Inode& inode) {
   const auto home = inode.parent ? inode.parent : table_.firstLink(inode.ino);
   TRY(home);
-  InodeId quota;
+  InodeId quota, scope;
   if (*home) {
     auto dir = existing(*home);
     TRY(dir);
     quota = inside(**dir);
+    scope = scopeInside(**dir);
   }
   if (quota != inode.quota && hasQuota(inode.ino)) return placeFromRoot(inode);
-  assign(inode, quota);
+  assign(inode, quota, scope);
   return {};
 }
 
@@ -177,18 +197,20 @@ Result<void> QuotaLedger::placeFromRoot(Inode& dir) {
     TRY(parent);
     path.push_back(*parent);
   }
-  for (size_t i = path.size() - 1; i > 0; --i) assign(*path[i - 1], inside(*path[i]));
+  for (size_t i = path.size() - 1; i > 0; --i)
+    assign(*path[i - 1], inside(*path[i]), scopeInside(*path[i]));
   return {};
 }
 
-void QuotaLedger::assign(Inode& inode, InodeId quota) {
-  if (inode.quota == quota) return;
-  if (!inode.quota && inode.isRegular()) covered_.push_back(inode.ino);
+void QuotaLedger::assign(Inode& inode, InodeId quota, InodeId scope) {
+  if (inode.quota == quota && inode.scope == scope) return;
+  if (inode.isRegular() && (!inode.quota || (scope && !inode.scope))) covered_.push_back(inode.ino);
+  const auto passedDown = std::pair{inside(inode), scopeInside(inode)};
   inode.quota = quota;
+  inode.scope = scope;
   ctx_.store(inode);
-  if (hasQuota(inode.ino))
-    nest(change(inode.ino), quota);
-  else if (inode.isDirectory())
+  if (hasQuota(inode.ino)) nest(change(inode.ino), quota);
+  if (inode.isDirectory() && passedDown != std::pair{inside(inode), scopeInside(inode)})
     enqueue(inode);
 }
 

@@ -15,8 +15,8 @@ class OpContext;
 
 class QuotaLedger {
  public:
-  // A *recount* corrects Inode::quota below a directory that has gained or lost a quota, or has
-  // moved into another quota. One command recounts at most this many directory entries.
+  // A *recount* corrects Inode::quota and Inode::scope below a directory whose quotas have changed,
+  // or that has moved. One command recounts at most this many directory entries.
   static constexpr size_t kEntriesAtOnce = 1024;
   // The maximum number of subdirectories in a directory that sets default limits for them. Each one
   // that takes the default has a quota, which stays in memory.
@@ -30,6 +30,11 @@ class QuotaLedger {
     return hasQuota(dir.ino) ? dir.ino : dir.quota;
   }
   [[nodiscard]] bool hasQuota(InodeId dir) const;
+  // The scope that the directory's entries are charged in; 0: none.
+  [[nodiscard]] InodeId scopeInside(const Inode& dir) const {
+    return isScope(dir.ino) ? dir.ino : dir.scope;
+  }
+  [[nodiscard]] bool isScope(InodeId dir) const;
   // Makes the command fail if it pushes a quota over a limit. Applies to the quota inside(dir), and
   // to all quotas that enclose that one.
   void enforce(const Inode& dir) { enforced_.push_back(&dir); }
@@ -40,6 +45,8 @@ class QuotaLedger {
   // Errors: kNotFound.
   Result<void> dropOwnLimits(Inode& dir);
   Result<void> dropSubdirLimits(Inode& dir);
+  // Makes the directory a scope, or ends that. OwnerLedger keeps the limits in the scope.
+  Result<void> setScope(Inode& dir, bool on);
   // Ends the quota, whatever limits it has. Requires: hasQuota(dir.ino).
   void remove(const Inode& dir);
   // Makes this command continue the recounts that earlier commands left in QuotaTable::queue().
@@ -51,7 +58,7 @@ class QuotaLedger {
   // Call these two before `child.parent` changes.
   Result<void> attached(const Inode& dir, std::string_view name, const Inode& child);
   Result<void> detached(const Inode& dir, std::string_view name, const Inode& child);
-  // Updates Inode::quota of the inodes that gained or lost a name, and of the inodes below them.
+  // Updates the quota and the scope of the inodes that gained or lost a name, and of the inodes below them.
   Result<void> recount();
   // Call for each changed inode. A default Charge stands for an inode that does not exist.
   void transfer(const Charge& before, const Charge& after);
@@ -69,7 +76,7 @@ class QuotaLedger {
   Result<Inode*> existing(InodeId ino);
   Result<void> place(Inode& inode);
   Result<void> placeFromRoot(Inode& dir);
-  void assign(Inode& inode, InodeId quota);
+  void assign(Inode& inode, InodeId quota, InodeId scope);
   void nest(Quota& quota, InodeId outer);
   void enqueue(const Inode& dir);
   Result<size_t> recountEntries(InodeId dir, uint64_t cookie, size_t limit);

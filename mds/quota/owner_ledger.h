@@ -3,7 +3,6 @@
 // has succeeded.
 #pragma once
 
-#include <map>
 #include <vector>
 
 #include "mds/quota/owner_table.h"
@@ -17,7 +16,9 @@ struct OwnerCharge {
   // An unlinked inode is an *orphan* until its last holder closes it. An orphan's bytes are still
   // charged. Other inodes without a name exist only in the trash, and their amount is zero.
   OwnerCharge(const InodeOwners& to, const Charge& charge, bool orphan)
-      : owners(to), amount(charge.inodes != 0 || orphan ? charge : Charge()) {}
+      : owners(to), amount(charge.inodes != 0 || orphan ? charge : Charge()) {
+    amount.quota = {};
+  }
 
   InodeOwners owners;
   Charge amount;
@@ -37,32 +38,35 @@ class OwnerLedger {
   // ---- for operations ----
   // Makes the command fail if it pushes a user or a group over a limit.
   void enforce() { enforced_ = true; }
-  // Marks `owner` as having its own limits. Returns the accounts whose limits the caller must set.
-  // If `owner` stands for the default limits of users or of groups, the result includes all
-  // accounts that use those defaults. When the first quota is set, the MDS starts to count the
-  // usage of all owners.
-  Result<std::vector<QuotaAccount*>> ensure(QuotaOwner owner);
-  // Removes the limits of `owner`, so that the default limits apply again. Removing the last quota
-  // ends all counting. Errors: kNotFound.
-  Result<void> remove(QuotaOwner owner);
+  // Marks `id` as having its own limits. Returns the accounts whose limits the caller must set.
+  // If `id` stands for the default limits of users or of groups, the result includes all
+  // accounts that use those defaults. The first quota in the whole filesystem starts a count of all
+  // inodes. The inodes of a scope are counted by QuotaLedger::setScope().
+  Result<std::vector<QuotaAccount*>> ensure(OwnerQuotaId id);
+  // Removes the limits of `id`, so that the default limits apply again. Removing the last quota in
+  // the whole filesystem ends the counting there. Errors: kNotFound.
+  Result<void> remove(OwnerQuotaId id);
+  void removeAll(InodeId scope);
+  // True if an owner or a default has its own limits in the scope; 0: in the whole filesystem.
+  [[nodiscard]] bool hasLimits(InodeId scope) const;
   // Counts up to kInodesAtOnce of the uncounted inodes.
   Result<void> countMore();
 
   // ---- for OpContext, in this order ----
-  // Call for each changed inode, if Counters::ownerQuotas is set.
+  // Call for each changed inode, after QuotaLedger::recount().
   void transfer(InodeId ino, const OwnerCharge& before, const OwnerCharge& after);
   // Starts and ends grace periods. Errors: kQuota, see enforce().
   Result<void> judge();
   void finish();
 
  private:
-  OwnerQuota& change(QuotaOwner owner);
-  std::vector<QuotaAccount*> withFollowers(QuotaOwner owner);
-  void add(const InodeOwners& owners, const Charge& amount);
+  OwnerQuota& change(OwnerQuotaId id);
+  auto changeAll(InodeId scope);
+  std::vector<QuotaAccount*> withFollowers(OwnerQuotaId id);
 
   OpContext& ctx_;
   OwnerTable& table_;
-  std::map<QuotaOwner, OwnerQuota> changed_;
+  OwnerQuotas changed_;
   UncountedInodes uncounted_;
   bool enforced_ = false;
 };

@@ -10,8 +10,11 @@
 namespace cairn::mds {
 namespace {
 
-std::string ownerKey(QuotaOwner owner) {
-  return keys::ownerQuota(std::to_underlying(owner.kind), owner.id);
+// Older programs ignore the scope at the end of a key. The flag makes them refuse the record.
+constexpr uint8_t kOwnerHasLimits = 1, kOwnerInScope = 2, kKnownOwnerFlags = 3;
+
+std::string ownerKey(OwnerQuotaId id) {
+  return keys::ownerQuota(std::to_underlying(id.owner.kind), id.owner.id, id.scope);
 }
 
 }  // namespace
@@ -20,11 +23,13 @@ Result<OwnerQuota> decodeOwnerQuota(std::string_view key, std::string_view value
   uint8_t version;
   Decoder in = open(value, version);
   OwnerQuota q;
-  q.owner = {QuotaOwner::Kind{keys::be32(key, 2)}, keys::be32(key, 6)};
+  q.id.owner = {QuotaOwner::Kind{keys::be32(key, 2)}, keys::be32(key, 6)};
   const uint8_t flags = in.u8();
-  q.ownLimits = flags == 1;
+  q.ownLimits = (flags & kOwnerHasLimits) != 0;
+  if ((flags & kOwnerInScope) != 0) q.id.scope = InodeId(keys::be64(key, 10));
   q.decode(in);
-  if (version != kRecordVersion || flags > 1 || !q.owner.known() || !in.done())
+  if (version != kRecordVersion || flags > kKnownOwnerFlags || !q.id.owner.known() ||
+      key != ownerKey(q.id) || !in.done())
     return fail(damaged(key, version));
   return q;
 }
@@ -42,7 +47,7 @@ Result<void> OwnerTable::load() {
                  [&](std::string_view key, std::string_view value) -> Result<void> {
                    auto quota = decodeOwnerQuota(key, value);
                    TRY(quota);
-                   all_[quota->owner] = *quota;
+                   all_[quota->id] = *quota;
                    return {};
                  }));
   auto stored = txn_.get(keys::uncountedInodes());
@@ -54,29 +59,30 @@ Result<void> OwnerTable::load() {
   return {};
 }
 
-OwnerQuota OwnerTable::of(QuotaOwner owner) const {
-  if (const auto it = all_.find(owner); it != all_.end()) return it->second;
+OwnerQuota OwnerTable::of(OwnerQuotaId id) const {
+  if (const auto it = all_.find(id); it != all_.end()) return it->second;
   OwnerQuota quota;
-  quota.owner = owner;
-  const auto defaults = all_.find(owner.defaults());
-  if (defaults != all_.end() && !owner.isRoot()) quota.takeLimits(defaults->second);
+  quota.id = id;
+  const auto defaults = all_.find(id.defaults());
+  if (defaults != all_.end() && !id.owner.isRoot()) quota.takeLimits(defaults->second);
   return quota;
 }
 
-bool OwnerTable::limitsBytes(QuotaOwner owner) const {
-  const QuotaMeter bytes = of(owner).bytes;
+bool OwnerTable::limitsBytes(OwnerQuotaId id) const {
+  const QuotaMeter bytes = of(id).bytes;
   return bytes.soft != 0 || bytes.hard != 0;
 }
 
 void OwnerTable::set(const OwnerQuota& quota) {
   if (!quota.ownLimits && quota.members == 0) {
-    txn_.del(ownerKey(quota.owner));
-    all_.erase(quota.owner);
-  } else if (std::exchange(all_[quota.owner], quota) != quota) {
+    txn_.del(ownerKey(quota.id));
+    all_.erase(quota.id);
+  } else if (std::exchange(all_[quota.id], quota) != quota) {
     Encoder out;
-    out.u8(kRecordVersion).u8(quota.ownLimits ? 1 : 0);
+    out.u8(kRecordVersion);
+    out.u8((quota.ownLimits ? kOwnerHasLimits : 0) | (quota.id.scope ? kOwnerInScope : 0));
     quota.encode(out);
-    txn_.put(ownerKey(quota.owner), out.take());
+    txn_.put(ownerKey(quota.id), out.take());
   }
 }
 
@@ -89,9 +95,8 @@ void OwnerTable::setUncounted(UncountedInodes range) {
              Encoder().u8(kRecordVersion).varint(range.from).varint(range.to).take());
 }
 
-void OwnerTable::clear() {
-  for (const auto& [owner, quota] : all_) txn_.del(ownerKey(owner));
-  all_.clear();
+void OwnerTable::deactivate() {
+  for (; active(); all_.erase(all_.begin())) txn_.del(ownerKey(all_.begin()->first));
   setUncounted({});
 }
 

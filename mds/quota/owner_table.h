@@ -4,6 +4,7 @@
 
 #include <array>
 #include <map>
+#include <ranges>
 #include <string_view>
 
 #include "common/base/result.h"
@@ -14,20 +15,51 @@ namespace cairn::mds {
 
 class Txn;
 
-struct OwnerQuota : QuotaAccount {
+// Identifies the quota of a user or a group: in one scope (README.md), or in the whole filesystem.
+struct OwnerQuotaId {
+  OwnerQuotaId(QuotaOwner of = {}, InodeId in = {}) : scope(in), owner(of) {}
+
+  InodeId scope;  // 0: the whole filesystem
   QuotaOwner owner;
+
+  [[nodiscard]] OwnerQuotaId defaults() const { return {owner.defaults(), scope}; }
+  auto operator<=>(const OwnerQuotaId&) const = default;
+};
+
+struct OwnerQuota : QuotaAccount {
+  OwnerQuotaId id;
   bool ownLimits = false;  // false if the limits are a copy of the default
   bool operator==(const OwnerQuota&) const = default;
 };
 
-// An inode is charged to its user and to its group.
-using InodeOwners = std::array<QuotaOwner, 2>;
-inline InodeOwners ownersOf(const Inode& inode) {
-  return {QuotaOwner::user(inode.uid), QuotaOwner::group(inode.gid)};
+using OwnerQuotas = std::map<OwnerQuotaId, OwnerQuota>;
+
+// The entries of `quotas` that belong to one scope, or with 0 to the whole filesystem.
+inline auto inScope(auto& quotas, InodeId scope) {
+  return std::ranges::subrange(quotas.lower_bound(OwnerQuotaId({}, scope)),
+                               quotas.lower_bound(OwnerQuotaId({}, InodeId(scope.value + 1))));
 }
 
-// When the first quota of a user or group is set, the MDS counts the existing inodes in steps. The
-// inodes with numbers in [from, to) are not counted yet.
+// An inode is charged to its user and to its group: in the whole filesystem, and in its scope.
+struct InodeOwners {
+  std::array<QuotaOwner, 2> owners;
+  InodeId scope;
+
+  // Calls `visit` with the OwnerQuotaId of each of these quotas.
+  void each(auto visit) const {
+    for (QuotaOwner owner : owners) {
+      visit(OwnerQuotaId(owner));
+      if (scope) visit(OwnerQuotaId(owner, scope));
+    }
+  }
+  bool operator==(const InodeOwners&) const = default;
+};
+
+inline InodeOwners ownersOf(const Inode& inode) {
+  return {{QuotaOwner::user(inode.uid), QuotaOwner::group(inode.gid)}, inode.scope};
+}
+
+// When the first quota of a user or group in the whole filesystem is set, the MDS counts the existing inodes in steps. The inodes with numbers in [from, to) are not counted yet.
 struct UncountedInodes {
   uint64_t from = 0, to = 0;
 
@@ -41,23 +73,23 @@ class OwnerTable {
   explicit OwnerTable(Txn& txn) : txn_(txn) {}
   Result<void> load();
 
-  // False if no quota is set. Nothing is counted then.
-  [[nodiscard]] bool active() const { return !all_.empty(); }
+  // False if no quota is set for the whole filesystem. Only scopes are counted then.
+  [[nodiscard]] bool active() const { return !all_.empty() && !all_.begin()->first.scope; }
   // Each user and group that owns an inode or has limits of its own.
-  [[nodiscard]] const std::map<QuotaOwner, OwnerQuota>& all() const { return all_; }
+  [[nodiscard]] const OwnerQuotas& all() const { return all_; }
   [[nodiscard]] const UncountedInodes& uncounted() const { return uncounted_; }
-  // If `owner` is missing from all(), the result has the default limits and zero usage.
-  [[nodiscard]] OwnerQuota of(QuotaOwner owner) const;
-  [[nodiscard]] bool limitsBytes(QuotaOwner owner) const;
+  // If `id` is missing from all(), the result has the default limits and zero usage.
+  [[nodiscard]] OwnerQuota of(OwnerQuotaId id) const;
+  [[nodiscard]] bool limitsBytes(OwnerQuotaId id) const;
 
   // These cannot be rolled back. Only OwnerLedger::finish() may call them.
   void set(const OwnerQuota& quota);
   void setUncounted(UncountedInodes range);
-  void clear();
+  void deactivate();  // deletes the records of the whole filesystem, but not those of scopes
 
  private:
   Txn& txn_;
-  std::map<QuotaOwner, OwnerQuota> all_;
+  OwnerQuotas all_;
   UncountedInodes uncounted_;
 };
 

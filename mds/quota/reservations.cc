@@ -22,8 +22,9 @@ std::vector<std::pair<Reservations::QuotaId, QuotaAccount>> Reservations::quotas
     const Inode& file) const {
   std::vector<std::pair<QuotaId, QuotaAccount>> out;
   for (const Quota* quota : state_.quotas().chain(file.quota)) out.emplace_back(quota->dir, *quota);
-  for (QuotaOwner owner : ownersOf(file))
-    if (state_.owners().limitsBytes(owner)) out.emplace_back(owner, state_.owners().of(owner));
+  ownersOf(file).each([&](OwnerQuotaId id) {
+    if (state_.owners().limitsBytes(id)) out.emplace_back(id, state_.owners().of(id));
+  });
   return out;
 }
 

@@ -46,7 +46,7 @@ class Reservations {
     uint64_t heldOpen = 0;  // Quota::unlinkedBytes when a writer last gave up waiting
   };
 
-  using QuotaId = std::variant<InodeId, QuotaOwner>;
+  using QuotaId = std::variant<InodeId, OwnerQuotaId>;
 
   [[nodiscard]] std::vector<std::pair<QuotaId, QuotaAccount>> quotasOf(const Inode& file) const;
   [[nodiscard]] uint64_t left(const Inode& file, Outlook outlook) const;

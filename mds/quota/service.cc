@@ -52,11 +52,12 @@ QuotaService::QuotaService(Env& env, StateMachine& state, Proposer& proposer, Le
       reservations_(env.reactor, state, leases) {
   // The file's writer learns of the quota with its next write lease.
   state_.quotas().onCovered = [this](InodeId file) { leases_.recallWriter(file); };
-  leases_.addQuotas = [&owners = state.owners()](const Inode& inode, schema::Attr::Builder attr) {
-    if (!owners.active()) return;
+  leases_.addQuotas = [&state](const Inode& inode, schema::Attr::Builder attr) {
+    if (!state.owners().active() && !state.quotas().scopeInside(inode)) return;
     attr.setOwnerQuotas(true);
-    for (QuotaOwner owner : ownersOf(inode))
-      if (owners.limitsBytes(owner)) attr.setUnderQuota(true);
+    ownersOf(inode).each([&](OwnerQuotaId id) {
+      if (state.owners().limitsBytes(id)) attr.setUnderQuota(true);
+    });
   };
 }
 
@@ -84,6 +85,11 @@ InodeId QuotaService::quotaInside(uint64_t ino) {
   return inode ? state_.quotas().inside(*inode) : InodeId();
 }
 
+InodeId QuotaService::scopeInside(uint64_t ino) {
+  auto inode = state_.inode(liveOf(InodeId(ino)));
+  return inode ? state_.quotas().scopeInside(*inode) : InodeId();
+}
+
 // The files and trees that the mutation would bring under a quota. Lookups that fail are left for
 // the state machine to report.
 std::vector<Inode> QuotaService::entering(schema::Mutation::Reader m) {
@@ -91,7 +97,7 @@ std::vector<Inode> QuotaService::entering(schema::Mutation::Reader m) {
   auto add = [&out](const Result<Inode>& inode, InodeId quota) {
     if (inode && quota && inode->quota != quota) out.push_back(*inode);
   };
-  if (m.isQuotaSet() && !m.getQuotaSet().hasOwner()) {
+  if (m.isQuotaSet() && m.getQuotaSet().getDir() != 0) {
     const InodeId dir(m.getQuotaSet().getDir());
     add(state_.inode(dir), dir);
   }
@@ -109,49 +115,54 @@ std::vector<Inode> QuotaService::entering(schema::Mutation::Reader m) {
 }
 
 // The owners that would receive a file, if their buffered writes may decide whether it fits.
-std::vector<QuotaOwner> QuotaService::tightReceivers(schema::MdsRequest::Reader request) {
-  if (!state_.owners().active() || !request.getMutate().isSetattr()) return {};
+std::vector<OwnerQuotaId> QuotaService::tightReceivers(schema::MdsRequest::Reader request) {
+  if (state_.owners().all().empty() || !request.getMutate().isSetattr()) return {};
   const auto change = request.getMutate().getSetattr();
   // A change of the size runs under the write lease, so it must not wait for other clients.
   if (change.getSetSize() || !isLimitedChown(change, request.getCaller())) return {};
   const auto file = state_.inode(InodeId(change.getIno()));
   if (!file || !file->isRegular()) return {};
-  std::vector<QuotaOwner> out;
-  if (change.getSetUid() && change.getUid() != file->uid)
-    out.push_back(QuotaOwner::user(change.getUid()));
-  if (change.getSetGid() && change.getGid() != file->gid)
-    out.push_back(QuotaOwner::group(change.getGid()));
+  Inode given = *file;
+  if (change.getSetUid()) given.uid = change.getUid();
+  if (change.getSetGid()) given.gid = change.getGid();
   const uint64_t atMost = Charge::of(*file).bytes + reservations_.growth();
-  std::erase_if(out, [&](QuotaOwner owner) {
-    return state_.owners().of(owner).bytes.left(env_.reactor.wallNow()) >= atMost;
+  std::vector<OwnerQuotaId> out;
+  ownersOf(given).each([&](OwnerQuotaId id) {
+    const bool receives = std::ranges::count(ownersOf(*file).owners, id.owner) == 0;
+    if (receives && state_.owners().of(id).bytes.left(env_.reactor.wallNow()) < atMost)
+      out.push_back(id);
   });
   return out;
 }
 
 // A default stands for all files.
-Task<Result<void>> QuotaService::flushFilesOf(QuotaOwner owner, Caller& caller) {
+Task<Result<void>> QuotaService::flushFilesOf(OwnerQuotaId id, Caller& caller) {
   Leases::Freeze writers(leases_, caller, [&](InodeId file) {
-    if (owner.isDefault()) return true;
+    if (id.owner.isDefault()) return true;
     const auto inode = state_.inode(file);
-    return inode && std::ranges::count(ownersOf(*inode), owner) != 0;
+    return inode && (!id.scope || inode->scope == id.scope) &&
+           std::ranges::count(ownersOf(*inode).owners, id.owner) != 0;
   });
   co_return co_await writers.flush();
 }
 
 Task<Result<void>> QuotaService::announce(schema::Mutation::Reader m, Caller& caller) {
+  // The writers in a scope always reserve, because the scope has a quota.
+  const auto inWhole = [](auto change) -> std::optional<QuotaOwner> {
+    if (!change.hasOwner() || change.getDir() != 0) return std::nullopt;
+    return QuotaOwner::read(change.getOwner());
+  };
   // A removal can tighten the limits too, because the default applies again.
-  const bool ofOwner = m.isQuotaSet() ? m.getQuotaSet().hasOwner() : m.getQuotaRemove().hasOwner();
-  if (!ofOwner || !state_.owners().active()) co_return Result<void>{};
-  const auto owner =
-      QuotaOwner::read(m.isQuotaSet() ? m.getQuotaSet().getOwner() : m.getQuotaRemove().getOwner());
-  CO_TRY(co_await flushFilesOf(announced_ ? owner : owner.defaults(), caller));
+  const auto owner = m.isQuotaSet() ? inWhole(m.getQuotaSet()) : inWhole(m.getQuotaRemove());
+  if (!owner || !state_.owners().active()) co_return Result<void>{};
+  CO_TRY(co_await flushFilesOf(announced_ ? *owner : owner->defaults(), caller));
   announced_ = true;
   co_return Result<void>{};
 }
 
 Task<Result<void>> QuotaService::prepare(schema::MdsRequest::Reader request, Caller& caller) {
   if (!state_.owners().active()) announced_ = false;
-  for (QuotaOwner owner : tightReceivers(request)) CO_TRY(co_await flushFilesOf(owner, caller));
+  for (OwnerQuotaId id : tightReceivers(request)) CO_TRY(co_await flushFilesOf(id, caller));
   for (const Inode& top : entering(request.getMutate())) {
     Leases::Freeze writers(leases_, caller, [&](InodeId file) {
       if (!top.isDirectory()) return file == top.ino;
@@ -168,7 +179,9 @@ Result<OutMessage> QuotaService::list(schema::QuotaList::Reader request) {
   constexpr size_t kEntryBytes = 136;
   const QuotaTable& table = state_.quotas();
   const auto around = table.chain(quotaInside(request.getIno()));
+  const InodeId scope = scopeInside(request.getIno());
   const auto wanted = [&, ino = InodeId(request.getIno())](const Quota& quota) {
+    if (request.getScopes()) return quota.isScope && (!ino || quota.dir == scope);
     if (!ino || quota.dir == ino) return true;
     if (!request.getSubdirs()) return std::ranges::count(around, &quota) != 0;
     if (quota.outer != (around.empty() ? InodeId() : around.front()->dir)) return false;
@@ -192,6 +205,7 @@ Result<OutMessage> QuotaService::list(schema::QuotaList::Reader request) {
   report.setMore(next != table.all().end());
   report.setCounting(!table.queue().empty());
   report.setKnowsSubdirs(true);
+  report.setKnowsScopes(true);
   report.setOwnerQuotas(state_.owners().active());
   report.setClockNs(env_.reactor.wallNow());
   auto entries = report.initEntries(static_cast<uint32_t>(page.size()));
@@ -201,6 +215,7 @@ Result<OutMessage> QuotaService::list(schema::QuotaList::Reader request) {
     entries[i].setPath(kj::arrayPtr(path.data(), path.size()).asBytes());
     writeAccount(*quota, entries[i]);
     entries[i].setOwnLimits(quota->ownLimits);
+    entries[i].setScope(quota->isScope);
     if (quota->subdirs) writeAccount(*quota->subdirs, entries[i].initSubdirs());
   }
   return out;
@@ -211,23 +226,27 @@ OutMessage QuotaService::list(schema::OwnerQuotaList::Reader request) {
   const OwnerTable& table = state_.owners();
   OutMessage out;
   auto report = out.body<schema::MdsReply>().initQuotas();
-  report.setOwnerQuotas(table.active());
-  report.setCounting(!table.uncounted().empty());
+  const bool inWhole = request.getIno() == 0;
+  const InodeId scope = inWhole ? InodeId() : scopeInside(request.getIno());
+  report.setKnowsScopes(true);
+  report.setOwnerQuotas(inWhole ? table.active() : static_cast<bool>(scope));
+  report.setCounting(inWhole ? !table.uncounted().empty() : !state_.quotas().queue().empty());
   report.setClockNs(env_.reactor.wallNow());
-  if (!table.active()) return out;
+  if (!report.getOwnerQuotas()) return out;
   std::vector<OwnerQuota> page;
   if (request.hasOnly()) {
-    page.push_back(table.of(QuotaOwner::read(request.getOnly())));
+    page.push_back(table.of({QuotaOwner::read(request.getOnly()), scope}));
   } else {
-    auto next = request.hasAfter() ? table.all().upper_bound(QuotaOwner::read(request.getAfter()))
-                                   : table.all().begin();
-    for (; next != table.all().end() && page.size() < kOwnersListed; ++next)
-      page.push_back(next->second);
-    report.setMore(next != table.all().end());
+    auto [next, end] = inScope(table.all(), scope);
+    if (request.hasAfter())
+      next = table.all().upper_bound({QuotaOwner::read(request.getAfter()), scope});
+    for (; next != end && page.size() < kOwnersListed; ++next) page.push_back(next->second);
+    report.setMore(next != end);
   }
   auto entries = report.initEntries(static_cast<uint32_t>(page.size()));
   for (uint32_t i = 0; i < entries.size(); ++i) {
-    page[i].owner.write(entries[i].initOwner());
+    entries[i].setDir(scope.value);
+    page[i].id.owner.write(entries[i].initOwner());
     entries[i].setOwnLimits(page[i].ownLimits);
     writeAccount(page[i], entries[i]);
   }

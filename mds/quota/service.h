@@ -23,8 +23,7 @@ class QuotaService {
   // If the mutation brings files under a quota, waits until their buffered writes are committed.
   // Requires: the request holds no name lock and no Claim (mds/server/leases.h).
   Task<Result<void>> prepare(schema::MdsRequest::Reader request, Caller& caller);
-  // Call after a quotaSet or a quotaRemove. If `mutation` names a user or a group, waits until all
-  // writers know of the new limits and have committed their earlier writes. Requires: as for
+  // Call after a quotaSet or a quotaRemove. If `mutation` names a user or a group in the whole filesystem, waits until all writers know of the new limits and have committed their earlier writes. Requires: as for
   // prepare().
   Task<Result<void>> announce(schema::Mutation::Reader mutation, Caller& caller);
   Reservations& reservations() { return reservations_; }
@@ -43,9 +42,10 @@ class QuotaService {
 
  private:
   InodeId quotaInside(uint64_t ino);
+  InodeId scopeInside(uint64_t ino);
   std::vector<Inode> entering(schema::Mutation::Reader mutation);
-  std::vector<QuotaOwner> tightReceivers(schema::MdsRequest::Reader request);
-  Task<Result<void>> flushFilesOf(QuotaOwner owner, Caller& caller);
+  std::vector<OwnerQuotaId> tightReceivers(schema::MdsRequest::Reader request);
+  Task<Result<void>> flushFilesOf(OwnerQuotaId id, Caller& caller);
 
   Env& env_;
   StateMachine& state_;

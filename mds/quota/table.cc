@@ -9,13 +9,14 @@
 namespace cairn::mds {
 namespace {
 
-constexpr uint8_t kQuotaRemoved = 1, kQuotaFollows = 2, kQuotaHasDefault = 4, kKnownQuotaFlags = 7;
+constexpr uint8_t kQuotaRemoved = 1, kQuotaFollows = 2, kQuotaHasDefault = 4, kQuotaIsScope = 8;
+constexpr uint8_t kKnownQuotaFlags = 15;
 
 std::string encodeQuota(const Quota& q) {
   Encoder out;
   out.u8(kRecordVersion);
   out.u8((q.removed ? kQuotaRemoved : 0) | (q.ownLimits ? 0 : kQuotaFollows) |
-         (q.subdirs ? kQuotaHasDefault : 0));
+         (q.subdirs ? kQuotaHasDefault : 0) | (q.isScope ? kQuotaIsScope : 0));
   out.varint(q.outer.value);
   q.encode(out);
   if (q.subdirs) q.subdirs->encode(out);
@@ -32,6 +33,7 @@ Result<Quota> decodeQuota(std::string_view key, std::string_view value) {
   const uint8_t flags = in.u8();
   q.removed = (flags & kQuotaRemoved) != 0;
   q.ownLimits = (flags & kQuotaFollows) == 0;
+  q.isScope = (flags & kQuotaIsScope) != 0;
   q.outer = InodeId(in.varint());
   q.decode(in);
   if ((flags & kQuotaHasDefault) != 0) q.subdirs.emplace().decode(in);
@@ -65,6 +67,11 @@ const Quota* QuotaTable::find(InodeId dir) const {
 InodeId QuotaTable::inside(const Inode& inode) const {
   const Quota* own = find(inode.ino);
   return own != nullptr && !own->removed ? inode.ino : inode.quota;
+}
+
+InodeId QuotaTable::scopeInside(const Inode& inode) const {
+  const Quota* own = find(inode.ino);
+  return own != nullptr && own->isScope ? inode.ino : inode.scope;
 }
 
 std::vector<const Quota*> QuotaTable::chain(InodeId quota) const {

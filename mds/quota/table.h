@@ -22,6 +22,7 @@ struct Quota : QuotaAccount {
   bool removed = false;   // a removed quota has no limits, and stays until `members` is 0
   bool ownLimits = true;  // false: the limits are the parent's `subdirs`, or there are none
   std::optional<QuotaAccount> subdirs;  // the default limits of the subdirectories; has no usage
+  bool isScope = false;                 // true if users or groups have quotas in the directory
   bool operator==(const Quota&) const = default;
 };
 
@@ -42,6 +43,8 @@ class QuotaTable {
   [[nodiscard]] const Quota* find(InodeId dir) const;
   // The inode's own quota if it has one, or else the quota that the inode is charged to.
   [[nodiscard]] InodeId inside(const Inode& inode) const;
+  // The inode itself if it is a scope, or else the scope that the inode is charged in.
+  [[nodiscard]] InodeId scopeInside(const Inode& inode) const;
   // `quota` and the quotas around it, innermost first. Omits removed quotas.
   [[nodiscard]] std::vector<const Quota*> chain(InodeId quota) const;
 
@@ -59,7 +62,7 @@ class QuotaTable {
   // The lowest-numbered directory that the index lists for the file; 0: none.
   Result<InodeId> firstLink(InodeId file);
 
-  // Called when an existing file that had no quota comes under one. May be empty.
+  // Called when an existing file gets its first quota, or its first scope. May be empty.
   std::function<void(InodeId)> onCovered;
 
  private:

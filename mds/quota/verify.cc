@@ -1,5 +1,7 @@
 #include "mds/quota/verify.h"
 
+#include <set>
+
 #include "mds/quota/owner_ledger.h"
 #include "mds/state/keys.h"
 
@@ -40,7 +42,8 @@ Result<void> verifyDefault(State& state, const Inode& dir, std::string_view name
   if (quota == nullptr || quota->removed)
     return exempt ? Result<void>() : quotaFault(dir.ino, "lacks the default quota");
   if (quota->ownLimits) return {};
-  if (exempt && !quota->subdirs) return quotaFault(dir.ino, "has a quota without a purpose");
+  if (exempt && !quota->subdirs && !quota->isScope)
+    return quotaFault(dir.ino, "has a quota without a purpose");
   Quota following = *quota;
   following.takeLimits(exempt ? QuotaAccount() : *parent->subdirs);
   if (following != *quota) return quotaFault(dir.ino, "has limits that differ from the default");
@@ -49,13 +52,14 @@ Result<void> verifyDefault(State& state, const Inode& dir, std::string_view name
 
 // Requires: no recount is in progress.
 Result<void> verifyPlaces(State& state, InodesByNumber& inodes) {
-  std::map<InodeId, InodeId> expected;
+  std::map<InodeId, const Inode*> homes;  // the directory that decides an inode's charge
   std::map<std::pair<InodeId, InodeId>, int64_t> unindexed;  // names, by file and directory
   auto entries = state.dentriesBehind({}, 0, SIZE_MAX);
   TRY(entries);
   for (const auto& [dir, entry] : *entries) {
     const InodeId quota = state.quotas.inside(inodes[dir]);
-    if (!expected[entry.ino]) expected[entry.ino] = quota;
+    const Inode*& home = homes[entry.ino];
+    if (home == nullptr || !state.quotas.inside(*home)) home = &inodes[dir];
     if (quota && !inodes[entry.ino].parent) ++unindexed[{entry.ino, dir}];
     if (inodes[entry.ino].isDirectory()) TRY(verifyDefault(state, inodes[entry.ino], entry.name));
   }
@@ -63,8 +67,12 @@ Result<void> verifyPlaces(State& state, InodesByNumber& inodes) {
     --unindexed[{InodeId(keys::be64(key, 2)), InodeId(keys::be64(key, 10))}];
     return Result<void>{};
   }));
-  for (const auto& [ino, quota] : expected)
-    if (inodes[ino].quota != quota) return quotaFault(ino, "is charged to the wrong quota");
+  for (const auto& [ino, home] : homes) {
+    if (inodes[ino].quota != state.quotas.inside(*home))
+      return quotaFault(ino, "is charged to the wrong quota");
+    if (inodes[ino].scope != state.quotas.scopeInside(*home))
+      return quotaFault(ino, "is charged in the wrong scope");
+  }
   for (const auto& [link, count] : unindexed)
     if (count != 0) return quotaFault(link.first, "has wrong names in the quotas' link index");
   return {};
@@ -78,22 +86,34 @@ Result<void> verifyOwners(State& state, const InodesByNumber& inodes) {
                 "the stored quotas of users and groups differ from those in memory");
   if (stored.active() != state.counters.ownerQuotas)
     return fail(Errc::kCorrupt, "the flag for quotas of users and groups contradicts the records");
-  if (!stored.active()) return {};
-  std::map<QuotaOwner, QuotaAccount> sums;
-  for (const auto& [owner, quota] : stored.all()) sums[owner] = {};
-  for (const auto& [ino, inode] : inodes) {
-    if (stored.uncounted().contains(ino)) continue;
-    const OwnerCharge charge(ownersOf(inode), Charge::of(inode), state.orphans.contains(ino));
-    for (QuotaOwner owner : charge.owners) sums[owner].add(charge.amount);
+  std::map<OwnerQuotaId, QuotaAccount> sums;
+  std::set<InodeId> scopes, limited;
+  for (const auto& [dir, quota] : state.quotas.all())
+    if (quota.isScope) scopes.insert(dir);
+  for (const auto& [id, quota] : stored.all()) {
+    sums[id] = {};
+    if (id.scope && quota.ownLimits) limited.insert(id.scope);
   }
-  for (const auto& [owner, sum] : sums) {
-    const OwnerQuota quota = stored.of(owner);
+  if (scopes != limited)
+    return fail(Errc::kCorrupt,
+                "the scopes differ from the directories in which owners have limits");
+  for (const auto& [ino, inode] : inodes) {
+    const bool countedInWhole = stored.active() && !stored.uncounted().contains(ino);
+    const OwnerCharge charge(ownersOf(inode), Charge::of(inode), state.orphans.contains(ino));
+    charge.owners.each([&](OwnerQuotaId id) {
+      if (id.scope || countedInWhole) sums[id].add(charge.amount);
+    });
+  }
+  for (const auto& [id, sum] : sums) {
+    const OwnerQuota quota = stored.of(id);
+    const std::string name =
+        id.owner.text() + (id.scope ? " in directory " + std::to_string(id.scope.value) : "");
     if (sum.usage() != quota.usage())
-      return fail(Errc::kCorrupt, owner.text() + " has a quota with a wrong usage");
+      return fail(Errc::kCorrupt, name + " has a quota with a wrong usage");
     OwnerQuota following = quota;
-    following.takeLimits(owner.isRoot() ? OwnerQuota() : stored.of(owner.defaults()));
+    following.takeLimits(id.owner.isRoot() ? OwnerQuota() : stored.of(id.defaults()));
     if (!quota.ownLimits && quota != following)
-      return fail(Errc::kCorrupt, owner.text() + " has limits that differ from the default");
+      return fail(Errc::kCorrupt, name + " has limits that differ from the default");
   }
   return {};
 }

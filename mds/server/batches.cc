@@ -80,9 +80,10 @@ bool Server::isDelegable(const Inode& inode) {
   const QuotaTable& quotas = state_.quotas();
   // The client would take a new subdirectory for delegated, and not know of its quota.
   if (const Quota* own = quotas.find(inode.ino); own != nullptr && own->subdirs) return false;
-  return !inode.realm && !inode.worm && farFromLimits(quotas, quotas.inside(inode)) &&
-         placed_.contains(inode.pool) && !state_.trail().watched(inode) &&
-         !readOnly_.covers(inode.ino) && !(inode.isDirectory() && mayBeInView(state_, inode));
+  return !inode.realm && !inode.worm && !quotas.scopeInside(inode) &&
+         farFromLimits(quotas, quotas.inside(inode)) && placed_.contains(inode.pool) &&
+         !state_.trail().watched(inode) && !readOnly_.covers(inode.ino) &&
+         !(inode.isDirectory() && mayBeInView(state_, inode));
 }
 
 Result<OutMessage> Server::delegate(SessionId session, capnp::List<uint64_t>::Reader inodes) {

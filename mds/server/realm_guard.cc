@@ -50,6 +50,8 @@ class RealmGuard {
         return insideOrGone(r.getLockTest().getIno());
       case Kind::QUOTA_RESERVE:
         return insideOrGone(r.getQuotaReserve().getIno());
+      case Kind::OWNER_QUOTAS:
+        return scopeInRealm(r.getOwnerQuotas().getIno());
       case Kind::RELEASE:
         for (uint64_t ino : r.getOpened()) TRY(insideOrGone(ino));
         return {};
@@ -125,6 +127,15 @@ class RealmGuard {
       for (uint64_t ino : list) TRY(insideOrGone(ino));
     for (auto lock : r.getLocks()) TRY(insideOrGone(lock.getIno()));
     return {};
+  }
+
+  // The usage in a scope above the realm includes the files of other tenants.
+  Result<void> scopeInRealm(uint64_t ino) {
+    if (ino == 0) return refused();
+    TRY(inside(ino));
+    auto inode = state_.inode(liveOf(InodeId{ino}));
+    const InodeId scope = inode ? state_.quotas().scopeInside(*inode) : InodeId();
+    return !scope || inside(scope.value) ? Result<void>{} : refused();
   }
 
   Result<void> checkRealmExists() {

@@ -32,9 +32,10 @@ enum InodeFlag : uint64_t {
   kHasWorm = 262144,
   kSealed = 524288,
   kPinned = 1048576,
+  kHasScope = 2097152,
   kKnownInodeFlags = 127 | kHasRealm | kSparse | kHasBlocks | kView | kHasQuota |
                      kAllocatedPastEnd | kHasTrashNames | kHasTrashEntries | kImmutable |
-                     kAppendOnly | kHasWorm | kSealed | kPinned,
+                     kAppendOnly | kHasWorm | kSealed | kPinned | kHasScope,
 };
 
 bool hasDevice(uint32_t mode) {
@@ -54,7 +55,8 @@ std::string encodeInode(const Inode& i) {
                    (i.trashEntries != 0 ? kHasTrashEntries : 0u) | (i.realm ? kHasRealm : 0u) |
                    (i.protection.immutable() ? kImmutable : 0u) |
                    (i.protection.appendOnly() ? kAppendOnly : 0u) | (i.worm ? kHasWorm : 0u) |
-                   (i.protection.sealed() ? kSealed : 0u) | (i.pinned ? kPinned : 0u);
+                   (i.protection.sealed() ? kSealed : 0u) | (i.pinned ? kPinned : 0u) |
+                   (i.scope ? kHasScope : 0u);
   Encoder out;
   out.u8(kRecordVersion).varint(flags).varint(i.mode).varint(i.nlink).varint(i.uid).varint(i.gid);
   out.varint(i.size).varint(i.generation).varint(i.pool.value).varint(i.chunkCount);
@@ -82,6 +84,7 @@ std::string encodeInode(const Inode& i) {
   if (i.realm) out.varint(i.realm.value);
   if (i.worm) out.varint(i.worm.value);
   if (i.protection.sealed()) out.fixed64(static_cast<uint64_t>(i.protection.sealedUntilNs));
+  if (i.scope) out.varint(i.scope.value);
   return out.take();
 }
 
@@ -145,6 +148,7 @@ Result<Inode> decodeInode(std::string_view key, std::string_view value) {
   if ((flags & kHasWorm) != 0) i.worm = InodeId(in.varint());
   if ((flags & kSealed) != 0) i.protection.sealedUntilNs = static_cast<int64_t>(in.fixed64());
   i.pinned = (flags & kPinned) != 0;
+  if ((flags & kHasScope) != 0) i.scope = InodeId(in.varint());
   if (!in.done()) return fail(damaged(key, version));
   return i;
 }

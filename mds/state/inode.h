@@ -71,6 +71,7 @@ struct Inode {
   bool view = false;  // true for a directory with the xattr user.cairn.kind (client/views)
   Protection protection;
   InodeId quota;  // the quota that the inode is charged to (mds/quota/README.md); 0: none
+  InodeId scope;  // the nearest directory above with quotas of users or groups; 0: none
   // The end of the space that fallocate(2) has reserved. Has no meaning unless it is above `size`.
   uint64_t allocatedEnd = 0;
   uint64_t trashNames = 0;  // the number of this inode's names that are in the trash

@@ -163,7 +163,8 @@ std::string quotaLinks(InodeId file) {
 std::string quotaLinks() {
   return Key(kQuota).sub('l').take();
 }
-std::string ownerQuota(uint32_t kind, uint32_t id) {
+std::string ownerQuota(uint32_t kind, uint32_t id, InodeId scope) {
+  if (scope) return Key(kQuota).sub('o').u32(kind).u32(id).u64(scope.value).take();
   return Key(kQuota).sub('o').u32(kind).u32(id).take();
 }
 std::string ownerQuotas() {

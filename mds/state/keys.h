@@ -66,7 +66,7 @@ std::string quotaQueue();  // prefix
 std::string quotaLink(InodeId file, InodeId dir, std::string_view name);
 std::string quotaLinks(InodeId file);  // prefix
 std::string quotaLinks();              // prefix
-std::string ownerQuota(uint32_t kind, uint32_t id);
+std::string ownerQuota(uint32_t kind, uint32_t id, InodeId scope);
 std::string ownerQuotas();  // prefix
 std::string uncountedInodes();
 

@@ -40,6 +40,7 @@ void show(std::ostream& out, std::string_view, const Inode& i) {
       << " chunks=" << i.chunkCount << " since=" << i.since << " seen=" << i.seen;
   if (i.realm) out << " realm=" << i.realm.value;
   if (i.quota) out << " quota=" << i.quota.value;
+  if (i.scope) out << " scope=" << i.scope.value;
   if (i.protection.any()) out << " " << i.protection.name();
   if (i.worm) out << " worm=" << i.worm.value << (i.pinned ? " pinned" : "");
   if (i.protection.sealed()) out << " sealed_until_ns=" << i.protection.sealedUntilNs;
@@ -94,11 +95,13 @@ void show(std::ostream& out, std::string_view, const Quota& q) {
   out << "quota " << q.dir.value << " outer=" << q.outer.value << " removed=" << q.removed;
   showMeters(out, q);
   if (!q.ownLimits) out << " follows_default";
+  if (q.isScope) out << " scope";
   if (q.subdirs) showMeters(out << " subdirs:", *q.subdirs);
 }
 
 void show(std::ostream& out, std::string_view, const OwnerQuota& q) {
-  out << "owner " << q.owner.text() << " own_limits=" << q.ownLimits;
+  out << "owner " << q.id.owner.text() << " own_limits=" << q.ownLimits;
+  if (q.id.scope) out << " scope=" << q.id.scope.value;
   showMeters(out, q);
 }
 

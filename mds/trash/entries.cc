@@ -79,7 +79,7 @@ Result<void> trashName(OpContext& ctx, Inode& dir, std::string_view name, Inode&
 
 Result<void> retire(OpContext& ctx, Inode& inode) {
   ctx.dropOrphan(inode.ino);
-  inode.quota = {};
+  inode.quota = inode.scope = {};
   ctx.store(inode);
   TRY(dropPolicy(ctx, inode.ino));
   return countInBin(ctx, inode, trashedBytes(inode));

@@ -190,8 +190,9 @@ Result<void> UserGuard::admitOpen(uint64_t ino, bool write) {
   return write ? may_.checkWriteData(*file) : may_.check(*file, R_OK);
 }
 
-Result<void> UserGuard::admitQuota(schema::OwnerQuotaList::Reader args) const {
+Result<void> UserGuard::admitQuota(schema::OwnerQuotaList::Reader args) {
   if (!args.hasOnly()) return notForUserKeys();
+  if (args.getIno() != 0) TRY(need(args.getIno(), 0));
   const auto owner = args.getOnly();
   if (owner.isUser() && owner.getUser() == key_.user.uid) return {};
   if (owner.isGroup() && key_.user.inGroup(owner.getGroup())) return {};

@@ -30,7 +30,7 @@ class UserGuard {
   Result<void> admitGetxattr(schema::XattrName::Reader args);
   Result<void> admitTotals(InodeId dir);
   Result<void> admitOpen(uint64_t ino, bool write);
-  [[nodiscard]] Result<void> admitQuota(schema::OwnerQuotaList::Reader args) const;
+  [[nodiscard]] Result<void> admitQuota(schema::OwnerQuotaList::Reader args);
 
   // Checks that the user can reach the inode, and has `rights` on it.
   Result<void> need(uint64_t ino, uint32_t rights = 0);

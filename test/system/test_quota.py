@@ -186,7 +186,7 @@ def owned(uid: int) -> tuple[int, int]:
 
 
 def a_user_is_limited_on_all_mounts() -> None:
-    sh(f"chmod 755 {c.root} && mkdir -m 777 {c.mount}/home")
+    sh(f"mkdir -m 777 {c.mount}/home")
     with acting_as(ANN):
         early = open("other/home/early", "wb", buffering=0)
     with early:
@@ -241,14 +241,59 @@ def a_group_and_a_default() -> None:
     check(users == {0: "none", ANN: "own", BOB: "default", EVE: "default", None: "own"}, f"ls shows {users}")
 
 
-def users_see_only_their_own_usage() -> None:
+def listed_for(uid: int, mount: str, below: str = ".") -> str:
     with tempfile.TemporaryDirectory() as public:
-        sh(f"chmod 755 . && mkdir mnt && mount --bind {c.mount} mnt", cwd=public)
+        sh(f"chmod 755 . && mkdir mnt && mount --bind {mount} mnt", cwd=public)
         try:
-            mine = sh([shutil.copy(CAIRN, public), "quota", "ls", "--mine", "--json"], cwd=f"{public}/mnt",
-                      user=ANN, group=ANN, extra_groups=[TEAM])
+            return sh([shutil.copy(CAIRN, public), "quota", "ls", "--mine", "--json", below], cwd=f"{public}/mnt",
+                      user=uid, group=uid, extra_groups=[TEAM]).replace(f"{public}/mnt", "MOUNT")
         finally:
             sh(["umount", f"{public}/mnt"])
+
+
+def users_within_one_directory() -> None:
+    def rows(text: str) -> list[tuple[str, int, int]]:
+        return [(q["dir"], q["bytes"]["used"], q["bytes"]["hard"])
+                for q in json.loads(text) if (q["type"], q["id"]) == ("user", ANN)]
+
+    sh(f"chmod 755 {c.root} && cd {c.mount} && mkdir -m 777 scratch scratch/job work")
+    with another_mount(c, "batching", "-o", "batch"):
+        with acting_as(ANN):
+            early = open("batching/scratch/job/early", "wb", buffering=0)
+        with early:
+            early.write(PIECE * 16)
+            limited("scratch", "--default-user", "--size", "2MiB", "--inodes", "4")
+            check(append_until_refused(early.fileno()) == MIB, "a file that was open before the quota")
+        with acting_as(ANN):
+            check(sum(not refused(os.mkdir, f"batching/scratch/job/{n}") for n in range(20)) == 3, "a batching mount")
+    limited("work", "--user", str(ANN), "--size", "4MiB")
+    limited("work", "--group", str(TEAM), "--size", "1MiB")
+    with acting_as(ANN), ThreadPoolExecutor(4) as pool:
+        accepted = sum(pool.map(fill, [f"{('mnt', 'other')[i % 2]}/work/{i}" for i in range(4)]))
+        check(accepted == 4 * MIB, f"four writers stored {accepted} bytes")
+        check(refused(os.rename, "mnt/scratch/job/early", "mnt/work/early"), "a move between the directories")
+    with acting_as(BOB), open("mnt/work/bob", "wb", buffering=0) as f:
+        check(fill("mnt/scratch/bob") == 2 * MIB, "each user gets the whole default")
+        f.write(PIECE * 17)
+        check(refused(os.chown, f.fileno(), -1, TEAM), "chgrp with buffered data")
+    c.set_mds()
+    for mount in (c.mount, other):
+        c.cairn("sync", mount)
+    everywhere = rows(c.admin("quota", "ls", "--users", "--json"))
+    check(everywhere == [("/scratch", 2 * MIB, 2 * MIB), ("/work", 4 * MIB, 4 * MIB)], f"ls shows {everywhere}")
+    check(rows(c.cairn("quota", "ls", f"{other}/work/0", "--user", str(ANN), "--json")) == everywhere[1:], "ls PATH")
+    mine = rows(listed_for(ANN, c.mount, "scratch/job"))
+    check(mine == [("MOUNT/scratch", 2 * MIB, 2 * MIB)], f"--mine shows {mine}")
+    check(f"user={ANN}" in c.admin("audit", "search", "--op", "quota-set", "--path", "/work"), "the audit trail")
+    c.cairn("quota", "rm", f"{c.mount}/scratch", "--default-user")
+    with acting_as(ANN):
+        os.rename("mnt/work/0", "mnt/scratch/0")
+    sh(f"rm -r {c.mount}/scratch {c.mount}/work")
+    check(json.loads(c.admin("quota", "ls", "--users", "--json")) == [], "the quotas end with their directory")
+
+
+def users_see_only_their_own_usage() -> None:
+    mine = listed_for(ANN, c.mount)
     check([(q["type"], q["id"], q["bytes"]["used"]) for q in json.loads(mine)] ==
           [("user", ANN, 9 * MIB), ("group", ANN, 9 * MIB), ("group", TEAM, MIB)], mine)
     owner_usage = 0xC058CA03  # client/fuse/control.h
@@ -293,7 +338,7 @@ def bad_input() -> None:
             (["set", q, "--soft-size", "2MiB"], 1, "above the hard limit"), (["rm", c.mount], 1, "has no quota"),
             (["rm", f"{q}/f"], 1, "not a directory"), (["rm", f"{q}/.snap"], 1, "snapshot"),
             (["rm"], 2, "--user"), (["rm", "--user", "no-such"], 2, "no-such"),
-            (["rm", "--user", "1", "--group", "1"], 2, "excludes"), (["rm", q, "--user", "1"], 1, "whole filesystem"),
+            (["rm", "--user", "1", "--group", "1"], 2, "excludes"), (["rm", q, "--user", "1"], 1, "in this directory"),
             (["rm", c.mount, "--group", "1"], 1, "no quota is set for group 1"),
             (["set", c.mount, "--user", "root", "--size", "1GiB"], 1, "never limited")]:
         run = subprocess.run([CAIRN, "quota", *words], capture_output=True, text=True, check=False)
@@ -305,7 +350,7 @@ with Cluster("quota", replicas=2) as c:
     other = f"{c.root}/other"
     os.mkdir(other)
     c.cairn("mount", c.status()["mds"][0]["addr"], other)
-    as_others = (a_user_is_limited_on_all_mounts, a_group_and_a_default,
+    as_others = (users_within_one_directory, a_user_is_limited_on_all_mounts, a_group_and_a_default,
                  users_see_only_their_own_usage) if os.geteuid() == 0 else ()
     for part in (writers_share_the_limit, every_way_to_grow, open_files_learn_of_a_quota, grace_period,
                  preallocated_space_is_kept, slack_returns_after_a_recall, recount_survives_a_kill,

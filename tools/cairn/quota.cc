@@ -2,6 +2,7 @@
 #include <CLI/CLI.hpp>
 #include <charconv>
 #include <iostream>
+#include <map>
 
 #include "common/base/snapshot_inodes.h"
 #include "common/base/text.h"
@@ -55,81 +56,138 @@ Result<uint64_t> parseGrace(std::string_view text) {
   return fail(Errc::kInvalid, "give a time from a second to a year, like 12h or 7d");
 }
 
-// The last entry of the previous page.
-struct After {
-  uint64_t dir = 0;
-  std::optional<QuotaOwner> owner = {};
-};
-
-// `a` must outlive the task.
-Task<Result<InMessage>> fetchPage(MdsConnection& mds, const Arguments& a, After after) {
+// `ino` and `subdirs` select as in schema::QuotaList.
+Task<Result<InMessage>> fetchDirs(MdsConnection& mds, InodeId ino, bool subdirs, bool scopes,
+                                  uint64_t after) {
   return mds.ask(
-      [&a, after](schema::MdsRequest::Builder b) {
-        if (a.ofOwners()) {
-          auto request = b.initOwnerQuotas();
-          if (a.owner) a.owner->write(request.initOnly());
-          if (after.owner) after.owner->write(request.initAfter());
-        } else {
-          b.initQuotas().setIno(a.ino.value);
-          b.getQuotas().setAfter(after.dir);
-          b.getQuotas().setSubdirs(a.subdirs);
-        }
+      [=](schema::MdsRequest::Builder b) {
+        auto request = b.initQuotas();
+        request.setIno(ino.value);
+        request.setSubdirs(subdirs);
+        request.setScopes(scopes);
+        request.setAfter(after);
       },
       kAnswerWithin);
 }
 
-Task<Result<void>> list(Env&, MdsConnection& mds, const Arguments& a) {
-  std::vector<Line> lines;
-  bool ownerQuotas = false;
-  After after;
+Task<Result<InMessage>> fetchOwners(MdsConnection& mds, InodeId scope,
+                                    std::optional<QuotaOwner> only,
+                                    std::optional<QuotaOwner> after = {}) {
+  return mds.ask(
+      [=](schema::MdsRequest::Builder b) {
+        auto request = b.initOwnerQuotas();
+        request.setIno(scope.value);
+        if (only) only->write(request.initOnly());
+        if (after) after->write(request.initAfter());
+      },
+      kAnswerWithin);
+}
+
+// A short reply that shows whether the MDS is counting, and which kinds of quotas it knows.
+Task<Result<InMessage>> fetchState(MdsConnection& mds, const Arguments& a) {
+  return a.owner ? fetchOwners(mds, a.ino, a.owner)
+                 : fetchDirs(mds, a.ino, false, false, UINT64_MAX);
+}
+
+struct DirLines {
+  std::map<InodeId, Line> lines;
+  bool ownerQuotas = false;  // true if users or groups have quotas, in any of the lines or in all
+};
+
+// With Arguments::ofOwners(), lists only the scopes.
+Task<Result<DirLines>> dirLines(MdsConnection& mds, const Arguments& a) {
+  DirLines out;
+  uint64_t after = 0;
   for (bool more = true; more;) {
-    auto page = co_await fetchPage(mds, a, after);
+    auto page = co_await fetchDirs(mds, a.ino, a.subdirs, a.ofOwners(), after);
     CO_TRY(page);
     const auto report = page->body<schema::MdsReply>().getQuotas();
     if (a.subdirs && !report.getKnowsSubdirs()) co_return fail(Errc::kNotSupported);
+    if (a.ofOwners() && !report.getKnowsScopes()) break;
     more = report.getMore();
-    ownerQuotas = report.getOwnerQuotas();
+    out.ownerQuotas |= report.getOwnerQuotas();
     for (auto q : report.getEntries()) {
-      auto usage = client::QuotaUsage::read(report, q);
-      after = {q.getDir(), usage.owner};
-      const bool unwanted = a.users != a.groups && usage.owner.isUser() != a.users;
-      if (unwanted) continue;
-      if (!a.ofOwners() && !report.getKnowsSubdirs()) usage.ownLimits = 1;
-      lines.push_back({usage, nameText(q.getPath())});
-      if (q.hasSubdirs()) lines.back().subdirs = client::QuotaUsage::read(report, q.getSubdirs());
+      after = q.getDir();
+      Line& line = out.lines[InodeId(after)];
+      line = {client::QuotaUsage::read(report, q), false, nameText(q.getPath()), q.getScope()};
+      if (!report.getKnowsSubdirs()) line.usage.ownLimits = 1;
+      if (q.hasSubdirs()) line.subdirs = client::QuotaUsage::read(report, q.getSubdirs());
+      out.ownerQuotas |= line.isScope;
+    }
+  }
+  co_return out;
+}
+
+Task<Result<void>> listDirs(MdsConnection& mds, const Arguments& a) {
+  auto dirs = co_await dirLines(mds, a);
+  CO_TRY(dirs);
+  std::vector<Line> lines;
+  for (auto& [ino, line] : dirs->lines) lines.push_back(std::move(line));
+  printReport(std::move(lines), a.json);
+  if (!a.path && !a.json && dirs->ownerQuotas)
+    std::cerr << "cairn: for the quotas of users and groups, add --users or --groups\n";
+  co_return Result<void>{};
+}
+
+Task<Result<void>> listOwners(MdsConnection& mds, const Arguments& a) {
+  auto scopes = co_await dirLines(mds, a);
+  CO_TRY(scopes);
+  scopes->lines[InodeId()] = {};  // the whole filesystem
+  std::vector<Line> lines;
+  bool counted = false;
+  for (const auto& [ino, scope] : scopes->lines) {
+    std::optional<QuotaOwner> after;
+    for (bool more = true; more;) {
+      auto page = co_await fetchOwners(mds, ino, a.owner, after);
+      CO_TRY(page);
+      const auto report = page->body<schema::MdsReply>().getQuotas();
+      more = report.getMore();
+      counted |= report.getOwnerQuotas();
+      for (auto q : report.getEntries()) {
+        const auto usage = client::QuotaUsage::read(report, q);
+        after = usage.owner;
+        const bool wanted = a.users == a.groups || usage.owner.isUser() == a.users;
+        // If the directory has just lost its last quota, the reply is about a scope above it.
+        if (wanted && q.getDir() == ino.value) lines.push_back({usage, true, scope.dir});
+      }
     }
   }
   printReport(std::move(lines), a.json);
-  if (a.ofOwners() && !ownerQuotas)
-    std::cerr << "cairn: no user or group has a quota, so their usage is not counted; to count "
-                 "without limits: cairn quota set --default-user --size none\n";
-  if (!a.ofOwners() && !a.path && !a.json && ownerQuotas)
-    std::cerr << "cairn: for the quotas of users and groups, add --users or --groups\n";
+  if (!counted)
+    std::cerr << "cairn: no user or group has a quota" << (a.path ? " here" : "")
+              << ", so their usage is not counted; to count without limits: cairn quota set "
+              << (a.path ? "[DIR] " : "") << "--default-user --size none\n";
   co_return Result<void>{};
+}
+
+Task<Result<void>> list(Env&, MdsConnection& mds, const Arguments& a) {
+  return a.ofOwners() ? listOwners(mds, a) : listDirs(mds, a);
 }
 
 Result<void> listMine(const Arguments& a) {
   auto lines = ownUsage(a.path.value_or("."));
   TRY(lines);
   if (lines->empty())
-    std::cerr << "cairn: no user or group has a quota, so their usage is not counted\n";
+    std::cerr << "cairn: no user or group has a quota here, so their usage is not counted\n";
   printReport(std::move(*lines), a.json);
   return {};
 }
 
-// An older MDS would ignore `owner` and `subdirs` in a change. A query shows whether it knows them.
+// An older MDS would ignore `owner`, `subdirs`, or the directory of an owner in a change. A query
+// shows whether it knows them.
 Task<Result<void>> checkSupported(MdsConnection& mds, const Arguments& a) {
   if (!a.owner && !a.subdirs) co_return Result<void>{};
-  auto page = co_await fetchPage(mds, a, {UINT64_MAX});
+  auto page = co_await fetchState(mds, a);
   CO_TRY(page);
-  if (a.subdirs && !page->body<schema::MdsReply>().getQuotas().getKnowsSubdirs())
+  const auto report = page->body<schema::MdsReply>().getQuotas();
+  if (a.subdirs ? !report.getKnowsSubdirs() : a.ino && !report.getKnowsScopes())
     co_return fail(Errc::kNotSupported);
   co_return Result<void>{};
 }
 
 Task<Result<void>> awaitCount(Env& env, MdsConnection& mds, const Arguments& a) {
   for (int polls = 0;; ++polls) {
-    auto page = co_await fetchPage(mds, a, {UINT64_MAX});
+    auto page = co_await fetchState(mds, a);
     CO_TRY(page);
     if (!page->body<schema::MdsReply>().getQuotas().getCounting()) co_return Result<void>{};
     if (polls == 10)
@@ -155,7 +213,8 @@ Task<Result<void>> set(Env& env, MdsConnection& mds, const Arguments& a) {
       kAnswerWithin));
   CO_TRY(co_await awaitCount(env, mds, a));
   Arguments shown = a;
-  shown.subdirs = false;  // there can be very many
+  shown.subdirs = false;                   // there can be very many
+  if (!shown.ino) shown.ino = kRootInode;  // leaves out the scopes
   co_return co_await list(env, mds, shown);
 }
 
@@ -180,19 +239,10 @@ Result<std::vector<Endpoint>> locate(Arguments& a, bool changes) {
   if (!a.path) return a.target.endpoints();
   auto at = mountedPath(*a.path);
   TRY(at);
-  if (a.owner && changes && resolved(*a.path) != at->mount)
-    return fail(Errc::kInvalid, quotedName(*a.path) + " is not a mount point, and a " +
-                                    a.owner->type() +
-                                    "'s quota covers the whole filesystem; name " +
-                                    quotedName(at->mount) + ", or no path");
-  if (a.owner && changes && at->ino != kRootInode)
-    return fail(Errc::kInvalid,
-                quotedName(*a.path) + " shows only one directory, and a " + a.owner->type() +
-                    "'s quota covers the whole filesystem; give --cluster instead of a path");
-  if (a.ofOwners()) return at->servers;
-  if (viewOf(at->ino) != 0)
+  if (viewOf(at->ino) != 0 && (changes || !a.ofOwners()))
     return fail(Errc::kInvalid, quotedName(*a.path) +
                                     " is inside a snapshot or a view; name an ordinary directory");
+  if (a.owner && changes && at->ino == kRootInode) return at->servers;  // the whole filesystem
   if ((changes || a.subdirs) && !at->isDirectory)
     return fail(Errc::kNotDirectory,
                 quotedName(*a.path) + " is not a directory; only directories have quotas");
@@ -257,8 +307,9 @@ void addOwnerOptions(CLI::App& command, Arguments& a, bool lists) {
     auto store = [kind, &a] { a.owner = QuotaOwner{kind}; };
     choices.push_back(exclusive(command.add_flag_callback(name, store, help)));
   };
-  addNamed("--user", "NAME|UID", Kind::kUser, "The quota of this user, in the whole filesystem");
-  addNamed("--group", "NAME|GID", Kind::kGroup, "The quota of this group, in the whole filesystem");
+  addNamed("--user", "NAME|UID", Kind::kUser, "The quota of this user, in the directory or in all");
+  addNamed("--group", "NAME|GID", Kind::kGroup,
+           "The quota of this group, in the directory or in all");
   choices.push_back(exclusive(
       command
           .add_flag("--subdirs", a.subdirs,

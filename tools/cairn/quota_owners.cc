@@ -28,6 +28,16 @@ std::set<QuotaOwner> ownersOfThisProcess() {
   return owners;
 }
 
+// The path of the directory `ancestor`, at or above `dir`; `mount` if the mount does not show it.
+std::string pathOfAncestor(const std::string& dir, InodeId ancestor, const std::string& mount) {
+  for (std::filesystem::path path = resolved(dir); path != mount; path = path.parent_path()) {
+    const auto at = locatePath(path);
+    if (!at) break;
+    if (at->ino == ancestor) return path;
+  }
+  return mount;
+}
+
 }  // namespace
 
 Result<QuotaOwner> parseOwner(QuotaOwner::Kind kind, const std::string& text) {
@@ -61,19 +71,29 @@ Result<std::vector<Line>> ownUsage(const std::string& path) {
       at->isDirectory ? path : std::filesystem::path(resolved(path)).parent_path().string();
   const kj::AutoCloseFd fd(::open(dir.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (fd.get() < 0) return fail(errnoError(errno, quotedName(dir)));
-  std::vector<Line> lines;
+  std::vector<Line> lines, inScope;
+  std::optional<Error> refusal;
   for (QuotaOwner owner : ownersOfThisProcess()) {
     client::QuotaUsage usage{owner};
     if (::ioctl(fd.get(), client::kOwnerUsage, &usage) == 0) {
-      lines.push_back({usage});
+      lines.push_back({usage, true});
     } else if (errno == ENOTTY || errno == ENOSYS || errno == EOPNOTSUPP) {
       return fail(Errc::kNotSupported, quotedName(at->mount) +
                                            ": the mount or its metadata server is too old for "
                                            "quotas of users; update them, and mount again");
     } else if (errno != ENOENT) {
-      return fail(errnoError(errno, "the usage of " + owner.text()));
+      refusal = errnoError(errno, "the usage of " + owner.text());
+      if (errno != EPERM) return fail(*refusal);
     }
+    client::ScopeUsage scoped{{owner}};
+    if (::ioctl(fd.get(), client::kScopeUsage, &scoped) == 0)
+      inScope.push_back({scoped.usage, true, pathOfAncestor(dir, scoped.scope, at->mount)});
+    else if (errno != ENOENT && errno != ENOTTY && errno != EPERM)
+      return fail(errnoError(errno, "the usage of " + owner.text()));
   }
+  // A key that is confined to a directory gets only the quotas within that directory.
+  if (refusal && inScope.empty()) return fail(*refusal);
+  lines.insert(lines.end(), inScope.begin(), inScope.end());
   return lines;
 }
 

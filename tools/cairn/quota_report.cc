@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <iostream>
 #include <nlohmann/json.hpp>
+#include <tuple>
 
 #include "common/base/text.h"
 #include "common/config/config.h"
@@ -65,8 +66,10 @@ nlohmann::json lineJson(const Line& line) {
                    {"grace_seconds", u.graceSec},
                    {"counting", u.counting != 0},
                    {"limits", limitsSource(u)}};
-  if (!line.dir.empty()) {
-    setName(j, "dir", line.dir);
+  j["dir"] = nullptr;
+  if (!line.dir.empty()) setName(j, "dir", line.dir);
+  if (!line.ofOwner) {
+    j["owner_quotas"] = line.isScope;
     j["subdirs"] = nullptr;
     if (const auto& each = line.subdirs)
       j["subdirs"] = {{"bytes", limitsJson(each->bytes)},
@@ -82,7 +85,7 @@ nlohmann::json lineJson(const Line& line) {
 }
 
 std::string holderText(const Line& line) {
-  if (!line.dir.empty()) return shownName(line.dir);
+  if (!line.ofOwner) return shownName(line.dir);
   const QuotaOwner owner = line.usage.owner;
   const auto name = ownerName(owner);
   return name ? owner.type() + " " + shownName(*name) : owner.text();
@@ -107,11 +110,13 @@ void printReport(std::vector<Line> lines, bool json) {
     return printJson(all);
   }
   if (lines.empty()) return;
-  const bool ofOwners = lines[0].dir.empty();
-  if (!ofOwners) std::ranges::sort(lines, {}, &Line::dir);
+  const bool ofOwners = lines[0].ofOwner;
+  std::ranges::sort(lines, {},
+                    [](const Line& line) { return std::tie(line.dir, line.usage.owner); });
   const bool hasDefaults = ofOwners || std::ranges::any_of(lines, [](const Line& line) {
                              return line.subdirs || line.usage.ownLimits == 0;
                            });
+  const bool hasScopes = ofOwners && !lines.back().dir.empty();
   std::vector<std::vector<std::string>> rows;
   const auto add = [&](std::vector<std::string> row, const char* source, std::string holder) {
     if (hasDefaults) row.emplace_back(source);
@@ -120,13 +125,15 @@ void printReport(std::vector<Line> lines, bool json) {
   };
   add({"SIZE", "SOFT", "HARD", "GRACE", "INODES", "SOFT", "HARD", "GRACE"}, "LIMITS",
       ofOwners ? "OWNER" : "DIRECTORY");
+  if (hasScopes) rows.back().emplace_back("DIRECTORY");
   for (const Line& line : lines) {
     const client::QuotaUsage& u = line.usage;
     add(meterCells(u, ofOwners && u.owner.isDefault()), limitsSource(u), holderText(line));
+    if (hasScopes) rows.back().push_back(line.dir.empty() ? "(all)" : shownName(line.dir));
     if (line.subdirs) add(meterCells(*line.subdirs, true), "subdirs", holderText(line));
   }
   printTable(rows);
-  if (lines[0].usage.counting != 0)
+  if (std::ranges::any_of(lines, [](const Line& line) { return line.usage.counting != 0; }))
     std::cout << "Files are still being counted, so the usage may be out of date.\n";
 }
 

@@ -11,7 +11,9 @@ namespace cairn::tools::quota {
 
 struct Line {
   client::QuotaUsage usage;
-  std::string dir = {};                            // empty for a user or a group
+  bool ofOwner = false;
+  std::string dir = {};  // for a user or a group: empty in the whole filesystem
+  bool isScope = false;  // true if users or groups have quotas in `dir`
   std::optional<client::QuotaUsage> subdirs = {};  // the default for the subdirectories of `dir`
 };
 

@@ -19,22 +19,6 @@ bool failedWith(const Result<void>& result, Errc code) {
   return !result && result.error().code == code;
 }
 
-// Like statfs(), but also within the quotas of the files' user and group.
-Task<Result<uint64_t>> freeBytesFor(storage::Files& files) {
-  auto room = co_await files.fs.statfs(files.directory);
-  CO_TRY(room);
-  for (QuotaOwner owner : {QuotaOwner::user(files.owner.uid), QuotaOwner::group(files.owner.gid)}) {
-    QuotaUsage usage{owner};
-    auto found = co_await files.fs.ownerUsage(usage);
-    if (failedWith(found, Errc::kNotFound) || failedWith(found, Errc::kNotSupported)) break;
-    if (failedWith(found, Errc::kPermission)) break;  // a confined key may not ask
-    CO_TRY(found);
-    if (const uint64_t limit = usage.bytes.soft != 0 ? usage.bytes.soft : usage.bytes.hard)
-      room->bytesFree = std::min(room->bytesFree, limit - std::min(limit, usage.bytes.used));
-  }
-  co_return room->bytesFree;
-}
-
 // Removes expired blocks when there is no room for a manifest. Their days give EIO until the next
 // pass stores one. That pass seals a log, and a quota counts a sealed log with its full size. So
 // under a quota the blocks stay until their removal makes that much room. The estimate of the
@@ -43,7 +27,7 @@ Task<Result<void>> removeEarly(Store& store, std::vector<TableId> blocks, Errc s
                                std::shared_ptr<Handle> lock) {
   storage::Files& files = store.files;
   if (shortage == Errc::kQuota) {
-    auto room = co_await freeBytesFor(files);
+    auto room = co_await bytesLeftFor(files.fs, files.directory, files.owner.uid, files.owner.gid);
     CO_TRY(room);
     for (const TableId table : blocks)
       if (auto attr = co_await files.fs.lookup(files.directory, storage::tableName(table)))

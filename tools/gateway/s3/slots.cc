@@ -43,16 +43,9 @@ Task<Outcome<uint64_t>> agreedNumber(Store& store, InodeId upload, const char* n
 
 // The bytes that the pool and all quotas still allow in `directory`.
 Task<Outcome<uint64_t>> bytesLeftIn(Store& store, Attr directory) {
-  auto capacity = co_await store.fs.statfs(directory.ino);
-  if (!capacity) co_return uploadFault(capacity.error());
-  uint64_t left = capacity->bytesFree;
-  for (const auto owner : {QuotaOwner::user(directory.uid), QuotaOwner::group(directory.gid)}) {
-    client::QuotaUsage usage{owner};
-    if (!co_await store.fs.ownerUsage(usage)) break;  // usually because no owner has a quota
-    if (const uint64_t limit = usage.bytes.soft != 0 ? usage.bytes.soft : usage.bytes.hard)
-      left = std::min(left, limit - std::min(limit, usage.bytes.used));
-  }
-  co_return left;
+  auto left = co_await client::bytesLeftFor(store.fs, directory.ino, directory.uid, directory.gid);
+  if (!left) co_return uploadFault(left.error());
+  co_return *left;
 }
 
 // Returns the offset of the part's slot, or nothing if the part should not use it.
