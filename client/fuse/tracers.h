@@ -63,7 +63,8 @@ class Tracers {
   TaskScope& scope_;
   Event& unmounted_;
   const InodeOfNode inodeOf_;
-  std::list<Tracer> tracers_;  // keepTicking() runs while any exist; nothing else removes them
+  // While this list is not empty, keepTicking() runs. Only that task removes a tracer.
+  std::list<Tracer> tracers_;
   std::unordered_map<uint64_t, TracedRequest> unanswered_;  // by the kernel's request id
   // Separate from FuseEdge::processes. Tracing also describes threads that only read, and those
   // threads would push the others out of the edge's cache.

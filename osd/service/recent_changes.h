@@ -14,12 +14,9 @@
 // in these cases:
 //  - The process starts, or the group is new. `since` becomes the greatest number in the store.
 //  - Old entries are evicted.
-//  - We are joining the group and receive a *recovery write*: the primary sends the blocks in which
-//    our copy of a chunk differs from the primary's copy. The write replaces mutations that we
-//    missed, but it does not tell us all the blocks that those mutations changed. So we cannot list
-//    those mutations. The log is emptied, and `since` advances at least to the write's number. That
-//    number is at least the chunk's version on the primary, so none of the chunk's missed mutations
-//    has a number above `since`.
+//  - We are joining the group, and the primary sends a *recovery write* to bring a chunk up to date.
+//    That write does not list the mutations that we missed. So we empty the log, and advance `since`
+//    at least to the write's number. No missed mutation of the chunk has a greater number.
 //  - We become the primary of an erasure-coded group. A change reaches only some shards, so our log
 //    may lack changes that an earlier primary made.
 //
