@@ -35,7 +35,8 @@ void fields(Delivered& r, auto visit) {
   visit(r.snapshots);
 }
 
-// The *tail* of a record has the fields that only a mirror with several targets needs.
+// The *tails* of a record have the fields that only a mirror with several targets or a relay needs.
+// A tail requires those before it.
 void tailFields(auto&, auto) {}
 
 bool needsTail(const Holds& holds) {
@@ -45,10 +46,13 @@ bool needsTail(const Holds& holds) {
 void tailFields(Settings& r, auto visit) {
   visit(!r.names.empty() || needsTail(r.holds), r.names, r.holds.promotions, r.holds.targets,
         r.holds.snapshots);
+  visit(!r.relayed.empty(), r.relayed);
 }
 
 void tailFields(Offer& r, auto visit) {
-  visit(needsTail(r.holds), r.holds.promotions, r.holds.targets, r.holds.snapshots);
+  visit(needsTail(r.holds) || !r.via.empty(), r.holds.promotions, r.holds.targets,
+        r.holds.snapshots);
+  visit(!r.via.empty(), r.via);
 }
 
 struct FieldWriter : codec::Encoder {
@@ -87,6 +91,10 @@ bool Holds::has(const std::string& snapshot) const {
 
 void Holds::add(const std::string& snapshot) {
   if (!snapshot.empty() && !has(snapshot)) snapshots.push_back(snapshot);
+}
+
+bool Settings::relaysTo(const std::string& name) const {
+  return std::ranges::count(relayed, name) != 0;
 }
 
 std::string Settings::target() const {
@@ -128,7 +136,9 @@ Result<Record> decode(std::string_view bytes) {
   FieldReader in(bytes);
   if (in.u8() != kRecordVersion) in.fail();
   fields(record, [&](auto&... field) { (in.get(field), ...); });
-  if (!in.done()) tailFields(record, [&](bool, auto&... field) { (in.get(field), ...); });
+  tailFields(record, [&](bool, auto&... field) {
+    if (!in.done()) (in.get(field), ...);
+  });
   if (in.done()) return record;
   return fail(Errc::kVersion,
               "a record of the mirror has an unknown format; use the same release on both sides");

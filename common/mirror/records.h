@@ -58,7 +58,10 @@ struct Settings {
   // and cannot prune a held snapshot.
   std::vector<std::string> names = {};  // of the other targets
   Holds holds = {};                     // as last received; a promoted side inherits them
+  // Those of `names` that also get rounds while this side is a target. It is then a *relay*.
+  std::vector<std::string> relayed = {};
 
+  [[nodiscard]] bool relaysTo(const std::string& name) const;
   [[nodiscard]] std::string target() const;
   // False if a number is outside the range that `cairn mirror set` accepts.
   [[nodiscard]] bool inRange() const;
@@ -91,6 +94,17 @@ inline Duration lagLimit(Duration every) {
   return std::max<Duration>(3 * every, 1min);
 }
 
+// Returns the interval at which the changes of the source reach the target of a relay. `every` is
+// the interval of the relay's rounds, and `received` is its own progress as a target.
+inline Duration chainInterval(Duration every, const Progress& received) {
+  return every + std::clamp<Duration>(received.every, 0s, 365 * 24h);
+}
+
+// True if a relay has passed on all that it has received. The target's lag is then not its fault.
+inline bool isPassedOn(const Progress& sent, const Progress& received) {
+  return sent.syncedNs != 0 && sent.syncedNs >= received.syncedNs;
+}
+
 // The source's first message.
 struct Offer {
   std::string id;
@@ -98,6 +112,7 @@ struct Offer {
   Duration every = 0s;
   std::vector<std::string> snapshotIds = {};
   Holds holds = {};
+  std::string via = {};  // the ids of the relays from the source to the sender; see FORMAT.md
 };
 
 // The target's answer to an Offer. `base` names the newest snapshot that both sides have.

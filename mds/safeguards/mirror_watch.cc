@@ -73,31 +73,38 @@ void MirrorWatch::examine(const Dentry& ledger) {
   troubled_[watched].pass = pass_;
 }
 
-Result<mirror::Role> MirrorWatch::roleOf(const Watched& watched) {
+Result<MirrorWatch::Duty> MirrorWatch::dutyOf(const Watched& watched) {
   using mirror::Role;
   auto ledger = state_.lookup(kRootInode, kLedgers);
   if (ledger) ledger = state_.lookup(ledger->ino, ledgerName(watched.dir));
-  if (!ledger) return Role::kNone;
+  if (!ledger) return Duty();
   const auto member = mirrorNote<mirror::Membership>(state_, ledger->ino);
   TRY(member);
-  if (member->role != Role::kSource) return watched.target.empty() ? member->role : Role::kNone;
+  if (member->role != Role::kSource && watched.target.empty()) return Duty{member->role};
+  if (member->role != Role::kSource && member->role != Role::kTarget) return Duty();
   const auto settings = mirrorNote<mirror::Settings>(state_, ledger->ino);
   TRY(settings);
+  if (member->role == Role::kTarget) {
+    if (!settings->relaysTo(watched.target)) return Duty();
+    const auto received = mirrorNote<mirror::Progress>(state_, ledger->ino);
+    TRY(received);
+    return Duty{Role::kSource, *received};
+  }
   const bool expected = watched.target.empty()
                             ? !settings->path.empty() || settings->names.empty()
                             : std::ranges::count(settings->names, watched.target) != 0;
-  return expected ? Role::kSource : Role::kNone;
+  return Duty{expected ? Role::kSource : Role::kNone};
 }
 
 Result<std::string> MirrorWatch::problemOf(const Watched& watched, InodeId ledger) {
-  const auto role = roleOf(watched);
-  TRY(role);
-  if (*role == mirror::Role::kNone) return "";
+  const auto duty = dutyOf(watched);
+  TRY(duty);
+  if (duty->role == mirror::Role::kNone) return "";
   const auto progress = mirrorNote<mirror::Progress>(state_, ledger);
   TRY(progress);
   Observed& seen = observed_[watched];
   observe(seen, *progress);
-  const bool source = *role == mirror::Role::kSource;
+  const bool source = duty->role == mirror::Role::kSource;
   Duration every = progress->every;
   std::string wayOut = "end the mirror: cairn mirror rm";
   if (source) {
@@ -111,10 +118,13 @@ Result<std::string> MirrorWatch::problemOf(const Watched& watched, InodeId ledge
                (watched.target.empty() ? mirror::kDefaultTarget : watched.target);
   }
   every = std::clamp<Duration>(every, 1s, 365 * 24h);
+  if (duty->received) every = mirror::chainInterval(every, *duty->received);
   const Duration slack = std::min<Duration>(every, 1h);
   const TimePoint now = env_.reactor.now();
   std::optional<Duration> lag;
   if (progress->syncedNs > 0) lag = Duration(env_.reactor.wallNow() - progress->syncedNs);
+  // A silent source has its own alert.
+  if (duty->received && mirror::isPassedOn(*progress, *duty->received)) lag = 0s;
 
   std::string problem = lagProblem(source, every, lag);
   if (problem.empty() || !lag) seen.firstCopy.reset();

@@ -23,8 +23,7 @@ class MirrorWatch {
  private:
   struct Watched {
     InodeId dir;
-    std::string
-        target;  // the name of a source's target; empty for the default one, and on a target
+    std::string target;  // its name; empty for the default one, and for the rounds that `dir` gets
 
     [[nodiscard]] std::string subject() const;
     auto operator<=>(const Watched&) const = default;
@@ -47,9 +46,13 @@ class MirrorWatch {
     bool undecided = false;  // an alert of the previous leader must stay open
     uint64_t pass = 0;
   };
+  struct Duty {
+    // kNone if the directory does not send to the named target; kSource if it does, even as a relay.
+    mirror::Role role = mirror::Role::kNone;
+    std::optional<mirror::Progress> received = {};  // set for a relay
+  };
   void examine(const Dentry& ledger);
-  // The role of the directory. kNone if the directory does not send to that target.
-  Result<mirror::Role> roleOf(const Watched& watched);
+  Result<Duty> dutyOf(const Watched& watched);
   // Empty if the mirror works or has time left to recover, or if the ledger belongs to no mirror.
   Result<std::string> problemOf(const Watched& watched, InodeId ledger);
   void observe(Observed& seen, const mirror::Progress& progress) const;

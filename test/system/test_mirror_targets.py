@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A mirror with several targets, through a failover and back. Its sides a to d lie in one cluster."""
+"""A mirror with several targets, and a chain, through a failover and back. Their sides a to d lie in one cluster."""
 # The harness has no annotations.
 # mypy: allow-untyped-calls
 import contextlib
@@ -131,7 +131,84 @@ def busy_demotion() -> None:
     check(demotion.wait(60) == 0 and status("a")["role"] == "target", "the demotion fails")
 
 
+def passed_on(source: str, target: str) -> None:
+    """Requires that no round makes a full copy."""
+    sync(source, target)
+    told = status(source)
+    sent = [t["bytes_sent"] for t in told.get("targets", [told]) if t["target"].endswith(target)]
+    check(sent[0] < 8 * KIB, f"{source} sends too much to {target}: {sent}")
+
+
+def chain() -> None:
+    os.makedirs("chain/a")
+    os.chdir("chain")
+    write("a/data", os.urandom(64 * KIB))
+    mirror("set", "a", "b", "--keep=1")
+    sync("a", "b")
+    mirror("set", "b", "c", fails="give both a TARGET and a --name")
+    mirror("set", *route("b", "c"), "--keep=1")
+    eventually(lambda: status("b")["lag_seconds"] >= 1, "the relay lags")
+    for kind in ("full", "idle"):
+        sync("b", "c")
+        check(status("c")["synced"] <= status("b")["synced"], f"{kind}: the lag does not count from the source")
+    told = status("b")
+    check(told["healthy"] and [told["role"], told["targets"][0]["role"]] == ["target", "relay"], f"{told}")
+    for target, reason in (("a", "would make a loop"), ("b", "would be a loop")):
+        mirror("set", "c", target, "--name=back")
+        mirror("run", "--once", "c", target, "--name=back", fails=reason)
+    mirror("rm", "c", "--name=back")
+
+
+def slow_relay() -> None:
+    """The relay receives, and is promoted, while it sends."""
+    held = set(snapshots("b"))
+    write("a/large", os.urandom(256 * KIB))
+    sync("a", "b")
+    held |= set(snapshots("b"))
+    mirror("set", *route("b", "c"), "--bwlimit=1KiB")
+    with running(*route("b", "c")) as slow:
+        eventually(lambda: status("b")["targets"][0]["round_total_bytes"], "the slow round begins")
+        os.remove("a/large")
+        for name in "12":
+            sync("a", "b", name)
+        check(set(snapshots("b")) == held | set(snapshots("a")), f"wrong pruning on the relay: {snapshots('b')}")
+        mirror("promote", "b")
+        check(slow.poll() is None, "the promotion ends the round")
+        slow.terminate()
+        slow.wait(60)
+    mirror("set", *route("b", "c"), "--bwlimit=0")
+    for name in "34":
+        write(f"b/{name}", b"new")
+        passed_on("b", "c")
+
+
+def chain_failback() -> None:
+    mirror("demote", "a")
+    mirror("set", "b", "a", "--keep=1")
+    mirror("run", "--once", "b", "a")
+    check(status("b")["bytes_sent"] < 8 * KIB, "the failback is a full copy")
+    mirror("demote", "b")
+    mirror("promote", "a")
+    mirror("run", "--once", *route("b", "c"), fails="was demoted")
+    write("a/back", b"new")
+    for source, target in ("ab", "bc") * 2:  # a round holds its base, so the next one prunes it
+        passed_on(source, target)
+    left = [snapshots(side, "mirror-") for side in "abc"]
+    check(left == [[status("a")["snapshot"]]] * 3, f"the failback leaves holds: {left}")
+
+
+def lost_relay() -> None:
+    mirror("set", *route("a", "c"))
+    write("a/direct", b"new")
+    passed_on("a", "c")
+    mirror("run", "--once", *route("b", "c"), fails="let it catch up")
+    sync("a", "b")
+    mirror("rm", "a", "--name=c")
+    passed_on("b", "c")
+
+
 with quick_cluster("mirror_targets") as cluster, contextlib.chdir(cluster.mount):
-    for part in (second_target, slow_target, failover, failback, removal, moved_target, third_target, busy_demotion):
+    for part in (second_target, slow_target, failover, failback, removal, moved_target, third_target, busy_demotion,
+                 chain, slow_relay, chain_failback, lost_relay):
         say(part.__name__)
         part()

@@ -116,7 +116,7 @@ void addCommand(CLI::App& app, int& exitCode) {
     });
     return c;
   };
-  auto* set = add("set", setMirror, "Set up a mirror, or change its settings");
+  auto* set = add("set", setMirror, "Set up a mirror, add a target, or change the settings");
   addSettings(*set, *args);
   auto* run = add("run", runMirror, "Send the changes to the target, at the mirror's interval");
   addRunnerOptions(*run, *args);
@@ -134,7 +134,7 @@ void addCommand(CLI::App& app, int& exitCode) {
   addTargetName(*set, *args, "Add or change the target with this name; the others stay");
   addTargetName(*run, *args, "The name that the target was set with");
   addTargetName(*status, *args, "Show only the target with this name");
-  addTargetName(*rm, *args, "Remove only the target with this name from its source");
+  addTargetName(*rm, *args, "Stop sending to the target with this name; the others stay");
   auto* serve = add("serve", serveRound, "Receive one round; `cairn mirror run` starts this");
   for (auto* c : {set, serve})
     addDuration(*c, "--timeout", args->timeout,

@@ -15,7 +15,7 @@ namespace cairn::tools::mirror {
 
 namespace {
 
-// Describes one target of a source, or else the directory itself.
+// Describes the rounds to one target, or else those that the directory receives.
 struct Report {
   std::string name;
   bool source = false, running = false, fenced = false;
@@ -24,18 +24,25 @@ struct Report {
   std::chrono::seconds lag{};
   std::string problem;
   std::optional<transfer::Coverage> round = {};  // of a running or interrupted round
+  std::optional<Progress> received = {};         // set if a relay sends the rounds
+
+  [[nodiscard]] const char* role() const {
+    return received ? "relay" : source ? "source" : "target";
+  }
 };
 
 std::string problemOf(const Report& r, std::optional<Duration> maxLag) {
-  const Duration every = r.source ? r.settings.every : r.progress.every;
+  Duration every = r.source ? r.settings.every : r.progress.every;
+  if (r.received) every = cairn::mirror::chainInterval(every, *r.received);
   const Duration limit = maxLag.value_or(cairn::mirror::lagLimit(every));
   if (!r.source && r.fenced) return "the promotion is unfinished; repeat: cairn mirror promote";
   if (r.source && r.settings.path.empty())
     return "the mirror has no target; name one with: cairn mirror set DIR TARGET";
   if (!r.progress.error.empty()) return "the last round failed: " + r.progress.error;
-  const std::string advice = r.source && r.running
-                                 ? "; the runner is at work"
-                                 : "; check that the source runs: cairn mirror run";
+  const std::string advice = r.source && r.running ? "; the runner is at work"
+                             : r.received          ? "; start its runner here: cairn mirror run"
+                                          : "; check that the source runs: cairn mirror run";
+  if (r.received && cairn::mirror::isPassedOn(r.progress, *r.received)) return "";
   if (r.progress.syncedNs == 0) return "no round has completed yet" + advice;
   if (r.lag >= limit) return "the lag has reached " + formatDuration(limit) + advice;
   return "";
@@ -48,7 +55,7 @@ nlohmann::json reportAsJson(const std::string& dir, const Report& r) {
   const Settings& s = r.settings;
   Json j;
   setName(j, "dir", dir);
-  j["role"] = r.source ? "source" : "target";
+  j["role"] = r.role();
   j["healthy"] = r.problem.empty();
   j["problem"] = when(!r.problem.empty(), r.problem);
   j["running"] = r.running;
@@ -80,7 +87,7 @@ void printAsText(const Report& r) {
   const Progress& p = r.progress;
   const Settings& s = r.settings;
   printField("health", r.problem.empty() ? "ok" : "not ok");
-  printField("role", r.source ? "source" : "target");
+  printField("role", r.role());
   if (r.source && !s.path.empty()) {
     printField("target", s.target());
     printField(
@@ -98,7 +105,8 @@ void printAsText(const Report& r) {
   if (!p.error.empty()) printField("failed", timeText(p.errorNs));
 }
 
-Task<Result<Report>> reportOf(Route route, bool source, std::optional<Duration> maxLag) {
+Task<Result<Report>> reportOf(Route route, bool source, std::optional<Progress> received,
+                              std::optional<Duration> maxLag) {
   auto running = co_await isLocked(route.notes, kRunnerLock);
   CO_TRY(running);
   auto fence = co_await route.notes.get(kFenceNote);
@@ -118,21 +126,22 @@ Task<Result<Report>> reportOf(Route route, bool source, std::optional<Duration> 
   CO_TRY(coverage);
   if (transfer::Coverage c; std::istringstream(*coverage) >> c.doneBytes >> c.totalBytes)
     report.round = c;
+  report.received = received;
   report.problem = problemOf(report, maxLag);
   co_return report;
 }
 
 struct MirrorStatus {
-  std::vector<Report> reports;  // at least one
+  std::vector<Report> reports;  // at least one; on a relay, the first is not that of a route
   std::vector<std::string> inherited;
-  bool named = false;  // the source has a target with a name
+  bool named = false;  // the directory sends to a target with a name
 
   [[nodiscard]] std::string problem() const {
     std::string text;
     for (const Report& r : reports) {
       if (r.problem.empty()) continue;
       if (!text.empty()) text += ". ";
-      text += (named ? "target " + quotedName(r.name) + ": " : "") + r.problem;
+      text += (named && r.source ? "target " + quotedName(r.name) + ": " : "") + r.problem;
     }
     return text;
   }
@@ -144,6 +153,7 @@ struct MirrorStatus {
     if (!inherited.empty()) j["held_snapshots"] = inherited;
     if (!named) return j;
     for (const Report& r : reports) {
+      if (!r.source) continue;
       j["targets"].push_back(reportAsJson(dir, r));
       setName(j["targets"].back(), "name", r.name);
     }
@@ -153,7 +163,7 @@ struct MirrorStatus {
   void print() const {
     for (const Report& r : reports) {
       if (&r != &reports.front()) std::cout << "\n";
-      if (named) printField("name", r.name);
+      if (named && r.source) printField("name", r.name);
       printAsText(r);
     }
     if (!inherited.empty()) std::cout << "\n";
@@ -165,25 +175,28 @@ struct MirrorStatus {
 Task<Result<void>> reportAt(const Arguments& args, Site& site, Directory dir) {
   auto ledger = co_await openMirror(site, dir);
   CO_TRY(ledger);
-  auto member = co_await load<Membership>(*ledger);
-  CO_TRY(member);
   auto routes = co_await loadRoutes(*ledger);
   CO_TRY(routes);
   MirrorStatus status;
-  const bool source = member->role == Role::kSource;
+  const bool source = !routes->receives();
+  const bool sends = source || !routes->stored.relayed.empty();
+  if (sends && args.name && !routes->find(*args.name)) co_return noSuchRoute(dir, *args.name);
+  status.named = sends && !routes->stored.names.empty();
   if (source) {
-    if (args.name && !routes->find(*args.name)) co_return noSuchRoute(dir, *args.name);
     auto inherited = co_await inheritedSnapshots(*ledger, *routes);
     CO_TRY(inherited);
     status.inherited = *inherited;
-    status.named = !routes->stored.names.empty();
-  } else {
-    routes->all.clear();
   }
-  if (routes->all.empty()) routes->all.push_back({kDefaultTarget, *ledger});
+  if (!source || routes->all.empty()) {
+    auto own = co_await reportOf({kDefaultTarget, *ledger}, source, {}, args.maxLag);
+    CO_TRY(own);
+    status.reports.push_back(*own);
+  }
+  std::optional<Progress> received;
+  if (!source) received = routes->received;
   for (const Route& route : routes->all) {
-    if (source && args.name && route.name != *args.name) continue;
-    auto report = co_await reportOf(route, source, args.maxLag);
+    if (!routes->isActive(route) || (args.name && route.name != *args.name)) continue;
+    auto report = co_await reportOf(route, true, received, args.maxLag);
     CO_TRY(report);
     status.reports.push_back(*report);
   }

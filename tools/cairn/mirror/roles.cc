@@ -1,5 +1,6 @@
 #include "tools/cairn/mirror/commands.h"
 
+#include <algorithm>
 #include <iostream>
 
 #include "common/base/text.h"
@@ -41,15 +42,18 @@ Task<Result<void>> clearNotes(Ledger& ledger, std::vector<const char*> notes) {
 }
 
 Task<Result<void>> clearRoute(Ledger& notes) {
-  return clearNotes(notes, {Progress::kNote, Delivered::kNote, kSendingNote, kCoverageNote});
+  return clearNotes(notes,
+                    {Progress::kNote, Delivered::kNote, kSendingNote, kCoverageNote, kPassingNote});
 }
 
 // For a change of the role. The delivered snapshots stay held, because a demotion can be undone.
+// The relayed routes go on in both roles.
 Task<Result<void>> clearRounds(Ledger& ledger) {
   auto stored = co_await load<Settings>(ledger);
   CO_TRY(stored);
   stored->names.emplace_back(kDefaultTarget);
   for (const std::string& name : stored->names) {
+    if (stored->relaysTo(name)) continue;
     auto notes = co_await routeNotes(ledger, name);
     CO_TRY(notes);
     CO_TRY(co_await clearNotes(*notes, {kSendingNote, kCoverageNote, Progress::kNote}));
@@ -57,15 +61,9 @@ Task<Result<void>> clearRounds(Ledger& ledger) {
   co_return co_await ledger.set(kResyncNote, "");
 }
 
-// Adds one to Holds::promotions, or sets it to 0.
-Task<Result<void>> countPromotions(Ledger& ledger, bool promoted) {
-  auto stored = co_await load<Settings>(ledger);
-  CO_TRY(stored);
-  Holds& holds = stored->holds;
-  // A mirror with one target begins no count, because older releases could not read it.
-  if (holds.promotions == 0 && !holds.apply() && stored->names.empty()) co_return {};
-  holds.promotions = promoted ? holds.promotions + 1 : 0;
-  co_return co_await store(ledger, *stored);
+Task<Result<void>> forgetPromotions(Ledger& ledger, Routes& routes) {
+  if (std::exchange(routes.stored.holds.promotions, 0) == 0) co_return {};
+  co_return co_await store(ledger, routes.stored);
 }
 
 Task<Result<void>> storeSettings(const Arguments& args, Ledger& ledger) {
@@ -104,25 +102,53 @@ void printHowToRun(const char* what, const Arguments& args) {
             << (args.name ? " --name " + *args.name : "") << "\n";
 }
 
+std::unexpected<Error> isTarget(const Directory& dir) {
+  return fail(Errc::kInvalid,
+              quotedName(dir.path) +
+                  " is the target of a mirror; change the settings on the source, or see `cairn "
+                  "mirror promote`. To pass its snapshots on, give both a TARGET and a --name");
+}
+
+// Makes the route `name` send while the directory is a target. The caller stores `routes.stored`.
+Task<Result<void>> markRelayed(Ledger& ledger, std::string name, Routes& routes) {
+  routes.stored.relayed.push_back(name);
+  auto id = co_await ledger.get(kRelayNote);
+  CO_TRY(id);
+  if (!id->empty()) co_return {};
+  co_return co_await ledger.set(kRelayNote, randomId(ledger.site) + randomId(ledger.site));
+}
+
 // `mirrorId` is empty for a new mirror.
 Task<Result<void>> storeRoute(const Arguments& args, Ledger& ledger, std::string mirrorId,
                               Routes& routes) {
-  CO_TRY(checkRoute(args, ledger.dir, routes));
   const std::string name = args.name.value_or(kDefaultTarget);
+  const bool startsRelay = routes.receives() && !routes.stored.relaysTo(name);
+  // On a target, the ledger's own notes describe the rounds that it receives.
+  if (startsRelay && (name == kDefaultTarget || args.path.empty())) co_return isTarget(ledger.dir);
+  CO_TRY(checkRoute(args, ledger.dir, routes));
+  if (startsRelay) CO_TRY(co_await markRelayed(ledger, name, routes));
   auto notes = co_await routeNotes(ledger, name);
   CO_TRY(notes);
   // An only target has its base just in Progress, which a change of its address or role clears.
-  if (routes.all.size() == 1 && !routes.find(name))
+  if (!routes.receives() && routes.all.size() == 1 && !routes.find(name))
     CO_TRY(co_await store(routes.all[0].notes, Delivered{routes.all[0].delivered}));
-  if (name == kDefaultTarget || routes.find(name)) co_return co_await storeSettings(args, *notes);
+  if (name == kDefaultTarget || routes.find(name)) {
+    CO_TRY(co_await storeSettings(args, *notes));
+    if (!startsRelay) co_return {};
+    co_return co_await store(ledger, routes.stored);
+  }
   // The file may be that of a removed target.
   CO_TRY(co_await clearRoute(*notes));
   CO_TRY(co_await notes->set(Settings::kNote, ""));
   CO_TRY(co_await storeSettings(args, *notes));
-  // If the only target of a mirror was promoted, it has inherited no hold for the old source.
-  if (std::ranges::all_of(routes.all, [](const Route& r) { return r.progress.snapshot.empty(); })) {
-    auto newest = co_await newestOwnSnapshot(ledger, mirrorId);
-    CO_TRY(newest);
+  auto newest = co_await newestOwnSnapshot(ledger, mirrorId);
+  CO_TRY(newest);
+  if (startsRelay) {
+    // The new target may be a former source, which is down and needs this base.
+    if (!newest->empty()) CO_TRY(co_await store(*notes, Delivered{{*newest}}));
+  } else if (std::ranges::all_of(routes.all,
+                                 [](const Route& r) { return r.progress.snapshot.empty(); })) {
+    // If the only target of a mirror was promoted, it has inherited no hold for the old source.
     routes.stored.holds.add(*newest);
   }
   routes.stored.names.push_back(name);
@@ -153,10 +179,7 @@ Task<Result<void>> setAt(const Arguments& args, Site& site, Directory dir) {
     co_return co_await Ledger::hold(site, dir, std::bind_front(createSource, std::cref(args)));
   auto ledger = co_await openMirror(site, dir);
   CO_TRY(ledger);
-  if (member->role == Role::kSource) co_return co_await setRoute(args, *ledger, member->id);
-  co_return fail(Errc::kInvalid, quotedName(dir.path) +
-                                     " is the target of a mirror; change the settings on the "
-                                     "source, or see: cairn mirror promote");
+  co_return co_await setRoute(args, *ledger, member->id);
 }
 
 // Returns the name of the snapshot that the directory now equals.
@@ -174,6 +197,15 @@ Task<Result<std::string>> restoreLastComplete(Ledger& ledger, std::string mirror
   }
   if (newest == nullptr)
     co_return fail(Errc::kNotFound, quotedName(ledger.dir.path) + " has no snapshot of its mirror");
+  // After a resync, a relay may have had no newer snapshot to send than the base.
+  auto progress = co_await load<Progress>(ledger);
+  CO_TRY(progress);
+  const auto confirmed = std::ranges::find(*all, progress->snapshot, &Snapshot::name);
+  if (confirmed != all->end() && &*confirmed != newest) {
+    auto change = co_await transfer::findChange(ledger, *confirmed);
+    CO_TRY(change);
+    if (change->path.empty()) co_return confirmed->name;
+  }
   CO_TRY(co_await transfer::rollBackTree(ledger, *newest));
   co_return newest->name;
 }
@@ -199,11 +231,35 @@ Task<Result<void>> unprotect(Ledger& ledger) {
   co_return {};
 }
 
+// `base` is the snapshot from which the old source can follow this side.
+Task<Result<void>> storePromotion(Ledger& ledger, std::string mirrorId, std::string base,
+                                  Routes& routes) {
+  if (routes.role == Role::kSource) co_return {};  // another command was first
+  CO_TRY(co_await clearRounds(ledger));
+  auto via = co_await ledger.get(kViaNote);
+  CO_TRY(via);
+  Settings& stored = routes.stored;
+  Holds& holds = stored.holds;
+  // The rounds to the relayed targets go on at once, and must not prune that base.
+  if (routes.role == Role::kTarget && !stored.relayed.empty()) {
+    holds.targets = std::max<uint64_t>(holds.targets, 1) + stored.relayed.size();
+    holds.add(base);
+  }
+  // A mirror with two sides begins no count, because older releases could not read it.
+  if (holds.promotions != 0 || holds.apply() || !stored.names.empty() || !via->empty()) {
+    ++holds.promotions;
+    CO_TRY(co_await store(ledger, stored));
+  }
+  co_return co_await store(ledger, Membership{Role::kSource, mirrorId});
+}
+
 Task<Result<void>> becomeSource(bool asIs, Ledger& ledger) {
   auto member = co_await load<Membership>(ledger);
   CO_TRY(member);
   CO_TRY(co_await transfer::discardSpool(ledger));
   std::string state = "its files are unchanged";
+  auto base = co_await newestOwnSnapshot(ledger, member->id);
+  CO_TRY(base);
   if (member->role == Role::kTarget && !asIs) {
     auto name = co_await restoreLastComplete(ledger, member->id);
     if (!name)
@@ -212,12 +268,12 @@ Task<Result<void>> becomeSource(bool asIs, Ledger& ledger) {
           "files as they are";
     CO_TRY(name);
     state = "it equals the snapshot " + quotedName(*name);
+    base = name;
   }
   if (member->id.empty()) member->id = randomId(ledger.site);
   CO_TRY(co_await ledger.markFinished());
-  CO_TRY(co_await clearRounds(ledger));
-  CO_TRY(co_await countPromotions(ledger, true));
-  CO_TRY(co_await store(ledger, Membership{Role::kSource, member->id}));
+  CO_TRY(co_await withRoutes(ledger,
+                             std::bind_front(storePromotion, std::ref(ledger), member->id, *base)));
   CO_TRY(co_await ledger.set(kFenceNote, ""));
   // This step is last, so that a repeated promotion cannot roll back the writes of programs.
   CO_TRY(co_await unprotect(ledger));
@@ -237,7 +293,8 @@ Task<Result<void>> promoteAt(bool asIs, Site& site, Directory dir) {
   if (member->role == Role::kTarget && !asIs) CO_TRY(transfer::checkSnapshotRight(site, dir.path));
   CO_TRY(co_await checkMayUnprotect(site, dir));
   CO_TRY(co_await ledger->set(kFenceNote, "1"));
-  co_return co_await afterRound(site, dir, std::bind_front(becomeSource, asIs));
+  // The rounds that a relay sends hold other bytes, so a slow one does not delay the failover.
+  co_return co_await afterRound(site, dir, std::bind_front(becomeSource, asIs), ledger->ownByte());
 }
 
 Task<Result<void>> becomeTarget(Ledger& ledger) {
@@ -258,7 +315,8 @@ Task<Result<void>> becomeTarget(Ledger& ledger) {
     CO_TRY(co_await clearRounds(ledger));
     CO_TRY(co_await store(ledger, Membership{Role::kDemoted, member->id}));
   }
-  if (member->role == Role::kTarget) CO_TRY(co_await countPromotions(ledger, false));
+  if (member->role == Role::kTarget)
+    CO_TRY(co_await withRoutes(ledger, std::bind_front(forgetPromotions, std::ref(ledger))));
   CO_TRY(co_await ledger.set(kFenceNote, ""));
   std::cout << quotedName(ledger.dir.path) << " is now a target"
             << (guarded ? ", and read-only\n" : "; let no program write to it\n");
@@ -292,8 +350,8 @@ Task<Result<void>> forget(Ledger& ledger) {
   if (member->role != Role::kSource) CO_TRY(co_await unprotect(ledger));
   CO_TRY(co_await transfer::discardSpool(ledger));
   CO_TRY(co_await clearRoute(ledger));
-  CO_TRY(
-      co_await clearNotes(ledger, {Settings::kNote, kResyncNote, Membership::kNote, kFenceNote}));
+  CO_TRY(co_await clearNotes(
+      ledger, {Settings::kNote, kResyncNote, Membership::kNote, kFenceNote, kViaNote, kRelayNote}));
   std::cout << quotedName(ledger.dir.path)
             << " has left its mirror; its files and snapshots stay\n";
   co_return {};
@@ -304,11 +362,16 @@ Task<Result<void>> forgetRoute(Ledger& ledger, std::string name, Routes& routes)
   if (!route) co_return noSuchRoute(ledger.dir, name);
   Settings rest = routes.stored;
   std::erase(rest.names, name);
+  std::erase(rest.relayed, name);
   if (name == kDefaultTarget)
-    rest = {.host = "", .path = "", .names = rest.names, .holds = rest.holds};
+    rest = {
+        .host = "", .path = "", .names = rest.names, .holds = rest.holds, .relayed = rest.relayed};
   CO_TRY(co_await store(ledger, rest));
   Ledger notes = route->notes;
-  CO_TRY(co_await clearRoute(notes));
+  if (name == kDefaultTarget && routes.receives())  // its Progress is that of the received rounds
+    CO_TRY(co_await notes.set(Delivered::kNote, ""));
+  else
+    CO_TRY(co_await clearRoute(notes));
   std::cout << quotedName(ledger.dir.path) << " no longer sends to "
             << quotedName(route->settings.target())
             << "; to make that copy writable, run there: cairn mirror rm\n";
@@ -326,7 +389,7 @@ Task<Result<void>> removeAt(std::optional<std::string> name, Site& site, Directo
   const auto work = [&](Ledger& held) {
     return withRoutes(held, std::bind_front(forgetRoute, std::ref(held), *name));
   };
-  co_return co_await afterRound(site, dir, work, roundLock(route->notes));
+  co_return co_await afterRound(site, dir, work, route->notes.ownByte());
 }
 
 }  // namespace

@@ -1,8 +1,10 @@
 #include "tools/cairn/mirror/round.h"
 
 #include <algorithm>
+#include <sstream>
 
 #include "common/base/codec.h"
+#include "common/base/text.h"
 #include "tools/cairn/transfer/commands.h"
 #include "tools/cairn/transfer/tree_update.h"
 
@@ -22,6 +24,7 @@ class SourceRound {
         attempt_(attempt) {}
 
   Task<Result<std::string>> run() {
+    CO_TRY(co_await loadPassing());
     auto agreed = co_await negotiate();
     CO_TRY(agreed);
     const std::string base = agreed->base;
@@ -38,13 +41,14 @@ class SourceRound {
     if (!resumed) CO_TRY(co_await dropUnsent());
     CO_TRY(co_await locked(&SourceRound::settleOnBase));
 
-    startNs_ = resumed ? resumed->timeNs : site_.fs.mdsTimeNs();
+    startNs_ = resumed ? passingAsOfNs_.value_or(resumed->timeNs) : site_.fs.mdsTimeNs();
+    if (relays_ && !resumed) CO_TRY(co_await locked(&SourceRound::chooseReceived));
     auto idle = co_await isIdle(*agreed);
     CO_TRY(idle);
     if (resumed)
       CO_TRY(co_await sendRest(*resumed, base));
     else if (*idle)
-      CO_TRY(co_await link_.send(Link::kIdle));
+      CO_TRY(co_await announce(Link::kIdle));
     else
       CO_TRY(co_await sendNext(base));
     CO_TRY(co_await link_.expect(Link::kDone));
@@ -71,7 +75,18 @@ class SourceRound {
     CO_TRY(routes);
     auto snapshots = co_await snapshotsOf(ledger_);
     CO_TRY(snapshots);
-    Offer offer{id_, settings_.keep, settings_.every, {}, routes->holds()};
+    Offer offer{id_, settings_.keep, routes->intervalOf(route_), {}, routes->holds()};
+    // If that target is promoted, the relayed ones follow it through this side.
+    if (!routes->stored.relaysTo(route_.name))
+      offer.holds.targets -= std::min<uint64_t>(offer.holds.targets, routes->stored.relayed.size());
+    relays_ = routes->receives();
+    if (relays_) {
+      auto via = co_await ledger_.get(kViaNote);
+      CO_TRY(via);
+      auto own = co_await ledger_.get(kRelayNote);
+      CO_TRY(own);
+      offer.via = *via + *own + " ";
+    }
     for (const Snapshot& snapshot : *snapshots) {
       auto id = co_await Ledger::identify(site_, snapshot);
       if (failedWith(id, Errc::kStale)) continue;  // it was removed meanwhile
@@ -84,14 +99,24 @@ class SourceRound {
     co_return decode<Agreement>(*answer);
   }
 
-  // Notes that the target has the base, and prunes.
+  Task<Result<void>> loadPassing() {
+    auto note = co_await notes_.get(kPassingNote);
+    CO_TRY(note);
+    WallNs asOfNs = 0;
+    if (std::string name; std::istringstream(*note) >> asOfNs >> name && name == route_.sending)
+      passingAsOfNs_ = asOfNs;
+    co_return {};
+  }
+
+  // Notes that the target has the base, and prunes. A relay prunes when it receives a round.
   Task<Result<void>> settleOnBase(Routes& routes) {
     const Holds holds = routes.holds();
-    if (const Route* own = routes.find(route_.name); own && holds.apply()) {
+    if (const Route* own = routes.find(route_.name); own && !holds.snapshots.empty()) {
       Delivered delivered{own->delivered};
       std::erase_if(delivered.snapshots, [&](const std::string& s) { return !holds.has(s); });
       CO_TRY(co_await store(notes_, delivered));
     }
+    if (routes.receives()) co_return {};
     co_return co_await pruneSource(ledger_, id_, progress_.snapshot, routes);
   }
 
@@ -114,7 +139,9 @@ class SourceRound {
     const std::string& name = route_.sending;
     for (Route& route : routes.all)
       if (route.name == route_.name) route.sending.clear();
-    if (name != progress_.snapshot && !routes.holds().has(name) && !site_.expired) {
+    const bool takenForRound = !routes.receives() && !passingAsOfNs_;
+    if (takenForRound && name != progress_.snapshot && !routes.holds().has(name) &&
+        !site_.expired) {
       auto dropped = co_await transfer::dropSnapshot(site_, ledger_.dir.ino, name);
       // kPermission: it is locked. Pruning removes it after the lock has ended.
       if (!failedWith(dropped, Errc::kNotFound) && !failedWith(dropped, Errc::kPermission))
@@ -129,7 +156,29 @@ class SourceRound {
     co_return co_await notes_.set(kSendingNote, "");
   }
 
+  // Chooses the snapshot of the last round that this relay has received. A newer snapshot may still
+  // lack its id, or fail its last check. Leaves `name_` empty if the target needs nothing.
+  Task<Result<void>> chooseReceived(Routes& routes) {
+    relays_ = routes.receives();  // a promotion does not wait for this round
+    if (!relays_) co_return {};
+    const Progress& received = routes.received;
+    auto all = co_await snapshotsOf(ledger_);
+    CO_TRY(all);
+    const auto newest = std::ranges::find(*all, received.snapshot, &Snapshot::name);
+    if (newest == all->end())
+      co_return fail(Errc::kNotFound, quotedName(ledger_.dir.path) +
+                                          " has no received snapshot to pass on; wait for the "
+                                          "next round from its source");
+    startNs_ = received.syncedNs;
+    if (std::ranges::find(newest, all->end(), progress_.snapshot, &Snapshot::name) != all->end())
+      co_return {};
+    name_ = newest->name;
+    CO_TRY(co_await notes_.set(kPassingNote, std::to_string(startNs_) + " " + name_));
+    co_return co_await notes_.set(kSendingNote, name_);
+  }
+
   Task<Result<bool>> isIdle(Agreement agreed) {
+    if (relays_ && !attempt_.resumed) co_return name_.empty();
     if (!agreed.current || attempt_.resumed) co_return false;
     auto behind = co_await isBehindOthers();
     CO_TRY(behind);
@@ -189,15 +238,15 @@ class SourceRound {
     return Duration(std::max<WallNs>(0, site_.fs.mdsTimeNs() - startNs_));
   }
 
-  Task<Result<void>> announceStream() {
+  Task<Result<void>> announce(Link::Kind kind) {
     codec::Encoder body;
-    if (attempt_.resumed || attempt_.sharedAge) body.varint(age().count());
-    co_return co_await link_.send(Link::kStream, body.take());
+    if (relays_ || attempt_.resumed || attempt_.sharedAge) body.varint(age().count());
+    co_return co_await link_.send(kind, body.take());
   }
 
   Task<Result<void>> sendNext(std::string base) {
-    CO_TRY(co_await locked(&SourceRound::chooseSnapshot));
-    CO_TRY(co_await announceStream());
+    if (!relays_) CO_TRY(co_await locked(&SourceRound::chooseSnapshot));
+    CO_TRY(co_await announce(Link::kStream));
     co_return co_await sendStream(name_, base, {});
   }
 
@@ -205,7 +254,7 @@ class SourceRound {
     attempt_.unfinished = name_ = snapshot.name;
     const auto point = transfer::ResumePoint::parse(link_.hint());
     CO_TRY(point);
-    CO_TRY(co_await announceStream());
+    CO_TRY(co_await announce(Link::kStream));
     auto done = co_await sendStream(snapshot.name, base, *point);
     // The token does not fit, so the next round must start anew.
     if (failedWith(done, Errc::kStale) && attempt_.sentBytes == 0 && !site_.expired)
@@ -249,6 +298,9 @@ class SourceRound {
   Progress& progress_ = route_.progress;
   std::string name_;    // of the snapshot that this round sends
   WallNs startNs_ = 0;  // the round carries all changes before this time
+  bool relays_ = false;
+  // If the previous round passed on a received snapshot: the `startNs_` of that round.
+  std::optional<WallNs> passingAsOfNs_;
   transfer::Coverage coverage_;
   Site& site_ = ledger_.site;
   Reactor& reactor_ = site_.env.reactor;

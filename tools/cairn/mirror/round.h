@@ -1,5 +1,5 @@
 // A *round* is one update of a mirror's target from its source (README.md). This file implements
-// the source's part.
+// the part of the source, or of a relay.
 #pragma once
 
 #include "tools/cairn/mirror/link.h"
@@ -18,8 +18,8 @@ struct Attempt {
 
 // Brings the target up to date. Returns the name of the snapshot that was sent, or "" if nothing
 // had changed. When the call returns, the sent snapshot is durable on the target. Requires: the
-// caller holds roundLock(). With `mayShare`, the round prefers the snapshot of another target to a
-// new one.
+// caller has locked the byte of the route's notes. With `mayShare`, a source prefers the snapshot
+// of another target to a new one.
 Task<Result<std::string>> sendRound(Ledger& ledger, Link& link, std::string mirrorId, Route route,
                                     bool mayShare, Attempt& attempt);
 

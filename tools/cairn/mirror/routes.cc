@@ -16,6 +16,7 @@ Task<Result<Route>> loadRoute(Ledger& ledger, std::string name) {
   CO_TRY(settings);
   settings->names.clear();
   settings->holds = {};
+  settings->relayed.clear();
   // A round stores its new base before it clears this note. So this order misses no snapshot.
   auto sending = co_await notes->get(kSendingNote);
   CO_TRY(sending);
@@ -57,14 +58,30 @@ const Route* Routes::find(const std::string& name) const {
   return found == all.end() ? nullptr : &*found;
 }
 
+bool Routes::isActive(const Route& route) const {
+  return !receives() || stored.relaysTo(route.name);
+}
+
+bool Routes::sendsTo(const std::string& name) const {
+  const Route* route = find(name);
+  return route && (role == Role::kSource || (role == Role::kTarget && isActive(*route)));
+}
+
+Duration Routes::intervalOf(const Route& route) const {
+  return cairn::mirror::chainInterval(route.settings.every, received);
+}
+
 Holds Routes::holds() const {
+  std::vector<const Route*> active;
+  for (const Route& route : all)
+    if (isActive(route)) active.push_back(&route);
   Holds holds = stored.holds;
-  holds.targets = std::max<uint64_t>(holds.targets, all.size());
-  if (!holds.apply()) return {.promotions = holds.promotions};
-  for (const Route& route : all) {
-    holds.add(route.sending);
+  holds.targets = std::max<uint64_t>(holds.targets, active.size());
+  if (!holds.apply() && stored.relayed.empty()) return {.promotions = holds.promotions};
+  for (const Route* route : active) {
+    holds.add(route->sending);
     // A route paired with itself gives its base.
-    for (const Route& other : all) holds.add(newestInCommon(route, other));
+    for (const Route* other : active) holds.add(newestInCommon(*route, *other));
   }
   return holds;
 }
@@ -72,7 +89,14 @@ Holds Routes::holds() const {
 Task<Result<Routes>> loadRoutes(Ledger& ledger) {
   auto stored = co_await load<Settings>(ledger);
   CO_TRY(stored);
-  Routes routes{*stored};
+  auto member = co_await load<Membership>(ledger);
+  CO_TRY(member);
+  Routes routes{*stored, member->role};
+  if (routes.receives() && !stored->relayed.empty()) {
+    auto received = co_await load<Progress>(ledger);
+    CO_TRY(received);
+    routes.received = *received;
+  }
   if (!stored->path.empty()) stored->names.insert(stored->names.begin(), kDefaultTarget);
   for (const std::string& name : stored->names) {
     auto route = co_await loadRoute(ledger, name);
@@ -92,10 +116,6 @@ std::unexpected<Error> noSuchRoute(const Directory& dir, const std::string& name
 Task<Result<Ledger>> routeNotes(Ledger& ledger, std::string name) {
   if (name == kDefaultTarget) co_return ledger;
   co_return co_await ledger.annex(kRouteInfix + name);
-}
-
-LockPiece roundLock(const Ledger& notes) {
-  return {notes.file().value, notes.file().value, LockType::kWrite};
 }
 
 Task<Result<void>> withRoutes(Ledger& ledger, RoutesWork work) {

@@ -1,4 +1,4 @@
-// A *route* is what a source stores about one of its targets (README.md).
+// A *route* is what a source or a relay stores about one of its targets (README.md).
 #pragma once
 
 #include "tools/cairn/mirror/side.h"
@@ -16,12 +16,22 @@ struct Route {
 
 // All routes of a directory, as they were stored at one time.
 struct Routes {
-  Settings stored;              // of the ledger itself
+  Settings stored;  // of the ledger itself
+  Role role = Role::kNone;
+  Progress received = {};       // of a relay: its progress as a target
   std::vector<Route> all = {};  // lacks the default route if that has no target
 
   // Returns null if there is no such route.
   [[nodiscard]] const Route* find(const std::string& name) const;
-  // The snapshots that no side may prune. A mirror with one target has none.
+  // True if the directory is a target, or a demoted source.
+  [[nodiscard]] bool receives() const { return role == Role::kTarget || role == Role::kDemoted; }
+  // False for a route that a former source only remembers.
+  [[nodiscard]] bool isActive(const Route& route) const;
+  // True if the route exists, and the role allows its rounds.
+  [[nodiscard]] bool sendsTo(const std::string& name) const;
+  // The time between the rounds of `route`, plus that of the relays and the source before it.
+  [[nodiscard]] Duration intervalOf(const Route& route) const;
+  // The snapshots that no side may prune. A mirror with only two sides has none.
   [[nodiscard]] Holds holds() const;
 };
 
@@ -30,8 +40,6 @@ Task<Result<Routes>> loadRoutes(Ledger& ledger);
 std::unexpected<Error> noSuchRoute(const Directory& dir, const std::string& name);
 // Opens the notes of a route. Creates their file if necessary.
 Task<Result<Ledger>> routeNotes(Ledger& ledger, std::string name);
-// The part of the ledger's lock that a round of this route holds.
-LockPiece roundLock(const Ledger& notes);
 
 using RoutesWork = std::function<Task<Result<void>>(Routes&)>;
 // Runs `work` while no other process changes the settings, chooses a snapshot to send, or prunes.

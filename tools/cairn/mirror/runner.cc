@@ -85,15 +85,13 @@ class Runner {
     TimePoint due, pathCheckDue;
     std::optional<Settings> used;
     while (!stop_.isSet() && !ledger.site.expired) {
-      auto member = co_await load<Membership>(ledger);
-      CO_TRY(member);
-      if (member->role == Role::kNone) break;
       auto routes = co_await loadRoutes(ledger);
       CO_TRY(routes);
+      if (routes->role == Role::kNone) break;
       const Route* route = routes->find(name_);
       if (std::exchange(wasSet_, route != nullptr) && !route) break;  // the target was removed
-      const bool sends = member->role == Role::kSource && route;
-      if (args_.metrics) publishLag(ledger, sends ? route : nullptr);
+      const bool sends = routes->sendsTo(name_);
+      if (args_.metrics) publishLag(ledger, *routes);
       if (!sends) {
         if (std::exchange(due, TimePoint::max()) != TimePoint::max())
           std::cout << "waiting until the directory is a source and has a target"
@@ -126,12 +124,13 @@ class Runner {
   }
 
   // The lag is computed at each scrape, so that it also grows while a round hangs.
-  void publishLag(Ledger& ledger, const Route* route) {
-    if (!route) {
+  void publishLag(Ledger& ledger, const Routes& routes) {
+    if (!routes.sendsTo(name_)) {
       env_.metrics.removeGauge("mirror_lag_seconds");
       env_.metrics.removeGauge("mirror_interval_seconds");
       return;
     }
+    const Route* route = routes.find(name_);
     const WallNs syncedNs = route->progress.syncedNs;
     const Duration lag(std::max<WallNs>(0, ledger.site.fs.mdsTimeNs() - syncedNs));
     const TimePoint synced = syncedNs == 0 ? started_ : reactor_.now() - lag;
@@ -143,18 +142,19 @@ class Runner {
         [&reactor = reactor_, synced] { return Seconds(reactor.now() - synced).count(); }, labels);
     env_.metrics.gauge(
         "mirror_interval_seconds", "Interval between rounds",
-        [every = route->settings.every] { return Seconds(every).count(); }, labels);
+        [every = routes.intervalOf(*route)] { return Seconds(every).count(); }, labels);
   }
 
   // A resumed round sends an old snapshot. So it goes on failing after a large or unreadable
   // file has been removed from the source.
   [[nodiscard]] Error withWayOut(const Error& error, const Directory& dir) const {
     if (attempt_.unfinished.empty() || error.code == Errc::kInterrupted) return error;
-    // Another target may need the snapshot.
+    // Another side may need the snapshot.
     const std::string command =
-        targets_ > 1 ? "target: cairn snapshot receive --abort " + quotedName(args_.path)
-                     : "source: cairn snapshot rm " + quotedName(dir.path) + " " +
-                           quotedName(attempt_.unfinished);
+        targets_ > 1 || inChain_
+            ? "target: cairn snapshot receive --abort " + quotedName(args_.path)
+            : "source: cairn snapshot rm " + quotedName(dir.path) + " " +
+                  quotedName(attempt_.unfinished);
     return Error(error.code, (error.message.empty() ? error.text() : error.message) +
                                  ". The next round resumes the same snapshot. To start anew with "
                                  "the present files, run on the " +
@@ -173,13 +173,13 @@ class Runner {
 
   Task<Result<void>> round(Ledger& ledger, bool mayShare) {
     attempt_ = {};
-    CO_TRY(co_await checkSource(ledger));
+    CO_TRY(co_await checkSender(ledger));
     auto done = co_await checkPath(ledger.dir);
     if (done) done = co_await checkNoWaiter(ledger);
     if (done)
       done = co_await Ledger::hold(ledger.site, ledger.dir,
                                    std::bind_front(&Runner::connectAndSend, this, mayShare), 0s,
-                                   roundLock(*notes_));
+                                   notes_->ownByte());
     // The caller prints the round's error, also if it cannot be stored.
     if (!done && !stop_.isSet()) (void)co_await noteFailure(*notes_, done.error());
     co_return done;
@@ -206,12 +206,19 @@ class Runner {
             ": another command is using it, or waits to change its role; wait for its end");
   }
 
-  static Task<Result<Membership>> checkSource(Ledger& ledger) {
-    auto member = co_await load<Membership>(ledger);
-    if (!member || member->role == Role::kSource) co_return member;
-    co_return fail(Errc::kInvalid, quotedName(ledger.dir.path) +
+  Task<Result<Routes>> checkSender(Ledger& ledger) {
+    auto routes = co_await loadRoutes(ledger);
+    if (!routes || routes->role == Role::kSource || routes->sendsTo(name_)) co_return routes;
+    const std::string dir = quotedName(ledger.dir.path);
+    if (routes->stored.relaysTo(name_))
+      co_return fail(Errc::kInvalid,
+                     dir + " was demoted; it passes snapshots on after a round from its source");
+    co_return fail(Errc::kInvalid, dir +
                                        " is not the source of its mirror; run the mirror on the "
-                                       "other side, or see: cairn mirror promote");
+                                       "other side, or see: cairn mirror promote" +
+                                       (routes->stored.relayed.empty()
+                                            ? ""
+                                            : ". To pass snapshots on, give the target's --name"));
   }
 
   // A client of the source must not be able to aim the runner's logins and keys at another place.
@@ -228,11 +235,12 @@ class Runner {
   }
 
   Task<Result<void>> connectAndSend(bool mayShare, Ledger& ledger) {
-    auto member = co_await checkSource(ledger);  // only the lock keeps the role from changing
-    CO_TRY(member);
-    auto routes = co_await loadRoutes(ledger);
+    auto routes = co_await checkSender(ledger);  // only the lock keeps a demotion out
     CO_TRY(routes);
+    auto member = co_await load<Membership>(ledger);
+    CO_TRY(member);
     targets_ = routes->all.size();
+    inChain_ = !routes->stored.relayed.empty();
     const Route* route = routes->find(name_);
     if (!route) co_return noSuchRoute(ledger.dir, name_);
     const Settings& settings = route->settings;
@@ -273,6 +281,7 @@ class Runner {
   const std::string name_ = args_.name.value_or(kDefaultTarget);
   std::optional<Ledger> notes_;  // of the route
   size_t targets_ = 0;           // of the mirror, in the latest round
+  bool inChain_ = false;         // the directory is a relay, or was one before its promotion
   bool wasSet_ = false;          // the route has existed
   Event stop_{reactor_}, ended_{reactor_};
   const TimePoint started_ = reactor_.now();

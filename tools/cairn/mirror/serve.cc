@@ -8,7 +8,7 @@
 #include "common/base/codec.h"
 #include "common/base/text.h"
 #include "tools/cairn/mirror/link.h"
-#include "tools/cairn/mirror/side.h"
+#include "tools/cairn/mirror/routes.h"
 #include "tools/cairn/read_only.h"
 #include "tools/cairn/transfer/commands.h"
 #include "tools/cairn/transfer/spool.h"
@@ -44,9 +44,11 @@ class TargetRound {
     // A kill at the end of the first round leaves the stage. A failure to remove the stage must not
     // stop this round.
     (void)co_await transfer::discardStage(site, to_);
+    auto ledger = co_await Ledger::open(site, dir);
+    CO_TRY(ledger);
     // The process of the previous round may not have noticed yet that its link is dead.
     co_return co_await Ledger::hold(site, dir, std::bind_front(&TargetRound::update, this),
-                                    timeout_);
+                                    timeout_, ledger->ownByte());
   }
 
  private:
@@ -73,11 +75,24 @@ class TargetRound {
     CO_TRY(member);
     if (member->role == Role::kNone || (!member->id.empty() && member->id != offer_.id))
       co_return refuse("exists, and does not belong to this mirror; name a new directory");
+    if (member->role == Role::kSource && !offer_.via.empty())
+      co_return refuse(
+          "is a source, so passing snapshots on to it would make a loop; remove this target with "
+          "`cairn mirror rm --name`, or undo its promotion with: cairn mirror demote");
     if (member->role == Role::kSource)
       co_return refuse(
           "was promoted, or is the source itself; choose the side that is to receive, and run "
           "there: cairn mirror demote");
     co_return {};
+  }
+
+  Task<Result<void>> checkNoLoop(Ledger& ledger) {
+    auto own = co_await ledger.get(kRelayNote);
+    CO_TRY(own);
+    if (own->empty() || !offer_.via.contains(*own)) co_return {};
+    co_return refuse(
+        "has passed these snapshots on itself, so the chain would be a loop; remove this target "
+        "with: cairn mirror rm --name");
   }
 
   Task<Result<void>> checkFence(Ledger& ledger) {
@@ -102,15 +117,33 @@ class TargetRound {
 
   // After a promotion, the other sides can follow this one only from these snapshots.
   Task<Result<void>> storeHolds(Ledger& ledger, std::string incoming) {
+    Holds holds = offer_.holds;
+    holds.add(agreement_.base);
+    holds.add(incoming);
+    if (!holds.apply()) holds = {.promotions = holds.promotions};
     auto stored = co_await load<Settings>(ledger);
     CO_TRY(stored);
-    Holds holds = offer_.holds;
-    if (holds.apply()) {
-      holds.add(agreement_.base);
-      holds.add(incoming);
-    }
-    if (std::exchange(stored->holds, holds) == holds) co_return {};
-    co_return co_await store(ledger, *stored);
+    if (stored->holds == holds) co_return {};
+    co_return co_await withRoutes(ledger, [&](Routes& routes) {
+      routes.stored.holds = holds;
+      return store(ledger, routes.stored);
+    });
+  }
+
+  Task<Result<void>> join(Ledger& ledger) {
+    CO_TRY(co_await ledger.set(kViaNote, offer_.via));
+    co_return co_await store(ledger, Membership{Role::kTarget, offer_.id});
+  }
+
+  // A relay also keeps the snapshots that its own targets need.
+  Task<Result<void>> pruneBefore(Ledger& ledger, std::string base) {
+    co_return co_await withRoutes(ledger, [&](Routes& routes) {
+      routes.stored.holds = {};  // the offer has a newer list
+      Holds holds = routes.holds();
+      for (const std::string& name : offer_.holds.snapshots) holds.add(name);
+      holds.add(routes.received.snapshot);
+      return prune(ledger, offer_.id, offer_.keep, base, holds);
+    });
   }
 
   // A promotion waits for the ledger's lock, so a slow or hung stream must not keep that lock.
@@ -129,7 +162,7 @@ class TargetRound {
     co_return co_await link_.send(Link::kAgreement, encode(agreement_));
   }
 
-  // A resumed or shared snapshot is older than the round, so the start time moves back by `age`.
+  // A resumed, shared or relayed state is older than the round, so the start time moves back by `age`.
   void backdate(std::string_view age) {
     startNs_ -= static_cast<WallNs>(std::min<uint64_t>(codec::Decoder(age).varint(), startNs_));
   }
@@ -146,7 +179,7 @@ class TargetRound {
     CO_TRY(tree);
     auto ledger = co_await Ledger::open(site, *tree);
     CO_TRY(ledger);
-    CO_TRY(co_await store(*ledger, Membership{Role::kTarget, offer_.id}));
+    CO_TRY(co_await join(*ledger));
     CO_TRY(co_await storeHolds(*ledger, input.snapshot.name));
     auto guarded = co_await setReadOnly(site.mds, tree->ino);
     if (!failedWith(guarded, Errc::kNotSupported)) CO_TRY(guarded);
@@ -156,6 +189,7 @@ class TargetRound {
   Task<Result<void>> update(Ledger& ledger) {
     CO_TRY(co_await checkRole(ledger.site, ledger.dir));
     CO_TRY(co_await checkFence(ledger));
+    CO_TRY(co_await checkNoLoop(ledger));
     CO_TRY(co_await checkNotReplaced(ledger));
     Event ended(ledger.site.env.reactor);
     TaskScope watcher(ledger.site.env.reactor);
@@ -171,18 +205,18 @@ class TargetRound {
     auto base = co_await findBase(ledger);
     CO_TRY(base);
     // A full target may need the space of old snapshots before it can do anything else.
-    CO_TRY(co_await prune(ledger, offer_.id, offer_.keep, base->name, offer_.holds));
+    CO_TRY(co_await pruneBefore(ledger, base->name));
     CO_TRY(co_await returnTo(ledger, *base));
     CO_TRY(co_await agree(ledger, base->name));
     auto next = co_await link_.receive();
     CO_TRY(next);
+    backdate(next->body);
     if (next->kind == Link::kIdle) {
       CO_TRY(co_await transfer::discardSpool(ledger));
       if (flagsLifted_) CO_TRY(co_await transfer::restoreFlags(ledger, *base));
       co_return co_await complete(ledger, base->name);
     }
     if (next->kind != Link::kStream) co_return unexpectedMessage();
-    backdate(next->body);
     transfer::StreamInput input(ledger.site, streamBytes());
     CO_TRY(co_await input.start());
     auto id = co_await Ledger::identify(ledger.site, *base);
@@ -190,8 +224,8 @@ class TargetRound {
     if (!input.base || input.base->data != *id) co_return unexpectedMessage();
     CO_TRY(co_await storeHolds(ledger, input.snapshot.name));
     CO_TRY(co_await transfer::updateTree(ledger, *base, input));
-    CO_TRY(co_await prune(ledger, offer_.id, offer_.keep, input.snapshot.name, offer_.holds));
-    co_return co_await complete(ledger, input.snapshot.name);
+    CO_TRY(co_await complete(ledger, input.snapshot.name));
+    co_return co_await pruneBefore(ledger, input.snapshot.name);
   }
 
   Task<Result<Snapshot>> findBase(Ledger& ledger) {
@@ -211,9 +245,11 @@ class TargetRound {
   Task<Result<void>> refuseChanged(Ledger& ledger, std::string base, std::string path) {
     auto newest = co_await newestOwnSnapshot(ledger, offer_.id);
     CO_TRY(newest);
-    const std::string ahead = newest->empty() || *newest == base
-                                  ? ""
-                                  : ", and the source lacks its snapshot " + quotedName(*newest);
+    std::string ahead;
+    if (!newest->empty() && *newest != base)
+      ahead = offer_.via.empty() ? ", and the source lacks its snapshot " + quotedName(*newest)
+                                 : ", and the relay lacks its snapshot " + quotedName(*newest) +
+                                       "; if the relay is only behind, let it catch up";
     co_return refuse(
         "has changed since the snapshot " + quotedName(base) + " (at " + quotedName(path) + ")" +
         ahead + "; to move the changes into a snapshot and go on, run there: cairn mirror resync " +
@@ -236,7 +272,7 @@ class TargetRound {
       co_return co_await refuseChanged(ledger, base.name, change->path);
     // Before the role: a demoted side may have a higher count of promotions than its source.
     CO_TRY(co_await storeHolds(ledger, base.name));
-    CO_TRY(co_await store(ledger, Membership{Role::kTarget, offer_.id}));
+    CO_TRY(co_await join(ledger));
     if (resync->empty()) co_return {};
     CO_TRY(co_await transfer::rollBackTree(ledger, base));
     co_return co_await ledger.set(kResyncNote, "");

@@ -30,6 +30,9 @@ inline constexpr const char* kFenceNote = "mirror.fence";
 inline constexpr const char* kResyncNote = "mirror.resync";
 inline constexpr const char* kSendingNote = "mirror.sending";
 inline constexpr const char* kCoverageNote = "mirror.coverage";
+inline constexpr const char* kPassingNote = "mirror.passing";
+inline constexpr const char* kRelayNote = "mirror.relay";
+inline constexpr const char* kViaNote = "mirror.via";
 
 // `cairn mirror run` holds this lock on the file of its route. The lock does not conflict with
 // Ledger::hold().

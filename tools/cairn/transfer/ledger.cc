@@ -44,7 +44,10 @@ Task<Result<void>> Ledger::hold(Site& site, Directory dir, Work work, Duration p
   auto file = co_await lockFile(site, all->ino, ledgerName(dir.ino), dir.path, patience, piece);
   CO_TRY(file);
   Ledger ledger(site, dir, file->attr.ino);
-  auto done = co_await ledger.settle();
+  Result<void> done;
+  // Without this byte, another command may be in the middle of takeReceived().
+  const uint64_t own = ledger.ownByte().start;
+  if (piece.start <= own && own <= piece.end) done = co_await ledger.settle();
   if (done) done = co_await work(ledger);
   co_await site.fs.release(file->handle);
   co_return done;

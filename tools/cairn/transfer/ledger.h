@@ -13,8 +13,9 @@ class Ledger {
   static constexpr const char* kRestored = "restored";
   static constexpr const char* kPartial = "partial";
 
-  // Locks the ledger of `dir` and runs `work`. Creates the ledger if necessary. Commands that
-  // do not change the directory can run side by side, if each locks another `piece`.
+  // Locks the ledger of `dir` and runs `work`. Creates the ledger if necessary. Commands can run
+  // side by side, if each locks another `piece`. A command that changes the directory must include
+  // ownByte() in its piece.
   // Errors: kBusy if another command still holds the lock after `patience`.
   static Task<Result<void>> hold(Site& site, Directory dir, Work work, Duration patience = 0s,
                                  LockPiece piece = kWholeFileLock);
@@ -45,6 +46,8 @@ class Ledger {
 
   // The file that stores the notes. hold() locks it in LockSpace::kRange.
   [[nodiscard]] InodeId file() const { return file_; }
+  // The byte whose offset is the number of file(). So each annex has another byte of the ledger.
+  [[nodiscard]] LockPiece ownByte() const { return {file_.value, file_.value, LockType::kWrite}; }
 
   Site& site;
   const Directory dir;

@@ -116,6 +116,26 @@ TEST_CASE_FIXTURE(MirrorWatchRig, "mirror watch: a target misses its source") {
   CHECK(told() == "");
 }
 
+TEST_CASE_FIXTURE(MirrorWatchRig, "mirror watch: a relay is not blamed for its source") {
+  add("home", mirror::Role::kTarget);
+  const InodeId own = ledger;
+  note(mirror::Settings{.host = "", .path = "", .names = {"vault"}, .relayed = {"vault"}});
+  toldAtLag(2h);
+  const InodeId dir = state().lookup(kRootInode, "home")->ino;
+  const InodeId route = ledger =
+      inoOf(client.create(ledgers, ledgerName(dir) + kRouteInfix + "vault"));
+  note(mirror::Settings{"far", "/home"});
+  CHECK(told().contains("vault has no runner"));
+  startRunner();
+  CHECK(toldAtLag(3h).contains("vault is over 30min behind"));
+  CHECK(toldAtLag(2h).contains("has received no round"));
+  CHECK(health.alerts.size() == 1);
+  ledger = own;
+  toldAtLag(1s);
+  ledger = route;
+  CHECK(toldAtLag(29min) == "");
+}
+
 TEST_CASE_FIXTURE(MirrorWatchRig, "mirror watch: a long first copy leaves time to catch up") {
   told();
   SUBCASE("source") {
