@@ -17,7 +17,8 @@ Result<void> checkStoredPassword(std::string_view stored);
 struct Login {
   std::string name, password;
 };
-// nullopt if the password cannot match any account of a file.
+// Returns nullopt if the password is too short, or contains a zero byte. A file of users never
+// accepts such a password.
 std::optional<Login> makeLogin(std::string_view name, std::string_view password);
 // Takes the name and the password from the value of an Authorization header.
 std::optional<Login> decodeLogin(std::string_view authorization);
