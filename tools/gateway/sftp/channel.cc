@@ -2,6 +2,9 @@
 
 #include <libssh/server.h>
 
+#include <algorithm>
+#include <bit>
+
 #include "common/base/text.h"
 #include "tools/gateway/sftp/guarded_write.h"
 
@@ -40,6 +43,7 @@ Channel::~Channel() {
 // `bytes` includes those that libssh holds. While it holds bytes, the client's window shrinks.
 uint32_t Channel::receive(std::string_view bytes) {
   held_ = static_cast<uint32_t>(bytes.size());
+  mostHeld_ = std::max(mostHeld_, held_);
   if (in_.size() >= kInputBytes) return 0;
   in_ += bytes;
   return std::exchange(held_, 0);
@@ -91,6 +95,10 @@ void Channel::endSession(int exitStatus) {
 void Channel::cut() {
   cut_ = true;
   changed_.set();
+}
+
+size_t Channel::memoryBytes() const {
+  return in_.capacity() + out_.capacity() + std::bit_ceil(mostHeld_) + sessionBytes;
 }
 
 // libssh takes fewer bytes if the client's window is full, and none during a key exchange.

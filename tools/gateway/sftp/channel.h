@@ -22,7 +22,8 @@ class Channel {
   // Queues a line for the client's standard error, unless another one is waiting.
   void tell(const std::string& line);
   [[nodiscard]] bool isCut() const { return cut_; }
-  bool busy = false;  // a request is running, or a file is open
+  bool busy = false;        // a request is running, or a file is open
+  size_t sessionBytes = 0;  // the memory of the current packet and of the open handles
 
   // ---- For the connection ----
   // Returns false if this object does not wrap `channel`, if it has had a session already, or if
@@ -33,6 +34,8 @@ class Channel {
   bool transfer();
   // Drops the queued requests, and all further replies.
   void cut();
+  // An estimate of the memory of this object, of its session, and of its part of libssh.
+  [[nodiscard]] size_t memoryBytes() const;
   [[nodiscard]] bool idle() const { return !busy && out_.empty(); }
   [[nodiscard]] bool finished() const { return peerClosed_ && stage_ != kServing; }
 
@@ -45,8 +48,9 @@ class Channel {
   Event& wake_;
   Event changed_;
   std::string in_, out_, notice_;
-  size_t consumed_ = 0;  // bytes at the front of `in_`
-  uint32_t held_ = 0;    // bytes that wait in libssh, because `in_` was full
+  size_t consumed_ = 0;    // bytes at the front of `in_`
+  uint32_t held_ = 0;      // bytes that wait in libssh, because `in_` was full
+  uint32_t mostHeld_ = 0;  // libssh never shrinks its buffer
   enum : uint8_t { kNew, kServing, kEnding, kClosed } stage_ = kNew;
   int exitStatus_ = 0;
   bool inputEnded_ = false, peerClosed_ = false, cut_ = false;

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "common/logging/log.h"
 #include "common/net/stream_socket.h"
 #include "common/reactor/uring_reactor.h"
 #include "tools/gateway/http_connection.h"
@@ -117,7 +118,13 @@ Task<void> Connection::serveChannels() {
     return static_cast<Connection*>(self)->grant(request) ? 0 : 1;  // after 1, libssh refuses it
   };
   ::ssh_set_message_callback(ssh_, onRequest, this);
-  uint64_t pauseAt = kMostBytesWhileUnsent;
+  BufferBudget::Share memory(server_.buffers_, user_->name, [this] {
+    server_.env_.log.warning(
+        "the SFTP buffers are full: closing a connection of their largest user",
+        {{"user", user_->name}, {"host", host_}});
+    cut();
+  });
+  uint64_t pauseAt = counter_.in_bytes + kMostBytesWhileUnsent;
   while (alive() && co_await accountStillValid()) {
     const uint64_t turnEnd = std::min(counter_.in_bytes + kTurnBytes, pauseAt);
     uint64_t before = 0;
@@ -130,6 +137,10 @@ Task<void> Connection::serveChannels() {
     before = traffic();
     if (!alive() || !std::ranges::all_of(channels_, &Channel::transfer)) break;
     channels_.remove_if(std::mem_fn(&Channel::finished));
+    // The input since the output last was empty stands for the answers that libssh has queued.
+    uint64_t bytes = counter_.in_bytes + kMostBytesWhileUnsent - pauseAt;
+    for (const Channel& channel : channels_) bytes += channel.memoryBytes();
+    memory.set(bytes);
     // If the socket fills up, the next turn begins with another channel.
     if (channels_.size() > 1) channels_.splice(channels_.end(), channels_, channels_.begin());
     // Sending also reads, and what it has read can unblock a channel. That needs another turn.

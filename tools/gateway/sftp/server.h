@@ -6,6 +6,7 @@
 
 #include "common/net/lobby.h"
 #include "tools/gateway/request_record.h"
+#include "tools/gateway/sftp/buffer_budget.h"
 #include "tools/gateway/sftp/host_keys.h"
 #include "tools/gateway/share/tree.h"
 
@@ -19,6 +20,7 @@ struct Options {
   Endpoint at;
   HostKeys hostKeys;
   Duration signInTime{};
+  uint64_t bufferBytes = 4 * kGiB;  // for all connections together
 };
 
 // Gets each entry for the access log and the usage metrics.
@@ -54,6 +56,7 @@ class Server {
   uint64_t& refused_;  // a metric
   std::unique_ptr<Listener> listener_;
   Lobby lobby_;
+  BufferBudget buffers_{options_.bufferBytes};
   std::set<Connection*> connections_;
   std::multiset<std::string> signedIn_;  // the user of each connection that has one
   Event portClosed_;

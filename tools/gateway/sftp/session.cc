@@ -87,6 +87,10 @@ Fault forClient(const Fault& fault) {
   return internal ? Fault(Error(fault.code)) : fault;
 }
 
+size_t memoryBytesOf(const Handle& handle) {
+  return sizeof handle + handle.resource.path.size();
+}
+
 // `fault` is null after a success.
 void account(const Operation& operation, const Call& call, TimePoint began, const Fault* fault) {
   Session& session = call.session;
@@ -141,9 +145,11 @@ Task<bool> Session::run() {
     }
     const Buffer packet = env.buffers.get(length);
     channel.busy = true;
+    channel.sessionBytes += length;
     if (!co_await channel.read(packet.bytes())) break;
     std::string reply = co_await answer(*this, packet);
     co_await channel.write(std::move(reply));
+    channel.sessionBytes -= length;
     channel.busy = !handles.empty();
   }
   while (!handles.empty()) (void)co_await close(handles.begin()->first, false);
@@ -154,6 +160,7 @@ Task<bool> Session::run() {
 Reply Session::add(Handle handle, const char* operation) {
   const std::string name = std::to_string(++handlesMade);
   handle.record = {.began = env.reactor.now(), .operation = operation};
+  channel.sessionBytes += memoryBytesOf(handle);
   handles.emplace(name, std::move(handle));
   return Reply(Reply::kHandle).string(name);
 }
@@ -161,6 +168,7 @@ Reply Session::add(Handle handle, const char* operation) {
 Task<Outcome<void>> Session::close(std::string name, bool asked) {
   const auto node = handles.extract(name);
   Handle& handle = node.mapped();
+  channel.sessionBytes -= memoryBytesOf(handle);
   if (handle.writable) {
     const auto synced = co_await tree.fs.fsync(handle.file->handle);
     if (handle.written && !synced) handle.written = fail(synced.error());
