@@ -58,6 +58,11 @@ def objects_are_files() -> None:
     s3.copy_object(Bucket="files", Key="copy", CopySource={"Bucket": "files", "Key": key})
     head = s3.head_object(Bucket="files", Key="copy")
     check((head["ETag"], head["ContentType"], head["Metadata"]) == (etag, "image/png", {"by": "me"}), f"a copy keeps metadata: {head}")
+    for name in ("x+y", "x y"):
+        s3.put_object(Bucket="files", Key=name, Body=name.encode())
+        status, _ = one.signed("PUT", "/files/z", x_amz_copy_source="files/x+y")
+        check(status == 200 and get("files", "z") == name.encode(), f"the source x+y is {name!r}")
+    s3.delete_objects(Bucket="files", Delete={"Objects": [{"Key": k} for k in ("x+y", "x y", "z")]})
 
     c.cairn("snapshot", "create", top, "before")
     with open(f"{top}/copy", "r+b", buffering=0) as f:
