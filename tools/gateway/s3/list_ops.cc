@@ -19,12 +19,12 @@ class ListReply {
  public:
   ListReply(const Request& request, ListForm form)
       : xml(form == ListForm::kVersions ? "ListVersionsResult" : "ListBucketResult"),
-        request_(request),
-        form_(form) {}
+        form_(form),
+        encoded_(request.parameter("encoding-type") == "url"),
+        owners_(form != ListForm::kV2 || request.parameter("fetch-owner") == "true") {}
 
   void addKey(std::string_view element, std::string_view key) {
-    const bool encoded = request_.parameter("encoding-type") == "url";
-    xml.add(element, encoded ? percentEncoded(key, "/") : std::string(key));
+    xml.add(element, encoded_ ? percentEncoded(key, "/") : key);
   }
 
   void addItems(const std::vector<Listing::Item>& items) {
@@ -65,7 +65,7 @@ class ListReply {
     begin(form_ == ListForm::kVersions ? "Version" : "Contents", key, id, latest);
     xml.add("LastModified", xmlDate(object.attr.mtimeNs));
     xml.add("ETag", inQuotes(object.record.etag)).add("Size", object.size());
-    if (form_ != ListForm::kV2 || request_.parameter("fetch-owner") == "true") addOwner(xml);
+    if (owners_) addOwner(xml);
     xml.add("StorageClass", object.storageClass).close();
   }
 
@@ -75,8 +75,8 @@ class ListReply {
     xml.close();
   }
 
-  const Request& request_;
   const ListForm form_;
+  const bool encoded_, owners_;
 };
 
 std::vector<Object*> objectsIn(auto& rows) {

@@ -113,10 +113,10 @@ Task<Outcome<void>> Listing::advance(Store& store) {
 Task<Outcome<void>> Listing::describe(Store& store, Candidate candidate, Item& item) const {
   std::string& name = candidate.name;
   if (!candidate.commonPrefix && (!query_.histories || name.ends_with('/'))) {
-    auto object = co_await store.object(candidate.directory, std::move(name), false);
-    CO_TRY(object);
-    if (!*object) co_return Outcome<void>{};
-    item.object = std::move(*object);
+    auto exists =
+        co_await store.load(candidate.directory, std::move(name), false, item.object.emplace());
+    CO_TRY(exists);
+    if (!*exists) co_return Outcome<void>{};
   } else if (name.ends_with('/')) {
     name.pop_back();
     auto directory = co_await store.findDirectory(candidate.directory, name);

@@ -1,6 +1,7 @@
 #include "tools/gateway/s3/record.h"
 
 #include <algorithm>
+#include <ranges>
 
 #include "tools/gateway/s3/digest.h"
 #include "tools/gateway/s3/text.h"
@@ -63,32 +64,35 @@ std::string Record::encode() const {
 std::optional<Record> Record::decode(std::string_view text) {
   if (!text.starts_with(kRecordVersion)) return std::nullopt;
   Record record;
-  for (const std::string& line : split(text.substr(kRecordVersion.size()), '\n')) {
+  for (const auto piece : std::views::split(text.substr(kRecordVersion.size()), '\n')) {
+    const std::string_view line(piece);
     if (line.empty()) continue;
     auto field = gateway::parseHttpField(line);
-    if (!field || (field->name == "slot" && !decodeSlot(field->value))) return std::nullopt;
-    if (field->name == "envelope" && !ssec::Envelope::decode(field->value)) return std::nullopt;
-    if (field->name == "stamp")
-      record.stamp = field->value;
-    else if (field->name == "etag")
-      record.etag = field->value;
-    else if (field->name == "upload")
+    if (!field) return std::nullopt;
+    const std::string_view name = field->name;
+    if (name == "slot" && !decodeSlot(field->value)) return std::nullopt;
+    if (name == "envelope" && !ssec::Envelope::decode(field->value)) return std::nullopt;
+    if (name == "stamp")
+      record.stamp = std::move(field->value);
+    else if (name == "etag")
+      record.etag = std::move(field->value);
+    else if (name == "upload")
       record.upload = field->value;
-    else if (field->name == "key")
+    else if (name == "key")
       record.key = percentDecoded(field->value).value_or("");
-    else if (field->name == "version")
+    else if (name == "version")
       record.version = field->value;
-    else if (field->name == "class")
+    else if (name == "class")
       record.storageClass = field->value;
-    else if (field->name == "encrypted")
+    else if (name == "encrypted")
       record.encrypted = true;
-    else if (field->name == "slot")
+    else if (name == "slot")
       record.slot = decodeSlot(field->value);
-    else if (field->name == "plain-size")
+    else if (name == "plain-size")
       record.plainSize = gateway::wholeNumber(field->value).value_or(0);
-    else if (field->name == "envelope")
+    else if (name == "envelope")
       record.envelope = ssec::Envelope::decode(field->value);
-    else if (field->name == "tags")
+    else if (name == "tags")
       record.tags = decodeTags(field->value, kMostObjectTags).value_or(Tags{});
     else
       record.headers.push_back(std::move(*field));

@@ -58,22 +58,22 @@ Task<Outcome<std::optional<Record>>> Store::recordOf(InodeId ino) {
   co_return Record::decode(*text);
 }
 
-// Returns nothing if the inode is gone, or is a directory without a record.
-Task<Outcome<std::optional<Object>>> Store::describe(Attr attr, bool open) {
-  const bool directory = S_ISDIR(attr.mode);
-  Object object{attr, {}, nullptr};
+// Completes an object that has only `attr`. Returns false if the inode is gone, or is a directory
+// without a record.
+Task<Outcome<bool>> Store::describe(Object& object, bool open) {
+  const bool directory = S_ISDIR(object.attr.mode);
   if (open && !directory) {
     auto opened = co_await fs.open(object.attr.ino, O_RDONLY, false, caller);
-    if (!opened && vanished(opened.error())) co_return std::nullopt;
+    if (!opened && vanished(opened.error())) co_return false;
     CO_TRY(opened);
     object.attr = opened->attr;
     object.file = own(std::move(*opened));
   }
   auto text = co_await fs.getxattr(object.attr.ino, kRecordXattr);
-  if (!text && vanished(text.error())) co_return std::nullopt;
+  if (!text && vanished(text.error())) co_return false;
   if (!text && text.error().code != Errc::kNoAttribute) co_return fail(text.error());
   auto record = Record::decode(text.value_or(""));
-  if (directory && !record) co_return std::nullopt;
+  if (directory && !record) co_return false;
   if (directory) object.attr.size = 0;
   // A placeholder (slots.h) with a new mtime must not turn into an empty part.
   const bool placeholder = record && record->slot && object.attr.size == 0;
@@ -82,26 +82,39 @@ Task<Outcome<std::optional<Object>>> Store::describe(Attr attr, bool open) {
   else if (auto examined = co_await ssec::recognize(*this, object, record); open)
     CO_TRY(examined);  // an unreadable file can still be listed and deleted
   if (object.record.etag.empty()) object.record.etag = etagWithoutMd5(object.attr);
-  co_return object;
+  co_return true;
 }
 
 Task<Outcome<std::optional<Object>>> Store::object(InodeId ino, bool open) {
   auto attr = co_await fs.getattr(ino);
   if (!attr && vanished(attr.error())) co_return std::nullopt;
   CO_TRY(attr);
-  co_return co_await describe(*attr, open);
+  Object object{*attr, {}, nullptr};
+  auto exists = co_await describe(object, open);
+  CO_TRY(exists);
+  if (!*exists) co_return std::nullopt;
+  co_return object;
 }
 
 Task<Outcome<std::optional<Object>>> Store::object(InodeId parent, std::string name, bool open) {
+  Object object{};
+  auto exists = co_await load(parent, std::move(name), open, object);
+  CO_TRY(exists);
+  if (!*exists) co_return std::nullopt;
+  co_return object;
+}
+
+Task<Outcome<bool>> Store::load(InodeId parent, std::string name, bool open, Object& into) {
   const bool directory = name.ends_with('/');
   if (directory) name.pop_back();
   for (int attempt = 0; attempt < kMostAttempts; ++attempt) {
     auto found = co_await find(parent, name);
     CO_TRY(found);
     if (!*found || !(directory ? plainDirectory(**found) : S_ISREG((*found)->mode)))
-      co_return std::nullopt;
-    auto object = co_await describe(**found, open);
-    if (!object || *object || directory) co_return object;
+      co_return false;
+    into.attr = **found;
+    auto exists = co_await describe(into, open);
+    if (!exists || *exists || directory) co_return exists;
   }
   co_return keepsChanging();
 }

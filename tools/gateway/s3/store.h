@@ -63,6 +63,9 @@ class Store {
   // finds only a regular file.
   Task<Outcome<std::optional<Object>>> object(InodeId parent, std::string name, bool open);
   Task<Outcome<std::optional<Object>>> object(InodeId ino, bool open);
+  // Like object(), but saves the moves of a large result. `into` must be new, and outlive the call.
+  // Returns false if there is no such object.
+  Task<Outcome<bool>> load(InodeId parent, std::string name, bool open, Object& into);
   // The names in a directory that begin with `prefix`, in no order.
   struct Entry {
     std::string name;
@@ -106,7 +109,7 @@ class Store {
   client::Caller caller;  // for the audit trail
 
  private:
-  Task<Outcome<std::optional<Object>>> describe(Attr attr, bool open);
+  Task<Outcome<bool>> describe(Object& object, bool open);
 
   Pending& pending_;
 };
