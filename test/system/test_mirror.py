@@ -232,8 +232,49 @@ def replaced_directories() -> None:
     check(not status("src.bad")["healthy"], "the mirror of a replaced directory is healthy")
 
 
+def whole_filesystem() -> None:
+    root, copy, back = near.mount, f"{far.mount}/copy", f"{near.mount}/back"
+
+    def sync_root() -> None:
+        once(root)
+        trees = [fingerprint(top) for top in (root, copy)]
+        for names, _ in trees:
+            for name in [name for name in names if name.startswith(".transfers")]:
+                del names[name]
+        same(*trees, "the root and its copy")
+        check(not os.listdir(f"{copy}/.transfers"), "the ledgers are copied")
+
+    near.admin("volume", "create", "disk", "1MiB")
+    write(f"{root}/f", os.urandom(64 * KIB))
+    for target, reason in ((far.mount, "cannot be a target"), (back, "is mirrored too")):
+        set_target(root, target)
+        once(root, fails=reason)
+    set_target(root, copy)
+    sync_root()
+    check("no changes" in once(root), "the ledgers count as a change")
+    sh(f"cd {root}; mv f g; echo boot | dd of=.volumes/disk conv=notrunc")
+    sync_root()
+    base = status(root)["snapshot"]
+    check("below the root" in sh(f"! {CAIRN} snapshot rollback {root} {base} 2>&1"), "the root is rolled back")
+
+    mirror("promote", copy)
+    sh(f"cd {far.mount}; mkdir -m 700 .volumes; cp copy/.volumes/disk .volumes")
+    check("disk" in far.admin("volume", "ls"), "the volume is not usable")
+    write(f"{copy}/new", b"after the failover")
+    mirror("demote", root, fails="cannot be a target")
+    mirror("rm", root)
+    sh(f"{CAIRN} snapshot send {root}@{base} | {CAIRN} snapshot receive {back}")
+    mirror("demote", back)
+    set_target(copy, back)
+    once(copy)
+    same(fingerprint(copy), fingerprint(back), "the failback")
+    check(status(copy)["bytes_sent"] < 8 * KIB, "the failback is a full copy")
+
+
 with quick_cluster("mirror_near") as near, quick_cluster("mirror_far") as far:
     write(f"{near.root}/shell", SHELL.encode())
+    say("whole_filesystem")
+    whole_filesystem()
     for part in (rounds, refusals, broken_links, seeded_and_full, failover, replaced_directories):
         say(part.__name__)
         os.makedirs(f"{near.mount}/{part.__name__}/src")

@@ -167,7 +167,7 @@ Task<Result<void>> createSource(const Arguments& args, Ledger& ledger) {
   CO_TRY(member);
   CO_TRY(co_await setRoute(args, ledger, member->id));
   if (member->role != Role::kNone) co_return {};  // another command was first
-  CO_TRY(co_await store(ledger, Membership{Role::kSource, randomId(ledger.site)}));
+  CO_TRY(co_await store(ledger, Membership{Role::kSource, newMirrorId(ledger.site, ledger.dir)}));
   printHowToRun("the mirror", args);
   co_return {};
 }
@@ -323,6 +323,11 @@ Task<Result<void>> becomeTarget(Ledger& ledger) {
   co_return {};
 }
 
+Task<Result<void>> demoteAt(Site& site, Directory dir) {
+  if (dir.ino != kRootInode) co_return co_await afterRound(site, dir, becomeTarget);
+  co_return fail(Errc::kInvalid, quotedName(dir.path) + " " + kRootIsNoTarget);
+}
+
 Task<Result<void>> resyncAt(Site& site, Directory dir) {
   auto ledger = co_await openMirror(site, dir);
   CO_TRY(ledger);
@@ -403,8 +408,7 @@ Task<Result<void>> promote(Env& env, UringReactor&, const Arguments& args) {
 }
 
 Task<Result<void>> demote(Env& env, UringReactor&, const Arguments& args) {
-  return withDirectory(
-      env, args.dir, [](Site& site, Directory dir) { return afterRound(site, dir, becomeTarget); });
+  return withDirectory(env, args.dir, demoteAt);
 }
 
 Task<Result<void>> allowResync(Env& env, UringReactor&, const Arguments& args) {

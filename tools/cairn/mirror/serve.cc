@@ -9,6 +9,7 @@
 #include "common/base/text.h"
 #include "tools/cairn/mirror/link.h"
 #include "tools/cairn/mirror/routes.h"
+#include "tools/cairn/path_walk.h"
 #include "tools/cairn/read_only.h"
 #include "tools/cairn/transfer/commands.h"
 #include "tools/cairn/transfer/spool.h"
@@ -17,6 +18,16 @@
 namespace cairn::tools::mirror {
 
 namespace {
+
+Result<void> checkBelowMount(const std::string& path) {
+  const auto mount = enterMount(path);
+  if (!mount || !mount->rest.empty()) return {};
+  const bool root = mount->base == kRootInode && mount->subtree == "/";
+  return fail(Errc::kInvalid,
+              quotedName(path) + " " +
+                  (root ? kRootIsNoTarget
+                        : "is a mount point; name the directory on a mount that shows its parent"));
+}
 
 // The target's part of one round (README.md).
 class TargetRound {
@@ -67,7 +78,14 @@ class TargetRound {
       CO_TRY(attr);
       dir = attr->parent;
     }
-    co_return {};
+    // Two roots that hold each other's copies would grow with each round.
+    if (!copiesRoot(offer_.id)) co_return {};
+    auto root = co_await membershipOf(site, {"", kRootInode});
+    CO_TRY(root);
+    if (root->role == Role::kNone) co_return {};
+    co_return refuse(
+        "lies in a filesystem whose root is mirrored too, so the copies could contain each other; "
+        "choose another cluster, or end that mirror with `cairn mirror rm` on the root");
   }
 
   Task<Result<void>> checkRole(Site& site, Directory dir) {
@@ -318,8 +336,10 @@ Task<Result<void>> serveRound(Env& env, UringReactor& reactor, const Arguments& 
   const Duration timeout = args.timeout.value_or(Settings().timeout);
   Link link(reactor, ::dup(STDIN_FILENO), ::dup(STDOUT_FILENO), timeout);
   TargetRound round(link, path, timeout);
-  auto done = co_await withDirectory(env, path.has_parent_path() ? path.parent_path() : ".",
-                                     std::bind_front(&TargetRound::run, &round));
+  Result<void> done = checkBelowMount(path);
+  if (done)
+    done = co_await withDirectory(env, path.has_parent_path() ? path.parent_path() : ".",
+                                  std::bind_front(&TargetRound::run, &round));
   if (done)
     done = co_await link.send(Link::kDone);
   else

@@ -14,6 +14,8 @@ namespace cairn::tools::mirror {
 
 namespace {
 
+constexpr const char* kRootIdPrefix = "root-";
+
 using FoundWork = std::function<Task<Result<void>>(Env&, const MountEntry&, InodeId)>;
 
 Task<Result<void>> refuse(Error error) {
@@ -78,6 +80,14 @@ std::string randomId(Site& site) {
   char text[9];
   std::snprintf(text, sizeof text, "%08x", static_cast<uint32_t>(site.env.random.next()));
   return text;
+}
+
+std::string newMirrorId(Site& site, const Directory& source) {
+  return (source.ino == kRootInode ? kRootIdPrefix : "") + randomId(site);
+}
+
+bool copiesRoot(const std::string& mirrorId) {
+  return mirrorId.starts_with(kRootIdPrefix);
 }
 
 // The random end keeps names distinct within a second, and after a clock was set back.

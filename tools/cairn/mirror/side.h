@@ -34,6 +34,10 @@ inline constexpr const char* kPassingNote = "mirror.passing";
 inline constexpr const char* kRelayNote = "mirror.relay";
 inline constexpr const char* kViaNote = "mirror.via";
 
+inline constexpr const char* kRootIsNoTarget =
+    "is the root of a filesystem, which cannot be a target; use a directory below it. For a "
+    "failback, see THE WHOLE FILESYSTEM in cairn-mirror(7)";
+
 // `cairn mirror run` holds this lock on the file of its route. The lock does not conflict with
 // Ledger::hold().
 inline constexpr client::LockRequest kRunnerLock{LockSpace::kFlock, 2, {.type = LockType::kWrite}};
@@ -72,6 +76,9 @@ Task<Result<Ledger>> openMirror(Site& site, Directory dir);
 Task<Result<void>> noteFailure(Ledger& ledger, Error error);
 
 std::string randomId(Site& site);
+std::string newMirrorId(Site& site, const Directory& source);
+// True if the mirror began at the root of a filesystem.
+bool copiesRoot(const std::string& mirrorId);
 std::string newSnapshotName(Site& site, const std::string& mirrorId);
 // True if newSnapshotName() has made `name` for this mirror.
 bool isOwnSnapshot(const std::string& mirrorId, const std::string& name);

@@ -37,10 +37,9 @@ Task<Result<void>> Ledger::hold(Site& site, Directory dir, Work work, Duration p
         Errc::kAccess,
         std::string(kLedgers) +
             " in the root of the filesystem is not private; give it the root's owner and mode 700");
-  if (dir.ino == kRootInode || dir.ino == all->ino)
-    co_return fail(Errc::kInvalid,
-                   quotedName(dir.path) +
-                       " holds the filesystem's own files; name a directory below the root");
+  if (dir.ino == all->ino)
+    co_return fail(Errc::kInvalid, quotedName(dir.path) +
+                                       " holds the filesystem's own files; name another directory");
   auto file = co_await lockFile(site, all->ino, ledgerName(dir.ino), dir.path, patience, piece);
   CO_TRY(file);
   Ledger ledger(site, dir, file->attr.ino);

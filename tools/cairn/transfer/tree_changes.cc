@@ -7,6 +7,7 @@
 #include "client/views/views.h"
 #include "common/base/snapshot_inodes.h"
 #include "common/config/config.h"
+#include "common/mirror/ledger_names.h"
 
 namespace cairn::tools::transfer {
 
@@ -310,7 +311,7 @@ Task<Result<void>> emitTreeChanges(Site& site, InodeId before, InodeId after, Re
                                    std::optional<ResumePoint> resume, Coverage* coverage,
                                    StepSink sink) {
   Coverage unused;
-  auto pairs = co_await pairEntries(site.mds, before, after);
+  auto pairs = co_await copiedEntries(site.mds, before, after);
   Result<void> done;
   if (pairs)
     done = co_await TreeEmitter(site, after, reach, std::move(sink), coverage ? *coverage : unused)
@@ -329,6 +330,30 @@ Task<Result<void>> emitTreeChanges(Site& site, InodeId before, InodeId after, Re
 }
 
 }  // namespace
+
+Task<Result<std::vector<EntryPair>>> copiedEntries(MdsConnection& mds, InodeId before,
+                                                   InodeId after) {
+  auto pairs = co_await pairEntries(mds, before, after);
+  if (!pairs || liveOf(after) != kRootInode) co_return pairs;
+  const std::string inside = std::string(kLedgers) + "/";
+  // The directory itself stays, because the copies of earlier releases have it, and the receiver
+  // checks the number of entries in the top.
+  const auto isLedgers = [](const std::optional<DiffEntry>& entry) {
+    return entry && entry->path == kLedgers && S_ISDIR(entry->mode);
+  };
+  for (EntryPair& pair : *pairs) {
+    if (isLedgers(pair.before) && isLedgers(pair.after)) pair = {};
+    for (std::optional<DiffEntry>* entry : {&pair.before, &pair.after}) {
+      if (isLedgers(*entry)) (*entry)->size = 0;
+      if (*entry && (*entry)->path.starts_with(inside)) {
+        entry->reset();
+        pair.differs = true;
+      }
+    }
+  }
+  std::erase_if(*pairs, [](const EntryPair& pair) { return !pair.before && !pair.after; });
+  co_return pairs;
+}
 
 std::string Coverage::text() const {
   const double share = totalBytes == 0 ? 1 : double(doneBytes) / double(totalBytes);

@@ -12,6 +12,11 @@ struct Coverage {
   [[nodiscard]] std::string text() const;
 };
 
+// Like pairEntries(), but shows the ledgers' directory in the root as empty and as never changing.
+// Its notes describe the inodes of this cluster, and each transfer changes them.
+Task<Result<std::vector<EntryPair>>> copiedEntries(MdsConnection& mds, InodeId before,
+                                                   InodeId after);
+
 // Produces the steps that turn `before` into `after`. If `before` is unset, the steps start from an
 // empty directory. The returned StepSource fails with kStale if one of the snapshots is removed
 // meanwhile, or if its steps do not lead to the point `resume`. It keeps `coverage` up to date.

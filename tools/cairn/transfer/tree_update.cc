@@ -23,7 +23,7 @@ using Drift = std::vector<EntryPair>;
 using Touched = std::vector<EntryPair>;
 
 Task<Result<Touched>> touchedSince(Site& site, const Snapshot& since, InodeId state) {
-  auto pairs = co_await pairEntries(site.mds, since.top, state);
+  auto pairs = co_await copiedEntries(site.mds, since.top, state);
   if (pairs) std::erase_if(*pairs, [](const EntryPair& p) { return !p.after || !p.touched(); });
   co_return pairs;
 }
@@ -143,6 +143,14 @@ Task<Result<void>> dropIfPartial(Ledger& ledger, const Snapshot& base, const Sna
     std::cerr << "cairn: that snapshot held only the failed receive, so it is removed again\n";
   }
   co_return co_await ledger.set(Ledger::kPartial, "");
+}
+
+// The root holds the ledgers, the stored streams and the list of views.
+Result<void> checkNotRoot(const Directory& dir) {
+  if (dir.ino != kRootInode) return {};
+  return fail(
+      Errc::kInvalid,
+      quotedName(dir.path) + " holds the filesystem's own files; name a directory below the root");
 }
 
 Error halfDone(const Directory& dir, Error error) {
@@ -283,6 +291,7 @@ Task<Result<void>> undoUnfinished(Ledger& ledger, Snapshot base) {
 }
 
 Task<Result<void>> rollBackTree(Ledger& ledger, Snapshot snapshot) {
+  CO_TRY(checkNotRoot(ledger.dir));
   auto drift = co_await driftOf(ledger.site, snapshot, ledger.dir.ino);
   CO_TRY(drift);
   auto unchanged = co_await isUnchanged(ledger, snapshot, *drift);
@@ -307,6 +316,7 @@ Task<Result<void>> rollBackTree(Ledger& ledger, Snapshot snapshot) {
 }
 
 Task<Result<void>> updateTree(Ledger& ledger, Snapshot base, StreamInput& input) {
+  CO_TRY(checkNotRoot(ledger.dir));
   CO_TRY(co_await startFrom(ledger, base));  // a refusal should come before a long transfer
   co_return co_await withSpooled(ledger, input,
                                  std::bind_front(applySaved, std::ref(ledger), std::cref(base)));
