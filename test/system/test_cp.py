@@ -247,6 +247,8 @@ def spares_layers() -> None:
                 told = cp("--delete", f"v/{source}", f"v/{target}", code=1)["told"]
                 check("shows files" in told and names("v") == before, f"{source} to {target}: {told}")
             cp("--delete", "v/above/o/sub", "v/a/l :1/apart")
+            here("mv v/a v/renamed")
+            check("was renamed" in cp("--delete", "v/above/o", "v/renamed", code=1)["told"], "a renamed layer")
         with mounted(f"{v}/above/o", *overlay, "lowerdir=other:b/upper"):
             check("absolute paths" in cp("--delete", "v/above/o", "v/b", code=1)["told"], "a relative layer")
 

@@ -65,6 +65,15 @@ std::string prefixOf(const Node& node) {
   return std::filesystem::path(resolved(node.path())) / "";
 }
 
+// True if the missing absolute `path` would lie on the filesystem of `target`. Only then can a
+// rename have moved it there.
+bool mayHaveMovedInto(std::filesystem::path path, const Node& target) {
+  while (path.has_relative_path() && Node(AT_FDCWD, resolved(path)).error != 0)
+    path = path.parent_path();
+  const Node above(AT_FDCWD, resolved(path));
+  return above.device() == target.device() || (isOnCairn(above) && isOnCairn(target));
+}
+
 // If `directory` is on an overlay, calls `check` for each overlap of `target` with the layers.
 // A layer can be on another overlay; Linux stacks at most two.
 Result<void> checkLayers(const Node& directory, const Node& target, const OverlapCheck& check,
@@ -83,6 +92,11 @@ Result<void> checkLayers(const Node& directory, const Node& target, const Overla
                   "the overlay " + quotedName(m->directory) + " has the layer " + quotedName(path) +
                       ", which may be in the target; for --delete, mount it with absolute paths");
     const Node layer(AT_FDCWD, resolved(path));
+    if (layer.error == ENOENT && mayHaveMovedInto(path, target))
+      return fail(Errc::kInvalid, "the layer " + quotedName(path) + " of the overlay " +
+                                      quotedName(m->directory) +
+                                      " was renamed, and may be in the target; for --delete, "
+                                      "mount the overlay again");
     if (layer.error != 0) continue;
     TRY(checkAbove(layer, target, check));
     const auto shown = openBelow(layer, inside);
