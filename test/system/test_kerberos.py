@@ -257,6 +257,9 @@ def yarn_renews_and_cancels() -> None:
     expect(403, "was canceled", other, renew, "rm/node1")
     is_user("ann", delegation=spare)
     check(os.listdir(notes) == [str(end // 86_400_000)], "expired notes are removed")
+    expect(200, "", other, op("CANCELDELEGATIONTOKEN", token=token_of("lena")), "lena")
+    links = {tally.name: tally.stat().st_nlink for tally in notes.glob("*/user-*")}
+    check(links == {"user-ann": 2, "user-lena": 2}, f"a cancellation counts once, for the token's owner: {links}")
 
 
 def proxies_act_as_listed_users() -> None:

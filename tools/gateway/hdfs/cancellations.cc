@@ -2,6 +2,7 @@
 
 #include <sys/stat.h>
 
+#include "common/base/text.h"
 #include "tools/gateway/open_file.h"
 
 namespace cairn::hdfs {
@@ -10,7 +11,8 @@ namespace {
 
 constexpr const char* kCanceledName = ".cairn-hdfs-canceled";
 constexpr uint64_t kDayMs = 86'400'000;
-constexpr uint64_t kMostNotesOfDay = 100'000;  // no user's quota limits them
+constexpr uint64_t kMostNotesOfUser = 100'000;  // for each day; no user's quota limits them
+constexpr size_t kLongestUserInName = 200;
 constexpr uint32_t kMostDays = 512, kForgottenAtOnce = 8;
 
 std::string dayOf(const Pass& token) {
@@ -30,6 +32,17 @@ Task<Outcome<client::Attr>> ensurePrivateDirectory(client::Filesystem& fs, Inode
     co_return kRefused(std::string("other users can change /") + kCanceledName +
                        "; give it the mode 700 and the owner root, on a mount");
   co_return *found;
+}
+
+// Each note of a user's token is a hard link to the user's *tally*, so the link count counts them.
+Task<Result<client::Attr>> ensureTally(client::Filesystem& fs, InodeId day, std::string user,
+                                       client::Maker maker) {
+  const std::string name = "user-" + percentEncoded(user).substr(0, kLongestUserInName);
+  auto found = co_await fs.lookup(day, name);
+  if (!found && found.error().code == Errc::kNotFound)
+    found = co_await fs.mknod(day, name, S_IFREG | 0600, 0, maker);
+  if (!found && found.error().code == Errc::kExists) found = co_await fs.lookup(day, name);
+  co_return found;
 }
 
 // Another gateway may remove the same entries.
@@ -75,9 +88,12 @@ Task<Outcome<void>> noteCanceled(client::Filesystem& fs, const Pass& token,
   CO_TRY(top);
   const auto day = co_await ensurePrivateDirectory(fs, top->ino, dayOf(token), maker);
   CO_TRY(day);
-  if (day->size >= kMostNotesOfDay && !co_await fs.lookup(day->ino, token.id))
-    co_return kRefused("too many tokens were canceled; this one stays valid until it expires");
-  const auto note = co_await fs.mknod(day->ino, token.id, S_IFREG | 0600, 0, maker);
+  const auto tally = co_await ensureTally(fs, day->ino, token.user, maker);
+  CO_TRY(tally);
+  if (tally->nlink > kMostNotesOfUser && !co_await fs.lookup(day->ino, token.id))
+    co_return kRefused("too many tokens of " + token.user +
+                       " were canceled; this one stays valid until it expires");
+  const auto note = co_await fs.link(tally->ino, day->ino, token.id, caller);
   if (!note && note.error().code != Errc::kExists) co_return fail(note.error());
   co_return Outcome<void>{};
 }
