@@ -126,7 +126,9 @@ Result<void> OwnerLedger::judge() {
     if (!enforced_ || ctx_.command().hasBatched()) continue;
     QuotaAccount before = table_.of(id), after = quota;
     // If the owner receives a file without a name, all such files must fit: they may be linked.
-    if (after.unlinkedBytes > before.unlinkedBytes) before.unlinkedBytes = after.unlinkedBytes = 0;
+    // The file that a rename replaces also loses its name, but the owner had it before.
+    if (after.unlinkedBytes > before.unlinkedBytes && !ctx_.command().getMutation().isRename())
+      before.unlinkedBytes = after.unlinkedBytes = 0;
     // Earlier checks have ignored a removed file that is still open, so its restore is growth.
     if (ctx_.command().getMutation().isTrashRestore())
       before.bytes.used -= std::exchange(before.unlinkedBytes, 0);

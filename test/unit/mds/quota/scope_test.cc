@@ -102,6 +102,24 @@ TEST_CASE("scope: files and trees that enter must fit, but may move within it") 
   CHECK(mds.inodes(scope) == 3);
 }
 
+TEST_CASE("scope: a file from outside can replace an open file that fills the quota") {
+  ScopeMds mds;
+  const InodeId scope = mds.dir("scope");
+  REQUIRE(mds.run([&](auto m) {
+               auto q = m.initQuotaSet();
+               q.setDir(scope.value);
+               kUser.write(q.initOwner());
+               q.setHardBytes(kMiB);
+             })
+              .ok());
+  REQUIRE(mds.commit(mds.file("f", scope), kMiB).ok());
+  const uint64_t session = mds.session();
+  for (auto [size, expected] : {std::pair{kMiB, Errc::kOk}, {kMiB + 1, Errc::kQuota}}) {
+    REQUIRE(mds.commit(mds.file("f"), size).ok());
+    CHECK(mds.rename(kRootInode, "f", scope, "f", 0, {.openBy = {session}}).code() == expected);
+  }
+}
+
 TEST_CASE("scope: the last limit or the directory takes all records with it") {
   ScopeMds mds;
   const InodeId dir = mds.dir("dir");
