@@ -292,6 +292,20 @@ def users_within_one_directory() -> None:
     check(json.loads(c.admin("quota", "ls", "--users", "--json")) == [], "the quotas end with their directory")
 
 
+def a_confined_key_sees_only_its_own_directory() -> None:
+    os.makedirs(f"{c.mount}/tenants/red")
+    c.admin("key", "create", "red", f"{c.root}/red.key", "--dir", "/tenants/red")
+    limited("tenants", "--default-user", "--size", "2MiB")
+    with another_mount(c, "red", "-o", f"key={c.root}/red.key") as red:
+        run = subprocess.run([CAIRN, "quota", "ls", "--mine", red], capture_output=True, text=True, check=False)
+        check(run.returncode == 1 and "confined" in run.stderr, f"a quota above the key's directory: {run}")
+        limited("tenants/red", "--default-user", "--size", "1MiB")
+        mine = [(q["dir"], q["bytes"]["hard"]) for q in json.loads(listed_for(ANN, red)) if q["type"] == "user"]
+        check(mine == [("MOUNT", MIB)], f"--mine shows {mine}")
+    for name in ("tenants/red", "tenants"):
+        c.cairn("quota", "rm", f"{c.mount}/{name}", "--default-user")
+
+
 def users_see_only_their_own_usage() -> None:
     mine = listed_for(ANN, c.mount)
     check([(q["type"], q["id"], q["bytes"]["used"]) for q in json.loads(mine)] ==
@@ -350,7 +364,8 @@ with Cluster("quota", replicas=2) as c:
     other = f"{c.root}/other"
     os.mkdir(other)
     c.cairn("mount", c.status()["mds"][0]["addr"], other)
-    as_others = (users_within_one_directory, a_user_is_limited_on_all_mounts, a_group_and_a_default,
+    as_others = (users_within_one_directory, a_confined_key_sees_only_its_own_directory,
+                 a_user_is_limited_on_all_mounts, a_group_and_a_default,
                  users_see_only_their_own_usage) if os.geteuid() == 0 else ()
     for part in (writers_share_the_limit, every_way_to_grow, open_files_learn_of_a_quota, grace_period,
                  preallocated_space_is_kept, slack_returns_after_a_recall, recount_survives_a_kill,

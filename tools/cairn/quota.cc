@@ -1,6 +1,7 @@
 // `cairn quota`: limits for directories, users and groups. See cairn-quota(7).
 #include <CLI/CLI.hpp>
 #include <charconv>
+#include <filesystem>
 #include <iostream>
 #include <map>
 
@@ -168,7 +169,8 @@ Result<void> listMine(const Arguments& a) {
   auto lines = ownUsage(a.path.value_or("."));
   TRY(lines);
   if (lines->empty())
-    std::cerr << "cairn: no user or group has a quota here, so their usage is not counted\n";
+    std::cerr << "cairn: no usage to show: no user or group has a quota here, or the mount has the "
+                 "key of another user\n";
   printReport(std::move(*lines), a.json);
   return {};
 }
@@ -239,6 +241,13 @@ Result<std::vector<Endpoint>> locate(Arguments& a, bool changes) {
   if (!a.path) return a.target.endpoints();
   auto at = mountedPath(*a.path);
   TRY(at);
+  // Only the mount knows the inodes that a view derives. They count in the view's directory.
+  for (std::filesystem::path path = resolved(*a.path);
+       !changes && a.ofOwners() && viewOf(at->ino) > kListView && path != at->mount;) {
+    path = path.parent_path();
+    at = locatePath(path);
+    TRY(at);
+  }
   if (viewOf(at->ino) != 0 && (changes || !a.ofOwners()))
     return fail(Errc::kInvalid, quotedName(*a.path) +
                                     " is inside a snapshot or a view; name an ordinary directory");

@@ -14,6 +14,7 @@
 #include <set>
 
 #include "client/fuse/control.h"
+#include "common/base/snapshot_inodes.h"
 #include "common/base/text.h"
 #include "tools/cairn/command.h"
 
@@ -33,7 +34,7 @@ std::string pathOfAncestor(const std::string& dir, InodeId ancestor, const std::
   for (std::filesystem::path path = resolved(dir); path != mount; path = path.parent_path()) {
     const auto at = locatePath(path);
     if (!at) break;
-    if (at->ino == ancestor) return path;
+    if (liveOf(at->ino) == ancestor) return path;
   }
   return mount;
 }
@@ -72,7 +73,7 @@ Result<std::vector<Line>> ownUsage(const std::string& path) {
   const kj::AutoCloseFd fd(::open(dir.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (fd.get() < 0) return fail(errnoError(errno, quotedName(dir)));
   std::vector<Line> lines, inScope;
-  std::optional<Error> refusal;
+  bool refused = false;
   for (QuotaOwner owner : ownersOfThisProcess()) {
     client::QuotaUsage usage{owner};
     if (::ioctl(fd.get(), client::kOwnerUsage, &usage) == 0) {
@@ -81,9 +82,10 @@ Result<std::vector<Line>> ownUsage(const std::string& path) {
       return fail(Errc::kNotSupported, quotedName(at->mount) +
                                            ": the mount or its metadata server is too old for "
                                            "quotas of users; update them, and mount again");
+    } else if (errno == EPERM) {
+      refused = true;
     } else if (errno != ENOENT) {
-      refusal = errnoError(errno, "the usage of " + owner.text());
-      if (errno != EPERM) return fail(*refusal);
+      return fail(errnoError(errno, "the usage of " + owner.text()));
     }
     client::ScopeUsage scoped{{owner}};
     if (::ioctl(fd.get(), client::kScopeUsage, &scoped) == 0)
@@ -91,8 +93,11 @@ Result<std::vector<Line>> ownUsage(const std::string& path) {
     else if (errno != ENOENT && errno != ENOTTY && errno != EPERM)
       return fail(errnoError(errno, "the usage of " + owner.text()));
   }
-  // A key that is confined to a directory gets only the quotas within that directory.
-  if (refusal && inScope.empty()) return fail(*refusal);
+  if (refused && inScope.empty())
+    return fail(Errc::kPermission,
+                quotedName(at->mount) +
+                    " may not show your usage: a key that is confined to a directory shows only "
+                    "the quotas within that directory; ask an administrator");
   lines.insert(lines.end(), inScope.begin(), inScope.end());
   return lines;
 }
