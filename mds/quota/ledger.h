@@ -58,7 +58,8 @@ class QuotaLedger {
   // Call these two before `child.parent` changes.
   Result<void> attached(const Inode& dir, std::string_view name, const Inode& child);
   Result<void> detached(const Inode& dir, std::string_view name, const Inode& child);
-  // Updates the quota and the scope of the inodes that gained or lost a name, and of the inodes below them.
+  // Updates the quota and the scope of the inodes that gained or lost a name, and of the inodes
+  // below them.
   Result<void> recount();
   // Call for each changed inode. A default Charge stands for an inode that does not exist.
   void transfer(const Charge& before, const Charge& after);

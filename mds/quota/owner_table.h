@@ -59,7 +59,8 @@ inline InodeOwners ownersOf(const Inode& inode) {
   return {{QuotaOwner::user(inode.uid), QuotaOwner::group(inode.gid)}, inode.scope};
 }
 
-// When the first quota of a user or group in the whole filesystem is set, the MDS counts the existing inodes in steps. The inodes with numbers in [from, to) are not counted yet.
+// When the first quota of a user or group in the whole filesystem is set, the MDS counts the
+// existing inodes in steps. The inodes with numbers in [from, to) are not counted yet.
 struct UncountedInodes {
   uint64_t from = 0, to = 0;
 

@@ -23,8 +23,9 @@ class QuotaService {
   // If the mutation brings files under a quota, waits until their buffered writes are committed.
   // Requires: the request holds no name lock and no Claim (mds/server/leases.h).
   Task<Result<void>> prepare(schema::MdsRequest::Reader request, Caller& caller);
-  // Call after a quotaSet or a quotaRemove. If `mutation` names a user or a group in the whole filesystem, waits until all writers know of the new limits and have committed their earlier writes. Requires: as for
-  // prepare().
+  // Call after a quotaSet or a quotaRemove. For the quota of a user or a group in the whole
+  // filesystem, waits until all writers know of the new limits and have committed their earlier
+  // writes. Requires: as for prepare().
   Task<Result<void>> announce(schema::Mutation::Reader mutation, Caller& caller);
   Reservations& reservations() { return reservations_; }
 

@@ -14,9 +14,9 @@
 // in these cases:
 //  - The process starts, or the group is new. `since` becomes the greatest number in the store.
 //  - Old entries are evicted.
-//  - We are joining the group, and the primary sends a *recovery write* to bring a chunk up to date.
-//    That write does not list the mutations that we missed. So we empty the log, and advance `since`
-//    at least to the write's number. No missed mutation of the chunk has a greater number.
+//  - We are joining the group, and the primary sends a *recovery write* to update a chunk. That
+//    write does not list the mutations that we missed. So we empty the log, and advance `since` at
+//    least to the write's number. No missed mutation of the chunk has a greater number.
 //  - We become the primary of an erasure-coded group. A change reaches only some shards, so our log
 //    may lack changes that an earlier primary made.
 //
