@@ -137,7 +137,7 @@ def lost_lock(site: Site, load: Load) -> None:
 def untouched_hosts(site: Site) -> None:
     for host in SERVERS:
         check(site.hosts.path(host, "etc/samba/smb.conf").read_text() == OWN_CONFIGURATION, "the host keeps its smb.conf")
-        found = site.hosts.run(host, "grep -E '^(ann|staff):' /etc/passwd /etc/group; find /var /run/samba -path '*samba/*' -type f; "
+        found = site.hosts.run(host, "grep -E ':(1001|2000):' /etc/passwd /etc/group; find /var /run/samba -path '*samba/*' -type f; "
                                      "grep -rl SECRET /etc /run/cairn-*; journalctl | grep SECRET; true")
         check(not found, f"the host has no account, no state of Samba and no password: {found}")
 
