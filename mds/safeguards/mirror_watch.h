@@ -47,7 +47,7 @@ class MirrorWatch {
     uint64_t pass = 0;
   };
   struct Duty {
-    // kNone if the directory does not send to the named target; kSource if it does, even as a relay.
+    // For a named target: kSource if the directory sends to it, even as a relay; otherwise kNone.
     mirror::Role role = mirror::Role::kNone;
     std::optional<mirror::Progress> received = {};  // set for a relay
   };

@@ -180,7 +180,7 @@ class TargetRound {
     co_return co_await link_.send(Link::kAgreement, encode(agreement_));
   }
 
-  // A resumed, shared or relayed state is older than the round, so the start time moves back by `age`.
+  // A resumed, shared or relayed state is older than the round by `age`.
   void backdate(std::string_view age) {
     startNs_ -= static_cast<WallNs>(std::min<uint64_t>(codec::Decoder(age).varint(), startNs_));
   }

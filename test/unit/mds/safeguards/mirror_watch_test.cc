@@ -127,9 +127,9 @@ TEST_CASE_FIXTURE(MirrorWatchRig, "mirror watch: a relay is not blamed for its s
   note(mirror::Settings{"far", "/home"});
   CHECK(told().contains("vault has no runner"));
   startRunner();
-  CHECK(toldAtLag(3h).contains("vault is over 30min behind"));
   CHECK(toldAtLag(2h).contains("has received no round"));
   CHECK(health.alerts.size() == 1);
+  CHECK(toldAtLag(3h).contains("vault is over 30min behind"));
   ledger = own;
   toldAtLag(1s);
   ledger = route;
