@@ -60,8 +60,9 @@ def objects_are_files() -> None:
     check((head["ETag"], head["ContentType"], head["Metadata"]) == (etag, "image/png", {"by": "me"}), f"a copy keeps metadata: {head}")
     for name in ("x+y", "x y"):
         s3.put_object(Bucket="files", Key=name, Body=name.encode())
-        status, _ = one.signed("PUT", "/files/z", x_amz_copy_source="files/x+y")
-        check(status == 200 and get("files", "z") == name.encode(), f"the source x+y is {name!r}")
+    for source, name in (("x%2By", "x+y"), ("x+y", "x y")):
+        status, _ = one.signed("PUT", "/files/z", x_amz_copy_source=f"files/{source}")
+        check(status == 200 and get("files", "z") == name.encode(), f"the source {source} is {name!r}")
     s3.delete_objects(Bucket="files", Delete={"Objects": [{"Key": k} for k in ("x+y", "x y", "z")]})
 
     c.cairn("snapshot", "create", top, "before")

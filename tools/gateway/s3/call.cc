@@ -281,20 +281,10 @@ HttpFields Call::receipt(const Record& record) const {
   return fields;
 }
 
-// Amazon reads a '+' in this header as a space, and s5cmd relies on that. Clients that do not
-// encode the key mean a plus sign, so that is the second choice.
 Task<Outcome<Object>> Call::copySource(bool withTags) {
-  const std::string header(request.header("x-amz-copy-source"));
-  auto spaced = co_await openSource(replaced(header, "+", "%20"), withTags);
-  if (spaced || !header.contains('+')) co_return spaced;
-  const Code code = spaced.error().code;
-  if (code != kNoSuchKey && code != kNoSuchVersion && code != kAccessDenied) co_return spaced;
-  auto literal = co_await openSource(header, withTags);
-  if (!literal && literal.error().code == kNoSuchKey) co_return spaced;
-  co_return literal;
-}
-
-Task<Outcome<Object>> Call::openSource(std::string header, bool withTags) {
+  // Amazon reads a '+' in this header as a space, and s5cmd relies on that.
+  const std::string spaced = replaced(std::string(request.header("x-amz-copy-source")), "+", "%20");
+  const std::string_view header = spaced;
   const size_t mark = std::min(header.find('?'), header.size());
   auto source =
       parseTarget(header.substr(0, mark), header.substr(std::min(mark + 1, header.size())));

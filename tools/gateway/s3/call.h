@@ -95,8 +95,6 @@ struct Call {
   // request's conditions for the source. If `withTags` is true, also checks that the sender may
   // copy the tags.
   Task<Outcome<Object>> copySource(bool withTags = false);
-  // The same for one reading of that header.
-  Task<Outcome<Object>> openSource(std::string header, bool withTags);
   // Writes all of `source` to `draft` at `offset`. Shares blocks where possible.
   Task<Outcome<void>> copy(const Object& source, File draft, uint64_t offset);
   // The same for a range of a file. Does not check that the file stays unchanged.
