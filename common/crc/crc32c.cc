@@ -13,6 +13,16 @@ namespace cairn {
 
 static_assert(std::endian::native == std::endian::little, "checksums travel as they lie in memory");
 
+namespace {
+// The CPU's own prefetching stops at the end of each page, and each block is a page. Without this,
+// the CRCs of data that is not in the CPU's caches take half as long again.
+void prefetchNextBlock(Bytes rest) {
+  constexpr size_t kCacheLineBytes = 64;
+  for (size_t at = 0; at < std::min<size_t>(rest.size(), kBlockSize); at += kCacheLineBytes)
+    __builtin_prefetch(rest.data() + at, 0, 2);
+}
+}  // namespace
+
 uint32_t crc32c(Bytes bytes) {
   return crc32cExtend(0, bytes);
 }
@@ -45,6 +55,7 @@ std::vector<uint32_t> blockCrcs(uint64_t offset, Bytes bytes) {
   crcs.reserve(bytes.size() / kBlockSize + 2);
   size_t length = std::min<size_t>(bytes.size(), kBlockSize - offset % kBlockSize);
   while (!bytes.empty()) {
+    prefetchNextBlock(bytes.subspan(length));
     crcs.push_back(crc32c(bytes.first(length)));
     bytes = bytes.subspan(length);
     length = std::min<size_t>(bytes.size(), kBlockSize);
@@ -60,6 +71,7 @@ bool blockCrcsMatch(uint64_t offset, Bytes bytes, Bytes crcs) {
     if (crcs.size() - next < sizeof expected) return false;
     std::memcpy(&expected, crcs.data() + next, sizeof expected);  // any alignment
     next += sizeof expected;
+    prefetchNextBlock(bytes.subspan(length));
     if (crc32c(bytes.first(length)) != expected) return false;
     bytes = bytes.subspan(length);
     length = std::min<size_t>(bytes.size(), kBlockSize);

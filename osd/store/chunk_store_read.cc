@@ -56,9 +56,10 @@ Task<Result<void>> ChunkStore::readRun(const ReadData& out, DiskRun run, ChunkId
     co_return cannotRead(chunk, first + run.at, run.count, done.error());
   }
   std::optional<uint32_t> bad;
+  const std::vector<uint32_t> actual = blockCrcs(0, into.bytes());
   for (uint32_t i = 0; i < run.count; ++i) {
     const uint32_t stored = out.crcs[run.at + i];
-    if (crc32c(into.bytes().subspan(i * kBlockSize, kBlockSize)) == stored) {
+    if (actual[i] == stored) {
       bad_.good(run.phys + i);
       continue;
     }
