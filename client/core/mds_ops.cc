@@ -272,7 +272,10 @@ Task<Result<ServerPage>> MdsOps::readdir(InodeId dir, uint64_t cookie, uint32_t 
     const uint64_t serial = body.getLeaseSerial();
     if (body.getDirLease()) leases_.granted(dir, LeaseMode::kRead, serial);
     ServerPage out;
-    for (auto e : body.getReaddir().getEntries()) {
+    const auto entries = body.getReaddir().getEntries();
+    out.page.entries.reserve(entries.size());
+    if (plus) out.attrs.reserve(entries.size());
+    for (auto e : entries) {
       DirEntry entry;
       entry.name = text(e.getName());
       entry.ino = InodeId{e.getIno()};
