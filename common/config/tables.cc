@@ -484,6 +484,9 @@ constexpr Setting kGateway[] = {
      Unit::kPath, ""},
     {"gateway.sftp_sign_in_time", "How long an SFTP client may take to sign in.", Unit::kDuration,
      "60s", kSecond, kHour},
+    {"gateway.sftp_buffer_bytes",
+     "Memory for the buffers of all SFTP sessions. Beyond it, the gateway closes connections.",
+     Unit::kBytes, "4GiB", 16 * kMi, 1 * kTi},
     {"gateway.ldap_servers",
      "URLs of the LDAP servers that know further users, with commas between them: see "
      "cairn-ldap(7).",

@@ -1,5 +1,6 @@
 #!/usr/bin/python3
 """SFTP through cairn-gateway, with OpenSSH and paramiko, beside a mount of the same files."""
+import contextlib
 import json
 import logging
 import os
@@ -147,6 +148,24 @@ def tiny_packets_end_the_connection() -> None:
     owner.stat("/")
 
 
+def buffers_have_a_common_limit() -> None:
+    ignored = struct.pack(">IBI", 1 << 17, 99, 0).ljust(4 + (1 << 17), b"\0")
+    with gateway(c, sftp_buffer_bytes="16MiB", log_level="error") as two:
+        modest, greedy = session(two, "reader"), [session(two, "owner").sock.transport for _ in range(2)]
+        clients = []  # a client that is dropped closes its channel
+        with contextlib.suppress(OSError, EOFError, paramiko.SSHException):
+            for transport in greedy * 9:
+                client = paramiko.SFTPClient.from_transport(transport, 1 << 15)
+                handle = client._request(paramiko.sftp.CMD_OPEN, "d/a", 1, paramiko.SFTPAttributes())[1].get_binary()
+                read = struct.pack(">II", 9, len(handle)) + handle + struct.pack(">QI", 0, 250_000)
+                client._send_packet(paramiko.sftp.CMD_READ, read)
+                clients.append(client)
+                client.sock.settimeout(30)
+                client.sock.sendall(ignored * 9)  # fits into the window
+        eventually(lambda: not all(t.is_active() for t in greedy), "a client that reads no replies loses a connection")
+        check(modest.stat("d/a").st_size == len(DATA), "another user stays connected")
+
+
 def signing_in() -> None:
     guest = connect(one)
     refused("Authentication", guest.auth_publickey, "root", paramiko.Ed25519Key(filename=f"{c.root}/host"))
@@ -214,7 +233,7 @@ with untyped.Cluster("sftp", osds=1, replicas=1, osd_size="512MiB") as c:
     with gateway(c, access_log=str(log), dav_root="/share", dav_listen=dav, dav_users=f"{c.root}/users") as one:
         owner = session(one, "owner")
         for test in (files_go_both_ways, requests_keep_their_order, permissions_apply, users_stay_in_their_directory,
-                     only_sftp_is_served, tiny_packets_end_the_connection, signing_in, a_full_quota_is_explained,
-                     a_closed_file_survives_a_crash, a_stop_waits_for_open_files):
+                     only_sftp_is_served, tiny_packets_end_the_connection, buffers_have_a_common_limit, signing_in,
+                     a_full_quota_is_explained, a_closed_file_survives_a_crash, a_stop_waits_for_open_files):
             untyped.say(test.__name__)
             test()

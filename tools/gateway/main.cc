@@ -215,7 +215,8 @@ Result<void> planSftp(Env& env, const Config& config, Plan& plan) {
   auto keys = sftp::loadHostKeys(config.text("gateway.sftp_host_key"));
   TRY(keys);
   plan.sftp = {config.text("gateway.sftp_root"), *at, *keys,
-               config.duration("gateway.sftp_sign_in_time")};
+               config.duration("gateway.sftp_sign_in_time"),
+               config.bytes("gateway.sftp_buffer_bytes")};
   return planUsers(env, config, "gateway.sftp_users", sftp::kProtocol, plan.sftpUsers, plan);
 }
 
