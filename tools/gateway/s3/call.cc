@@ -283,7 +283,7 @@ HttpFields Call::receipt(const Record& record) const {
 
 Task<Outcome<Object>> Call::copySource(bool withTags) {
   // Amazon reads a '+' in this header as a space, and s5cmd relies on that.
-  const std::string spaced = replaced(std::string(request.header("x-amz-copy-source")), "+", "%20");
+  const std::string spaced = replaced(request.header("x-amz-copy-source"), "+", "%20");
   const std::string_view header = spaced;
   const size_t mark = std::min(header.find('?'), header.size());
   auto source =
