@@ -44,7 +44,7 @@ work_sources += files('cairn/transfer/image_series.cc', 'cairn/transfer/qcow2.cc
 cairn_sources += files('cairn/mirror.cc')
 work_sources += files('cairn/mirror/link.cc', 'cairn/mirror/remote.cc', 'cairn/mirror/report.cc',
   'cairn/mirror/roles.cc', 'cairn/mirror/round.cc', 'cairn/mirror/runner.cc', 'cairn/mirror/serve.cc',
-  'cairn/mirror/routes.cc', 'cairn/mirror/side.cc')
+  'cairn/mirror/routes.cc', 'cairn/mirror/settings.cc', 'cairn/mirror/side.cc')
 
 walk_lib = static_library('cairn_walk', files('cairn/tree_walk.cc'), include_directories: root_inc, kwargs: edge_code)
 cairn_sources += files('cairn/bulk.cc')

@@ -23,9 +23,10 @@ struct Arguments {
 
 using Command = Task<Result<void>>(Env& env, UringReactor& reactor, const Arguments& args);
 
-Command setMirror, promote, demote, allowResync, removeMirror;  // roles.cc
-Command runMirror;                                              // runner.cc
-Command serveRound;                                             // serve.cc
+Command setMirror;                                   // settings.cc
+Command promote, demote, allowResync, removeMirror;  // roles.cc
+Command runMirror;                                   // runner.cc
+Command serveRound;                                  // serve.cc
 // Fails if the mirror has a problem.
 Command reportStatus;  // report.cc
 

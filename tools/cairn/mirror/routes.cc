@@ -118,6 +118,13 @@ Task<Result<Ledger>> routeNotes(Ledger& ledger, std::string name) {
   co_return co_await ledger.annex(kRouteInfix + name);
 }
 
+Task<Result<void>> clearRoute(Ledger& notes) {
+  for (const char* note :
+       {Progress::kNote, Delivered::kNote, kSendingNote, kCoverageNote, kPassingNote})
+    CO_TRY(co_await notes.set(note, ""));
+  co_return {};
+}
+
 Task<Result<void>> withRoutes(Ledger& ledger, RoutesWork work) {
   Site& site = ledger.site;
   auto all = co_await site.fs.lookup(kRootInode, kLedgers);

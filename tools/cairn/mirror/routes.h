@@ -40,6 +40,8 @@ Task<Result<Routes>> loadRoutes(Ledger& ledger);
 std::unexpected<Error> noSuchRoute(const Directory& dir, const std::string& name);
 // Opens the notes of a route. Creates their file if necessary.
 Task<Result<Ledger>> routeNotes(Ledger& ledger, std::string name);
+// Removes the notes about the rounds of a route. Its settings stay.
+Task<Result<void>> clearRoute(Ledger& notes);
 
 using RoutesWork = std::function<Task<Result<void>>(Routes&)>;
 // Runs `work` while no other process changes the settings, chooses a snapshot to send, or prunes.
