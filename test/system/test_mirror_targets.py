@@ -207,8 +207,24 @@ def lost_relay() -> None:
     passed_on("b", "c")
 
 
+def undone_relay() -> None:
+    """An idle round undoes a snapshot that the relay has passed on."""
+    mirror("set", *route("c", "d"))
+    sync("c", "d")
+    mirror("promote", "c")
+    sync("c", "d", "undone")
+    for command in ("demote", "resync"):
+        mirror(command, "c")
+    sync("b", "c")
+    mirror("demote", "d")
+    mirror("run", "--once", *route("c", "d"), fails="has undone")
+    sync("a", "b", "later")
+    for source, target in ("bc", "cd"):
+        passed_on(source, target)
+
+
 with quick_cluster("mirror_targets") as cluster, contextlib.chdir(cluster.mount):
     for part in (second_target, slow_target, failover, failback, removal, moved_target, third_target, busy_demotion,
-                 chain, slow_relay, chain_failback, lost_relay):
+                 chain, slow_relay, chain_failback, lost_relay, undone_relay):
         say(part.__name__)
         part()

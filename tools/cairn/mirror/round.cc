@@ -170,8 +170,13 @@ class SourceRound {
                                           " has no received snapshot to pass on; wait for the "
                                           "next round from its source");
     startNs_ = received.syncedNs;
+    if (newest->name == progress_.snapshot) co_return {};
+    // A stream cannot go back, because the target has a snapshot of that name already.
     if (std::ranges::find(newest, all->end(), progress_.snapshot, &Snapshot::name) != all->end())
-      co_return {};
+      co_return fail(Errc::kBusy, "the target has the snapshot " + quotedName(progress_.snapshot) +
+                                      ", which " + quotedName(ledger_.dir.path) +
+                                      " has undone or not completed; change a file on the source, "
+                                      "so that a new snapshot replaces it");
     name_ = newest->name;
     CO_TRY(co_await notes_.set(kPassingNote, std::to_string(startNs_) + " " + name_));
     co_return co_await notes_.set(kSendingNote, name_);
