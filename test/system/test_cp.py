@@ -248,7 +248,14 @@ def spares_layers() -> None:
                 check("shows files" in told and names("v") == before, f"{source} to {target}: {told}")
             cp("--delete", "v/above/o/sub", "v/a/l :1/apart")
             here("mv v/a v/renamed")
-            check("was renamed" in cp("--delete", "v/above/o", "v/renamed", code=1)["told"], "a renamed layer")
+            check("no longer at" in cp("--delete", "v/above/o", "v/renamed", code=1)["told"], "a renamed layer")
+        os.symlink(f"{v}/renamed", f"{public}/way")
+        with mounted(f"{v}/above/o", *overlay, f"lowerdir={public}/way:{v}/other"):
+            os.remove(f"{public}/way")
+            on_host = os.stat("/proc/self/ns/pid").st_ino == 0xEFFFFFFC and here("stat -fc %T /") != "overlayfs\n"
+            if on_host:
+                check("no longer at" in cp("--delete", "v/above/o", "v/renamed", code=1)["told"], "a removed link")
+            here("unshare --pid --fork ./cairn cp --delete v/above/o v/in-container")
         with mounted(f"{v}/above/o", *overlay, "lowerdir=other:b/upper"):
             check("absolute paths" in cp("--delete", "v/above/o", "v/b", code=1)["told"], "a relative layer")
 

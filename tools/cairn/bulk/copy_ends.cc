@@ -1,5 +1,8 @@
 #include "tools/cairn/bulk/copy_ends.h"
 
+#include <linux/magic.h>
+#include <sys/stat.h>
+#include <sys/vfs.h>
 #include <sys/xattr.h>
 
 #include <algorithm>
@@ -65,9 +68,18 @@ std::string prefixOf(const Node& node) {
   return std::filesystem::path(resolved(node.path())) / "";
 }
 
-// True if the missing absolute `path` would lie on the filesystem of `target`. Only then can a
-// rename have moved it there.
-bool mayHaveMovedInto(std::filesystem::path path, const Node& target) {
+bool inContainer() {
+  constexpr uint64_t kInitialPidNamespace = 0xEFFFFFFC;  // PROC_PID_INIT_INO in Linux
+  struct stat pids{};
+  struct statfs root{};
+  return (::stat("/proc/self/ns/pid", &pids) == 0 && pids.st_ino != kInitialPidNamespace) ||
+         (::statfs("/", &root) == 0 && root.f_type == OVERLAYFS_SUPER_MAGIC);
+}
+
+// True if the layer with the missing absolute `path` may lie in `target`. A container misses all
+// layers that its host has mounted, so there only a rename on the target's filesystem counts.
+bool mayLieIn(std::filesystem::path path, const Node& target) {
+  if (!inContainer()) return true;
   while (path.has_relative_path() && Node(AT_FDCWD, resolved(path)).error != 0)
     path = path.parent_path();
   const Node above(AT_FDCWD, resolved(path));
@@ -92,11 +104,11 @@ Result<void> checkLayers(const Node& directory, const Node& target, const Overla
                   "the overlay " + quotedName(m->directory) + " has the layer " + quotedName(path) +
                       ", which may be in the target; for --delete, mount it with absolute paths");
     const Node layer(AT_FDCWD, resolved(path));
-    if (layer.error == ENOENT && mayHaveMovedInto(path, target))
+    if (layer.error == ENOENT && mayLieIn(path, target))
       return fail(Errc::kInvalid, "the layer " + quotedName(path) + " of the overlay " +
                                       quotedName(m->directory) +
-                                      " was renamed, and may be in the target; for --delete, "
-                                      "mount the overlay again");
+                                      " is no longer at that path, and may be in the target; for "
+                                      "--delete, mount the overlay again with the present paths");
     if (layer.error != 0) continue;
     TRY(checkAbove(layer, target, check));
     const auto shown = openBelow(layer, inside);
