@@ -108,6 +108,15 @@ def keys_stay_in_their_bucket() -> None:
                         ("n" * 256, 400), (".cairn-s3/x", 403), ("d/file?acl=", 501), ("d/file?partNumber=1", 501)):
         check(one.signed("PUT", f"/fence/{key}", b"bad")[0] == status, f"PUT {key} gives {status}")
     refused("NotImplemented", s3.put_object, Bucket="fence", Key="d/file", Body=b"bad", ServerSideEncryption="AES256")
+    refused("NotImplemented", s3.put_bucket_logging, Bucket="fence", BucketLoggingStatus={})
+    refused("ReplicationConfigurationNotFoundError", s3.get_bucket_replication, Bucket="fence")
+    for ask, fixed in ((s3.get_bucket_logging, {}), (s3.get_bucket_accelerate_configuration, {}),
+                       (s3.get_bucket_request_payment, {"Payer": "BucketOwner"}),
+                       (s3.get_bucket_ownership_controls,
+                        {"OwnershipControls": {"Rules": [{"ObjectOwnership": "BucketOwnerEnforced"}]}})):
+        answer = ask(Bucket="fence")
+        del answer["ResponseMetadata"]
+        check(answer == fixed, f"a setting that cannot be changed: {answer}")
     check(get("fence", "d/file") == b"x" and read(f"{c.mount}/secret") == b"secret", "refused requests change nothing")
 
 

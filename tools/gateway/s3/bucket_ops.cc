@@ -27,6 +27,20 @@ std::string ownerHasFullControl() {
   return xml.add("ID", "cairn").close().add("Permission", "FULL_CONTROL").finish();
 }
 
+std::string fixedSetting(const Request& request) {
+  if (request.has("acl")) return ownerHasFullControl();
+  if (request.has("accelerate")) return Xml("AccelerateConfiguration").finish();
+  if (request.has("logging")) return Xml("BucketLoggingStatus").finish();
+  if (request.has("ownershipControls"))
+    return Xml("OwnershipControls")
+        .open("Rule")
+        .add("ObjectOwnership", "BucketOwnerEnforced")
+        .finish();
+  if (request.has("requestPayment"))
+    return Xml("RequestPaymentConfiguration").add("Payer", "BucketOwner").finish();
+  return Xml("LocationConstraint").finish();
+}
+
 // A bucket with object lock is prepared under a hidden name, so it never exists without the lock.
 Task<Result<void>> makeBucketDirectory(Call& call, bool locked) {
   Store& store = call.store;
@@ -117,8 +131,10 @@ Task<Outcome<void>> deleteBucket(Call& call) {
 Task<Outcome<void>> getSetting(Call& call) {
   const Request& request = call.request;
   if (!request.key.empty()) CO_TRY(co_await call.object());
-  if (request.has("acl")) co_return co_await call.replyXml(ownerHasFullControl());
-  co_return co_await call.replyXml(Xml("LocationConstraint").finish());
+  if (request.has("replication"))
+    co_return refuse(Code{"ReplicationConfigurationNotFoundError", 404},
+                     "buckets have no replication rules; see cairn-mirror(7)");
+  co_return co_await call.replyXml(fixedSetting(request));
 }
 
 }  // namespace cairn::s3

@@ -77,6 +77,11 @@ constexpr Route kRoutes[] = {
     {"DELETE", kBucket, "encryption", deleteEncryption, "PutEncryptionConfiguration",
      "change_setting"},
     {"GET", kBucket, "location", getSetting, "GetBucketLocation", "setting"},
+    {"GET", kBucket, "accelerate", getSetting, "GetAccelerateConfiguration", "setting"},
+    {"GET", kBucket, "logging", getSetting, "GetBucketLogging", "setting"},
+    {"GET", kBucket, "ownershipControls", getSetting, "GetBucketOwnershipControls", "setting"},
+    {"GET", kBucket, "replication", getSetting, "GetReplicationConfiguration", "setting"},
+    {"GET", kBucket, "requestPayment", getSetting, "GetBucketRequestPayment", "setting"},
     {"GET", kObject, "acl", getSetting, "GetObjectAcl", "setting"},
 };
 
