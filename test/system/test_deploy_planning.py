@@ -182,6 +182,11 @@ def wrong_shares() -> None:
     site.refuses(text + '[shares.DOCS]\naddress = "s3"\nusers = ["bob"]', "the same name for SMB")
     site.refuses(text + S3.replace("s3", "other").replace(".100", ".101")
                  + '[shares.inner]\naddress = "other"\npath = "/docs/inner"\nusers = ["bob"]', "give them the same address")
+    inner = '[shares.inner]\naddress = "s3"\npath = "/docs/inner"\n'
+    site.refuses(text + inner + 'read_only_users = ["ann"]', "ann could change its files")
+    site.refuses(text + 'read_only_users = ["bob"]\n' + inner + 'users = ["ann"]', "bob could read its files")
+    site.parts(text + inner + 'users = ["ann", "bob"]')
+    site.parts(text + inner.replace("/inner", "") + 'read_only_users = ["bob"]')
 
 
 def shares() -> None:

@@ -1,5 +1,6 @@
 """Reads the tables [shares.NAME], [smb_users.NAME] and [smb_groups] of the cluster file. No message shows a password."""
 import itertools
+import os
 import re
 from collections.abc import Collection
 from dataclasses import dataclass
@@ -15,7 +16,8 @@ ALL_USERS, ALL_USERS_GID = "smb-users", 64445
 NOBODY = 65534
 # Samba computes a user's RID as 2 * uid + 1000, in 32 bits.
 MAX_ID = 2_000_000_000
-RESERVED_ACCOUNTS = ("root", "nobody", "nogroup", "everyone", ALL_USERS)
+# "None" is Samba's name for the group with the RID 513.
+RESERVED_ACCOUNTS = ("root", "nobody", "nogroup", "everyone", "none", ALL_USERS)
 RESERVED_SHARES = ("global", "globals", "homes", "printers")
 
 
@@ -43,6 +45,10 @@ class ShareSpec:
     path: str
     writers: list[str]  # names of users, in the order of the file
     readers: list[str]
+
+    @property
+    def where(self) -> str:
+        return f"[shares.{self.name}]"
 
 
 def check_name(where: str, name: str) -> None:
@@ -111,14 +117,24 @@ def share_of(name: str, table: dict[str, Any], addresses: Collection[str], accou
     return ShareSpec(name, address, path, writers, readers)
 
 
+def check_overlap(outer: ShareSpec, inner: ShareSpec) -> None:
+    """The two may have the same path."""
+    if outer.address != inner.address and outer.writers + inner.writers:
+        raise Failure(f"{outer.where} and {inner.where} overlap, so two users could edit one document at once; "
+                      "give them the same address")
+    for action, allowed, reaching in (("change", inner.writers, outer.writers),
+                                      ("read", inner.writers + inner.readers, outer.readers)):
+        if outer.path != inner.path and (others := [user for user in reaching if user not in allowed]):
+            raise Failure(f"{inner.where} lies in {outer.where}, through which {others[0]} could {action} its files; "
+                          f"give that user the same access in {inner.where}, or choose another path")
+
+
 def shares_of(tables: dict[str, Any], addresses: Collection[str], accounts: Accounts) -> list[ShareSpec]:
     shares = [share_of(name, value_of("[shares]", tables, name, dict[str, Any]()), addresses, accounts)
               for name in sorted(tables)]
-    for first, second in itertools.combinations(shares, 2):
-        both = f"[shares.{first.name}] and [shares.{second.name}]"
+    for first, second in itertools.permutations(shares, 2):
         if first.address == second.address and first.name.lower() == second.name.lower():
-            raise Failure(f"{both} are the same name for SMB; rename one")
-        outer, inner = sorted(share.path.rstrip("/") + "/" for share in (first, second))
-        if first.address != second.address and inner.startswith(outer) and first.writers + second.writers:
-            raise Failure(f"{both} overlap, so two users could edit one document at once; give them the same address")
+            raise Failure(f"{first.where} and {second.where} are the same name for SMB; rename one")
+        if os.path.commonpath([first.path, second.path]) == first.path:
+            check_overlap(first, second)
     return shares

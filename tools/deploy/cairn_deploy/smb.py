@@ -45,8 +45,9 @@ wait $!
 # Beyond the example of cairn-shares(7):
 # - With the backend smbpasswd, a user's SID follows from the uid, not from the order in which users were added.
 # - With "sync always", a write is durable when it is acknowledged. Linux reopens its files after a takeover, and would
-#   not notice that earlier writes are lost.
+#   not notice that earlier writes are lost. Samba does not apply this setting to a server-side copy.
 # - A password that a client has changed would be lost in a takeover, so the script refuses each change.
+# - Debian's Samba would also serve the host's own directories that `net usershare` has shared.
 SERVER = """\
 [global]
 server role = standalone server
@@ -61,6 +62,7 @@ server multi channel support = no
 passdb backend = smbpasswd:/run/samba/{passwords}
 check password script = /bin/false
 restrict anonymous = 2
+usershare max shares = 0
 private dir = /run/samba
 lock directory = /run/samba
 state directory = /run/samba
