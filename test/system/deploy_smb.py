@@ -33,6 +33,7 @@ path = "/projects/private"
 users = ["ann"]
 """
 OWN_CONFIGURATION = "[global]\nsyntax error\n"
+USERSHARE = "#VERSION 2\npath=/srv\ncomment=\nusershare_acl=S-1-1-0:F\nguest_ok=n\nsharename=own\n"
 RIVAL = ('import fcntl, signal; file = open("/mnt/cairn/files/slots", "r+"); fcntl.lockf(file, fcntl.LOCK_EX); '
          'open("/srv/locked", "w"); signal.pause()')
 CIFS_MODULES = "cifs cmac hmac sha512_generic gcm ghash-generic ccm ctr ecb nls_utf8"
@@ -88,6 +89,7 @@ def access(site: Site) -> None:
     check("Username" in status, f"smbstatus works: {status}")
     smb(site, "ann", "put first mine", "private")
     smb(site, "bob", "ls", "private", "ACCESS_DENIED")
+    smb(site, "bob", "ls", "own", "BAD_NETWORK_NAME")
     smb(site, "%", "ls", refusal="ACCESS_DENIED")
     smb(site, "ann%wrong", "ls", refusal="LOGON_FAILURE")
     smb(site, "eve", "put first hers", refusal="ACCESS_DENIED")
@@ -101,22 +103,41 @@ def access(site: Site) -> None:
     smb(site, "eve", "get guarded -", refusal="ACCESS_DENIED")
 
 
+def failing_standbys(site: Site) -> None:
+    first = holder(site.hosts, IP)
+    standbys = SERVERS.replace(first, "")
+    for host in standbys:
+        site.hosts.run(host, "ln -s /bin/false /usr/local/sbin/smbd")
+    site.change("staff = 2000", "staff = 2000\nmore = 2001")
+    told = site.deploy("apply", "--yes", code=1)
+    check("Samba has ended" in told and "gave up" not in told, "the run ends at once, and names the cause")
+    eventually(lambda: "StatusText=holds the address\n" in site.hosts.run(first, "systemctl show cairn-address-nas"),
+               "the old holder serves again")
+    for host in standbys:
+        site.hosts.run(host, "rm /usr/local/sbin/smbd")
+    apply(site)
+    settle(site)
+
+
 def changes(site: Site, load: Load) -> None:
     old, PASSWORDS["eve"] = PASSWORDS["eve"], "SECRET-4"
     PASSWORDS["abe"] = "SECRET-5"
-    site.change("[smb_users]", '[smb_users]\nabe = { uid = 1000, password = { copy = "abe" } }')
+    abe = 'abe = { uid = 1000, groups = ["staff"], password = { copy = "abe" } }\n'
+    site.change("[smb_users]\n", "[smb_users]\n" + abe)
     site.text += '[exports.files]\naddress = "nas"\nclients = ["192.0.2.0/24"]\n'
     with load.measured("a password, a user and an export are new"):
         apply(site)
     smb(site, f"eve%{old}", "ls", refusal="LOGON_FAILURE")
+    smb(site, "abe", "ls")
     access(site)
     site.hosts.run("a", "mv /mnt/cairn/projects /mnt/cairn/away")
     eventually(lambda: "cannot serve /projects/private" in site.deploy("plan"), "a missing directory is reported")
     site.hosts.run("a", "mv /mnt/cairn/away /mnt/cairn/projects")
     settle(site)
-    site.text = site.text[:site.text.index("[exports")]
-    with load.measured("the export is removed"):
+    site.text = site.text[:site.text.index("[exports")].replace(abe, "")
+    with load.measured("the export and a user are removed"):
         apply(site)
+    smb(site, "abe", "ls", refusal="LOGON_FAILURE")
 
 
 def lost_lock(site: Site, load: Load) -> None:
@@ -137,7 +158,8 @@ def lost_lock(site: Site, load: Load) -> None:
 def untouched_hosts(site: Site) -> None:
     for host in SERVERS:
         check(site.hosts.path(host, "etc/samba/smb.conf").read_text() == OWN_CONFIGURATION, "the host keeps its smb.conf")
-        found = site.hosts.run(host, "grep -E ':(1001|2000):' /etc/passwd /etc/group; find /var /run/samba -path '*samba/*' -type f; "
+        found = site.hosts.run(host, "grep -E ':(1001|2000):' /etc/passwd /etc/group; "
+                                     "find /var /run/samba -path '*samba/*' -type f ! -name own; "
                                      "grep -rl SECRET /etc /run/cairn-*; journalctl | grep SECRET; true")
         check(not found, f"the host has no account, no state of Samba and no password: {found}")
 
@@ -148,10 +170,13 @@ def main() -> None:
     make_packages(hosts.root / "packages", "first")
     for host in SERVERS:
         put(hosts.path(host, "etc/samba/smb.conf"), OWN_CONFIGURATION)
+        put(hosts.path(host, "var/lib/samba/usershares/own"), USERSHARE)
+        hosts.path(host, "var/lib/samba/usershares").chmod(0o1770)
     guest = Guest(hosts.root, hosts.machines.ns("switch"), 50)
     site = Site(hosts, FILE)
     refusals(site)
     apply(site)
+    failing_standbys(site)
     first_use(site)
     access(site)
     untouched_hosts(site)

@@ -40,6 +40,11 @@ def serves(status: str) -> bool:
     return status == HOLDS or status.startswith(LACKS)
 
 
+def server_failure(service: Service, status: str) -> Failure:
+    """keepalived logs several lines after the cause."""
+    return Failure(f"{service.host.name}: {status.removeprefix(UNHEALTHY)}:\n{service.log(20)}")
+
+
 def has_own_keepalived(host: Host) -> bool:
     """RHEL's package comes with an example as its configuration, and leaves its unit disabled."""
     if not host.read(OWN_CONFIGURATION).strip():
@@ -72,10 +77,16 @@ class Address:
     def statuses(self) -> dict[str, str]:
         return {service.host.name: status_of(service) for service in self.services}
 
-    def absence(self) -> str:
+    def absence(self, failed: set[str]) -> str:
+        """Fails as soon as each running host has `failed` to serve, because the clients are waiting."""
         statuses = self.statuses()
         if any(map(serves, statuses.values())):
             return ""
+        for service in self.services:
+            if (status := statuses[service.host.name]).endswith(FAILED):
+                failed.add(service.host.name)
+                if all(host in failed or statuses[host] == STOPPED for host in statuses):
+                    raise server_failure(service, status)
         return f"no host serves {self}: " + "; ".join(f"{host}: {status}" for host, status in statuses.items())
 
     def leave(self, service: Service) -> None:
@@ -84,7 +95,7 @@ class Address:
         service.stop()
         if held and has_standby:
             try:
-                wait_while(self.absence)
+                wait_while(partial(self.absence, set()))
             except Failure:
                 service.host.attempt("systemctl", "start", service.unit)
                 raise
@@ -99,7 +110,7 @@ class Address:
             raise Failure(f"{' and '.join(rivals)} both took {self}, so it was stopped on {service.host.name}; "
                           "let VRRP (IP protocol 112) pass between them")
         if status.endswith(FAILED):
-            raise Failure(f"{service.host.name}: {status.removeprefix(UNHEALTHY)}:\n{service.log()}")
+            raise server_failure(service, status)
         return "" if serves(status) or status == STANDS_BY else f"{service.host.name}: {service.unit}: {status}"
 
     def join(self, service: Service) -> None:

@@ -92,7 +92,7 @@ class Service:
 
     def write(self, path: str, text: str) -> None:
         owner = "cairn" if path in self.copies and not self.unit.endswith(".mount") else "root"
-        content = base64.b64decode(text) if is_binary(path) else text
+        content: str | bytes = base64.b64decode(text) if is_binary(path) else text
         self.host.write(path, content, 0o644 if path in self.files else 0o600, owner=owner)
 
     def write_files(self) -> None:
@@ -181,9 +181,9 @@ class Service:
             raise
         self.configured()
 
-    def log(self) -> str:
+    def log(self, lines: int = 6) -> str:
         self.host.attempt("journalctl", "--sync")
-        return self.host.attempt("journalctl", "-q", "-ocat", "-n6", "-u", self.unit).output.rstrip()
+        return self.host.attempt("journalctl", "-q", "-ocat", f"-n{lines}", "-u", self.unit).output.rstrip()
 
     def wait_while(self, obstacle: Callable[[], str], seconds: float | None = 120) -> None:
         """Like steps.wait_while(), but fails as soon as the unit has ended."""
