@@ -149,6 +149,7 @@ class FuseEdge {
   SuccessorHooks successor;
   bool ignoresCase = false;                 // the mount option nocase
   std::optional<LocalUser> squashesRootTo;  // see root_squash.h
+  bool synchronous = false;                 // the mount option `sync`
   // Serves until the kernel ends the mount or quit() is called. Then calls `onGone`, and completes
   // every request that was already read.
   Task<void> serve(std::function<void()> onGone);

@@ -99,6 +99,15 @@ Task<Result<void>> replySeek(fuse_req_t request, Task<Result<uint64_t>> task) {
   co_return Result<void>{};
 }
 
+// With the mount option `sync`, the kernel sends an FSYNC after a write, but not after a copy or
+// an fallocate.
+template <class T>
+Task<Result<T>> durableIfSync(FuseEdge& e, std::shared_ptr<Handle> file, Task<Result<T>> change) {
+  auto done = co_await std::move(change);
+  if (done && e.synchronous) CO_TRY(co_await e.fs.fsync(std::move(file)));
+  co_return done;
+}
+
 Task<Result<void>> replyCopied(fuse_req_t request, Task<Result<uint64_t>> task) {
   auto n = co_await std::move(task);
   CO_TRY(n);
@@ -168,9 +177,10 @@ void release(fuse_req_t r, fuse_ino_t, fuse_file_info* info) {
 void fallocate(fuse_req_t r, fuse_ino_t, int mode, off_t offset, off_t length,
                fuse_file_info* info) {
   auto& e = FuseEdge::of(r);
-  e.run(r, "fallocate",
-        replyDone(r, e.fs.fallocate(handleOf(r, info), mode, static_cast<uint64_t>(offset),
-                                    static_cast<uint64_t>(length), !Asker(r).isRoot())));
+  const auto file = handleOf(r, info);
+  auto change = e.fs.fallocate(file, mode, static_cast<uint64_t>(offset),
+                               static_cast<uint64_t>(length), !Asker(r).isRoot());
+  e.run(r, "fallocate", replyDone(r, durableIfSync(e, file, std::move(change))));
 }
 
 void lseek(fuse_req_t r, fuse_ino_t, off_t offset, int whence, fuse_file_info* info) {
@@ -187,9 +197,10 @@ void copyFileRange(fuse_req_t r, fuse_ino_t, off_t inOffset, fuse_file_info* in,
     fuse_reply_err(r, EXDEV);  // the kernel then copies through its page cache
     return;
   }
-  e.run(r, "copy_file_range",
-        replyCopied(r, e.fs.copyRange(handleOf(r, in), static_cast<uint64_t>(inOffset),
-                                      handleOf(r, out), at, length, !Asker(r).isRoot())));
+  const auto file = handleOf(r, out);
+  auto copy = e.fs.copyRange(handleOf(r, in), static_cast<uint64_t>(inOffset), file, at, length,
+                             !Asker(r).isRoot());
+  e.run(r, "copy_file_range", replyCopied(r, durableIfSync(e, file, std::move(copy))));
 }
 
 }  // namespace

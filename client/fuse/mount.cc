@@ -376,6 +376,7 @@ Task<Result<void>> runMount(Env& env, UringReactor& reactor, MountOptions option
     FuseEdge edge(env, reactor, **fs, *top, memory.get());
     edge.ignoresCase = options.given.ignoresCase;
     edge.squashesRootTo = given.squashesRootTo;
+    edge.synchronous = (options.given.flags & MS_SYNCHRONOUS) != 0;
     outcome = mountOrTakeOver(edge, options);
     if (outcome) {
       probe.edge = &edge;

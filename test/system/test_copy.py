@@ -1,9 +1,12 @@
 #!/usr/bin/env python3
 """copy_file_range shares the blocks of its source: no space is taken until one of the two is changed, and then each has what is its own."""
+import contextlib
 import os
+import signal
 
 import stores
 from harness import Cluster, check, eventually, say, sh
+from view_tools import another_mount
 
 MIB = 1 << 20
 SIZE = 200 * MIB + 12345  # four chunks, and an end inside a block
@@ -93,6 +96,22 @@ with Cluster("copy", osds=3, replicas=2) as c:
     c.check_stores()
     c.up()
     checks("after a restart")
+
+    say("on a mount with the option sync, a copy is durable before its file is closed")
+    with another_mount(c, "sync", "-o", "sync") as synchronous:
+        pid = int(sh(["pgrep", "-f", f"cairn.* {synchronous}$"]))
+        source = os.open(f"{synchronous}/original", os.O_RDONLY)
+        copied, extended = (os.open(f"{synchronous}/{name}", os.O_WRONLY | os.O_CREAT) for name in ("copied", "extended"))
+        length = os.copy_file_range(source, copied, MIB + 5)
+        os.posix_fallocate(extended, 0, 5000)
+        os.kill(pid, signal.SIGKILL)
+        for fd in (source, copied, extended):
+            with contextlib.suppress(OSError):
+                os.close(fd)
+    with open(f"{m}/copied", "rb") as f:
+        check(length > 0 and f.read() == twins["original"].data[:length], "the acknowledged copy is lost")
+    check(os.path.getsize(f"{m}/extended") == 5000, "the acknowledged fallocate is lost")
+    sh(f"rm {m}/copied {m}/extended")
 
     say("delete the source, then the copies")
     os.remove(f"{m}/original")

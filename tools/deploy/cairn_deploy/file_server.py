@@ -150,10 +150,12 @@ class Term:
     def mount_cairn(self) -> None:
         self.choose_key()
         os.makedirs(self.top, exist_ok=True)
+        # Samba's "sync always" leaves out server-side copies.
+        options = MOUNT_OPTIONS + (",sync" if "smb" in self.protocols else "")
         ours, theirs = os.pipe()
         self.mount = subprocess.Popen(
             ["cairn", "mount", "--foreground", "--config", "/dev/null", "--set", f"client.key={self.run}/key",
-             "-o", MOUNT_OPTIONS, "--ready-fd", str(theirs), ",".join(self.servers), self.top],
+             "-o", options, "--ready-fd", str(theirs), ",".join(self.servers), self.top],
             pass_fds=[theirs], stdout=sys.stderr)
         os.close(theirs)
         if not os.read(ours, 100).startswith(b"ready"):
