@@ -220,11 +220,13 @@ class Term:
         return False
 
     def watch_answers(self, protocol: str) -> None:
+        """A hung server causes no event, so it is asked once a second. Each answer extends its deadline."""
+        awaited = f"{SERVERS[protocol]}'s answer"
+        self.deadlines[awaited] = now() + ANSWER_SECONDS
         while True:
-            self.deadlines[f"{SERVERS[protocol]}'s answer"] = now() + ANSWER_SECONDS
             time.sleep(1)
-            while not self.answers(protocol):
-                time.sleep(1)
+            if self.answers(protocol):
+                self.deadlines[awaited] = now() + ANSWER_SECONDS
 
     def launch(self, protocol: str) -> None:
         command = {"nfs": ["ganesha.nfsd", "-F", "-L", "STDERR", "-f", f"{self.directory}/ganesha",
