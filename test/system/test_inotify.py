@@ -61,6 +61,8 @@ def expect(command: str, wanted: str, *also_watched: str) -> None:
     with listening(*also_watched):
         with late():
             far(command)
+            # A small file counts as open until its data is stored, so the empty mark could overtake it.
+            c.cairn("sync", c.mount)
         found = "; ".join(events())
         check(found == wanted, f"{command}: {found}")
 
