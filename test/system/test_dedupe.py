@@ -97,6 +97,14 @@ def parts_of_files() -> None:
         check([os.pread(file.fileno(), len(data), at) for at in (0, CHUNK)] == [same_checksum, more], "the file has changed")
 
 
+def zeros_in_a_snapshot() -> None:
+    top = directory("zeros")
+    for name in ("first", "second"):
+        write(top / name, bytes(MIB))
+    c.cairn("snapshot", "create", top, "old")
+    check(dedupe(top)["bytes_freed"] == MIB and stored(top / ".snap/old/second") == bytes(MIB), "the zeros are shared")
+
+
 def hidden_differences() -> None:
     top, data = directory("hidden"), os.urandom(16 * BLOCK)
     for name in ("plain", "reserving"):
@@ -203,8 +211,8 @@ with Cluster("dedupe", replicas=2, osd_size="512MiB") as c:
     eventually(c.whole, "the pools are ready")
     frees_space("default", 2)
     frees_space("coded", 1.5)
-    for part in (parts_of_files, hidden_differences, damaged_original, two_families, beside_a_writer, keys, full_pool,
-                 refusals):
+    for part in (parts_of_files, zeros_in_a_snapshot, hidden_differences, damaged_original, two_families, beside_a_writer,
+                 keys, full_pool, refusals):
         say(part.__name__)
         part()
     sh(["umount", other])

@@ -156,7 +156,7 @@ Task<Result<void>> ChunkCopy::share(ChunkId original, std::unordered_set<ChunkId
   if (!cloned && cloned.error().code == Errc::kStale)
     co_return fail(Errc::kNotFound, "its original was removed or replaced meanwhile");
   CO_TRY(cloned);
-  to_.written = true;
+  to_.written = from_.written;
   auto stored = co_await storedRanges(link_, to_);
   CO_TRY(stored);
   const uint32_t end = std::max(end_, stored->end);
@@ -165,6 +165,7 @@ Task<Result<void>> ChunkCopy::share(ChunkId original, std::unordered_set<ChunkId
     CO_TRY(pieces);
     if (!haveSameBytes(pieces->first, pieces->second))
       co_return fail(Errc::kNotFound, "the comparison with its original found a difference");
+    to_.written = to_.written || !haveSameBytes(pieces->first, {});
     CO_TRY(co_await step());
   }
   if (checked.contains(original)) co_return Result<void>{};
