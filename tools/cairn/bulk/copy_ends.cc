@@ -1,18 +1,17 @@
 #include "tools/cairn/bulk/copy_ends.h"
 
-#include <linux/magic.h>
-#include <sys/stat.h>
-#include <sys/vfs.h>
 #include <sys/xattr.h>
 
 #include <algorithm>
 #include <filesystem>
+#include <fstream>
 
 #include "client/fuse/mount_table.h"
 #include "client/views/views.h"
 #include "common/base/snapshot_inodes.h"
 #include "common/base/text.h"
 #include "tools/cairn/bulk/exclusion.h"
+#include "tools/cairn/bulk/layer_files.h"
 #include "tools/cairn/command.h"
 
 namespace cairn::tools::bulk {
@@ -68,25 +67,17 @@ std::string prefixOf(const Node& node) {
   return std::filesystem::path(resolved(node.path())) / "";
 }
 
-bool inContainer() {
-  constexpr uint64_t kInitialPidNamespace = 0xEFFFFFFC;  // PROC_PID_INIT_INO in Linux
-  struct stat pids{};
-  struct statfs root{};
-  return (::stat("/proc/self/ns/pid", &pids) == 0 && pids.st_ino != kInitialPidNamespace) ||
-         (::statfs("/", &root) == 0 && root.f_type == OVERLAYFS_SUPER_MAGIC);
-}
-
-// True if the layer with the missing absolute `path` may lie in `target`. A container misses all
-// layers that its host has mounted, so there only a rename on the target's filesystem counts.
-bool mayLieIn(std::filesystem::path path, const Node& target) {
-  if (!inContainer()) return true;
-  while (path.has_relative_path() && Node(AT_FDCWD, resolved(path)).error != 0)
-    path = path.parent_path();
-  const Node above(AT_FDCWD, resolved(path));
-  return above.device() == target.device() || (isOnCairn(above) && isOnCairn(target));
+// True if an overlay can take the attributes of a file from one layer, and its data from another.
+bool splitsFiles(const client::MountLine& overlay) {
+  const std::string& options = overlay.options;  // lacks those that have their default
+  if (options.contains(",metacopy=on") || options.contains(",datadir+=") || options.contains("::"))
+    return true;
+  return !options.contains(",metacopy=off") &&
+         std::ifstream("/sys/module/overlay/parameters/metacopy").get() == 'Y';
 }
 
 // If `directory` is on an overlay, calls `check` for each overlap of `target` with the layers.
+// Sees only the layers that are still at their paths, but also those that show no file.
 // A layer can be on another overlay; Linux stacks at most two.
 Result<void> checkLayers(const Node& directory, const Node& target, const OverlapCheck& check,
                          int levels = 2) {
@@ -99,17 +90,8 @@ Result<void> checkLayers(const Node& directory, const Node& target, const Overla
   const std::string inside =
       m->root / std::filesystem::path(prefixOf(directory)).lexically_relative(m->directory);
   for (const std::string& path : client::overlayLayers(*m)) {
-    if (!path.starts_with('/'))
-      return fail(Errc::kInvalid,
-                  "the overlay " + quotedName(m->directory) + " has the layer " + quotedName(path) +
-                      ", which may be in the target; for --delete, mount it with absolute paths");
     const Node layer(AT_FDCWD, resolved(path));
-    if (layer.error == ENOENT && mayLieIn(path, target))
-      return fail(Errc::kInvalid, "the layer " + quotedName(path) + " of the overlay " +
-                                      quotedName(m->directory) +
-                                      " is no longer at that path, and may be in the target; for "
-                                      "--delete, mount the overlay again with the present paths");
-    if (layer.error != 0) continue;
+    if (!path.starts_with('/') || layer.error != 0) continue;
     TRY(checkAbove(layer, target, check));
     const auto shown = openBelow(layer, inside);
     if (shown->type() != S_IFDIR) continue;
@@ -118,6 +100,26 @@ Result<void> checkLayers(const Node& directory, const Node& target, const Overla
     TRY(checkLayers(*shown, target, check, levels - 1));
   }
   return {};
+}
+
+// `sourceMounts` are the top of the source, and the mount points below it.
+Result<void> checkOverlays(const std::vector<std::string>& sourceMounts, const Node& target,
+                           const CopyOptions& options) {
+  const auto table = client::mountTable();
+  std::vector<std::string> overlays;
+  for (const std::string& path : sourceMounts) {
+    const Node top(AT_FDCWD, path);
+    const auto m =
+        std::ranges::find(table, std::to_string(top.status.stx_mnt_id), &client::MountLine::id);
+    if (m == table.end() || m->type != "overlay" || top.device() == target.device()) continue;
+    if (splitsFiles(*m) && m->directory != "/" && !options.maxDelete)
+      return fail(Errc::kInvalid,
+                  "the overlay " + quotedName(m->directory) +
+                      " has metacopy or data-only layers, so --delete cannot recognise its files; "
+                      "check that no layer lies in the target, and add --max-delete");
+    overlays.push_back(path);
+  }
+  return checkHoldsNoLayerFile(options, overlays);
 }
 
 // The top bit of the number marks the entries that a view derives.
@@ -222,7 +224,7 @@ Result<CopyEnds> findEnds(std::string source, std::string target) {
 }
 
 Result<void> checkSourceIsOutside(const CopyEnds& ends, const Node& target,
-                                  const std::vector<std::string>& excluded) {
+                                  const CopyOptions& options) {
   const auto refusing = [&](const std::string& path) {
     return [&](const Node&, bool overlaps) -> Result<void> {
       if (!overlaps) return {};
@@ -234,15 +236,18 @@ Result<void> checkSourceIsOutside(const CopyEnds& ends, const Node& target,
   if (isInSnapshots(*ends.top) && top.starts_with(snapshots) && top != snapshots) return {};
   TRY(checkAbove(*ends.top, target, refusing(ends.source)));
   TRY(checkLayers(*ends.top, target, refusing(ends.source)));
+  std::vector<std::string> mounts{ends.source};
   for (const client::MountLine& m : client::mountTable()) {
-    if (!m.directory.starts_with(top) || liesInExcluded(excluded, m.directory.substr(top.size())))
+    if (!m.directory.starts_with(top) ||
+        liesInExcluded(options.excluded, m.directory.substr(top.size())))
       continue;
     const Node mounted(AT_FDCWD, m.directory);
     TRY(refusing(m.directory)(mounted, isMountedFrom(mounted, target)));
     TRY(checkAbove(target, mounted, refusing(m.directory)));
     if (m.type == "overlay") TRY(checkLayers(mounted, target, refusing(m.directory)));
+    mounts.push_back(m.directory);
   }
-  return {};
+  return checkOverlays(mounts, target, options);
 }
 
 bool leadsInto(int directory, const std::string& link, const Node& copy) {

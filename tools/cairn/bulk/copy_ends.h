@@ -2,6 +2,7 @@
 // unsafe, for example if TARGET is inside SOURCE.
 #pragma once
 
+#include "tools/cairn/bulk/commands.h"
 #include "tools/cairn/bulk/node.h"
 
 namespace cairn::tools::bulk {
@@ -28,7 +29,7 @@ Result<void> checkTakesCopies(const Node& directory, const std::string& path);
 
 // Fails if a removal in `target`, the existing top of the copy, could remove a part of the source.
 Result<void> checkSourceIsOutside(const CopyEnds& ends, const Node& target,
-                                  const std::vector<std::string>& excluded);
+                                  const CopyOptions& options);
 // True if a symbolic link of the source leads to `copy`, or below it. People leave such a link when
 // they move data to the target by hand, so `copy` then holds the only data.
 bool leadsInto(int directory, const std::string& link, const Node& copy);

@@ -219,7 +219,7 @@ Result<Pruned> pruneTarget(const CopyOptions& options, const CopyEnds& ends,
   using enum Pruner::Mode;
   const Node target(ends.parent->fd(), ends.name);
   if (!options.deletes || target.type() != S_IFDIR) return Pruned{};
-  TRY(checkSourceIsOutside(ends, target, options.excluded));
+  TRY(checkSourceIsOutside(ends, target, options));
   const auto walk = [&](Pruner::Mode mode) { return Pruner(options, ends, onChange, mode).run(); };
   // An empty source is most often a mount point without its filesystem.
   const bool limited = options.maxDelete || isEmptyDirectory(*ends.top);
