@@ -202,6 +202,8 @@ def lost_relay() -> None:
     write("a/direct", b"new")
     passed_on("a", "c")
     mirror("run", "--once", *route("b", "c"), fails="let it catch up")
+    mirror("resync", "c")
+    sync("b", "c")  # c keeps the undone snapshot, which b gets next
     sync("a", "b")
     mirror("rm", "a", "--name=c")
     passed_on("b", "c")
@@ -218,7 +220,7 @@ def undone_relay() -> None:
     sync("b", "c")
     mirror("demote", "d")
     mirror("run", "--once", *route("c", "d"), fails="has undone")
-    sync("a", "b", "later")
+    sync("a", "b")
     for source, target in ("bc", "cd"):
         passed_on(source, target)
 

@@ -234,8 +234,8 @@ Task<Result<void>> forget(Ledger& ledger) {
   if (member->role != Role::kSource) CO_TRY(co_await unprotect(ledger));
   CO_TRY(co_await transfer::discardSpool(ledger));
   CO_TRY(co_await clearRoute(ledger));
-  CO_TRY(co_await clearNotes(
-      ledger, {Settings::kNote, kResyncNote, Membership::kNote, kFenceNote, kViaNote, kRelayNote}));
+  CO_TRY(co_await clearNotes(ledger, {Settings::kNote, kResyncNote, Membership::kNote, kFenceNote,
+                                      kViaNote, kRelayNote, kOutdatedNote}));
   std::cout << quotedName(ledger.dir.path)
             << " has left its mirror; its files and snapshots stay\n";
   co_return {};

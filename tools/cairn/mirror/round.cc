@@ -45,6 +45,8 @@ class SourceRound {
     if (relays_ && !resumed) CO_TRY(co_await locked(&SourceRound::chooseReceived));
     auto idle = co_await isIdle(*agreed);
     CO_TRY(idle);
+    // Only a relay is idle then, because it takes no snapshots. It asks its source for one.
+    if (*idle && !agreed->current) CO_TRY(co_await ledger_.set(kOutdatedNote, base));
     if (resumed)
       CO_TRY(co_await sendRest(*resumed, base));
     else if (*idle)
@@ -175,8 +177,8 @@ class SourceRound {
     if (std::ranges::find(newest, all->end(), progress_.snapshot, &Snapshot::name) != all->end())
       co_return fail(Errc::kBusy, "the target has the snapshot " + quotedName(progress_.snapshot) +
                                       ", which " + quotedName(ledger_.dir.path) +
-                                      " has undone or not completed; change a file on the source, "
-                                      "so that a new snapshot replaces it");
+                                      " has undone or not completed; the next rounds from the "
+                                      "source bring a new snapshot that replaces it");
     name_ = newest->name;
     CO_TRY(co_await notes_.set(kPassingNote, std::to_string(startNs_) + " " + name_));
     co_return co_await notes_.set(kSendingNote, name_);

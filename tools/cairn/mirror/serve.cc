@@ -274,6 +274,20 @@ class TargetRound {
         quotedName(to_.path));
   }
 
+  // True if the directory still equals the snapshot of its last round, and `base` is newer. Then a
+  // resync has undone `base`, and the sender has received that snapshot since.
+  static Task<Result<bool>> isOnlyBehind(Ledger& ledger, Snapshot base) {
+    auto progress = co_await load<Progress>(ledger);
+    CO_TRY(progress);
+    auto all = co_await snapshotsOf(ledger);
+    CO_TRY(all);
+    const auto last = std::ranges::find(*all, progress->snapshot, &Snapshot::name);
+    if (last == all->end() || last->number >= base.number) co_return false;
+    auto change = co_await transfer::findChange(ledger, *last);
+    CO_TRY(change);
+    co_return change->allowsReceive();
+  }
+
   // Makes sure that the directory equals `base`, except for lifted flags.
   Task<Result<void>> returnTo(Ledger& ledger, Snapshot base) {
     auto unfinished = co_await ledger.get(Ledger::kUnfinished);
@@ -286,8 +300,13 @@ class TargetRound {
     CO_TRY(change);
     CO_TRY(change->noNewFlag);  // a resync would refuse too
     flagsLifted_ = change->onlyLifted;
-    if (!change->allowsReceive() && resync->empty())
-      co_return co_await refuseChanged(ledger, base.name, change->path);
+    if (!change->allowsReceive() && resync->empty()) {
+      auto behind = co_await isOnlyBehind(ledger, base);
+      CO_TRY(behind);
+      if (!*behind) co_return co_await refuseChanged(ledger, base.name, change->path);
+      resync = "1";
+      CO_TRY(co_await ledger.set(kResyncNote, *resync));  // the rollback may be interrupted
+    }
     // Before the role: a demoted side may have a higher count of promotions than its source.
     CO_TRY(co_await storeHolds(ledger, base.name));
     CO_TRY(co_await join(ledger));
@@ -304,6 +323,9 @@ class TargetRound {
       if (isOwnSnapshot(offer_.id, s.name)) agreement_.current = s.name == base;
       if (s.name.starts_with(transfer::kKeptPrefix)) agreement_.kept = s.name;
     }
+    auto outdated = co_await ledger.get(kOutdatedNote);
+    CO_TRY(outdated);
+    if (*outdated == base) agreement_.current = false;
     co_return co_await sendAgreement(co_await transfer::spoolToken(ledger));
   }
 

@@ -32,6 +32,7 @@ inline constexpr const char* kSendingNote = "mirror.sending";
 inline constexpr const char* kCoverageNote = "mirror.coverage";
 inline constexpr const char* kPassingNote = "mirror.passing";
 inline constexpr const char* kRelayNote = "mirror.relay";
+inline constexpr const char* kOutdatedNote = "mirror.outdated";
 inline constexpr const char* kViaNote = "mirror.via";
 
 inline constexpr const char* kRootIsNoTarget =
