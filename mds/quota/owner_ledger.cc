@@ -132,9 +132,7 @@ Result<void> OwnerLedger::judge() {
     // Earlier checks have ignored a removed file that is still open, so its restore is growth.
     if (ctx_.command().getMutation().isTrashRestore())
       before.bytes.used -= std::exchange(before.unlinkedBytes, 0);
-    if (after.grewPastLimit(before, ctx_.timeNs()))
-      return fail(Errc::kQuota, "the quota of " + id.owner.text() +
-                                    " is used up; see: cairn quota ls --" + id.owner.text());
+    if (after.grewPastLimit(before, ctx_.timeNs())) return fail(quotaError(id));
   }
   return {};
 }

@@ -19,6 +19,14 @@ std::string ownerKey(OwnerQuotaId id) {
 
 }  // namespace
 
+// The message has no path, because the scope may lie above the directory of a confined key.
+Error quotaError(OwnerQuotaId id) {
+  return Error(Errc::kQuota,
+               "the quota of " + id.owner.text() +
+                   (id.scope ? " in the enclosing directory" : " in the whole filesystem") +
+                   " would be exceeded; see: cairn quota ls --" + id.owner.text());
+}
+
 Result<OwnerQuota> decodeOwnerQuota(std::string_view key, std::string_view value) {
   uint8_t version;
   Decoder in = open(value, version);

@@ -26,6 +26,9 @@ struct OwnerQuotaId {
   auto operator<=>(const OwnerQuotaId&) const = default;
 };
 
+// The kQuota error for a change that does not fit.
+Error quotaError(OwnerQuotaId id);
+
 struct OwnerQuota : QuotaAccount {
   OwnerQuotaId id;
   bool ownLimits = false;  // false if the limits are a copy of the default

@@ -29,7 +29,7 @@ std::vector<std::pair<Reservations::QuotaId, QuotaAccount>> Reservations::quotas
 }
 
 // The free bytes of the file's tightest quota, after the reservations of other files.
-uint64_t Reservations::left(const Inode& file, Outlook outlook) const {
+Reservations::Room Reservations::left(const Inode& file, Outlook outlook) const {
   const bool soon = outlook == Outlook::kSoon;
   std::map<InodeId, uint64_t> sizes;
   for (const auto& [key, reservation] : all_)
@@ -41,7 +41,7 @@ uint64_t Reservations::left(const Inode& file, Outlook outlook) const {
     for (const auto& [id, quota] : quotasOf(*other))
       promised[id] += excess(size, Charge::of(*other).bytes);
   }
-  uint64_t least = QuotaMeter::kUnlimited;
+  Room least;
   for (const auto& [id, quota] : quotasOf(file)) {
     QuotaMeter meter = quota.bytes;
     meter.used += promised[id];
@@ -50,7 +50,8 @@ uint64_t Reservations::left(const Inode& file, Outlook outlook) const {
     if (soon && (tight == tight_.end() || tight->second.heldOpen != quota.unlinkedBytes))
       meter.used -= excess(quota.unlinkedBytes, Charge::of(file).unlinkedBytes);
     if (meter.used <= meter.soft) meter.graceEndsNs = 0;
-    least = std::min(least, meter.left(reactor_.wallNow()));
+    if (const uint64_t bytes = meter.left(reactor_.wallNow()); bytes < least.bytes)
+      least = {bytes, id};
   }
   return least;
 }
@@ -70,24 +71,24 @@ Result<uint64_t> Reservations::reserve(SessionId session, schema::QuotaReserve::
   uint64_t slack = tight ? 0 : std::min(request.getSlack(), kMaxSlack);
 
   // Far from the limit, assume that all reservations are in this quota, instead of reading them.
-  uint64_t free = QuotaMeter::kUnlimited;
+  Room free;
   for (const auto& [id, quota] : quotas)
-    free = std::min(free, excess(quota.bytes.left(reactor_.wallNow()), growth_));
-  if (free < gain + slack * kSlackShare) {
+    free.bytes = std::min(free.bytes, excess(quota.bytes.left(reactor_.wallNow()), growth_));
+  if (free.bytes < gain + slack * kSlackShare) {
     sweep();
     free = left(*file, Outlook::kNow);
   }
-  if (gain > free) {
-    if (gain <= left(*file, Outlook::kSoon)) {
+  if (gain > free.bytes) {
+    if (gain <= left(*file, Outlook::kSoon).bytes) {
       const bool waits = request.getPatient();
       for (const auto& [id, quota] : quotas)
         tight_[id] = {reactor_.now() + kTightFor, waits ? 0 : quota.unlinkedBytes};
       if (waits) return fail(Errc::kBusyTryLater, "other files may give back a part of the quota");
     }
-    return fail(Errc::kQuota,
-                "the quota of the file's directory, user or group is used up; see: cairn quota ls");
+    if (const auto* id = std::get_if<OwnerQuotaId>(&free.quota)) return fail(quotaError(*id));
+    return fail(Errc::kQuota, "the directory's quota is used up; see: cairn quota ls");
   }
-  slack = roundDown(std::min(slack, (free - gain) / kSlackShare), kBlockSize);
+  slack = roundDown(std::min(slack, (free.bytes - gain) / kSlackShare), kBlockSize);
   Reservation& reservation = all_[{ino, session}];
   growth_ -= reservation.growth;
   reservation = {needed, needed + slack, excess(needed + slack, file->size)};

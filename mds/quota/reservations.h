@@ -47,9 +47,13 @@ class Reservations {
   };
 
   using QuotaId = std::variant<InodeId, OwnerQuotaId>;
+  struct Room {
+    uint64_t bytes = QuotaMeter::kUnlimited;
+    QuotaId quota = {};
+  };
 
   [[nodiscard]] std::vector<std::pair<QuotaId, QuotaAccount>> quotasOf(const Inode& file) const;
-  [[nodiscard]] uint64_t left(const Inode& file, Outlook outlook) const;
+  [[nodiscard]] Room left(const Inode& file, Outlook outlook) const;
 
   Reactor& reactor_;
   StateMachine& state_;

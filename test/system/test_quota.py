@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from harness import CAIRN, CAIRN_MDS, Cluster, check, eventually, say, sh, write
+from harness import CAIRN, CAIRN_MDS, Cluster, check, eventually, fails, say, sh, write
 from view_tools import another_mount
 
 MIB = 1 << 20
@@ -292,6 +292,19 @@ def users_within_one_directory() -> None:
     check(json.loads(c.admin("quota", "ls", "--users", "--json")) == [], "the quotas end with their directory")
 
 
+def a_rollback_names_the_quota() -> None:
+    top, rollback = f"{c.mount}/undo", f"{CAIRN} snapshot rollback . s"
+    sh(f"mkdir -p {top}/in && cd {top} && truncate -s 2M in/f && chown {ANN} in/f && mkdir .snap/s")
+    for change in ("mv in/f .", ": > in/f"):
+        sh(change, cwd=top)
+        limited("undo/in", "--default-user", "--size", "1MiB")
+        fails(rollback, f"in/f: the quota of user {ANN} in the enclosing directory would be exceeded; "
+                        f"see: cairn quota ls --user {ANN}; raise the limit", top)
+        c.cairn("quota", "rm", f"{top}/in", "--default-user")
+        sh(f"{rollback} && diff -r . .snap/s", cwd=top)
+    sh(f"rmdir {top}/.snap/* && rm -r {top}")
+
+
 def a_confined_key_sees_only_its_own_directory() -> None:
     os.makedirs(f"{c.mount}/tenants/red")
     c.admin("key", "create", "red", f"{c.root}/red.key", "--dir", "/tenants/red")
@@ -364,7 +377,7 @@ with Cluster("quota", replicas=2) as c:
     other = f"{c.root}/other"
     os.mkdir(other)
     c.cairn("mount", c.status()["mds"][0]["addr"], other)
-    as_others = (users_within_one_directory, a_confined_key_sees_only_its_own_directory,
+    as_others = (users_within_one_directory, a_rollback_names_the_quota, a_confined_key_sees_only_its_own_directory,
                  a_user_is_limited_on_all_mounts, a_group_and_a_default,
                  users_see_only_their_own_usage) if os.geteuid() == 0 else ()
     for part in (writers_share_the_limit, every_way_to_grow, open_files_learn_of_a_quota, grace_period,

@@ -167,7 +167,9 @@ std::string viewRecord(InodeId view) {
 
 Error errorAt(const std::string& path, const Error& error) {
   std::string reason = error.message.empty() ? error.text() : error.message;
-  if (error.outOfSpace()) reason += "; make room, and try again";
+  if (error.code == Errc::kQuota)
+    reason += "; raise the limit with `cairn quota set`, or make room, and try again";
+  if (error.code == Errc::kNoSpace) reason += "; make room, and try again";
   if (error.code == Errc::kNotEmpty)
     reason =
         "the directory has snapshots or new entries, and cannot be removed; move it out of the "
