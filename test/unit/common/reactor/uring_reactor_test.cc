@@ -17,6 +17,7 @@
 #include <string>
 #include <thread>
 
+#include "common/reactor/pulse.h"
 #include "test/unit/common/reactor/make_reactor.h"
 
 using namespace cairn;
