@@ -24,7 +24,7 @@ inline constexpr size_t kMaxScarceOsds = 64;
 // stay spread out.
 std::vector<ScarceOsd> findScarceOsds(const Pool& pool, const std::map<OsdId, double>& freeParts);
 
-// Uses kMaxScarceOsds + 1 words of the command at most.
+// Adds the list to `command`, which grows by at most 8 * (kMaxScarceOsds + 1) bytes.
 void writeScarceOsds(const std::vector<ScarceOsd>& osds, schema::Command::Builder command);
 
 // True if the command may allocate `chunk`, which would be in `group`. The fullest member decides.

@@ -17,7 +17,8 @@ class MetricsPort {
 
   // For a new mount. Errors: those of Network::listen().
   Result<void> open();
-  // For a mount that is in use, which must not wait for its port or fail without it.
+  // For a reloaded or restarted mount. Returns at once. If the port is taken, keeps trying in the
+  // background.
   void openWhenFree();
   // Call before the destructor, unless open() has failed.
   Task<void> close();
