@@ -10,25 +10,52 @@ namespace {
 constexpr uint64_t kLiveState = UINT64_MAX;   // as a snapshot number, it selects the live records
 constexpr size_t kMaxChangedPerPage = 32768;  // must fit into one reply
 
-Result<void> noteChangedInode(State& state, InodeId ino, uint64_t older, uint64_t newer,
-                              ChangedDirectories& out) {
-  while (!out.anywhere && !out.dirs.contains(ino)) {
-    auto then = state.inodeAt(ino, older);
+// Adds `dir` and the ancestors that it had in the snapshot `older`.
+Result<void> noteChangedDirectory(State& state, InodeId dir, uint64_t older,
+                                  ChangedDirectories& out) {
+  while (!out.anywhere && !out.dirs.contains(dir)) {
+    auto then = state.inodeAt(dir, older);
     TRY(then);
     if (!*then || (*then)->nlink == 0) break;
-    if ((*then)->isDirectory()) {
-      out.dirs.insert(ino);
-      out.anywhere = out.dirs.size() == kMaxChangedPerPage;
-    } else if (!(*then)->parent) {
-      // If the file has lost all its names, its directories have versions of their own.
-      auto later = state.inodeAt(ino, newer);
-      TRY(later);
-      out.anywhere = *later && (*later)->nlink != 0;
-      break;
-    }
-    ino = (*then)->parent;
+    out.dirs.insert(dir);
+    out.anywhere = out.dirs.size() == kMaxChangedPerPage;
+    dir = (*then)->parent;
   }
   return {};
+}
+
+// For a file that records no parent. Only the names that it has in both states need to be found,
+// because adding or removing a name changes the directory itself.
+//
+// The index of names describes the present, and may be incomplete or stale. So each name is checked
+// in the state `newer`, and the link count shows whether any is missing.
+Result<void> noteLinkedFile(State& state, InodeId file, uint64_t older, uint64_t newer,
+                            ChangedDirectories& out) {
+  auto later = state.inodeAt(file, newer);
+  TRY(later);
+  if (!*later) return {};
+  uint32_t found = 0;
+  if (const auto names = state.trail.names().namesOf(file))
+    for (const auto& [dir, name] : *names) {
+      auto entry = state.dentryAt(dir, name, newer);
+      TRY(entry);
+      if (!*entry || (*entry)->ino != file) continue;
+      TRY(noteChangedDirectory(state, dir, older, out));
+      ++found;
+    }
+  if (found != (*later)->nlink) out.anywhere = true;
+  return {};
+}
+
+Result<void> noteChangedInode(State& state, InodeId ino, uint64_t older, uint64_t newer,
+                              ChangedDirectories& out) {
+  if (out.anywhere || out.dirs.contains(ino)) return {};
+  auto stored = state.inodeAt(ino, older);
+  TRY(stored);
+  if (!*stored || (*stored)->nlink == 0) return {};
+  const Inode& then = **stored;
+  if (!then.parent) return noteLinkedFile(state, ino, older, newer, out);
+  return noteChangedDirectory(state, then.isDirectory() ? ino : then.parent, older, out);
 }
 
 }  // namespace

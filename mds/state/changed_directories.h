@@ -24,8 +24,8 @@ struct ChangedDirectories {
   // The directories, by their live inode numbers. With each directory, the set includes all
   // ancestors that the directory had in the older state.
   std::set<InodeId> dirs;
-  // True if the caller must assume that every directory may differ. Set if a changed file has no
-  // Inode::parent, or if `dirs` reaches the size limit of a page.
+  // True if the caller must assume that every directory may differ. Set if a name of a changed
+  // file cannot be found, or if `dirs` reaches the size limit of a page.
   bool anywhere = false;
   Cursor next;
 };

@@ -38,7 +38,7 @@ class World {
     session_ = run([](auto m) { m.initSessionOpen().setMount("/m"); }).id();
   }
 
-  void step(bool links = true) {
+  void step() {
     const uint64_t what = random_.below(100);
     if (what < 22) return make();
     if (what < 45) return write();
@@ -46,7 +46,7 @@ class World {
     if (what < 60) return attributes();
     if (what < 70) return remove();
     if (what < 82) return rename();
-    if (what < 86) return links ? link() : make();
+    if (what < 86) return link();
     if (what < 93) return snapshot();
     if (what < 96) return release();
     removeSnapshot();
@@ -98,6 +98,11 @@ class World {
     auto problems = mds_->verify();
     for (const auto& p : problems) MESSAGE(p);
     REQUIRE(problems.empty());
+  }
+
+  void indexNames(bool on) {
+    run([on](auto m) { m.initAudit().initStart().setOn(on); });
+    for (int pass = 0; pass < 2; ++pass) run([](auto m) { m.initAudit().setFillNames(1000); });
   }
 
   void reopen() { mds_.reopen(); }
@@ -482,7 +487,8 @@ TEST_CASE("snapshots: nothing differs outside the changed directories") {
     CAPTURE(seed);
     World world(seed, {});
     for (int i = 0; i < 200; ++i) {
-      world.step(seed == 1);  // with hard links, the answer is mostly "anywhere"
+      if (i == 0 || i == 100) world.indexNames(i == 0 || seed != 1);  // seed 1: a stale index
+      world.step();
       world.checkChanges();
     }
     skipped += world.skippedTrees;
