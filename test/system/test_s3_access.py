@@ -1,5 +1,6 @@
 #!/usr/bin/python3
 """Bucket policies, sign-in, CORS and forms. Settings go through one gateway, and are tested through another."""
+import contextlib
 import http.client
 import json
 import os
@@ -41,6 +42,24 @@ def unsigned(method: str, target: str, body: bytes = b"", **headers: str) -> htt
         reply = connection.getresponse()
         reply.body = reply.read()
         return reply
+
+
+@contextlib.contextmanager
+def version_2(client):
+    """Makes `client` presign as boto3 does by default."""
+    def choose(signature_version: str, **_: object) -> str:
+        return signature_version.replace("s3v4-", "s3-")
+
+    client.meta.events.register_first("choose-signer.s3", choose)
+    yield
+    client.meta.events.unregister("choose-signer.s3", choose)
+
+
+def url_v2(client, operation: str, seconds: int = 600, **arguments: object) -> str:
+    with version_2(client):
+        url = client.generate_presigned_url(operation, arguments, seconds)
+    check("AWSAccessKeyId=" in url, url)
+    return url.removeprefix(one.url)
 
 
 def a_policy_publishes_objects() -> None:
@@ -145,6 +164,7 @@ def users_have_their_own_directories() -> None:
     check("s3:staff/u1" in c.admin("audit", "search", "--path", "/s3/home/u1"), "the audit trail names the user")
     url = user.generate_presigned_url("put_object", {"Bucket": "home", "Key": "u1/url"})
     check(unsigned("PUT", url.removeprefix(one.url)).status == 200, "a temporary key presigns")
+    check(unsigned("GET", url_v2(user, "get_object", Bucket="home", Key="u1/url")).status == 200, "also with version 2")
     check([post(user.generate_presigned_post("home", key), b"").status for key in ("u1/f", "u2/f")] == [204, 403], "and signs forms")
     for name in ("u1", "*", "u?", "u2/d"):
         refused("AccessDenied", sign_in(provider.token(sub=name)).put_object, Bucket="home", Key="u2/d/k")
@@ -241,6 +261,31 @@ def forms_upload_within_their_policy() -> None:
     check((stored["ContentType"], stored["Metadata"]) == ("image/png", {"a": "1"}), "its metadata")
 
 
+def version_2_permits_only_what_was_signed() -> None:
+    bucket("old", "other")
+    at, saved_as = {"Bucket": "old", "Key": "é +&%41"}, 'attachment; filename="R&D"'
+    put = url_v2(one.s3, "put_object", **at, ContentType="a/b", Metadata={"m": "1,2"})
+    get = url_v2(one.s3, "get_object", **at, ResponseContentDisposition=saved_as, VersionId="null")
+    part = url_v2(one.s3, "upload_part", **at, PartNumber=1, UploadId=admin.create_multipart_upload(**at)["UploadId"])
+    check(unsigned("PUT", put, b"x", content_type="a/b", x_amz_meta_m="1,2").status == unsigned("PUT", part).status == 200, "uploads")
+    for method, target in (("DELETE", put), ("PUT", put + "&legal-hold"), ("PUT", put + "&x-amz-copy-source=old/other"),
+                           ("PUT", put.replace("Expires=", "Expires=1")), ("PUT", put.replace("?", "2?")),
+                           ("GET", get + "&attributes"), ("GET", get + "&response-content-type=text/html"),
+                           ("GET", get.replace("?", "?versionId=0&")), ("GET", get.replace("&versionId=", "%26versionId%3D")),
+                           ("GET", url_v2(one.s3, "get_object", -5, **at)),
+                           ("GET", url_v2(one.s3, "list_objects", Bucket="old").replace("encoding-type=url&", ""))):
+        check(unsigned(method, target).status == 403, f"{method} {target}")
+    for header in ({"content_type": "text/html"}, {"x_amz_copy_source": "old/other"}, {"host": "site.s3.example.org"}):
+        check(unsigned("PUT", put, **header).status == 403, f"{header} is not signed")
+    for reply in (unsigned("GET", get), unsigned("GET", get.removeprefix("/old"), host="old.s3.example.org")):
+        shown = [reply.getheader(name) for name in ("Content-Type", "Content-Disposition", "x-amz-meta-m")]
+        check((reply.body, shown) == (b"x", ["a/b", saved_as, "1,2"]), f"a download: {reply.body} {shown}")
+    with version_2(one.s3):
+        form = one.s3.generate_presigned_post("old", "form")
+    check("signature" in form["fields"] and post(form, b"x").status == 204, "a form")
+    check(post(form, b"x", key="other").status == post(form, b"x", signature="A" * 27 + "=").status == 403, "a changed form")
+
+
 def a_policy_requires_or_forbids_customer_keys() -> None:
     bucket("ssec", "source")
     s3, key, prefix = one.s3, with_key(bytes(32)), "x-amz-server-side-encryption-customer-"
@@ -301,6 +346,7 @@ with Cluster("s3-access", osds=1, replicas=1) as c:
         for test in (a_policy_publishes_objects, a_denial_has_no_way_around, reading_an_object_does_not_show_its_settings,
                      users_have_their_own_directories, wrong_tokens_get_no_key,
                      the_provider_fails_and_changes_its_keys, browsers_get_cors_headers, forms_upload_within_their_policy,
+                     version_2_permits_only_what_was_signed,
                      a_policy_requires_or_forbids_customer_keys, a_renewed_certificate_needs_no_restart):
             say(test.__name__)
             test()

@@ -133,13 +133,22 @@ std::string Digest::finish() {
   return {out, out + size};
 }
 
-std::string hmacSha256(std::string_view key, std::string_view bytes) {
-  unsigned char out[32];
-  const bool done = EVP_Q_mac(nullptr, "HMAC", nullptr, "SHA256", nullptr, key.data(), key.size(),
+static std::string hmacWith(const char* hash, std::string_view key, std::string_view bytes) {
+  unsigned char out[EVP_MAX_MD_SIZE];
+  size_t size = 0;
+  const bool done = EVP_Q_mac(nullptr, "HMAC", nullptr, hash, nullptr, key.data(), key.size(),
                               reinterpret_cast<const unsigned char*>(bytes.data()), bytes.size(),
-                              out, sizeof out, nullptr) != nullptr;
+                              out, sizeof out, &size) != nullptr;
   CAIRN_ASSERT(done, "OpenSSL has HMAC");
-  return {out, out + sizeof out};
+  return {out, out + size};
+}
+
+std::string hmacSha1(std::string_view key, std::string_view bytes) {
+  return hmacWith("SHA1", key, bytes);
+}
+
+std::string hmacSha256(std::string_view key, std::string_view bytes) {
+  return hmacWith("SHA256", key, bytes);
 }
 
 }  // namespace cairn::s3

@@ -35,6 +35,7 @@ class Digest {
   uint64_t crc_ = 0;
 };
 
+std::string hmacSha1(std::string_view key, std::string_view bytes);
 std::string hmacSha256(std::string_view key, std::string_view bytes);
 
 }  // namespace cairn::s3

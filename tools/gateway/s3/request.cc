@@ -28,11 +28,13 @@ Outcome<Request> Request::parse(const gateway::HttpHead& head, const std::string
   auto target = parseTarget(head.path, head.query);
   TRY(target);
   const std::string host = gateway::lowerCase(split(head.field("host"), ':')[0]);
+  std::string encodedPath = head.path;
   if (!domain.empty() && host.ends_with('.' + domain)) {
     target->bucket = host.substr(0, host.size() - domain.size() - 1);
     target->key = target->path.substr(1);
+    encodedPath.insert(0, '/' + percentEncoded(target->bucket));
   }
-  return Request{std::move(*target), head.method, head.fields};
+  return Request{std::move(*target), head.method, head.fields, false, std::move(encodedPath)};
 }
 
 std::string_view Request::header(std::string_view name) const {

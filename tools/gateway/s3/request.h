@@ -23,8 +23,9 @@ Outcome<Target> parseTarget(std::string_view path, std::string_view query);
 
 struct Request : Target {
   std::string method;
-  HttpFields headers;     // the names are in lower case
-  bool fromForm = false;  // the key and the headers come from an HTML form (access/form.h)
+  HttpFields headers;            // the names are in lower case
+  bool fromForm = false;         // the key and the headers come from an HTML form (access/form.h)
+  std::string encodedPath = {};  // "/BUCKET/KEY" as it was sent, even if the host names the bucket
 
   // If the request's host is BUCKET.`domain`, its path holds only the key. `domain` is in lower
   // case, and may be empty.

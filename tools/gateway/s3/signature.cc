@@ -7,6 +7,7 @@
 #include "common/base/text.h"
 #include "tools/gateway/s3/access/temporary_key.h"
 #include "tools/gateway/s3/digest.h"
+#include "tools/gateway/s3/signature_v2.h"
 #include "tools/gateway/s3/text.h"
 
 namespace cairn::s3 {
@@ -61,12 +62,11 @@ Outcome<Claim> claimOfUrl(const Request& request) {
 
 std::unexpected<Fault> otherAlgorithm() {
   return refuse(kInvalidRequest,
-                "only AWS4-HMAC-SHA256 is supported; set the client's signature version to s3v4");
+                "this request needs AWS4-HMAC-SHA256; set the client's signature version to s3v4");
 }
 
-bool isUnsigned(const Request& request) {
-  return request.header("authorization").empty() && !request.has("Signature") &&
-         !request.has("X-Amz-Algorithm");
+bool lacksClaim(const Request& request) {
+  return request.header("authorization").empty() && !request.has("X-Amz-Algorithm");
 }
 
 Outcome<Claim> claimOf(const Request& request) {
@@ -185,7 +185,8 @@ bool Signatures::ofTrailers(std::string_view lines, std::string_view given) {
 
 Outcome<Sender> authenticate(Request& request, const Accounts& accounts, WallNs now,
                              const std::string& service) {
-  if (isUnsigned(request)) {
+  if (lacksClaim(request)) {
+    if (request.has("Signature")) return authenticateUrlV2(request, accounts, now);
     // A link could otherwise make a browser run any public object as a web page.
     for (const auto& [name, value] : request.query)
       if (name.starts_with("response-"))
@@ -219,14 +220,16 @@ Outcome<Sender> authenticate(Request& request, const Accounts& accounts, WallNs 
 
 std::string knownKeyId(const Request& request, const Accounts& accounts) {
   const auto claim = claimOf(request);
-  if (!claim) return {};
-  const std::string id = claim->credential.substr(0, claim->credential.find('/'));
+  const std::string id = claim ? claim->credential.substr(0, claim->credential.find('/'))
+                               : std::string(request.parameter("AWSAccessKeyId"));
   return accounts.keys.contains(id) ? id : "";
 }
 
 Outcome<Sender> authenticateForm(const HttpFields& fields, const Accounts& accounts, WallNs now) {
   const auto get = [&fields](const char* name) { return gateway::valueOf(fields, name); };
   if (get("policy").empty() && get("x-amz-signature").empty()) return Sender{};
+  if (get("x-amz-algorithm").empty() && !get("signature").empty())
+    return authenticateFormV2(fields, accounts, now);
   if (get("x-amz-algorithm") != kAlgorithm) return otherAlgorithm();
   Claim claim;
   claim.credential = get("x-amz-credential");

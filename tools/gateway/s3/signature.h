@@ -1,5 +1,5 @@
 // Verifies AWS Signature Version 4, in the Authorization header, in a presigned URL or in an HTML
-// form. Pure; any thread.
+// form. Passes URLs and forms of version 2 to signature_v2.h. Pure; any thread.
 #pragma once
 
 #include <string>
@@ -37,8 +37,8 @@ struct Sender {
   Account account = {};
   // The signed SHA-256 of the body in hexadecimal, or a word such as UNSIGNED-PAYLOAD.
   std::string payloadHash = "UNSIGNED-PAYLOAD";
-  std::optional<Signatures> signatures = {};
-  SizeRange sizes = {};  // the sizes of the body that the signature allows
+  std::optional<Signatures> signatures = {};  // only with version 4
+  SizeRange sizes = {};                       // the sizes of the body that the signature allows
 };
 
 // Finds the account that signed the head of the request. The body is not verified here: see

@@ -81,7 +81,7 @@ Outcome<SizeRange> enforceUploadPolicy(const HttpFields& fields, const std::stri
   TRY(policy);
   if (now / kMillisecondNs > policy->expiresMs)
     return refuse(kAccessDenied, "the form has expired; load it again");
-  std::set<std::string> covered{"policy", "x-amz-signature"};
+  std::set<std::string> covered{"awsaccesskeyid", "policy", "signature", "x-amz-signature"};
   for (FieldRule& rule : policy->rules) {
     if (rule.field == "key") rule.value = replaced(rule.value, kFileNameVariable, fileName);
     if (!meets(rule, gateway::valueOf(fields, rule.field)))
