@@ -284,6 +284,18 @@ def version_2_permits_only_what_was_signed() -> None:
         form = one.s3.generate_presigned_post("old", "form")
     check("signature" in form["fields"] and post(form, b"x").status == 204, "a form")
     check(post(form, b"x", key="other").status == post(form, b"x", signature="A" * 27 + "=").status == 403, "a changed form")
+    set_policy("old", statement("Deny", "*", "*", "old/*", StringEquals={"s3:signatureversion": "AWS"}))
+    check(unsigned("GET", get).status == post(form, b"x").status == 403, "a policy forbids version 2")
+    one.s3.head_object(**at)
+
+
+def a_policy_requires_an_acl() -> None:
+    bucket("acl")
+    at, acl = {"Bucket": "acl", "Key": "k"}, "bucket-owner-full-control"
+    set_policy("acl", statement("Deny", "*", "PutObject", "acl/*", StringNotEquals={"s3:x-amz-acl": acl}))
+    refused("AccessDenied", one.s3.put_object, **at)
+    refused("AccessDenied", one.s3.create_multipart_upload, **at, ACL="private")
+    one.s3.upload_part(**at, PartNumber=1, UploadId=one.s3.create_multipart_upload(**at, ACL=acl)["UploadId"])
 
 
 def a_policy_requires_or_forbids_customer_keys() -> None:
@@ -346,7 +358,7 @@ with Cluster("s3-access", osds=1, replicas=1) as c:
         for test in (a_policy_publishes_objects, a_denial_has_no_way_around, reading_an_object_does_not_show_its_settings,
                      users_have_their_own_directories, wrong_tokens_get_no_key,
                      the_provider_fails_and_changes_its_keys, browsers_get_cors_headers, forms_upload_within_their_policy,
-                     version_2_permits_only_what_was_signed,
+                     version_2_permits_only_what_was_signed, a_policy_requires_an_acl,
                      a_policy_requires_or_forbids_customer_keys, a_renewed_certificate_needs_no_restart):
             say(test.__name__)
             test()

@@ -68,7 +68,8 @@ Task<Outcome<void>> listBuckets(Call& call) {
   CO_TRY(entries);
   Request plain = call.request;
   plain.query.clear();  // this prefix selects buckets, not keys
-  const Rights rights{call.rights.account, plain, call.rights.address, call.rights.tls};
+  const Rights rights{call.rights.account, plain, call.rights.address, call.rights.tls,
+                      call.rights.signedV4};
   std::map<std::string, WallNs> created;
   for (const Store::Entry& entry : *entries) {
     // XML cannot carry control characters, and this reply has no URL encoding.

@@ -144,7 +144,8 @@ Task<Outcome<void>> Service::perform(Exchange& exchange, const Route& route,
                                      const NamedBucket& named, Sender& sender) {
   auto& [http, request, store, root, form] = exchange;
   const bool anonymous = sender.account.anonymous();
-  const Rights rights{sender.account, request, http.peerHost(), options_.tls};
+  const Rights rights{sender.account, request, http.peerHost(), options_.tls,
+                      sender.signatures.has_value()};
   auto allowed = rights.checkRequest(named, route.action);
   if (!allowed && anonymous) ++refused_;
   CO_TRY(allowed);

@@ -44,7 +44,7 @@ bool applies(const Policy::Statement& statement, const Question& question) {
   const auto met = [&](const Policy::Condition& one) {
     const bool testedAtStart = one.fact == Fact::kEncryption ||
                                one.fact == Fact::kCustomerAlgorithm ||
-                               one.fact == Fact::kStorageClass;
+                               one.fact == Fact::kStorageClass || one.fact == Fact::kAcl;
     return question.continuesUpload && testedAtStart ? statement.allows : holds(one, question);
   };
   return passes(kLike, statement.accounts, question.account, question) &&

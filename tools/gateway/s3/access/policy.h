@@ -50,7 +50,9 @@ enum class Fact : uint8_t {
   kDelimiter,
   kEncryption,
   kCustomerAlgorithm,
-  kStorageClass
+  kStorageClass,
+  kAcl,
+  kSignatureVersion
 };
 
 // Asks a policy about one action on one bucket or object.
@@ -62,7 +64,7 @@ struct Question {
   // If true, the request counts as matching every resource, and every test of the prefix.
   bool anyPath = false;
   // True for the parts and the completion of a multipart upload. Only its first request names the
-  // encryption and the class, so conditions on these do not stop the later requests.
+  // encryption, class and ACL, so conditions on these do not stop the later requests.
   bool continuesUpload = false;
 };
 

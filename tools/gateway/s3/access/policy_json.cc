@@ -36,6 +36,8 @@ constexpr FactName kFactNames[] = {
     {"aws:referer", Fact::kReferer},
     {"s3:prefix", Fact::kPrefix},
     {"s3:delimiter", Fact::kDelimiter},
+    {"s3:signatureversion", Fact::kSignatureVersion},
+    {"s3:x-amz-acl", Fact::kAcl},
     {"s3:x-amz-server-side-encryption", Fact::kEncryption},
     {"s3:x-amz-server-side-encryption-customer-algorithm", Fact::kCustomerAlgorithm},
     {"s3:x-amz-storage-class", Fact::kStorageClass}};

@@ -25,12 +25,18 @@ Action variantForVersions(Action action) {
 
 Question questionOf(const Rights& rights, Action action, const std::string& bucket,
                     const std::string& key) {
-  const auto& [account, request, address, tls] = rights;
+  const auto& [account, request, address, tls, signedV4] = rights;
   Question question{account.name, action, key.empty() ? bucket : bucket + '/' + key};
   auto& facts = question.facts;
   facts[Fact::kSourceIp] = address;
   facts[Fact::kSecureTransport] = tls ? "true" : "false";
-  if (!account.anonymous()) facts[Fact::kUser] = account.policyUser();
+  if (!account.anonymous()) {
+    facts[Fact::kUser] = account.policyUser();
+    facts[Fact::kSignatureVersion] = signedV4 ? "AWS4-HMAC-SHA256" : "AWS";
+  }
+  if (const auto acl = request.header("x-amz-acl");
+      !acl.empty() && (action.name.starts_with("PutObject") || action == "PutBucketAcl"))
+    facts[Fact::kAcl] = acl;
   if (!request.header("referer").empty()) facts[Fact::kReferer] = request.header("referer");
   if (action.name.starts_with("PutObject")) {
     if (const auto asked = request.header(kEncryptionHeader); !asked.empty())

@@ -12,6 +12,7 @@ struct Rights {
   const Request& request;
   std::string address;  // of the client, without the port
   bool tls = false;
+  bool signedV4 = false;
 
   // Checks `action` on the request's own bucket and key, and the actions that its headers imply.
   // This does not cover the source of a copy, or the keys in the body of DeleteObjects.
