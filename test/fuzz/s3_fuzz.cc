@@ -30,6 +30,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string_view text(reinterpret_cast<const char*>(data), size);
   (void)s3::parseDeletions(text);
   (void)s3::parseChosenParts(text);
+  (void)s3::checkPrivateAcl(text);
   (void)s3::parseAccounts(text);
   (void)s3::Record::decode(text);
   (void)s3::parseTagging(text, s3::kMostObjectTags);

@@ -105,7 +105,7 @@ def keys_stay_in_their_bucket() -> None:
     listed = s3.list_objects_v2(Bucket="fence", Delimiter="/")
     check(keys("fence") == ["d/file"] and listed["CommonPrefixes"] == [{"Prefix": "d/"}], f"links and views are not listed: {listed}")
     for key, status in (("link", 409), ("up/x", 409), ("view/x", 409), ("d", 409), ("d/file/x", 409), ("../x", 400), ("a//b", 400),
-                        ("n" * 256, 400), (".cairn-s3/x", 403), ("d/file?acl=", 501), ("d/file?partNumber=1", 501)):
+                        ("n" * 256, 400), (".cairn-s3/x", 403), ("d/file?acl=", 400), ("d/file?partNumber=1", 501)):
         check(one.signed("PUT", f"/fence/{key}", b"bad")[0] == status, f"PUT {key} gives {status}")
     refused("NotImplemented", s3.put_object, Bucket="fence", Key="d/file", Body=b"bad", ServerSideEncryption="AES256")
     refused("NotImplemented", s3.put_bucket_logging, Bucket="fence", BucketLoggingStatus={})
@@ -118,6 +118,22 @@ def keys_stay_in_their_bucket() -> None:
         del answer["ResponseMetadata"]
         check(answer == fixed, f"a setting that cannot be changed: {answer}")
     check(get("fence", "d/file") == b"x" and read(f"{c.mount}/secret") == b"secret", "refused requests change nothing")
+
+
+def only_the_private_acl_can_be_set() -> None:
+    bucket("acl")
+    s3.put_object(Bucket="acl", Key="k", Body=b"x")
+    everyone = {"Grantee": {"Type": "Group", "URI": "http://acs.amazonaws.com/groups/global/AllUsers"}, "Permission": "FULL_CONTROL"}
+    own, = s3.get_bucket_acl(Bucket="acl")["Grants"]
+    check(own["Grantee"]["DisplayName"] == "cairn", "the grantee has a name")
+    for put, at in ((s3.put_bucket_acl, {"Bucket": "acl"}), (s3.put_object_acl, {"Bucket": "acl", "Key": "k"})):
+        put(**at, ACL="private")
+        put(**at, AccessControlPolicy={"Grants": [own]})
+        refused("NotImplemented", put, **at, ACL="public-read")
+        for grants in ([], [everyone], [own, everyone], [{**own, "Permission": "READ"}]):
+            refused("NotImplemented", put, **at, AccessControlPolicy={"Grants": grants})
+    refused("NoSuchKey", s3.put_object_acl, Bucket="acl", Key="absent", ACL="private")
+    check(get("acl", "k") == b"x", "the object is unchanged")
 
 
 def listings_agree_with_a_model() -> None:
@@ -359,7 +375,7 @@ with Cluster("s3", replicas=2) as c:
         s3 = one.s3
         for test in (objects_are_files, keys_stay_in_their_bucket, listings_agree_with_a_model, uploads_in_parts,
                      damaged_bodies_are_not_stored, a_stop_ends_the_wait_for_a_lock, quotas_apply, access_keys,
-                     rclone_copies_a_tree, cached_listings_show_changes):
+                     rclone_copies_a_tree, cached_listings_show_changes, only_the_private_acl_can_be_set):
             say(test.__name__)
             test()
         with gateway(c, s3_keys=f"{c.root}/keys2") as three:

@@ -6,6 +6,7 @@
 
 #include "common/crypto/secret_file.h"
 #include "tools/gateway/s3/call.h"
+#include "tools/gateway/s3/xml_body.h"
 
 namespace cairn::s3 {
 
@@ -24,7 +25,8 @@ std::string ownerHasFullControl() {
   xml.open("AccessControlList").open("Grant");
   xml.open("Grantee",
            R"(xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:type="CanonicalUser")");
-  return xml.add("ID", "cairn").close().add("Permission", "FULL_CONTROL").finish();
+  xml.add("ID", "cairn").add("DisplayName", "cairn").close();
+  return xml.add("Permission", "FULL_CONTROL").finish();
 }
 
 std::string fixedSetting(const Request& request) {
@@ -136,6 +138,14 @@ Task<Outcome<void>> getSetting(Call& call) {
     co_return refuse(Code{"ReplicationConfigurationNotFoundError", 404},
                      "buckets have no replication rules; see cairn-mirror(7)");
   co_return co_await call.replyXml(fixedSetting(request));
+}
+
+// Accepts only the ACL that is already in force. routeOf() has checked the headers.
+Task<Outcome<void>> putAcl(Call& call) {
+  if (!call.request.key.empty()) CO_TRY(co_await call.object());
+  if (!call.body.empty() || call.request.header("x-amz-acl").empty())
+    CO_TRY(checkPrivateAcl(call.body));
+  co_return co_await call.reply(200);
 }
 
 }  // namespace cairn::s3

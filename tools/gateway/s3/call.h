@@ -136,8 +136,8 @@ Outcome<bool> wanted(const Request& request, const std::string& prefix, const Ob
 
 // An operation either replies or returns a fault.
 using Operation = Task<Outcome<void>>(Call&);
-Operation listBuckets, createBucket, headBucket, deleteBucket, getSetting;  // bucket_ops.cc
-Operation listObjects;                                                      // list_ops.cc
+Operation listBuckets, createBucket, headBucket, deleteBucket, getSetting, putAcl;  // bucket_ops.cc
+Operation listObjects;                                                              // list_ops.cc
 Operation getObject, getAttributes, putObject, postObject, copyObject, deleteObject,
     deleteObjects;  // object_ops.cc
 Operation createUpload, putPart, copyPart, completeUpload, abortUpload, listParts,

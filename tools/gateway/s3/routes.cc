@@ -72,6 +72,7 @@ constexpr Route kRoutes[] = {
     {"GET", kObject, "legal-hold", getLegalHold, "GetObjectLegalHold", "setting"},
     {"PUT", kObject, "legal-hold", putLegalHold, "PutObjectLegalHold", "change_setting"},
     {"GET", kBucket, "acl", getSetting, "GetBucketAcl", "setting"},
+    {"PUT", kBucket, "acl", putAcl, "PutBucketAcl", "change_setting"},
     {"GET", kBucket, "encryption", getEncryption, "GetEncryptionConfiguration", "setting"},
     {"PUT", kBucket, "encryption", putEncryption, "PutEncryptionConfiguration", "change_setting"},
     {"DELETE", kBucket, "encryption", deleteEncryption, "PutEncryptionConfiguration",
@@ -83,6 +84,7 @@ constexpr Route kRoutes[] = {
     {"GET", kBucket, "replication", getSetting, "GetReplicationConfiguration", "setting"},
     {"GET", kBucket, "requestPayment", getSetting, "GetBucketRequestPayment", "setting"},
     {"GET", kObject, "acl", getSetting, "GetObjectAcl", "setting"},
+    {"PUT", kObject, "acl", putAcl, "PutObjectAcl", "change_setting"},
 };
 
 // These parameters do not select an operation.

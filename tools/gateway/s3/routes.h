@@ -20,7 +20,7 @@ struct Route {
 };
 
 // Errors: kNotImplemented if the request has a parameter or a header that asks for an unsupported
-// feature. Ignoring the parameter or header would be unsafe: "PUT /bucket/key?acl" would overwrite
+// feature. Ignoring the parameter or header would be unsafe: "PUT /bucket/key?new" would overwrite
 // the object.
 Outcome<const Route*> routeOf(const Request& request, bool anonymous);
 

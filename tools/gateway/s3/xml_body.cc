@@ -40,4 +40,16 @@ Outcome<std::vector<ChosenPart>> parseChosenParts(std::string_view body) {
   return parts;
 }
 
+Outcome<void> checkPrivateAcl(std::string_view body) {
+  pugi::xml_document document;
+  auto root = rootElement(document, body);
+  TRY(root);
+  const pugi::xml_node grant = root->child("AccessControlList").child("Grant");
+  if (textOf(grant.child("Grantee"), "ID") != "cairn" ||
+      textOf(grant, "Permission") != "FULL_CONTROL" || grant.next_sibling("Grant"))
+    return refuse(kNotImplemented,
+                  "the only supported ACL is private; use a bucket policy, see cairn-s3-access(7)");
+  return {};
+}
+
 }  // namespace cairn::s3

@@ -28,4 +28,7 @@ struct ChosenPart {
 // Returns at least one part, in ascending order. Errors: kMalformedXml, kInvalidPartOrder.
 Outcome<std::vector<ChosenPart>> parseChosenParts(std::string_view body);
 
+// Errors: kNotImplemented unless the ACL's only grant gives full control to the owner.
+Outcome<void> checkPrivateAcl(std::string_view body);
+
 }  // namespace cairn::s3

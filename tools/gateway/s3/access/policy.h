@@ -28,9 +28,8 @@ inline constexpr std::string_view kActions[] = {
     "PutBucketObjectLockConfiguration", "PutBucketPolicy", "PutBucketPublicAccessBlock",
     "PutBucketTagging", "PutBucketVersioning", "PutBucketWebsite", "PutEncryptionConfiguration",
     "PutLifecycleConfiguration", "PutObject", "PutObjectLegalHold", "PutObjectRetention",
-    "PutObjectTagging", "PutObjectVersionTagging",
-    // The gateway lacks these operations, but many existing policies name them.
-    "PutBucketAcl", "PutObjectAcl", "PutObjectVersionAcl"};
+    "PutObjectTagging", "PutObjectVersionTagging", "PutBucketAcl", "PutObjectAcl",
+    "PutObjectVersionAcl"};
 // clang-format on
 
 // One of kActions. A misspelt name does not compile.

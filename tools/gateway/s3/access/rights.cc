@@ -14,6 +14,7 @@ Action variantForVersions(Action action) {
                                          {"GetObjectAcl", "GetObjectVersionAcl"},
                                          {"GetObjectAttributes", "GetObjectVersionAttributes"},
                                          {"GetObjectTagging", "GetObjectVersionTagging"},
+                                         {"PutObjectAcl", "PutObjectVersionAcl"},
                                          {"PutObjectTagging", "PutObjectVersionTagging"},
                                          {"DeleteObject", "DeleteObjectVersion"},
                                          {"DeleteObjectTagging", "DeleteObjectVersionTagging"},
