@@ -161,6 +161,17 @@ def listings_agree_with_a_model() -> None:
     check(os.listdir(top) == [".cairn-s3"], f"no directory outlives its keys: {os.listdir(top)}")
 
 
+def buckets_are_listed_in_pages() -> None:
+    for name in ("page-c", "page-a", "page-b"):
+        bucket(name)
+    token = ""
+    for expected in (["page-a", "page-b"], ["page-c"]):
+        page = one.signed("GET", f"/?continuation-token={token}&max-buckets=2&prefix=page")[1].decode()
+        check(re.findall("<Name>(.*?)<", page) == expected, page)
+        token = "".join(re.findall("<ContinuationToken>(.*?)<", page))
+    check(not token, "the last page has no token")
+
+
 def cached_listings_show_changes() -> None:
     def first() -> str:
         return s3.list_objects(Bucket="large", Marker="200", MaxKeys=1)["Contents"][0]["Key"]
@@ -375,7 +386,7 @@ with Cluster("s3", replicas=2) as c:
         s3 = one.s3
         for test in (objects_are_files, keys_stay_in_their_bucket, listings_agree_with_a_model, uploads_in_parts,
                      damaged_bodies_are_not_stored, a_stop_ends_the_wait_for_a_lock, quotas_apply, access_keys,
-                     rclone_copies_a_tree, cached_listings_show_changes, only_the_private_acl_can_be_set):
+                     rclone_copies_a_tree, cached_listings_show_changes, only_the_private_acl_can_be_set, buckets_are_listed_in_pages):
             say(test.__name__)
             test()
         with gateway(c, s3_keys=f"{c.root}/keys2") as three:

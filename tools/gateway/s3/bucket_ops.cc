@@ -65,6 +65,11 @@ Task<Result<void>> makeBucketDirectory(Call& call, bool locked) {
 }  // namespace
 
 Task<Outcome<void>> listBuckets(Call& call) {
+  auto most = call.request.limit("max-buckets", UINT64_MAX);
+  CO_TRY(most);
+  if (*most == 0) most = UINT64_MAX;
+  const auto after = fromHex(call.request.parameter("continuation-token"));
+  if (!after) co_return refuse(kInvalidArgument, "the continuation token is not from this service");
   auto entries =
       co_await call.store.entries(call.root.ino, std::string(call.request.parameter("prefix")));
   CO_TRY(entries);
@@ -74,6 +79,7 @@ Task<Outcome<void>> listBuckets(Call& call) {
                       call.rights.signedV4};
   std::map<std::string, WallNs> created;
   for (const Store::Entry& entry : *entries) {
+    if (entry.name <= *after) continue;
     // XML cannot carry control characters, and this reply has no URL encoding.
     if (entry.type != DT_DIR || std::ranges::any_of(entry.name, [](uint8_t c) { return c < ' '; }))
       continue;
@@ -84,6 +90,10 @@ Task<Outcome<void>> listBuckets(Call& call) {
   }
   Xml xml("ListAllMyBucketsResult");
   addOwner(xml);
+  if (created.size() > *most) {
+    while (created.size() > *most) created.erase(std::prev(created.end()));
+    xml.add("ContinuationToken", toHex(created.rbegin()->first));
+  }
   xml.open("Buckets");
   for (const auto& [name, time] : created)
     xml.open("Bucket").add("Name", name).add("CreationDate", xmlDate(time)).close();
