@@ -217,6 +217,28 @@ def uploads_in_parts() -> None:
     check(os.listdir(f"{top}/.cairn-s3") == ["locks"], "no part is left")
 
 
+def parts_give_the_object_a_checksum() -> None:
+    def crc(data: bytes) -> str:
+        return base64.b64encode(zlib.crc32(data).to_bytes(4, "big")).decode()
+
+    bucket("joined")
+    at, pieces = {"Bucket": "joined", "Key": "k"}, [b"one", b"two"]
+    composite, whole = crc(b"".join(base64.b64decode(crc(p)) for p in pieces)) + "-2", crc(b"onetwo")
+    check(s3.create_multipart_upload(**at, ChecksumAlgorithm="CRC32")["ChecksumAlgorithm"] == "CRC32", "the kind is confirmed")
+    for kind, given, expected in (("FULL_OBJECT", None, whole), ("", whole, whole), ("", composite[:-2], composite),
+                                  ("COMPOSITE", composite, composite), ("", None, composite)):
+        begun = one.signed("POST", "/joined/k?uploads=", x_amz_checksum_type=kind)[1].decode()
+        upload = {**at, "UploadId": re.findall("<UploadId>(.*?)<", begun)[0]}
+        parts = [{"PartNumber": n, "ETag": s3.upload_part(**upload, PartNumber=n, Body=p, ChecksumCRC32=crc(p))["ETag"]}
+                 for n, p in enumerate(pieces, 1)]
+        check([p["ChecksumCRC32"] for p in s3.list_parts(**upload)["Parts"]] == list(map(crc, pieces)), "the parts' checksums")
+        refused("BadDigest", s3.complete_multipart_upload, **upload, MultipartUpload={"Parts": parts[1:]}, ChecksumCRC32=expected)
+        for _ in range(2):
+            done = s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": parts}, **({"ChecksumCRC32": given} if given else {}))
+            check(done["ChecksumCRC32"] == s3.head_object(**at, ChecksumMode="ENABLED")["ChecksumCRC32"] == expected, f"{kind} {given}")
+    check("ChecksumCRC32" not in s3.head_object(**at, ChecksumMode="ENABLED", PartNumber=1), "a part has no composite checksum")
+
+
 def damaged_bodies_are_not_stored() -> None:
     bucket("sums")
     data = os.urandom(MIB + 100)
@@ -386,7 +408,8 @@ with Cluster("s3", replicas=2) as c:
         s3 = one.s3
         for test in (objects_are_files, keys_stay_in_their_bucket, listings_agree_with_a_model, uploads_in_parts,
                      damaged_bodies_are_not_stored, a_stop_ends_the_wait_for_a_lock, quotas_apply, access_keys,
-                     rclone_copies_a_tree, cached_listings_show_changes, only_the_private_acl_can_be_set, buckets_are_listed_in_pages):
+                     rclone_copies_a_tree, cached_listings_show_changes, only_the_private_acl_can_be_set, buckets_are_listed_in_pages,
+                     parts_give_the_object_a_checksum):
             say(test.__name__)
             test()
         with gateway(c, s3_keys=f"{c.root}/keys2") as three:

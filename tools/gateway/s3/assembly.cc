@@ -37,6 +37,39 @@ class Assembly {
     co_return Outcome<void>{};
   }
 
+  // Reads no data. Returns nothing unless all parts have a checksum of the same kind.
+  [[nodiscard]] std::optional<HttpField> checksumFromParts(bool ofBytes) const {
+    auto checksum = checksumHeader(parts_.front().record.headers);
+    if (!checksum || envelope_) return std::nullopt;
+    const Digest::Kind kind = *Digest::ofHeader(checksum->name);
+    if (kind == Digest::Kind::kCrc64Nvme) ofBytes = true;
+    Digest whole(kind);
+    std::string joined;
+    for (const Part& part : parts_) {
+      const auto one =
+          fromBase64(gateway::valueOf(part.record.headers, checksum->name)).value_or("");
+      if (one.empty() || (ofBytes && !whole.addByCrc(one, part.length))) return std::nullopt;
+      joined += one;
+    }
+    checksum->value =
+        ofBytes ? toBase64(whole.finish())
+                : toBase64(Digest::of(kind, joined)) + '-' + std::to_string(parts_.size());
+    return checksum;
+  }
+
+  // Returns the checksum to store with the object.
+  Task<Outcome<std::optional<HttpField>>> settleChecksum(AskedChecksum asked) {
+    const auto known = checksumFromParts(asked.ofBytes);
+    const auto& given = asked.given;
+    if (!given) co_return known;
+    // Clients may omit the number of parts, or send a checksum of the bytes without saying so.
+    if (!asked.ofBytes && (!known || known->name != given->name || known->value == given->value ||
+                           known->value.starts_with(given->value + '-')))
+      co_return known;
+    CO_TRY(co_await verify(*given));
+    co_return given;
+  }
+
   // Reads only the parts that were not uploaded with a CRC of this kind.
   Task<Outcome<void>> verify(HttpField checksum) {
     Digest digest(*Digest::ofHeader(checksum.name));
@@ -158,14 +191,15 @@ class Assembly {
 };
 
 Task<Outcome<Assembled>> assembleOnce(Call& call, Upload upload, std::vector<ChosenPart> chosen,
-                                      std::optional<HttpField> checksum) {
+                                      AskedChecksum checksum) {
   Assembly assembly(call, upload);
   CO_TRY(co_await assembly.choose(std::move(chosen)));
-  if (checksum) CO_TRY(co_await assembly.verify(*checksum));
+  auto settled = co_await assembly.settleChecksum(std::move(checksum));
+  CO_TRY(settled);
   auto draft = co_await call.draftIn(upload.record.storageClass);
   CO_TRY(draft);
   auto copied = co_await assembly.copyTo(*draft);
-  if (copied) co_return copied;
+  if (copied) co_return Assembled{copied->file, copied->plainSize, *settled};
   if (copied.error().code == kQuotaExceeded) {
     // Closing the draft would return its share of the quota too late for vacateSlots().
     client::AttrChange change;
@@ -179,7 +213,7 @@ Task<Outcome<Assembled>> assembleOnce(Call& call, Upload upload, std::vector<Cho
 }  // namespace
 
 Task<Outcome<Assembled>> assemble(Call& call, Upload upload, std::vector<ChosenPart> chosen,
-                                  std::optional<HttpField> checksum) {
+                                  AskedChecksum checksum) {
   auto draft = co_await assembleOnce(call, upload, chosen, checksum);
   if (draft || draft.error().code != kQuotaExceeded) co_return draft;
   auto vacated = co_await vacateSlots(call, upload.directory);

@@ -10,12 +10,19 @@ namespace cairn::s3 {
 struct Assembled {
   File file;
   std::optional<uint64_t> plainSize = {};  // as in Record
+  std::optional<HttpField> checksum = {};
+};
+
+struct AskedChecksum {
+  std::optional<HttpField> given;
+  bool ofBytes;  // false if it may be composite (checksum.h)
 };
 
 // Returns a draft with the bytes of the chosen parts. Later writes to the upload do not change it.
-// If `checksum` is given, it must be that of all these bytes. Errors: kInvalidPart, kBadDigest.
-// Requires: with a checksum, the call has the upload's customer key, if there is one.
+// A composite checksum is verified only if all parts have a checksum of its kind.
+// Errors: kInvalidPart, kBadDigest.
+// Requires: with a checksum of the bytes, the call has the upload's customer key, if there is one.
 Task<Outcome<Assembled>> assemble(Call& call, Upload upload, std::vector<ChosenPart> chosen,
-                                  std::optional<HttpField> checksum);
+                                  AskedChecksum checksum);
 
 }  // namespace cairn::s3

@@ -3,6 +3,7 @@
 #include <set>
 
 #include "tools/gateway/s3/call.h"
+#include "tools/gateway/s3/checksum.h"
 #include "tools/gateway/s3/ssec/reading.h"
 #include "tools/gateway/s3/xml_body.h"
 
@@ -13,10 +14,13 @@ namespace {
 // The stored headers, with the changes that response-* parameters ask for.
 Outcome<HttpFields> headersOf(const Request& request, const Object& object, bool whole) {
   HttpFields fields = object.record.headers;
+  const auto checksum = checksumHeader(fields);
+  // A client expects that it can verify the checksum of a part.
+  if (checksum && isComposite(*checksum) && request.has("partNumber")) whole = false;
   if (!whole || request.header("x-amz-checksum-mode") != "ENABLED")
     std::erase_if(fields, [](const HttpField& f) { return Digest::ofHeader(f.name).has_value(); });
-  else if (checksumHeader(fields))
-    fields.push_back({"x-amz-checksum-type", "FULL_OBJECT"});
+  else if (checksum)
+    fields.push_back({kChecksumType, checksumType(*checksum)});
   for (const std::string_view name : kStoredHeaders) {
     const std::string_view value = request.parameter("response-" + std::string(name));
     if (value.empty()) continue;
@@ -54,15 +58,6 @@ Outcome<std::set<std::string>> askedAttributes(const Request& request) {
                   "x-amz-object-attributes must list some of Checksum, ETag, ObjectParts, "
                   "ObjectSize and StorageClass");
   return asked;
-}
-
-void addChecksum(Xml& xml, const Record& record) {
-  for (const std::string_view element :
-       {"ChecksumCRC32", "ChecksumCRC32C", "ChecksumCRC64NVME", "ChecksumSHA1", "ChecksumSHA256"}) {
-    const std::string header = gateway::lowerCase(replaced(element, "Checksum", "x-amz-checksum-"));
-    if (const auto value = gateway::valueOf(record.headers, header); !value.empty())
-      xml.open("Checksum").add(element, value).add("ChecksumType", "FULL_OBJECT").close();
-  }
 }
 
 Task<Outcome<std::string>> copyWhole(Call& call) {
@@ -222,7 +217,8 @@ Task<Outcome<void>> getAttributes(Call& call) {
   if (!*modified) co_return co_await call.reply(304, call.xmlFields);
   Xml xml("GetObjectAttributesResponse");
   if (asked->contains("ETag")) xml.add("ETag", object->record.etag);
-  if (asked->contains("Checksum")) addChecksum(xml, object->record);
+  if (const auto sum = checksumHeader(object->record.headers); sum && asked->contains("Checksum"))
+    addChecksum(xml.open("Checksum"), *sum).add("ChecksumType", checksumType(*sum)).close();
   if (asked->contains("StorageClass")) {
     auto storageClass = co_await call.classes.classOf(object->attr);
     CO_TRY(storageClass);

@@ -6,6 +6,7 @@
 #include "common/logging/log.h"
 #include "tools/gateway/s3/assembly.h"
 #include "tools/gateway/s3/call.h"
+#include "tools/gateway/s3/checksum.h"
 #include "tools/gateway/s3/slots.h"
 #include "tools/gateway/s3/upload.h"
 #include "tools/gateway/s3/xml_body.h"
@@ -13,8 +14,6 @@
 namespace cairn::s3 {
 
 namespace {
-
-constexpr const char *kChecksumType = "x-amz-checksum-type", *kFullObject = "FULL_OBJECT";
 
 Task<Outcome<Upload>> uploadOf(Call& call) {
   auto work = co_await call.store.findDirectory(call.bucket->attr().ino, kWorkDirectory);
@@ -142,7 +141,7 @@ std::string etagOfParts(const std::vector<ChosenPart>& parts) {
   return toHex(Digest::of(Digest::Kind::kMd5, hashes)) + "-" + std::to_string(parts.size());
 }
 
-Task<Outcome<void>> joinParts(Call& call, Upload upload, std::vector<ChosenPart> parts) {
+Task<Outcome<Record>> joinParts(Call& call, Upload upload, std::vector<ChosenPart> parts) {
   Store& store = call.store;
   // Many clients complete an upload without its key.
   if (call.customerKey || !upload.record.envelope)
@@ -155,25 +154,22 @@ Task<Outcome<void>> joinParts(Call& call, Upload upload, std::vector<ChosenPart>
   CO_TRY(co_await call.announceVersion(record));
   auto protection = co_await protectionOf(store, upload.directory.ino);
   CO_TRY(protection);
-  // Only a checksum of the whole object is verified here. The default kind is a checksum of the
-  // parts' checksums, and those were verified with the parts.
   const bool announced = std::erase_if(record.headers, [](const HttpField& f) {
                            return f.name == kChecksumType;
                          }) != 0;
   auto checksum = checksumHeader(call.request.headers);
-  if (checksum && !announced && call.request.header(kChecksumType) != kFullObject &&
-      Digest::ofHeader(checksum->name) != Digest::Kind::kCrc64Nvme)
-    checksum.reset();
-  if (checksum && upload.record.envelope && !call.customerKey)
+  const bool ofBytes = announced || call.request.header(kChecksumType) == kFullObject ||
+                       (checksum && Digest::ofHeader(checksum->name) == Digest::Kind::kCrc64Nvme);
+  if (checksum && ofBytes && upload.record.envelope && !call.customerKey)
     co_return refuse(
         kInvalidRequest,
         checksum->name + " can only be verified with the upload's key (SSE-C); send it");
-  auto draft = co_await assemble(call, std::move(upload), std::move(parts), checksum);
+  auto draft = co_await assemble(call, std::move(upload), std::move(parts), {checksum, ofBytes});
   CO_TRY(draft);
   record.plainSize = draft->plainSize;
-  if (checksum && !record.plainSize) record.headers.push_back(*checksum);
-  co_return co_await call.storeAnnounced(kUploadCompleted, draft->file, std::move(record),
-                                         *protection);
+  if (draft->checksum && !record.plainSize) record.headers.push_back(*draft->checksum);
+  CO_TRY(co_await call.storeAnnounced(kUploadCompleted, draft->file, record, *protection));
+  co_return record;
 }
 
 // The first attempt may have failed between storing the object and queuing its event.
@@ -198,11 +194,14 @@ Task<Outcome<std::string>> complete(Call& call) {
   // A client repeats this request if the reply is lost or late, so the object may exist already.
   auto object = co_await call.bucket->object(request.key, false);
   if (!object && object.error().code != kNoSuchKey) co_return fail(object.error());
+  Outcome<Record> record;
   if (!object || object->record.upload != request.parameter("uploadId") ||
       object->record.etag != etag) {
     CO_TRY(locked);
-    CO_TRY(co_await joinParts(call, locked->first, std::move(*parts)));
+    record = co_await joinParts(call, locked->first, std::move(*parts));
+    CO_TRY(record);
   } else {
+    record = object->record;
     CO_TRY(co_await repeatCompletionEvent(call, *object));
     call.xmlFields = versionFields(object->record.version);
     // The object exists, so an error only omits the header.
@@ -214,8 +213,10 @@ Task<Outcome<std::string>> complete(Call& call) {
       call.store.env.log.warning("the parts of a completed upload remain; abort the upload",
                                  {{"key", request.path}, {"reason", removed.error().message}});
   }
-  co_return Xml("CompleteMultipartUploadResult")
-      .add("Location", percentEncoded(request.path, "/"))
+  Xml xml("CompleteMultipartUploadResult");
+  if (const auto sum = checksumHeader(record->headers))
+    addChecksum(xml, *sum).add("ChecksumType", checksumType(*sum));
+  co_return xml.add("Location", percentEncoded(request.path, "/"))
       .add("Bucket", request.bucket)
       .add("Key", request.key)
       .add("ETag", inQuotes(etag))
@@ -250,6 +251,9 @@ Task<Outcome<void>> createUpload(Call& call) {
   if (call.slots) CO_TRY(co_await store.setAttribute(made->ino, kSlotsXattr, "1"));
   CO_TRY(co_await store.fs.setxattr(made->ino, kRecordXattr, record->encode(), 0, false,
                                     store.caller));
+  for (const char* name : {"x-amz-checksum-algorithm", kChecksumType})
+    if (const std::string value(call.request.header(name)); !value.empty())
+      call.xmlFields.push_back({name, value});
   co_return co_await call.replyXml(Xml("InitiateMultipartUploadResult")
                                        .add("Bucket", call.request.bucket)
                                        .add("Key", record->key)
@@ -315,6 +319,7 @@ Task<Outcome<void>> listParts(Call& call) {
     const auto& slot = (*part)->record.slot;
     if (slot && (!*slotFile || (*slotFile)->ino != slot->file)) continue;
     xml.open("Part").add("PartNumber", number).add("LastModified", xmlDate((*part)->attr.mtimeNs));
+    if (const auto sum = checksumHeader((*part)->record.headers)) addChecksum(xml, *sum);
     xml.add("ETag", inQuotes((*part)->record.etag))
         .add("Size", slot ? slot->length : (*part)->size())
         .close();
