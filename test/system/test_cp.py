@@ -237,7 +237,7 @@ def spares_layers() -> None:
     with mounted(f"{public}/v", "mount", "-t", "tmpfs", "none") as v:
         here("cd v && mkdir -p a/'l :1'/sub/in a/'l :1'/apart b/upper work other above")
         here("cd v && touch a/'l :1'/sub/in/f b/upper/g")
-        overlay = ("env", "-C", v, "mount", "-t", "overlay", "none", "-o", "metacopy=off", "-o")
+        overlay = ("env", "-C", v, "mount", "-t", "overlay", "none", "-o")
         layers = rf"lowerdir={v}/other:{v}/a/l \:1,upperdir={v}/b/upper,workdir={v}/work"
         with mounted(f"{v}/above/o", *overlay, layers), \
                 mounted(f"{v}/stacked", *overlay, f"lowerdir={v}/above/o:{v}/other"):
@@ -247,18 +247,23 @@ def spares_layers() -> None:
                 told = cp("--delete", f"v/{source}", f"v/{target}", code=1)["told"]
                 check("shows files" in told and names("v") == before, f"{source} to {target}: {told}")
             cp("--delete", "v/above/o/sub", "v/a/l :1/apart")
-            for change in ("mv a renamed && mv b moved", "mkdir -p a/'l :1' b/upper"):
-                here(f"cd v && {change}")
-                for source, target in (("above/o", "renamed"), ("above", "moved"), ("stacked", "renamed/l :1/sub")):
-                    told = cp("--delete", f"v/{source}", f"v/{target}", code=1)["told"]
-                    check("shows files" in told, f"{source} to {target} after {change}: {told}")
-        with mounted(f"{v}/above/o", *overlay, "lowerdir=other:moved/upper"):
-            check("shows files" in cp("--delete", "v/above/o", "v/moved", code=1)["told"], "a relative layer")
+            here("mv v/a v/renamed")
+            check("no longer at" in cp("--delete", "v/above/o", "v/renamed", code=1)["told"], "a renamed layer")
+            here("cd v && mv b moved && mkdir -p a/'l :1' b/upper")
+            for source, target in (("above/o", "renamed"), ("above", "moved"), ("stacked", "renamed/l :1/sub")):
+                told = cp("--delete", f"v/{source}", f"v/{target}", code=1)["told"]
+                check("shows files" in told, f"{source} to {target}, with new directories at the layers' paths: {told}")
             here("cp -a v/moved/upper v/copy && touch v/copy/surplus")
             check(cp("--delete", "v/above/o", "v/copy")["deleted"] == 1, "a copy of a layer")
-        with mounted(f"{v}/above/o", *overlay, "metacopy=on,lowerdir=moved/upper,upperdir=b/upper,workdir=work"):
-            here("chmod 600 v/above/o/g")
-            check("metacopy" in cp("--delete", "v/above/o", "v/moved", code=1)["told"], "a layer that gives only data")
+        os.symlink(f"{v}/renamed", f"{public}/way")
+        with mounted(f"{v}/above/o", *overlay, f"lowerdir={public}/way:{v}/other"):
+            os.remove(f"{public}/way")
+            on_host = os.stat("/proc/self/ns/pid").st_ino == 0xEFFFFFFC and here("stat -fc %T /") != "overlayfs\n"
+            if on_host:
+                check("no longer at" in cp("--delete", "v/above/o", "v/renamed", code=1)["told"], "a removed link")
+            here("unshare --pid --fork ./cairn cp --delete v/above/o v/in-container")
+        with mounted(f"{v}/above/o", *overlay, "lowerdir=other:b/upper"):
+            check("absolute paths" in cp("--delete", "v/above/o", "v/b", code=1)["told"], "a relative layer")
 
 
 def ignores_case() -> None:

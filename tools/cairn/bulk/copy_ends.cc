@@ -1,10 +1,12 @@
 #include "tools/cairn/bulk/copy_ends.h"
 
+#include <linux/magic.h>
+#include <sys/stat.h>
+#include <sys/vfs.h>
 #include <sys/xattr.h>
 
 #include <algorithm>
 #include <filesystem>
-#include <fstream>
 
 #include "client/fuse/mount_table.h"
 #include "client/views/views.h"
@@ -67,17 +69,25 @@ std::string prefixOf(const Node& node) {
   return std::filesystem::path(resolved(node.path())) / "";
 }
 
-// True if an overlay can take the attributes of a file from one layer, and its data from another.
-bool splitsFiles(const client::MountLine& overlay) {
-  const std::string& options = overlay.options;  // lacks those that have their default
-  if (options.contains(",metacopy=on") || options.contains(",datadir+=") || options.contains("::"))
-    return true;
-  return !options.contains(",metacopy=off") &&
-         std::ifstream("/sys/module/overlay/parameters/metacopy").get() == 'Y';
+bool inContainer() {
+  constexpr uint64_t kInitialPidNamespace = 0xEFFFFFFC;  // PROC_PID_INIT_INO in Linux
+  struct stat pids{};
+  struct statfs root{};
+  return (::stat("/proc/self/ns/pid", &pids) == 0 && pids.st_ino != kInitialPidNamespace) ||
+         (::statfs("/", &root) == 0 && root.f_type == OVERLAYFS_SUPER_MAGIC);
+}
+
+// True if the layer with the missing absolute `path` may lie in `target`. A container misses all
+// layers that its host has mounted, so there only a rename on the target's filesystem counts.
+bool mayLieIn(std::filesystem::path path, const Node& target) {
+  if (!inContainer()) return true;
+  while (path.has_relative_path() && Node(AT_FDCWD, resolved(path)).error != 0)
+    path = path.parent_path();
+  const Node above(AT_FDCWD, resolved(path));
+  return above.device() == target.device() || (isOnCairn(above) && isOnCairn(target));
 }
 
 // If `directory` is on an overlay, calls `check` for each overlap of `target` with the layers.
-// Sees only the layers that are still at their paths, but also those that show no file.
 // A layer can be on another overlay; Linux stacks at most two.
 Result<void> checkLayers(const Node& directory, const Node& target, const OverlapCheck& check,
                          int levels = 2) {
@@ -90,8 +100,17 @@ Result<void> checkLayers(const Node& directory, const Node& target, const Overla
   const std::string inside =
       m->root / std::filesystem::path(prefixOf(directory)).lexically_relative(m->directory);
   for (const std::string& path : client::overlayLayers(*m)) {
+    if (!path.starts_with('/'))
+      return fail(Errc::kInvalid,
+                  "the overlay " + quotedName(m->directory) + " has the layer " + quotedName(path) +
+                      ", which may be in the target; for --delete, mount it with absolute paths");
     const Node layer(AT_FDCWD, resolved(path));
-    if (!path.starts_with('/') || layer.error != 0) continue;
+    if (layer.error == ENOENT && mayLieIn(path, target))
+      return fail(Errc::kInvalid, "the layer " + quotedName(path) + " of the overlay " +
+                                      quotedName(m->directory) +
+                                      " is no longer at that path, and may be in the target; for "
+                                      "--delete, mount the overlay again with the present paths");
+    if (layer.error != 0) continue;
     TRY(checkAbove(layer, target, check));
     const auto shown = openBelow(layer, inside);
     if (shown->type() != S_IFDIR) continue;
@@ -111,13 +130,8 @@ Result<void> checkOverlays(const std::vector<std::string>& sourceMounts, const N
     const Node top(AT_FDCWD, path);
     const auto m =
         std::ranges::find(table, std::to_string(top.status.stx_mnt_id), &client::MountLine::id);
-    if (m == table.end() || m->type != "overlay" || top.device() == target.device()) continue;
-    if (splitsFiles(*m) && m->directory != "/" && !options.maxDelete)
-      return fail(Errc::kInvalid,
-                  "the overlay " + quotedName(m->directory) +
-                      " has metacopy or data-only layers, so --delete cannot recognise its files; "
-                      "check that no layer lies in the target, and add --max-delete");
-    overlays.push_back(path);
+    if (m != table.end() && m->type == "overlay" && top.device() != target.device())
+      overlays.push_back(path);
   }
   return checkHoldsNoLayerFile(options, overlays);
 }

@@ -1,7 +1,8 @@
 // Finds the files of an overlay in the target of `cairn cp --delete`.
 //
 // The paths of the layers in the mount table can lead anywhere by now. But an overlay shows each
-// file with the name and the birth time that it has in its layer, and no copy keeps a birth time.
+// file with the name and the birth time that it has in its layer. A copy has another birth
+// time, but a hard link or a snapshot of the file counts as the file itself.
 #pragma once
 
 #include "common/base/result.h"
