@@ -304,13 +304,11 @@ class TargetRound {
       auto behind = co_await isOnlyBehind(ledger, base);
       CO_TRY(behind);
       if (!*behind) co_return co_await refuseChanged(ledger, base.name, change->path);
-      resync = "1";
-      CO_TRY(co_await ledger.set(kResyncNote, *resync));  // the rollback may be interrupted
     }
     // Before the role: a demoted side may have a higher count of promotions than its source.
     CO_TRY(co_await storeHolds(ledger, base.name));
     CO_TRY(co_await join(ledger));
-    if (resync->empty()) co_return {};
+    if (resync->empty() && change->allowsReceive()) co_return {};
     CO_TRY(co_await transfer::rollBackTree(ledger, base));
     co_return co_await ledger.set(kResyncNote, "");
   }
