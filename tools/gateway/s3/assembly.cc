@@ -66,6 +66,7 @@ class Assembly {
     if (!asked.ofBytes && (!known || known->name != given->name || known->value == given->value ||
                            known->value.starts_with(given->value + '-')))
       co_return known;
+    if (isComposite(*given)) co_return refuse(kBadDigest, "the parts do not match " + given->name);
     CO_TRY(co_await verify(*given));
     co_return given;
   }
