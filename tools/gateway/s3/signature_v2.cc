@@ -75,8 +75,8 @@ Outcome<Sender> verifiedSender(Outcome<Account> account, std::string_view text,
   const std::string right = toBase64(hmacSha1(account->secret, text));
   if (given.size() != right.size() || CRYPTO_memcmp(given.data(), right.data(), right.size()) != 0)
     return refuse(kBadSignature,
-                  "the signature is wrong; check the secret key, and send only the Content-Type "
-                  "that was signed");
+                  "the signature is wrong; check the secret key, send only the Content-Type "
+                  "that was signed, or set the client's signature version to s3v4");
   return Sender{std::move(*account)};
 }
 
