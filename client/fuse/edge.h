@@ -29,6 +29,11 @@
 // process runs again and *consumes* the reply. Until then an invalidation of the inode fails, so
 // the edge repeats the invalidation until it succeeds.
 //
+// That could take for ever if the kernel has *replaced* the inode. It does so when a reply has a
+// new generation, as for a directory that is restored from the trash. The old inode keeps its share
+// of the lookup count, but no invalidation finds it. So for a replaced inode, the edge invalidates
+// only once, and does not let the kernel cache the attributes from a lookup.
+//
 // Reads and mappings cannot go past the file size that the kernel has cached, so that size must be
 // current. But the kernel ignores the size in a reply in two cases.
 //
@@ -272,7 +277,11 @@ class FuseEdge {
   struct KnownInode {
     uint64_t lookups = 0;
     uint32_t generation = 0;
-    uint32_t type = 0;  // the S_IFMT bits; 0 after a crash, until the next lookup
+    uint32_t type = 0;      // the S_IFMT bits; 0 after a crash, until the next lookup
+    bool replaced = false;  // `lookups` may include an older generation; see the top of this file
+
+    // The value of `replaced` once the kernel has `entry`.
+    [[nodiscard]] bool replacedAfter(const fuse_entry_param& entry) const;
   };
   // All zeros if the kernel does not have the inode.
   [[nodiscard]] KnownInode known(InodeId ino) const;

@@ -68,6 +68,7 @@ fuse_entry_param FuseEdge::entryOf(const Attr& attr) {
   e.generation = attr.generation;
   e.attr = statOf(attr);
   e.attr_timeout = attrTimeout(attr.ino);
+  if (known(attr.ino).replacedAfter(e)) e.attr_timeout = 0;
   return e;
 }
 
@@ -223,9 +224,16 @@ Task<void> FuseEdge::raiseSize(InodeId ino, uint64_t size,
   });
 }
 
+bool FuseEdge::KnownInode::replacedAfter(const fuse_entry_param& entry) const {
+  // Only directories get new generations. After a crash, the old one is unknown and so differs.
+  return replaced ||
+         (lookups != 0 && S_ISDIR(entry.attr.st_mode) && entry.generation != generation);
+}
+
 void FuseEdge::entryGiven(const fuse_entry_param& entry) {
   KnownInode& inode = known_[inodeOf(entry.ino)];
-  inode = {inode.lookups + 1, static_cast<uint32_t>(entry.generation), entry.attr.st_mode & S_IFMT};
+  inode = {inode.lookups + 1, static_cast<uint32_t>(entry.generation), entry.attr.st_mode & S_IFMT,
+           inode.replacedAfter(entry)};
 }
 
 FuseEdge::KnownInode FuseEdge::known(InodeId ino) const {
@@ -281,7 +289,8 @@ bool FuseEdge::forgetAttr(InodeId ino) {
 Task<void> FuseEdge::attrForgotten(InodeId ino) {
   constexpr Duration kPause = 100us;  // the process only has to wake up
   ++unforgotten_;
-  while (!forgetAttr(ino) && known_.contains(ino)) co_await sleepFor(reactor, kPause);
+  while (!forgetAttr(ino) && known_.contains(ino) && !known(ino).replaced)
+    co_await sleepFor(reactor, kPause);
   --unforgotten_;
 }
 

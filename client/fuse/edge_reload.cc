@@ -126,6 +126,7 @@ void FuseEdge::save(schema::Handover::Builder out, uint64_t unique) const {
     lookups[i].setIno(ino.value);
     lookups[i].setGeneration(inode.generation);
     lookups[i].setType(inode.type);
+    lookups[i].setReplaced(inode.replaced);
     lookups[i++].setCount(inode.lookups);
   }
   auto directories = edge.initDirectories(static_cast<uint32_t>(openDirs.size()));
@@ -196,8 +197,8 @@ Result<void> FuseEdge::takeOver(schema::Handover::Reader in,
     inheritDirectory(saved.getId(), InodeId{saved.getIno()}, saved.getQuiet()).namesSnap =
         saved.getNamesSnap();
   for (auto lookup : edge.getLookups()) {
-    known_[InodeId{lookup.getIno()}] = {lookup.getCount(), lookup.getGeneration(),
-                                        lookup.getType()};
+    known_[InodeId{lookup.getIno()}] = {lookup.getCount(), lookup.getGeneration(), lookup.getType(),
+                                        lookup.getReplaced()};
     noteCached(InodeId{lookup.getIno()});
   }
   noteCached(top_);

@@ -60,6 +60,7 @@ struct Handover {
       count @1 :UInt64;
       generation @2 :UInt32;
       type @3 :UInt32;  # the S_IFMT bits; 0 if this and the generation are unknown
+      replaced @4 :Bool;
     }
     struct OpenFile {
       id @0 :UInt64;

@@ -71,6 +71,21 @@ def a_tree_comes_back() -> None:
     check(os.path.exists(f"{t}/lock") and not listed(t), "--since restores all removals")
 
 
+def a_held_directory_comes_back_twice() -> None:
+    """The other kernel keeps the first inode of the directory, but cannot find it by its number."""
+    here, there = kept("twice") + "/d", f"{other}/twice/d"
+    os.mkdir(there)
+    dead = os.open(there, os.O_PATH)
+    for mode in (0o700, 0o750):
+        os.rmdir(there)
+        sh([CAIRN, "trash", "restore", here], timeout=30)
+        os.stat(there)
+        os.chmod(here, mode)
+        check(stat.S_IMODE(os.stat(there).st_mode) == mode, "the other mount sees a change of the restored directory")
+        c.cairn("reload", other)
+    os.close(dead)
+
+
 def versions_and_open_files() -> None:
     t = kept("versions")
     sh("for i in 1 2 3; do echo $i > new && mv new f; done", cwd=t)
@@ -166,8 +181,8 @@ with Cluster("trash", osds=2, replicas=2, osd_size="512MiB") as c, tempfile.Temp
     os.mkdir(other)
     c.cairn("mount", c.status()["mds"][0]["addr"], other)
     try:
-        for part in (a_tree_comes_back, versions_and_open_files, rights, quotas_views_and_exceptions,
-                     old_files_make_room, bad_input):
+        for part in (a_tree_comes_back, a_held_directory_comes_back_twice, versions_and_open_files, rights,
+                     quotas_views_and_exceptions, old_files_make_room, bad_input):
             say(part.__name__.replace("_", " "))
             part()
     finally:
