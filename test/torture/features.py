@@ -11,6 +11,7 @@ import json
 import os
 import random
 import stat
+import subprocess
 import sys
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -52,6 +53,13 @@ def restart(daemon: str) -> None:
     c.up()
 
 
+def migrate(source: str, target: str) -> None:
+    command = [CAIRN, "pool", "migrate", source, target, "--snapshots", "--share", "100", "--data", c.data]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
+    # A clone or a rollback can choose the old pool again; see LIMITS in cairn-pools(7).
+    check(done.returncode == 0 or "got new data" in done.stderr, done)
+
+
 def drain(osd: str) -> None:
     for verb in ("out", "in"):
         c.admin("osd", verb, osd.removeprefix("osd"))
@@ -63,8 +71,7 @@ def disturbed(work: str, mds_may_die: bool = False) -> Iterator[None]:
     (pool, source), osd, mount = rng.sample(POOLS, 2), rng.choice(c.osd_names()), rng.choice(MOUNTS)
     disturbances: dict[str, Callable[[], object]] = {
         f"a move to {pool}": lambda: c.cairn("tier", "pin", TREE, "--pool", pool, "--for", "1d"),
-        f"a migration from {source} to {pool}":
-            lambda: c.admin("pool", "migrate", source, pool, "--snapshots", "--share", "100"),
+        f"a migration from {source} to {pool}": lambda: migrate(source, pool),
         f"the draining of {osd}": lambda: drain(osd),
         "a deduplication": lambda: c.cairn("dedupe", c.mount, "--share", "100"),
         f"a kill of {osd}": lambda: restart(osd),
