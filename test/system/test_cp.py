@@ -237,7 +237,7 @@ def spares_layers() -> None:
     with mounted(f"{public}/v", "mount", "-t", "tmpfs", "none") as v:
         here("cd v && mkdir -p a/'l :1'/sub/in a/'l :1'/apart b/upper work other above")
         here("cd v && touch a/'l :1'/sub/in/f b/upper/g")
-        overlay = ("env", "-C", v, "mount", "-t", "overlay", "none", "-o")
+        overlay = ("env", "-C", v, "mount", "-t", "overlay", "none", "-o", "metacopy=off", "-o")
         layers = rf"lowerdir={v}/other:{v}/a/l \:1,upperdir={v}/b/upper,workdir={v}/work"
         with mounted(f"{v}/above/o", *overlay, layers), \
                 mounted(f"{v}/stacked", *overlay, f"lowerdir={v}/above/o:{v}/other"):
@@ -264,6 +264,9 @@ def spares_layers() -> None:
             here("unshare --pid --fork ./cairn cp --delete v/above/o v/in-container")
         with mounted(f"{v}/above/o", *overlay, "lowerdir=other:b/upper"):
             check("absolute paths" in cp("--delete", "v/above/o", "v/b", code=1)["told"], "a relative layer")
+        with mounted(f"{v}/above/o", *overlay, f"metacopy=on,lowerdir={v}/copy,upperdir={v}/b/upper,workdir={v}/work"):
+            here("cd v && chmod -R go= above/o && mv copy data && mkdir copy")
+            check("metacopy" in cp("--delete", "v/above/o", "v/data", code=1)["told"], "a layer that gives only data")
 
 
 def ignores_case() -> None:

@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <fstream>
 
 #include "client/fuse/mount_table.h"
 #include "client/views/views.h"
@@ -121,6 +122,15 @@ Result<void> checkLayers(const Node& directory, const Node& target, const Overla
   return {};
 }
 
+// True if an overlay can take the attributes of a file from one layer, and its data from another.
+bool splitsFiles(const client::MountLine& overlay) {
+  const std::string& options = overlay.options;  // lacks those that have their default
+  if (options.contains(",metacopy=on") || options.contains(",datadir+=") || options.contains("::"))
+    return true;
+  return !options.contains(",metacopy=off") &&
+         std::ifstream("/sys/module/overlay/parameters/metacopy").get() == 'Y';
+}
+
 // `sourceMounts` are the top of the source, and the mount points below it.
 Result<void> checkOverlays(const std::vector<std::string>& sourceMounts, const Node& target,
                            const CopyOptions& options) {
@@ -130,8 +140,13 @@ Result<void> checkOverlays(const std::vector<std::string>& sourceMounts, const N
     const Node top(AT_FDCWD, path);
     const auto m =
         std::ranges::find(table, std::to_string(top.status.stx_mnt_id), &client::MountLine::id);
-    if (m != table.end() && m->type == "overlay" && top.device() != target.device())
-      overlays.push_back(path);
+    if (m == table.end() || m->type != "overlay" || top.device() == target.device()) continue;
+    if (splitsFiles(*m) && m->directory != "/" && !options.maxDelete)
+      return fail(Errc::kInvalid,
+                  "the overlay " + quotedName(m->directory) +
+                      " has metacopy or data-only layers, so --delete cannot recognise its files; "
+                      "check that no layer lies in the target, and add --max-delete");
+    overlays.push_back(path);
   }
   return checkHoldsNoLayerFile(options, overlays);
 }

@@ -11,8 +11,8 @@ namespace cairn::tools::bulk {
 
 namespace {
 
-// The hash of a file's name, its size, and the seconds and nanoseconds of its birth.
-using BirthMark = std::tuple<size_t, uint64_t, int64_t, uint32_t>;
+// The hash of a file's name, and the seconds and nanoseconds of its birth.
+using BirthMark = std::tuple<size_t, int64_t, uint32_t>;
 
 // Skips the entries that it cannot read. The removal and the copy report them.
 class BirthMarkReader : public TreeVisitor {
@@ -37,13 +37,12 @@ class BirthMarkReader : public TreeVisitor {
 
   void visit(TreeEntry& file) override {
     Status status{};
-    if (::statx(file.at(), file.name.c_str(), AT_SYMLINK_NOFOLLOW,
-                STATX_BTIME | STATX_CTIME | STATX_SIZE, &status) != 0)
+    if (::statx(file.at(), file.name.c_str(), AT_SYMLINK_NOFOLLOW, STATX_BTIME | STATX_CTIME,
+                &status) != 0)
       return;
     const auto time = (status.stx_mask & STATX_BTIME) != 0 ? status.stx_btime : status.stx_ctime;
     const std::lock_guard lock(mutex_);
-    sink_(below(file),
-          {std::hash<std::string>()(file.name), status.stx_size, time.tv_sec, time.tv_nsec});
+    sink_(below(file), {std::hash<std::string>()(file.name), time.tv_sec, time.tv_nsec});
   }
 
   void leave(TreeEntry&, int) override {}
