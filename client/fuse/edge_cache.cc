@@ -65,7 +65,8 @@ double FuseEdge::attrTimeout(InodeId ino) {
 fuse_entry_param FuseEdge::entryOf(const Attr& attr) {
   fuse_entry_param e{};  // with a timeout of zero for the name
   e.ino = nodeOf(attr.ino);
-  e.generation = attr.generation;
+  // The kernel's root has generation 0. With any other, an older kernel marks the root as bad.
+  e.generation = attr.ino == top_ ? 0 : attr.generation;
   e.attr = statOf(attr);
   e.attr_timeout = attrTimeout(attr.ino);
   if (known(attr.ino).replacedAfter(e)) e.attr_timeout = 0;
