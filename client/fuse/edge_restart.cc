@@ -161,8 +161,10 @@ Result<void> FuseEdge::restart(schema::Handover::Reader in,
     if (fact.kind == kOpenDirectory) inheritDirectory(fact.id, fact.ino, fact.flags != 0);
     if (fact.kind == kReplay) replays.prepare(fact.pid, fact.id, {});
     // The true count is unknown. With a larger one, attrForgotten() could wait for ever.
-    if (fact.kind == kCached && forgetAttr(fact.ino) && fact.ino != top_)
+    if (fact.kind == kCached && forgetAttr(fact.ino) && fact.ino != top_) {
       known_[fact.ino].lookups = 1;
+      noteCached(fact.ino);
+    }
   }
   for (const CrashFact& fact : facts)
     if (fact.kind == kFailedWrite && files.contains(fact.handle))
