@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/base/text.h"
+#include "tools/gateway/s3/checksum.h"
 #include "tools/gateway/s3/slots.h"
 
 namespace cairn::s3 {
