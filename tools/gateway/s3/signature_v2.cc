@@ -62,7 +62,7 @@ std::string textToSign(const Request& request, SignedFields fields) {
                      fields.headers["content-type"] + '\n';
   text.append(request.parameter("Expires")) += '\n';
   for (const auto& [name, value] : fields.headers)
-    if (name.starts_with("x-amz-")) text += name + ':' + value + '\n';
+    if (name.starts_with("x-amz-")) text.append(name).append(":").append(value) += '\n';
   text += request.encodedPath;
   for (char separator = '?'; const auto& [name, value] : fields.parameters)
     text += std::exchange(separator, '&') + name + (value.empty() ? "" : '=' + value);
