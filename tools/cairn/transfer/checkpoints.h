@@ -9,8 +9,10 @@ namespace cairn::tools::transfer {
 using TakeCheckpoint = std::function<Task<Result<void>>(const ResumePoint&)>;
 
 // Like input.drain(), but calls `take` from time to time, and when the input ends or breaks. A
-// short stream gets no checkpoint. If the stream is complete and the previous checkpoint is younger
-// than `expendable`, the final checkpoint is skipped: the last part is cheap to send again.
+// short stream gets no checkpoint.
+//
+// `expendable` is the transfer time that the caller accepts to repeat after a crash. A stream that
+// completes within that time after a checkpoint gets no final checkpoint.
 Task<Result<void>> drainWithCheckpoints(Site& site, StreamInput& input, StepSink sink,
                                         TakeCheckpoint take, Duration expendable = 0s);
 
