@@ -4,6 +4,7 @@
 
 #include "common/base/assert.h"
 #include "mds/ops/limits.h"
+#include "mds/ops/parents.h"
 #include "mds/worm/ops.h"
 
 namespace cairn::mds {
@@ -179,16 +180,13 @@ void OpContext::attach(Inode& dir, std::string_view name, Inode& child) {
   if (auto noted = ops::queueForSeal(*this, child, dir.ino); !noted) failure_ = noted.error();
   ++dir.size;
   if (child.isDirectory()) ++dir.nlink;
-  if (!child.isDirectory() && child.nlink != 1) {
-    if (state_.inodeObserver) state_.inodeObserver(child);
-    child.parent = {};
-    return;
-  }
-  child.parent = dir.ino;
+  // A second name clears `parent`, so the observer must see the file before that.
+  if (!child.isDirectory() && child.nlink != 1 && state_.inodeObserver) state_.inodeObserver(child);
+  ops::addParent(*this, child, dir.ino);
   touch(child);
 }
 
-void OpContext::detach(Inode& dir, std::string_view name, const Inode& child) {
+void OpContext::detach(Inode& dir, std::string_view name, Inode& child) {
   if (const uint64_t newest = snapshotOf(dir.ino); newest != 0) {
     auto entry = state_.dentry(dir.ino, name);
     if (!entry) failure_ = std::move(entry).error();
@@ -199,6 +197,12 @@ void OpContext::detach(Inode& dir, std::string_view name, const Inode& child) {
   if (auto noted = quotas_.detached(dir, name, child); !noted) failure_ = noted.error();
   --dir.size;
   if (child.isDirectory()) --dir.nlink;
+  ops::removeParent(child, dir.ino);
+}
+
+void OpContext::setParentsFilled() {
+  parentsFilled_ = true;
+  counters_.linkDirsFilled = ops::recordsLinkDirs(*this);
 }
 
 uint64_t OpContext::snapshotOf(InodeId ino) {

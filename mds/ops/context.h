@@ -90,7 +90,7 @@ class OpContext {
   // snapshotOf(ino) is 4 or more, the record must be saved.
   KeptVersions& versions() { return versions_; }
   void putSnapshot(const Snapshot& snapshot) { newSnapshots_[snapshot.number] = snapshot; }
-  void setParentsFilled() { parentsFilled_ = true; }
+  void setParentsFilled();
   // Sets the directory's snapshot schedule, or removes the schedule if `schedule.everySec` is 0.
   void putSchedule(InodeId dir, const Schedule& schedule) { newSchedules_[dir] = schedule; }
   void dropSnapshot(uint64_t number) { newSnapshots_[number] = std::nullopt; }
@@ -113,10 +113,10 @@ class OpContext {
   // the walk to the root fails with kTooManyLinks after kMaxDepth steps.
   Result<bool> isBelow(const Inode& dir, const Inode& ancestor);
   // attach() adds a directory entry, and detach() removes one. Both update the directory's counts
-  // of entries and subdirectories. The caller updates times and the child's nlink. attach() also
-  // sets the child's parent, or clears it for a file with several names.
+  // of entries and subdirectories, and the child's parents. The caller updates times and the
+  // child's nlink.
   void attach(Inode& dir, std::string_view name, Inode& child);
-  void detach(Inode& dir, std::string_view name, const Inode& child);
+  void detach(Inode& dir, std::string_view name, Inode& child);
 
   // ---- counts, sessions and cluster changes that finish() moves into the state ----
   // A change in the number of references to a pool.

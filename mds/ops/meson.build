@@ -1,7 +1,7 @@
 mds_sources += files('accessed.cc', 'acl.cc', 'alloc_chunks.cc', 'bootstrap.cc', 'chunk_map.cc', 'chunks_leaked.cc', 'commit_write.cc', 'config_set.cc', 'context.cc',
   'dispatch.cc', 'fill_parents.cc', 'garbage_done.cc', 'group_report.cc', 'groups.cc', 'link.cc', 'make.cc', 'map_found.cc', 'new_timeline.cc', 'osd_devices.cc', 'osd_progress.cc',
   'osd_register.cc', 'osd_remove.cc', 'osd_set.cc', 'osd_state.cc', 'osds_lost.cc',
-  'plan.cc', 'pool_create.cc', 'pool_remove.cc', 'pool_set.cc', 'protect.cc', 'purge.cc', 'rebalance_pause.cc', 'release_orphan.cc', 'remove.cc', 'remove_chunks.cc', 'remove_xattr.cc',
+  'parents.cc', 'plan.cc', 'pool_create.cc', 'pool_remove.cc', 'pool_set.cc', 'protect.cc', 'purge.cc', 'rebalance_pause.cc', 'release_orphan.cc', 'remove.cc', 'remove_chunks.cc', 'remove_xattr.cc',
   'rename.cc', 'reserve_inodes.cc', 'session_end.cc', 'session_open.cc', 'set_layout.cc', 'setattr.cc', 'setxattr.cc',
   'client_evict.cc', 'osd_maintenance.cc', 'key_create.cc', 'key_revoke.cc', 'key_set.cc',
   'quota_remove.cc', 'quota_set.cc',

@@ -5,6 +5,7 @@
 
 #include "mds/expiry/rules.h"
 #include "mds/ops/chunk_map.h"
+#include "mds/ops/parents.h"
 #include "mds/ops/xattrs.h"
 #include "mds/readonly/records.h"
 #include "mds/tiering/ops.h"
@@ -79,6 +80,8 @@ Result<void> dropName(OpContext& ctx, Inode& dir, std::string_view name, Inode& 
   ctx.changed(victim);
   TRY(trashName(ctx, dir, name, victim));
   victim.nlink = victim.isDirectory() ? 0 : victim.nlink - 1;
+  if (victim.nlink == 1 && !victim.linkDirs.empty())
+    return setOnlyParent(ctx, victim, victim.linkDirs.front());
   if (victim.nlink != 0) return {};
   if (ctx.quotas().isScope(victim.ino)) ctx.owners().removeAll(victim.ino);
   if (ctx.quotas().hasQuota(victim.ino)) ctx.quotas().remove(victim);

@@ -166,9 +166,9 @@ Task<Result<void>> QuotaService::prepare(schema::MdsRequest::Reader request, Cal
   for (const Inode& top : entering(request.getMutate())) {
     Leases::Freeze writers(leases_, caller, [&](InodeId file) {
       if (!top.isDirectory()) return file == top.ino;
-      // A file with several names could be anywhere. Do not wait for the writers of all of them.
+      // Files with an unknown parent could be anywhere. Do not wait for all their writers.
       const auto inode = state_.inode(file);
-      return inode && inode->parent && state_.maybeBelow(file, top.ino).value_or(false);
+      return inode && inode->knowsAllParents() && state_.maybeBelow(file, top.ino).value_or(false);
     });
     CO_TRY(co_await writers.flush());
   }

@@ -114,6 +114,17 @@ Result<void> QuotaTable::eraseLink(InodeId file, InodeId dir, std::string_view n
   return {};
 }
 
+Result<void> QuotaTable::eraseLinks(InodeId file) {
+  const std::string prefix = keys::quotaLinks(file);
+  std::vector<std::string> found;
+  TRY(txn_.scan(prefix, prefix, [&](std::string_view key, std::string_view) {
+    found.emplace_back(key);
+    return true;
+  }));
+  for (std::string& key : found) txn_.del(std::move(key));
+  return {};
+}
+
 Result<InodeId> QuotaTable::firstLink(InodeId file) {
   const std::string prefix = keys::quotaLinks(file);
   InodeId dir;

@@ -59,6 +59,7 @@ class QuotaTable {
   // lists that older name as "". eraseLink() erases the entry for `name`. If there is no such
   // entry, it erases the entry "".
   Result<void> eraseLink(InodeId file, InodeId dir, std::string_view name);
+  Result<void> eraseLinks(InodeId file);
   // The lowest-numbered directory that the index lists for the file; 0: none.
   Result<InodeId> firstLink(InodeId file);
 

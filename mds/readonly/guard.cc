@@ -22,17 +22,19 @@ InodeId ReadOnlyGuard::topOf(InodeId ino) {
     if (ino == kRootInode) break;
     const auto inode = state_.inode(ino);
     if (!inode || inode->nlink == 0) break;
-    if (!inode->parent) return topOfLinked(ino);
+    if (!inode->parent) return topOfLinked(*inode);
     ino = inode->parent;
   }
   return {};
 }
 
-// A file that has had several names records no parent. The audit trail knows up to eight names.
-InodeId ReadOnlyGuard::topOfLinked(InodeId file) {
+// The audit trail may know a name whose directory the inode does not record.
+InodeId ReadOnlyGuard::topOfLinked(const Inode& file) {
   if (isTop(kRootInode)) return kRootInode;
-  if (!state_.trail().on()) return {};
-  if (const auto names = state_.trail().names().namesOf(file))
+  for (InodeId dir : file.linkDirs)
+    if (const InodeId top = topOf(dir)) return top;
+  if (file.knowsAllParents() || !state_.trail().on()) return {};
+  if (const auto names = state_.trail().names().namesOf(file.ino))
     for (const NameIndex::Name& name : *names)
       if (const InodeId top = topOf(name.parent)) return top;
   return {};

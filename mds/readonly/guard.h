@@ -38,7 +38,7 @@ class ReadOnlyGuard {
   }
   // Returns the nearest read-only directory at or above the inode, or 0.
   InodeId topOf(InodeId ino);
-  InodeId topOfLinked(InodeId file);
+  InodeId topOfLinked(const Inode& file);
   Result<OutMessage> listOf(const std::vector<InodeId>& dirs);
 
   StateMachine& state_;

@@ -158,7 +158,7 @@ Task<Result<OutMessage>> Server::batch(schema::MdsRequest::Reader received, RpcP
       openBy = sessions_.mayHold(victim);
       if (unborn->contains(victim)) openBy.push_back(session);  // its open is not recorded yet
     }
-    // With a second name, a file counts as part of every new snapshot, wherever it lies.
+    // With too many names for Inode::linkDirs, a file counts as part of every new snapshot.
     if (change.getMutate().isLink()) moving = Leases::Moving(leases_);
     Draft draft = draftOfBatched(request, index++, openBy);
     Origin{change.getCaller(), peer.address(), peer.identity().key.id}.write(draft.command());

@@ -8,7 +8,8 @@ namespace cairn::mds {
 
 InodeId shownParent(StateMachine& state, const std::vector<Snapshot>& snapshots,
                     const Inode& inode) {
-  if (!inSnapshot(inode.ino) || inode.isDirectory()) return inode.parent;
+  if (!inSnapshot(inode.ino) || inode.isDirectory())
+    return inode.parents().empty() ? InodeId{} : inode.parents().front();
   for (const Snapshot& snapshot : snapshots) {
     if (snapshot.view != viewOf(inode.ino) || snapshot.removed || !snapshot.isOfFile()) continue;
     const auto dir = state.lookup(inView(kListView, snapshot.fileDir), snapshot.name);

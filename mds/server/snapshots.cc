@@ -330,8 +330,10 @@ Result<OutMessage> Server::schedules() {
 // as seeing those files, which is correct but costs more.
 Task<void> Server::fillParents() {
   constexpr uint32_t kEntriesAtOnce = 1024;
+  constexpr int kRestPerWork = 4;
   uint64_t dir = 0, cookie = 0;
-  while (!state_.parentsFilled() && !stopped_.isSet()) {
+  while (!state_.linkDirsFilled() && !stopped_.isSet()) {
+    const TimePoint start = env_.reactor.now();
     Draft draft;
     auto fill = draft.mutation().initFillParents();
     fill.setDir(dir);
@@ -344,7 +346,11 @@ Task<void> Server::fillParents() {
     if (last.size() == 0) co_return;
     dir = last[0].getIno();
     cookie = last[0].getCookie();
-    co_await yield(env_.reactor);
+    // Quotas wait for parentsFilled(). Nothing waits for linkDirsFilled(), so clients come first.
+    if (state_.parentsFilled())
+      co_await stopped_.waitFor(kRestPerWork * (env_.reactor.now() - start));
+    else
+      co_await yield(env_.reactor);
   }
 }
 

@@ -24,29 +24,6 @@ Result<void> noteChangedDirectory(State& state, InodeId dir, uint64_t older,
   return {};
 }
 
-// For a file that records no parent. Only the names that it has in both states need to be found,
-// because adding or removing a name changes the directory itself.
-//
-// The index of names describes the present, and may be incomplete or stale. So each name is checked
-// in the state `newer`, and the link count shows whether any is missing.
-Result<void> noteLinkedFile(State& state, InodeId file, uint64_t older, uint64_t newer,
-                            ChangedDirectories& out) {
-  auto later = state.inodeAt(file, newer);
-  TRY(later);
-  if (!*later) return {};
-  uint32_t found = 0;
-  if (const auto names = state.trail.names().namesOf(file))
-    for (const auto& [dir, name] : *names) {
-      auto entry = state.dentryAt(dir, name, newer);
-      TRY(entry);
-      if (!*entry || (*entry)->ino != file) continue;
-      TRY(noteChangedDirectory(state, dir, older, out));
-      ++found;
-    }
-  if (found != (*later)->nlink) out.anywhere = true;
-  return {};
-}
-
 Result<void> noteChangedInode(State& state, InodeId ino, uint64_t older, uint64_t newer,
                               ChangedDirectories& out) {
   if (out.anywhere || out.dirs.contains(ino)) return {};
@@ -54,8 +31,15 @@ Result<void> noteChangedInode(State& state, InodeId ino, uint64_t older, uint64_
   TRY(stored);
   if (!*stored || (*stored)->nlink == 0) return {};
   const Inode& then = **stored;
-  if (!then.parent) return noteLinkedFile(state, ino, older, newer, out);
-  return noteChangedDirectory(state, then.isDirectory() ? ino : then.parent, older, out);
+  if (then.isDirectory()) return noteChangedDirectory(state, ino, older, out);
+  if (!then.knowsAllParents()) {
+    // The removal of a name changes its directory, so a removed file needs no search.
+    auto later = state.inodeAt(ino, newer);
+    TRY(later);
+    out.anywhere = *later && (*later)->nlink != 0;
+  }
+  for (InodeId dir : then.parents()) TRY(noteChangedDirectory(state, dir, older, out));
+  return {};
 }
 
 }  // namespace

@@ -33,9 +33,10 @@ enum InodeFlag : uint64_t {
   kSealed = 524288,
   kPinned = 1048576,
   kHasScope = 2097152,
+  kHasLinkDirs = 4194304,
   kKnownInodeFlags = 127 | kHasRealm | kSparse | kHasBlocks | kView | kHasQuota |
                      kAllocatedPastEnd | kHasTrashNames | kHasTrashEntries | kImmutable |
-                     kAppendOnly | kHasWorm | kSealed | kPinned | kHasScope,
+                     kAppendOnly | kHasWorm | kSealed | kPinned | kHasScope | kHasLinkDirs,
 };
 
 bool hasDevice(uint32_t mode) {
@@ -56,7 +57,7 @@ std::string encodeInode(const Inode& i) {
                    (i.protection.immutable() ? kImmutable : 0u) |
                    (i.protection.appendOnly() ? kAppendOnly : 0u) | (i.worm ? kHasWorm : 0u) |
                    (i.protection.sealed() ? kSealed : 0u) | (i.pinned ? kPinned : 0u) |
-                   (i.scope ? kHasScope : 0u);
+                   (i.scope ? kHasScope : 0u) | (i.linkDirs.empty() ? 0u : kHasLinkDirs);
   Encoder out;
   out.u8(kRecordVersion).varint(flags).varint(i.mode).varint(i.nlink).varint(i.uid).varint(i.gid);
   out.varint(i.size).varint(i.generation).varint(i.pool.value).varint(i.chunkCount);
@@ -85,6 +86,10 @@ std::string encodeInode(const Inode& i) {
   if (i.worm) out.varint(i.worm.value);
   if (i.protection.sealed()) out.fixed64(static_cast<uint64_t>(i.protection.sealedUntilNs));
   if (i.scope) out.varint(i.scope.value);
+  if (!i.linkDirs.empty()) {
+    out.varint(i.linkDirs.size());
+    for (InodeId dir : i.linkDirs) out.varint(dir.value);
+  }
   return out.take();
 }
 
@@ -149,6 +154,8 @@ Result<Inode> decodeInode(std::string_view key, std::string_view value) {
   if ((flags & kSealed) != 0) i.protection.sealedUntilNs = static_cast<int64_t>(in.fixed64());
   i.pinned = (flags & kPinned) != 0;
   if ((flags & kHasScope) != 0) i.scope = InodeId(in.varint());
+  if ((flags & kHasLinkDirs) != 0)
+    for (uint64_t n = in.varint(); n > 0 && !in.failed(); --n) i.linkDirs.emplace_back(in.varint());
   if (!in.done()) return fail(damaged(key, version));
   return i;
 }

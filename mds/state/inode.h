@@ -10,6 +10,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -51,9 +52,12 @@ struct Inode {
   // or changes the size. For further cases, see noteWriter() in mds/ops/attributes.h. If the file
   // has chunks, all other sessions treat the tail as unclean. 0 if there is no writer.
   SessionId writer;
-  // The parent directory, or 0 if it is not recorded. A non-directory with several hard links
-  // always has 0 here. A non-directory with a single link may have 0 too.
+  // The parent directory; 0 if the inode has several names, or if the directory is unknown.
   InodeId parent;
+  // For an inode with several names: the directory of each name, so a directory can occur twice.
+  // The list can be incomplete, because it is limited and older releases did not write it.
+  std::vector<InodeId> linkDirs;
+  static constexpr size_t kMaxLinkDirs = 16;  // also limits the walks from one file to the root
   uint64_t changeVersion = 0, dataVersion = 0;
   std::string target;  // symlinks: the path that the link points to
   uint32_t xattrCount = 0, xattrListBytes = 0;
@@ -89,6 +93,12 @@ struct Inode {
 
   // True if the chunk is condemned (see Condemned). Queries hide such chunks.
   [[nodiscard]] bool condemns(uint32_t index, ChunkId id) const;
+  // The recorded directories of the inode's names: either `parent` or `linkDirs`.
+  [[nodiscard]] std::span<const InodeId> parents() const {
+    return parent ? std::span(&parent, 1) : std::span(linkDirs);
+  }
+  // If this is false, the inode may have a name in any directory.
+  [[nodiscard]] bool knowsAllParents() const { return parent || linkDirs.size() == nlink; }
   [[nodiscard]] bool isDirectory() const;
   [[nodiscard]] bool isRegular() const;
   [[nodiscard]] bool isSymlink() const;

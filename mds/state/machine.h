@@ -40,6 +40,7 @@ class Machine final : public StateMachine {
     return state_.schedules;
   }
   [[nodiscard]] bool parentsFilled() const override { return state_.parentsFilled; }
+  [[nodiscard]] bool linkDirsFilled() const override { return state_.counters.linkDirsFilled; }
   Result<std::vector<Chunk>> onlyHeldBy(uint64_t number, LogIndex& after, size_t limit) override;
   Result<ChangedDirectories> changedDirectories(InodeId before, InodeId after,
                                                 ChangedDirectories::Cursor from,

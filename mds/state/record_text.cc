@@ -38,6 +38,7 @@ void show(std::ostream& out, std::string_view, const Inode& i) {
       << " nlink=" << i.nlink << " uid=" << i.uid << " gid=" << i.gid << " size=" << i.size
       << " mtime_ns=" << i.mtimeNs << " parent=" << i.parent.value << " pool=" << i.pool.value
       << " chunks=" << i.chunkCount << " since=" << i.since << " seen=" << i.seen;
+  for (InodeId dir : i.linkDirs) out << " link_dir=" << dir.value;
   if (i.realm) out << " realm=" << i.realm.value;
   if (i.quota) out << " quota=" << i.quota.value;
   if (i.scope) out << " scope=" << i.scope.value;

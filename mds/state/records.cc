@@ -29,7 +29,9 @@ enum Incompat : uint64_t {
   // The counters end with the last command's random number. A program that does not know this flag
   // also ignores Command.rules, and could replay the log with other results.
   kMarked = 16,
-  kKnownIncompat = kFences | kVersions | kOwnerQuotas | kMarked,
+  // Inode::linkDirs: a program that does not know the field would report these inodes as damaged.
+  kLinkDirs = 32,
+  kKnownIncompat = kFences | kVersions | kOwnerQuotas | kMarked | kLinkDirs,
   // Only with kOldFormat: some records are already converted (StateMachine::upgrade).
   kUpgrading = 2,
 };
@@ -37,6 +39,7 @@ enum Incompat : uint64_t {
 enum Compat : uint64_t {
   // No chunk was ever given out, although the next id is not 1.
   kNothingStored = 1,
+  kLinkDirsFilled = 2,
 };
 
 }  // namespace
@@ -158,8 +161,9 @@ std::string encodeCounters(const Counters& c) {
   Encoder out;
   out.u8(c.old ? kOldFormat : kFormatVersion);
   out.varint(kFences | (c.old ? kUpgrading : kVersions) | (c.ownerQuotas ? kOwnerQuotas : 0) |
-             (c.lastRandom != 0 ? kMarked : 0));
-  out.varint(c.stored || c.nextChunk == Counters().nextChunk ? 0 : kNothingStored);
+             (c.lastRandom != 0 ? kMarked : 0) | (c.linkDirs ? kLinkDirs : 0));
+  out.varint((c.stored || c.nextChunk == Counters().nextChunk ? 0 : kNothingStored) |
+             (c.linkDirsFilled ? kLinkDirsFilled : 0));
   out.varint(c.applied.value).varint(c.nextInode).varint(c.nextChunk).varint(c.nextSession);
   out.varint(c.nextGarbage).varint(c.nextOsd).varint(c.nextPool);
   out.varint(c.counts.inodes).varint(c.counts.chunks).varint(c.counts.garbage);
@@ -190,6 +194,8 @@ Result<Counters> decodeCounters(std::string_view key, std::string_view value) {
   Counters c;
   c.old = old;
   c.ownerQuotas = (incompat & kOwnerQuotas) != 0;
+  c.linkDirs = (incompat & kLinkDirs) != 0;
+  c.linkDirsFilled = (compat & kLinkDirsFilled) != 0;
   c.applied = LogIndex(in.varint());
   c.nextInode = in.varint();
   c.nextChunk = in.varint();

@@ -25,8 +25,10 @@ struct Counters {
   // True once a chunk has been allocated. Until then there is no data to move, so the MDS may
   // replace all members of a placement group at once.
   bool stored = false;
-  bool ownerQuotas = false;  // true while a user or a group has a quota
-  bool old = false;          // true if the database has format 3 (StateMachine::upgrade)
+  bool ownerQuotas = false;     // true while a user or a group has a quota
+  bool linkDirs = false;        // true once any inode has had Inode::linkDirs
+  bool linkDirsFilled = false;  // see StateMachine::linkDirsFilled()
+  bool old = false;             // true if the database has format 3 (StateMachine::upgrade)
   bool operator==(const Counters&) const = default;
 };
 

@@ -189,13 +189,14 @@ struct State {
   // The newest snapshot that contains any version of this live inode; 0: none. If the inode's
   // parents cannot be followed up to the root, the result may be too high: it may be the number of
   // a newer snapshot that does not contain the inode.
-  Result<uint64_t> newestOf(InodeId ino);
+  Result<uint64_t> newestOf(InodeId ino) { return newestFrom(ino, std::nullopt, 0); }
   // The newest snapshot that is older than snapshot `number` and contains any version of the inode;
   // 0: none. The inode and its parents are read as snapshot `number` sees them, so the inode need
   // not be live. The result may be too high, in the same case as for newestOf().
-  Result<uint64_t> newestBefore(InodeId ino, uint64_t number);
+  Result<uint64_t> newestBefore(InodeId ino, uint64_t number) { return newestFrom(ino, number, 0); }
 
  private:
+  Result<uint64_t> newestFrom(InodeId ino, std::optional<uint64_t> before, uint64_t since);
   Result<uint64_t> seenBefore(InodeId ino, uint64_t seen, uint64_t below);
   Result<void> loadSnapshots();
   Result<void> loadSessions();

@@ -55,7 +55,7 @@ class AuditTrail;
 // of an MDS group refuse each other if their versions differ, and apply() refuses a command of a
 // higher version. A new release must not change the result of an existing command, because it
 // replays older releases' commands: after a crash, to catch up with a group, and in a restore.
-inline constexpr uint32_t kCommandRules = 29;
+inline constexpr uint32_t kCommandRules = 30;
 
 struct Dentry {
   std::string name;
@@ -245,6 +245,8 @@ class StateMachine {
   [[nodiscard]] virtual const std::map<InodeId, Schedule>& schedules() const = 0;
   // True once Inode::parent has been filled in for all files that predate this field.
   [[nodiscard]] virtual bool parentsFilled() const = 0;
+  // The same for Inode::linkDirs. Implies parentsFilled().
+  [[nodiscard]] virtual bool linkDirsFilled() const = 0;
   // Returns one page of the chunks that would be freed if the snapshot were removed. `after` is a
   // cursor that each call updates. Start with zero, and repeat the call until `after` comes back as
   // zero. An empty page does not mean the end. (The cursor is the log index of a command that saved
@@ -262,8 +264,8 @@ class StateMachine {
   virtual Result<uint64_t> versionsKept(uint64_t number, uint64_t limit) = 0;
   // The snapshots that hold the inode. Removed snapshots are left out.
   virtual Result<std::vector<Snapshot>> snapshotsOf(InodeId ino) = 0;
-  // True if the inode is `dir` or lies below it. Also true if the inode's parent is unknown, which
-  // happens if a file has several names or predates the field Inode::parent.
+  // True if the inode is `dir`, or has a name below it. Also true if the directory of one of its
+  // names is unknown (Inode::knowsAllParents).
   virtual Result<bool> maybeBelow(InodeId ino, InodeId dir) = 0;
   // True if a snapshot holds data of the file. A client without support for snapshots must not
   // write such a file: it would overwrite the frozen chunks instead of replacing them with spares.

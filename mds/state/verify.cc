@@ -49,6 +49,7 @@ class Verifier {
     Inode inode;
     uint64_t names = 0, entries = 0, subdirectories = 0, chunks = 0, xattrs = 0, xattrBytes = 0;
     InodeId namedIn;
+    std::vector<InodeId> alsoNamedIn;
   };
 
   void say(std::string problem) {
@@ -260,6 +261,7 @@ class Verifier {
     auto& target = inodes_[d.ino];
     ++dir.entries;
     ++target.names;
+    if (target.namedIn) target.alsoNamedIn.push_back(target.namedIn);
     target.namedIn = parent;
     if (d.type == S_IFDIR >> 12) ++dir.subdirectories;
     auto [it, isNew] = types_.try_emplace(d.ino, d.type);
@@ -300,6 +302,11 @@ class Verifier {
         if (seen.names == 1 && i.parent && i.parent != seen.namedIn)
           say(name(ino) + " has the wrong parent");
         if (seen.names > 1 && i.parent) say(name(ino) + " has several names and one parent");
+        for (InodeId dir : i.linkDirs)
+          if (seen.names < 2 ||
+              std::ranges::count(i.linkDirs, dir) >
+                  std::ranges::count(seen.alsoNamedIn, dir) + (dir == seen.namedIn ? 1 : 0))
+            say(name(ino) + " lists a wrong directory for its hard links");
         expect(seen.entries, 0, "entries");
       }
       expect(i.chunkCount, seen.chunks, "chunks");

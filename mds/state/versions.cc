@@ -192,51 +192,39 @@ Result<uint64_t> State::seenBefore(InodeId ino, uint64_t seen, uint64_t below) {
   return newest;
 }
 
-Result<uint64_t> State::newestOf(InodeId ino) {
+// Walks from `ino` up to the root: in the snapshot `before`, or else in the live tree. Only the
+// snapshots after `since` count.
+//
+// A snapshot sees an inode if it sees the inode's directory and is newer than the inode's record.
+// So an ancestor's snapshot counts if it is newer than every record on the path up to it.
+Result<uint64_t> State::newestFrom(InodeId ino, std::optional<uint64_t> before, uint64_t since) {
   if (snapshots.all.empty()) return 0;
-  // A snapshot sees an inode if it sees the inode's directory and is newer than the inode's record.
-  // So an ancestor's snapshot counts if it is newer than every record on the path up to it.
-  uint64_t newest = 0, since = 0;
+  const uint64_t below = before.value_or(UINT64_MAX), any = snapshots.newest(below);
+  uint64_t newest = 0;
+  const auto consider = [&](uint64_t number) {
+    if (number > since) newest = std::max(newest, number);
+  };
   for (int steps = 0; steps < kMaxParents; ++steps) {
-    auto found = inode(ino);
+    auto found = before ? inodeAt(ino, *before) : inode(ino);
     TRY(found);
+    auto seen = seenBefore(ino, *found ? (*found)->seen : before.value_or(0), below);
+    TRY(seen);
+    consider(*seen);
     if (!*found) return newest;
     const Inode& i = **found;
-    auto seen = seenBefore(ino, i.seen, UINT64_MAX);
-    TRY(seen);
-    const uint64_t here = std::max(*seen, snapshots.newestOf(ino));
-    if (here > since) newest = std::max(newest, here);
+    consider(snapshots.newestOf(ino, below));
     since = std::max(since, i.since);
-    if (i.nlink == 0 || since >= snapshots.last || ino == kRootInode) return newest;
-    if (!i.parent) break;
-    ino = i.parent;
-  }
-  const uint64_t any = snapshots.newest();
-  return any > since ? std::max(newest, any) : newest;
-}
-
-Result<uint64_t> State::newestBefore(InodeId ino, uint64_t number) {
-  uint64_t newest = 0, since = 0;
-  for (int steps = 0; steps < kMaxParents; ++steps) {
-    auto found = inodeAt(ino, number);
-    TRY(found);
-    if (!*found) {
-      auto kept = seenBefore(ino, number, number);
-      TRY(kept);
-      return *kept > since ? std::max(newest, *kept) : newest;
+    if (i.nlink == 0 || std::max(since, newest) >= any || ino == kRootInode) return newest;
+    if (!i.knowsAllParents()) break;
+    for (InodeId dir : i.parents().subspan(1)) {
+      auto other = newestFrom(dir, before, std::max(since, newest));
+      TRY(other);
+      consider(*other);
     }
-    const Inode& i = **found;
-    auto seen = seenBefore(ino, i.seen, number);
-    TRY(seen);
-    const uint64_t here = std::max(*seen, snapshots.newestOf(ino, number));
-    if (here > since) newest = std::max(newest, here);
-    since = std::max(since, i.since);
-    if (i.nlink == 0 || ino == kRootInode) return newest;
-    if (!i.parent) break;
-    ino = i.parent;
+    ino = i.parents().front();
   }
-  const uint64_t any = snapshots.newest(number);
-  return any > since ? std::max(newest, any) : newest;
+  consider(any);
+  return newest;
 }
 
 }  // namespace cairn::mds

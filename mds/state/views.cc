@@ -259,10 +259,9 @@ Result<std::vector<Snapshot>> Machine::snapshotsOf(InodeId ino) {
     auto then = state_.inodeAt(live, number);
     TRY(then);
     if (!*then || (*then)->nlink == 0) continue;
-    // A non-directory may have no recorded parent.
-    auto shown = (*then)->isDirectory() ? shows(snapshot, live)
-                 : (*then)->parent      ? shows(snapshot, (*then)->parent)
-                                        : Result<bool>(true);
+    Result<bool> shown = !(*then)->knowsAllParents();
+    for (InodeId dir : (*then)->isDirectory() ? std::span(&live, 1) : (*then)->parents())
+      if (shown && !*shown) shown = shows(snapshot, dir);
     TRY(shown);
     if (*shown) out.push_back(snapshot);
   }
@@ -276,8 +275,10 @@ Result<bool> Machine::maybeBelow(InodeId ino, InodeId dir) {
     auto at = state_.inode(ino);
     TRY(at);
     if (!*at || (*at)->nlink == 0) return false;
-    if (!(*at)->parent) return true;
-    ino = (*at)->parent;
+    if (!(*at)->knowsAllParents()) return true;
+    for (InodeId other : (*at)->parents().subspan(1))
+      if (auto below = maybeBelow(other, dir); !below || *below) return below;
+    ino = (*at)->parents().front();
   }
   return true;
 }

@@ -57,17 +57,18 @@ Result<std::vector<WormEntry>> WormRecords::entries(InodeId top, int64_t fromNs,
   return found;
 }
 
-// A file that has had several names records no parent. The audit trail knows up to eight names.
+// The audit trail may know a name whose directory the inode does not record.
 Result<std::vector<InodeId>> WormRecords::directoriesAbove(const Inode& file, InodeId dir) {
   std::vector<InodeId> parents, all;
   if (file.nlink == 0) return all;
   if (file.parent) return pathUp(file.parent, file.worm);
-  if (state_.trail.on()) {
+  if (!file.knowsAllParents() && state_.trail.on()) {
     auto names = state_.trail.names().namesOf(file.ino);
     TRY(names);
     for (const auto& name : *names) parents.push_back(name.parent);
   }
-  if (parents.size() < file.nlink) parents.push_back(dir);
+  if (!file.knowsAllParents() && parents.size() < file.nlink) parents.push_back(dir);
+  parents.insert(parents.end(), file.linkDirs.begin(), file.linkDirs.end());
   for (InodeId parent : parents) {
     auto path = pathUp(parent, file.worm);
     TRY(path);

@@ -106,11 +106,6 @@ Task<Result<void>> setReadOnly(MdsConnection& mds, InodeId dir) {
   CO_TRY(co_await read_only::ask(mds, [dir](schema::MdsRequest::Builder b) {
     b.initMutate().initReadonlySet().setDir(dir.value);
   }));
-  auto trail = co_await mds.ask([](schema::MdsRequest::Builder b) { b.initAudit().setStatus(); });
-  CO_TRY(trail);
-  if (dir != kRootInode && !trail->body<schema::MdsReply>().getAudit().getOn())
-    std::cerr << "cairn: files that have had hard links stay writable; to protect them too, turn "
-                 "mds.audit on\n";
   co_return {};
 }
 

@@ -12,7 +12,6 @@ namespace {
 // A 4+2 pool with an automatic failure domain. OSD n is on the host "h" + (n - 1) / 3.
 struct ThreeHosts {
   explicit ThreeHosts(uint16_t rules = kCommandRules) : mds(0) {
-    mds.rules = kCommandRules;
     for (uint32_t i = 0; i < 9; ++i)
       mds.addOsd(i + 1, [i](auto o) { o.setHost("h" + std::to_string(i / 3)); });
     REQUIRE(mds.alloc(mds.file("f"), 0, 1).ok());
@@ -125,6 +124,7 @@ TEST_CASE("perDomain: primaries stay in their domain while it has a member") {
 
 TEST_CASE("perDomain: the replay of an older command ignores it") {
   Mds mds;
+  mds.rules = kPerDomainSinceRules - 1;
   REQUIRE(mds.createPool("p", 2, [](auto p) { p.setPerDomain(5); }).ok());
   CHECK(mds->map().poolByName("p")->perDomain == 1);
 }

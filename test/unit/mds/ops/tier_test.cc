@@ -6,7 +6,6 @@ namespace cairn::mds::statetest {
 
 TEST_CASE("moves: a redone switch of a condemned chunk serves the snapshot, and not the file") {
   Mds mds;
-  mds.rules = kCommandRules;
   const auto f = mds.file("f");
   for (uint32_t at = 0; at <= ops::kMaxDiscards; at += 1024) REQUIRE(mds.alloc(f, at, 1024).ok());
   REQUIRE(mds.commit(f, (ops::kMaxDiscards + 1024) * kChunkSize).ok());

@@ -10,12 +10,6 @@ using namespace cairn::mds::statetest;
 
 TEST_CASE("changed directories: a file with hard links leads to the directories of its names") {
   Mds mds;
-  const auto setTrail = [&](bool on) {
-    REQUIRE(mds.run([on](auto m) { m.initAudit().initStart().setOn(on); }).ok());
-  };
-  setTrail(true);
-  while (!mds->trail().names().complete())
-    REQUIRE(mds.run([](auto m) { m.initAudit().setFillNames(100); }).ok());
   const InodeId a = mds.dir("a"), b = mds.dir("b"), other = mds.dir("other");
   const InodeId file = mds.file("f", a);
   REQUIRE(mds.link(file, b, "f").ok());
@@ -43,20 +37,10 @@ TEST_CASE("changed directories: a file with hard links leads to the directories 
     REQUIRE(mds.link(file, other, "later").ok());
     CHECK_FALSE(changes(before, after).anywhere);
     CHECK(changes(before, after).dirs == std::set{kRootInode, a, b});
-
-    REQUIRE(mds.remove(b, "f", false).ok());  // the index has two names again, but not the same two
-    CHECK(changes(before, after).anywhere);
   }
-  SUBCASE("a stale index") {
-    setTrail(false);
-    REQUIRE(mds.rename(b, "f", other, "f").ok());
-    mds.file("f", b);
-    const InodeId before = take("before");
-    REQUIRE(mds.commit(file, 1).ok());
-    CHECK(changes(before).anywhere);
-  }
-  SUBCASE("more names than the index holds") {
-    for (int i = 0; i < 7; ++i) REQUIRE(mds.link(file, other, std::to_string(i)).ok());
+  SUBCASE("more names than the inode records") {
+    for (size_t i = 2; i <= Inode::kMaxLinkDirs; ++i)
+      REQUIRE(mds.link(file, other, std::to_string(i)).ok());
     const InodeId before = take("before");
     REQUIRE(mds.commit(file, 1).ok());
     CHECK(changes(before).anywhere);

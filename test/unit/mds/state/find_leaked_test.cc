@@ -3,6 +3,7 @@
 #include <set>
 
 #include "common/cluster/mix64.h"
+#include "mds/cluster/spread.h"
 #include "mds/server/leaks.h"
 #include "mds/server/yield.h"
 #include "test/unit/mds/state/fixture.h"
@@ -44,6 +45,7 @@ std::vector<Suspect> everyId(Mds& mds) {
 class Churn {
  public:
   explicit Churn(uint64_t seed) : random_(seed), session_(mds.session()) {
+    mds.rules = kSpreadSinceRules - 1;  // everyId() needs chunk ids without gaps
     for (int i = 0; i < 100; ++i) step();
   }
 

@@ -92,7 +92,7 @@ class Mds {
   Error tryReopen();
 
   Answer run(const Build& build, By by = {});
-  uint16_t rules = 0;
+  uint16_t rules = kCommandRules;
 
   Answer bootstrap(uint16_t replicas);
   Answer addOsd(uint64_t uuid, const std::function<void(schema::OsdRegister::Builder)>& more = {});

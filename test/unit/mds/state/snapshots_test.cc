@@ -2,6 +2,7 @@
 #include <map>
 #include <set>
 
+#include "mds/ops/parents.h"
 #include "mds/state/keys.h"
 #include "mds/state/records.h"
 #include "mds/state/versions.h"
@@ -45,7 +46,7 @@ class World {
     if (what < 52) return cut();
     if (what < 60) return attributes();
     if (what < 70) return remove();
-    if (what < 82) return rename();
+    if (what < 79) return rename();
     if (what < 86) return link();
     if (what < 93) return snapshot();
     if (what < 96) return release();
@@ -63,6 +64,7 @@ class World {
       if (s.isOfFile()) named = mds_->lookup(named->ino, s.file);
       REQUIRE(named.value().ino == root);
     }
+    if (exact_) checkNothingElseIsFrozen();
   }
 
   // Reads the changes since one snapshot in tiny pages, and purges between the pages.
@@ -100,9 +102,14 @@ class World {
     REQUIRE(problems.empty());
   }
 
-  void indexNames(bool on) {
-    run([on](auto m) { m.initAudit().initStart().setOn(on); });
-    for (int pass = 0; pass < 2; ++pass) run([](auto m) { m.initAudit().setFillNames(1000); });
+  // The following commands are those of a release without Inode::linkDirs, until upgrade().
+  void useOlderRules() {
+    mds_.rules = ops::kLinkDirsSinceRules - 1;
+    exact_ = false;
+  }
+  void upgrade() { mds_.rules = kCommandRules; }
+  void fillParents() {
+    run([](auto m) { m.initFillParents().setLimit(1000); });
   }
 
   void reopen() { mds_.reopen(); }
@@ -148,11 +155,23 @@ class World {
  private:
   Answer run(const Build& build, By by = {}) {
     by.timeNs = now_ += 1000;
+    by.rules = mds_.rules;
     log_.push_back(command(build, by));
     const schema::Command::Reader reader = log_.back()->getRoot<schema::Command>().asReader();
     auto applied = mds_->apply(LogIndex(mds_->applied().value + 1), {&reader, 1});
     REQUIRE_MESSAGE(applied.has_value(), applied.error().text());
     return Answer(std::move(applied->front()));
+  }
+
+  void checkNothingElseIsFrozen() {
+    collect();
+    const auto snapshots = mds_->snapshots();
+    for (InodeId file : files_) {
+      const auto contains = [&](const Snapshot& s) {
+        return contained_.contains({s.number, file});
+      };
+      if (std::ranges::none_of(snapshots, contains)) REQUIRE_FALSE(mds_->holdsFrozen(file).value());
+    }
   }
 
   Snapshot find(uint64_t number) {
@@ -167,6 +186,7 @@ class World {
     auto found = mds_->inode(ino);
     REQUIRE_MESSAGE(found.has_value(), found.error().text() << " of " << ino.value);
     const Inode& i = *found;
+    if (view != 0) contained_.emplace(view, liveOf(ino));
     auto text = [](uint64_t n) { return std::to_string(n) + " "; };
     std::string out = text(liveOf(i.ino).value) + text(i.mode) + text(i.nlink) + text(i.uid) +
                       text(i.size) + text(static_cast<uint64_t>(i.mtimeNs)) +
@@ -452,8 +472,10 @@ class World {
   int64_t now_ = 1'700'000'000'000'000'000;
   uint64_t session_ = 0, taken_ = 0;
   std::vector<Command> log_;
-  std::map<uint64_t, std::string> copies_;  // the expected contents of each snapshot
-  std::map<uint64_t, uint64_t> content_;    // of chunks
+  std::map<uint64_t, std::string> copies_;            // the expected contents of each snapshot
+  std::map<uint64_t, uint64_t> content_;              // of chunks
+  std::set<std::pair<uint64_t, InodeId>> contained_;  // the inodes of each snapshot
+  bool exact_ = true;                                 // all files have always known their parents
   std::vector<InodeId> dirs_, files_;
   std::vector<std::pair<InodeId, Dentry>> entries_;
 };
@@ -467,8 +489,11 @@ TEST_CASE("snapshots: each shows its moment, whatever is changed and removed sin
     StateOptions options;
     if (seed % 2 == 0) options.cookieOf = cookieOfInitial;
     World world(seed, options);
+    if (seed % 3 == 0) world.useOlderRules();
     for (int i = 0; i < 200; ++i) {
       CAPTURE(i);
+      if (i == 100) world.upgrade();
+      if (i == 130) world.fillParents();
       world.step();
       world.check();
       if (i % 50 == 0) world.checkAll();
@@ -487,7 +512,7 @@ TEST_CASE("snapshots: nothing differs outside the changed directories") {
     CAPTURE(seed);
     World world(seed, {});
     for (int i = 0; i < 200; ++i) {
-      if (i == 0 || i == 100) world.indexNames(i == 0 || seed != 1);  // seed 1: a stale index
+      if (i == 0 && seed == 1) world.useOlderRules();
       world.step();
       world.checkChanges();
     }
@@ -507,6 +532,7 @@ TEST_CASE(
   for (InodeId ino : {file, linked}) {
     Inode old = mds.inode(ino);
     old.parent = {};
+    old.linkDirs.clear();
     batch.put(keys::inode(ino), encodeInode(old));
   }
   batch.del(keys::parentsFilled());
@@ -531,5 +557,5 @@ TEST_CASE(
   CHECK(mds->parentsFilled());
   CHECK(mds.inode(file).parent == dir);
   CHECK(mds.inode(file).changeVersion == before.changeVersion);
-  CHECK_FALSE(mds.inode(linked).parent);
+  CHECK(mds.inode(linked).linkDirs == std::vector{kRootInode, dir});
 }
