@@ -37,7 +37,7 @@ struct OwnerQuota : QuotaAccount {
 
 using OwnerQuotas = std::map<OwnerQuotaId, OwnerQuota>;
 
-// The entries of `quotas` that belong to one scope, or with 0 to the whole filesystem.
+// The entries of `quotas` that belong to `scope`. Scope 0 stands for the whole filesystem.
 inline auto inScope(auto& quotas, InodeId scope) {
   return std::ranges::subrange(quotas.lower_bound(OwnerQuotaId({}, scope)),
                                quotas.lower_bound(OwnerQuotaId({}, InodeId(scope.value + 1))));

@@ -36,8 +36,8 @@ class Reservations {
     uint64_t needed = 0, granted = 0;  // sizes of the file; the difference is the *slack*
     uint64_t growth = 0;               // an upper bound on the bytes that the file may still gain
   };
-  // Slack and the bytes of unlinked files may become free soon. left() counts them as used with
-  // kNow, and as free with kSoon.
+  // Slack and the bytes of unlinked files may become free soon. With kNow, left() counts both as
+  // used. With kSoon, it counts both as free.
   enum class Outlook : uint8_t { kNow, kSoon };
   // A quota in which a writer has recently had to wait. New reservations in this quota get no
   // slack.

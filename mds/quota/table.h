@@ -17,16 +17,19 @@ namespace cairn::mds {
 class Txn;
 
 struct Quota : QuotaAccount {
-  InodeId dir;            // identifies the quota
-  InodeId outer;          // the quota that this one is nested in; 0: none
-  bool removed = false;   // a removed quota has no limits, and stays until `members` is 0
-  bool ownLimits = true;  // false: the limits are the parent's `subdirs`, or there are none
+  InodeId dir;           // identifies the quota
+  InodeId outer;         // the quota that this one is nested in; 0: none
+  bool removed = false;  // a removed quota has no limits, and stays until `members` is 0
+  // If false, the limits are a copy of the parent directory's default (`subdirs`). Without such a
+  // default, the quota then has no limits.
+  bool ownLimits = true;
   std::optional<QuotaAccount> subdirs;  // the default limits of the subdirectories; has no usage
   bool isScope = false;                 // true if users or groups have quotas in the directory
   bool operator==(const Quota&) const = default;
 };
 
-// Hidden subdirectories take no default. Gateways and transfers keep the data of many users there.
+// A default quota does not apply to hidden subdirectories, because gateways and transfers use them
+// for the data of many users.
 inline bool takesDefault(std::string_view name) {
   return !name.starts_with('.');
 }
