@@ -225,6 +225,13 @@ bool AuditTrail::watched(const Inode& inode) {
   if (snapshot != nullptr && belowWatchIn(*snapshot, inode)) return true;
   if (inode.isDirectory()) return belowWatch(liveOf(inode.ino));
   if (liveOf(inode.parent)) return belowWatch(liveOf(inode.parent));
+  for (InodeId dir : inode.linkDirs) {
+    if (belowWatch(dir)) return true;
+    if (snapshot == nullptr) continue;
+    const auto then = state_.inodeAt(dir, snapshot->number);
+    if (!then || (*then && belowWatchIn(*snapshot, **then))) return true;
+  }
+  if (snapshot == nullptr && !inode.linkDirs.empty() && inode.knowsAllParents()) return false;
   auto names = names_.namesOf(liveOf(inode.ino));
   return !names || names->size() < inode.nlink ||
          std::ranges::any_of(*names, [this](const auto& name) { return belowWatch(name.parent); });

@@ -149,6 +149,25 @@ TEST_CASE("audit trail: a read in a snapshot has a path below each of two nested
   CHECK(w.read(file).newPath == "/inner/f");
 }
 
+TEST_CASE("audit trail: a hard link that has left its watch is still watched in a snapshot") {
+  WatchedSnapshot w;
+  const InodeId top = w.mds.dir("w"), inside = w.mds.dir("in", top);
+  const InodeId file = w.mds.file("f"), other = w.mds.file("g");
+  REQUIRE(w.mds.link(file, inside, "f").ok());
+  REQUIRE(w.mds.link(other, kRootInode, "h").ok());
+  w.take(top);
+  CHECK(w.mds->trail().watched(w.mds.inode(file)));
+  SUBCASE("alone") {
+    REQUIRE(w.mds.rename(inside, "f", kRootInode, "moved").ok());
+  }
+  SUBCASE("with its directory") {
+    REQUIRE(w.mds.rename(top, "in", kRootInode, "moved").ok());
+  }
+  CHECK(w.watched(file));
+  CHECK_FALSE(w.watched(other));
+  CHECK_FALSE(w.mds->trail().watched(w.mds.inode(file)));
+}
+
 TEST_CASE("audit trail: a very deep file of a snapshot is watched, whatever is cached") {
   WatchedSnapshot w;
   std::vector chain{kRootInode};
