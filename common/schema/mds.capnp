@@ -362,7 +362,7 @@ struct Mutation {
     snapshotRemove @32 :SnapshotCreate;  # from administrators: removes the name; snapshotPurge frees the versions
     snapshotPurge @33 :SnapshotPurge;    # from the leader
     snapshotSchedule @34 :SnapshotSchedule;  # from administrators
-    fillParents @35 :FillParents;   # from the leader -> readdir: the last entry that it looked at
+    fillParents @35 :FillParents;   # from the leader -> readdir
     started @36 :Void;              # from the leader, before it serves: ids and epochs jump with the clock
     mapLost @37 :Void;              # from the leader: the metadata is an older copy; OSDs hold newer maps
     mapFound @38 :Types.ClusterMap; # from the leader: replaces the restored map with the OSDs' newest one
@@ -615,9 +615,12 @@ struct SnapshotLock {
 
 struct FillParents {
   # Sets the parent directory of old files that lack it, for the next `limit` entries across all directories.
+  # The reply's first row has the directory and the cookie of the last entry. The other rows are the entries of that
+  # directory whose files have further names to find.
   dir @0 :UInt64;           # with `cookie`: continue after this entry
   cookie @1 :UInt64;
   limit @2 :UInt32;
+  earlier @3 :List(UInt64); # cookies of entries in `dir` to read again, because their files have another name there
 }
 
 struct SnapshotPlace {

@@ -77,7 +77,7 @@ class OpContext {
 
   // ---- snapshots (mds/state/versions.h) ----
   // The number of the newest snapshot that *sees* (contains) the inode, or 0 if there is none. For
-  // a file with several names, the result may be a newer snapshot that does not contain the file.
+  // a file with an unknown parent, the result may be a newer snapshot that does not contain it.
   // The result ignores the changes made by this command.
   uint64_t snapshotOf(InodeId ino);
   // True if a snapshot holds the chunk. Such a chunk must not change.

@@ -43,7 +43,7 @@ Result<void> setOwnerQuota(OpContext& ctx, schema::QuotaSet::Reader args) {
 
 Result<void> quotaSet(OpContext& ctx, schema::QuotaSet::Reader args) {
   if (args.hasOwner() && args.getDir() == 0) return setOwnerQuota(ctx, args);
-  // fillParents() does not maintain the link index.
+  // Without its parent, each old file would need an entry in the link index.
   if (!ctx.state().parentsFilled)
     return fail(Errc::kBusy,
                 "the metadata of an earlier release is still being converted; try again later");

@@ -33,7 +33,7 @@ mds_sources += files(
   'operation_names.cc',
   'orphan_keeper.cc',
   'osd_monitor.cc',
-  'proposer.cc',
+  'parent_fill.cc', 'proposer.cc',
   'queries.cc',
   'reach.cc',
   'read_only.cc',

@@ -9,6 +9,7 @@
 #include "mds/ops/context.h"
 #include "mds/ops/snapshot_create.h"
 #include "mds/server/admission.h"
+#include "mds/server/parent_fill.h"
 #include "mds/server/retention.h"
 #include "mds/server/server.h"
 #include "mds/state/path_finder.h"
@@ -331,27 +332,24 @@ Result<OutMessage> Server::schedules() {
 Task<void> Server::fillParents() {
   constexpr uint32_t kEntriesAtOnce = 1024;
   constexpr int kRestPerWork = 4;
-  uint64_t dir = 0, cookie = 0;
-  while (!state_.linkDirsFilled() && !stopped_.isSet()) {
+  if (state_.linkDirsFilled()) co_return;
+  env_.log.info("recording the directories of older files");
+  for (ParentFill fill(state_, kEntriesAtOnce); !state_.linkDirsFilled();) {
+    if (stopped_.isSet()) co_return;
     const TimePoint start = env_.reactor.now();
-    Draft draft;
-    auto fill = draft.mutation().initFillParents();
-    fill.setDir(dir);
-    fill.setCookie(cookie);
-    fill.setLimit(kEntriesAtOnce);
+    Draft draft(64 + kEntriesAtOnce * Inode::kMaxLinkDirs);
+    fill.writeCommand(draft.mutation().initFillParents());
     auto done = co_await proposer_.propose(std::move(draft));
     if (!done) co_return;  // the log is closed
     FlatReader reader({reinterpret_cast<const uint8_t*>(done->data()), done->size()});
-    auto last = reader.root<schema::MdsReply>().getReaddir().getEntries();
-    if (last.size() == 0) co_return;
-    dir = last[0].getIno();
-    cookie = last[0].getCookie();
+    fill.takeReply(reader.root<schema::MdsReply>());
     // Quotas wait for parentsFilled(). Nothing waits for linkDirsFilled(), so clients come first.
     if (state_.parentsFilled())
       co_await stopped_.waitFor(kRestPerWork * (env_.reactor.now() - start));
     else
       co_await yield(env_.reactor);
   }
+  env_.log.info("the directories of older files are recorded");
 }
 
 // A snapshot is due at each multiple of its interval, in UTC: hourly ones on the hour. After an

@@ -1,5 +1,6 @@
 #include "mds/ops/parents.h"
 
+#include "mds/server/parent_fill.h"
 #include "test/unit/mds/state/fixture.h"
 
 using namespace cairn;
@@ -61,8 +62,11 @@ TEST_CASE("parents: the hard links of an older release are filled in, also under
   CHECK(mds.inode(moved).parents().empty());
 
   mds.rules = kCommandRules;
-  for (uint32_t limit : {3, 3, 100})  // as after restarts of the leader
-    REQUIRE(mds.run([=](auto m) { m.initFillParents().setLimit(limit); }).ok());
+  for (int commands : {4, 4, 10}) {  // as after restarts of the leader
+    ParentFill fill(*mds.operator->(), 1);
+    for (int i = 0; i < commands; ++i)
+      fill.takeReply(mds.run([&](auto m) { fill.writeCommand(m.initFillParents()); }).reply());
+  }
   mds.reopen();
   CHECK(mds.inode(linked).linkDirs == std::vector{a, b, b});
   CHECK(mds.inode(moved).parent == b);
