@@ -50,7 +50,7 @@ Command command(const Build& build, const By& by) {
   c.setSession(by.session);
   if (by.uid != UINT32_MAX) c.initCaller().setUid(by.uid);
   c.setSeq(by.seq);
-  c.setRules(by.rules);
+  c.setRules(by.rules != 0 ? by.rules : kCommandRules);
   c.setAckedBelow(by.acked);
   c.setRandom(static_cast<uint64_t>(by.timeNs) * 0x9e3779b97f4a7c15ull);
   if (!by.openBy.empty()) {

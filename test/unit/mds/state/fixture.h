@@ -29,7 +29,7 @@ struct By {
   std::vector<uint64_t> openBy = {};
   int64_t timeNs = 0;         // if 0, Mds::run() advances Mds::now by 1 s and uses the new value
   uint32_t uid = UINT32_MAX;  // of the caller; unknown by default
-  uint16_t rules = 0;         // if 0, Mds::run() uses Mds::rules
+  uint16_t rules = 0;         // if 0, Mds::run() uses Mds::rules, and command() kCommandRules
 };
 
 using Build = std::function<void(schema::Mutation::Builder)>;
