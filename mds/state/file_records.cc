@@ -156,7 +156,7 @@ Result<Inode> decodeInode(std::string_view key, std::string_view value) {
   if ((flags & kHasScope) != 0) i.scope = InodeId(in.varint());
   if ((flags & kHasLinkDirs) != 0)
     for (uint64_t n = in.varint(); n > 0 && !in.failed(); --n) i.linkDirs.emplace_back(in.varint());
-  if (!in.done()) return fail(damaged(key, version));
+  if (!in.done() || i.linkDirs.size() > Inode::kMaxLinkDirs) return fail(damaged(key, version));
   return i;
 }
 
