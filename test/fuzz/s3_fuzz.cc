@@ -1,9 +1,10 @@
 // Arbitrary bytes as the head of an S3 request, as an XML body, as a record, as a file of keys,
-// and as the trailer of an encrypted file.
+// as a part table, and as the trailer of an encrypted file.
 #include "common/base/assert.h"
 #include "tools/gateway/s3/events/queue.h"
 #include "tools/gateway/s3/events/rules.h"
 #include "tools/gateway/s3/lifecycle.h"
+#include "tools/gateway/s3/part_table.h"
 #include "tools/gateway/s3/routes.h"
 #include "tools/gateway/s3/xml_body.h"
 
@@ -43,6 +44,11 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   (void)s3::EventRules::parse(text);
   (void)s3::decodeEvent(text);
   readTrailer(text);
+  if (const auto parts = s3::PartTable::decode(text, "e", 12); parts.count() != 0) {
+    const auto last = parts.range(parts.count());
+    CAIRN_ASSERT(last.offset + last.length == 12, "the parts cover their object");
+    (void)parts.checksum(parts.count());
+  }
   if (const auto rules = s3::Lifecycle::parse(text)) {
     const auto again = s3::Lifecycle::parse(rules->document());
     CAIRN_ASSERT(again && again->document() == rules->document(), "rules are stored unchanged");

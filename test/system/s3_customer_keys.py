@@ -124,6 +124,7 @@ def parts(g: Gateway, top: Path) -> None:
     chosen = [{"PartNumber": number, "ETag": etag} for number, etag in etags.items()]
     g.s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": chosen})
     holds(g, top, "parts", DATA)
+    check([get(g, "parts", PartNumber=n, **KEY) for n in (1, 2, 3)] == [DATA[:cut], b"", DATA[cut:]], "reads by part")
     for first, last in ((0, 0), (FRAME - 1, FRAME), (cut - 1, cut), (cut, cut + FRAME - 1), (cut + 1, len(DATA))):
         check(get(g, "parts", Range=f"bytes={first}-{last}", **KEY) == DATA[first:last + 1], f"bytes {first}-{last}")
 

@@ -16,6 +16,7 @@ from harness import CAIRN, Cluster, check, eventually, need, say, sh, write
 from s3_classes import classes_are_pools
 from s3_customer_keys import clients_bring_keys
 from s3_events import events_reach_webhooks
+from s3_part_reads import objects_are_read_by_part
 from s3_parts import parts_share_blocks
 from s3_tools import Gateway, command, gateway, make_certificate, refused, sha256
 from s3_transitions import transitions_move_objects
@@ -80,7 +81,20 @@ def objects_are_files() -> None:
     s3.delete_objects(Bucket="files", Delete={"Objects": [{"Key": k} for k in (key, "mine/f", "marked/f", "copy", "absent")]})
     check(sorted(os.listdir(top)) == [".cairn-s3", "empty", "marked", "mine"], "only the directories that keys implied are removed")
     check(keys("files") == ["empty", "marked/"] and get("files", "empty") == b"", "a directory is an object only if it was put")
+    for header, value in (("If-None-Match", "*"), ("If-Match", '"other"')):
+        status, why = one.signed("PUT", "/files/empty", **{header.lower(): value})
+        check(status == 412 and f"<Condition>{header}<" in why.decode(), f"the error names {header}: {why}")
     s3.delete_object(Bucket="files", Key="empty")
+    os.makedirs(f"{top}/table/year")
+    write(f"{top}/table/year/f", b"")
+    for names in (["table/year/", "table/"], ["table/year/f"]):
+        s3.delete_objects(Bucket="files", Delete={"Objects": [{"Key": k} for k in names]})
+    check(os.path.isdir(f"{top}/table/year"), "a directory from a mount stays if a client only clears the markers above a file")
+    for name in "fg":
+        write(f"{top}/table/year/{name}", b"")
+    for names in (["table/", "table/year/", "table/year/f"], ["table/year/g"]):
+        s3.delete_objects(Bucket="files", Delete={"Objects": [{"Key": k} for k in names]})
+    check(not os.path.exists(f"{top}/table"), "a directory from a mount may be deleted before its contents")
     refused("BucketNotEmpty", s3.delete_bucket, Bucket="files")
     s3.delete_object(Bucket="files", Key="marked/")
     refused("BucketNotEmpty", s3.delete_bucket, Bucket="files")
@@ -166,7 +180,7 @@ def buckets_are_listed_in_pages() -> None:
         bucket(name)
     token = ""
     for expected in (["page-a", "page-b"], ["page-c"]):
-        page = one.signed("GET", f"/?continuation-token={token}&max-buckets=2&prefix=page")[1].decode()
+        page = one.signed("GET", f"/?bucket-region=anywhere&continuation-token={token}&max-buckets=2&prefix=page")[1].decode()
         check(re.findall("<Name>(.*?)<", page) == expected, page)
         token = "".join(re.findall("<ContinuationToken>(.*?)<", page))
     check(not token, "the last page has no token")
@@ -236,7 +250,12 @@ def parts_give_the_object_a_checksum() -> None:
         for _ in range(2):
             done = s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": parts}, **({"ChecksumCRC32": given} if given else {}))
             check(done["ChecksumCRC32"] == s3.head_object(**at, ChecksumMode="ENABLED")["ChecksumCRC32"] == expected, f"{kind} {given}")
-    check("ChecksumCRC32" not in s3.head_object(**at, ChecksumMode="ENABLED", PartNumber=1), "a part has no composite checksum")
+        check(s3.head_object(**at, ChecksumMode="ENABLED", PartNumber=2)["ChecksumCRC32"] == crc(b"two"), "a part has its own checksum")
+    listed = s3.get_object_attributes(**at, ObjectAttributes=["ObjectParts"])["ObjectParts"]["Parts"]
+    check([p["ChecksumCRC32"] for p in listed] == list(map(crc, pieces)), "the attributes have the parts' checksums")
+    os.removexattr(f"{c.mount}/s3/joined/k", "trusted.cairn.s3.parts")  # as an older gateway stores it
+    old = s3.get_object(**at, ChecksumMode="ENABLED", PartNumber=1)
+    check(old["Body"].read() == b"onetwo" and "ChecksumCRC32" not in old, "a part has no composite checksum")
 
 
 def damaged_bodies_are_not_stored() -> None:
@@ -420,6 +439,8 @@ with Cluster("s3", replicas=2) as c:
         classes_are_pools(c, one)
         say("parts_share_blocks")
         parts_share_blocks(c, one)
+        say("objects_are_read_by_part")
+        objects_are_read_by_part(c, one, two)
         say("clients_bring_keys")
         clients_bring_keys(c, one)
     say("transitions_move_objects")

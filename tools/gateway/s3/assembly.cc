@@ -38,6 +38,14 @@ class Assembly {
     co_return Outcome<void>{};
   }
 
+  [[nodiscard]] PartTable table() const {
+    PartTable all;
+    for (const Part& part : parts_)
+      all.add(envelope_ ? *part.record.plainSize : part.length,
+              checksumHeader(part.record.headers));
+    return all;
+  }
+
   // Reads no data. Returns nothing unless all parts have a checksum of the same kind.
   [[nodiscard]] std::optional<HttpField> checksumFromParts(bool ofBytes) const {
     auto checksum = checksumHeader(parts_.front().record.headers);
@@ -201,7 +209,7 @@ Task<Outcome<Assembled>> assembleOnce(Call& call, Upload upload, std::vector<Cho
   auto draft = co_await call.draftIn(upload.record.storageClass);
   CO_TRY(draft);
   auto copied = co_await assembly.copyTo(*draft);
-  if (copied) co_return Assembled{copied->file, copied->plainSize, *settled};
+  if (copied) co_return Assembled{copied->file, copied->plainSize, *settled, assembly.table()};
   if (copied.error().code == kQuotaExceeded) {
     // Closing the draft would return its share of the quota too late for vacateSlots().
     client::AttrChange change;

@@ -13,7 +13,7 @@ namespace cairn::s3 {
 namespace {
 
 constexpr size_t kMaxKeyBytes = 1024;
-// Marks a directory that the gateway made for a longer key.
+// Marks a directory that the gateway made for a longer key. See also Conditions::onceEmpty.
 constexpr const char* kImpliedXattr = "trusted.cairn.s3.implied";
 
 // "c" for the key "a/b/c"; "b/" for "a/b/".
@@ -75,9 +75,14 @@ Outcome<void> Conditions::test(const std::optional<Object>& old) const {
   if (!old && !ifMatch.empty()) return noSuchKey();
   if (!old) return {};
   const std::string& etag = old->record.etag;
-  if (listsEtag(ifNoneMatch, etag) || (!ifMatch.empty() && !listsEtag(ifMatch, etag)) ||
-      (only && !only(*old)))
-    return refuse(kPreconditionFailed, "the key has an object that does not meet the condition");
+  const auto unmet = [](const char* header) {
+    Fault fault(kPreconditionFailed, "the key has an object that does not meet the condition");
+    fault.condition = header;
+    return fail(std::move(fault));
+  };
+  if (!ifMatch.empty() && !listsEtag(ifMatch, etag)) return unmet("If-Match");
+  if (listsEtag(ifNoneMatch, etag)) return unmet("If-None-Match");
+  if (only && !only(*old)) return unmet(nullptr);
   return {};
 }
 
@@ -289,12 +294,16 @@ Task<Outcome<void>> Bucket::removeName(InodeId directory, std::string name, Cond
     co_return Outcome<void>{};
   // Mounts do not take the lock, so the MDS must confirm that the checked file is still there.
   const Attr* checked = conditions.only || !conditions.ifMatch.empty() ? &**old : nullptr;
-  CO_TRY(co_await check(directory, name, std::move(conditions)));
+  CO_TRY(co_await check(directory, name, conditions));
   auto removed =
       co_await (isDirectory ? fs.rmdir(directory, bare, store_.caller)
                             : fs.unlink(directory, bare, store_.caller, held->fence(), checked));
-  if (!removed && removed.error().code == Errc::kNotEmpty)
-    removed = co_await fs.removexattr((*old)->ino, kRecordXattr, store_.caller);
+  if (!removed && removed.error().code == Errc::kNotEmpty) {
+    removed = Result<void>{};
+    if (conditions.onceEmpty)
+      removed = co_await fs.setxattr((*old)->ino, kImpliedXattr, "", 0, false, store_.caller);
+    if (removed) removed = co_await fs.removexattr((*old)->ino, kRecordXattr, store_.caller);
+  }
   if (!removed && removed.error().code != Errc::kNoAttribute && !vanished(removed.error()))
     co_return fail(removed.error());
   co_return Outcome<void>{};

@@ -22,6 +22,9 @@ struct Conditions {
   // (history.h).
   bool unversioned = false;
   std::function<bool(const Object&)> only = {};  // if set, an existing object must pass this test
+  // For the removal of a directory that still has entries. If true, the directory becomes implied
+  // (README.md), and so is removed with its last object.
+  bool onceEmpty = false;
 
   // Errors: kPreconditionFailed; kNoSuchKey if `ifMatch` is set and there is no object.
   [[nodiscard]] Outcome<void> test(const std::optional<Object>& old) const;

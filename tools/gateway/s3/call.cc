@@ -59,6 +59,7 @@ Task<void> replyFault(Env& env, gateway::HttpConnection& http, Fault fault) {
   xml.add("Code", fault.code.name).add("Message", printable(fault.message));
   xml.add("Resource", http.head().path);
   if (fault.objectSize) xml.add("ActualObjectSize", *fault.objectSize);
+  if (fault.condition != nullptr) xml.add("Condition", fault.condition);
   co_await sendDocument(env, http, fault.code.status, versionFields(fault.marker, true),
                         xml.finish());
 }
@@ -183,11 +184,11 @@ bool Call::bypassesGovernance() const {
          gateway::lowerCase(request.header("x-amz-bypass-governance-retention")) == "true";
 }
 
-Task<Outcome<Object>> Call::object() {
+Task<Outcome<Object>> Call::object(bool open) {
   auto versioning = co_await bucket->versioning();
   CO_TRY(versioning);
   co_return co_await findObject(*bucket, *versioning, request.key, versionId(),
-                                customerKey.has_value());
+                                open || customerKey);
 }
 
 Task<Outcome<void>> Call::checkProtectable() {

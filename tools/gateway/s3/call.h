@@ -40,7 +40,8 @@ struct Call {
   bool encrypted = false;             // set by requireEncryption()
   std::optional<CustomerKey> customerKey = {};
 
-  // Sets `customerKey`. TLS is not tested: without it, the gateway listens only on loopback.
+  // Sets `customerKey`. Does not check that the connection uses TLS, because a gateway without TLS
+  // listens only on loopback.
   Outcome<void> readCustomerKey();
   Task<Outcome<void>> reply(int status, HttpFields fields = {});
   Task<Outcome<void>> replyXml(std::string document, int status = 200);
@@ -65,8 +66,9 @@ struct Call {
   // True if the request asks to bypass a retention in governance mode (protection.h), and the
   // request's access key has the right to bypass it.
   [[nodiscard]] bool bypassesGovernance() const;
-  // Finds the object version that the request names. Opens its file only for a customer key.
-  Task<Outcome<Object>> object();
+  // Finds the object version that the request names. Also opens the version's file if `open` is
+  // true, or if the request has a customer key.
+  Task<Outcome<Object>> object(bool open = false);
   // Checks that the request's object can have a retention or a legal hold. Errors: kInvalidRequest
   // if the bucket has no object lock, or if the key ends in '/'.
   Task<Outcome<void>> checkProtectable();

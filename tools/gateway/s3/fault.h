@@ -37,6 +37,7 @@ inline constexpr Code kInvalidBucketName{"InvalidBucketName", 400};
 inline constexpr Code kInvalidBucketState{"InvalidBucketState", 409};
 inline constexpr Code kInvalidDigest{"InvalidDigest", 400};
 inline constexpr Code kInvalidPart{"InvalidPart", 400};
+inline constexpr Code kInvalidPartNumber{"InvalidPartNumber", 416};
 inline constexpr Code kInvalidPartOrder{"InvalidPartOrder", 400};
 inline constexpr Code kInvalidRange{"InvalidRange", 416};
 inline constexpr Code kInvalidRedirect{"InvalidRedirectLocation", 400};
@@ -93,6 +94,8 @@ struct Fault {
   // For kInvalidRange. Some clients use this field to recognise an empty object.
   std::optional<uint64_t> objectSize;
   std::string marker;  // if the request found a delete marker: the marker's version id
+  // For a change with kPreconditionFailed: the name of the header that failed, as a literal.
+  const char* condition = nullptr;
 };
 
 inline bool noRoom(const Fault& fault) {

@@ -4,6 +4,7 @@
 
 #include "tools/gateway/s3/call.h"
 #include "tools/gateway/s3/checksum.h"
+#include "tools/gateway/s3/part_table.h"
 #include "tools/gateway/s3/ssec/reading.h"
 #include "tools/gateway/s3/xml_body.h"
 
@@ -11,16 +12,65 @@ namespace cairn::s3 {
 
 namespace {
 
+// Requires: the object is open, so that its inode stays if another request replaces the key.
+Task<Outcome<PartTable>> partTableOf(Store& store, const Object& object) {
+  if (!object.file || !object.record.etag.contains('-')) co_return PartTable{};
+  auto stored = co_await store.attribute(object.attr.ino, kPartTableXattr);
+  CO_TRY(stored);
+  auto parts = PartTable::decode(*stored, object.record.etag, object.size());
+  // If part 1 is empty, the AWS CRT reports an empty object and reads no other part.
+  if (parts.count() > 1 && parts.range(1).length == 0) co_return PartTable{};
+  co_return parts;
+}
+
+// The bytes that a GET or a HEAD asks for.
+struct Excerpt {
+  std::optional<ByteRange> range;  // not set for the whole object
+  std::optional<HttpField> checksum;
+  uint64_t partsCount = 0;  // 0 unless the bytes are a part from the part table
+};
+
+Outcome<Excerpt> excerptByRange(const Request& request, const Object& object) {
+  if (gateway::rangeApplies(request.headers, object.record.etag, object.attr.mtimeNs)) {
+    auto range = parseRange(request.header("range"), object.size());
+    TRY(range);
+    if (*range) return Excerpt{*range, std::nullopt};
+  }
+  return Excerpt{std::nullopt, checksumHeader(object.record.headers)};
+}
+
+// An object without a part table is one part.
+Task<Outcome<Excerpt>> excerptByPart(Call& call, const Object& object) {
+  auto number = call.request.partNumber();
+  CO_TRY(number);
+  if (!call.request.header("range").empty())
+    co_return refuse(kInvalidRequest, "send either partNumber or a Range header");
+  auto parts = co_await partTableOf(call.store, object);
+  CO_TRY(parts);
+  const uint64_t last = std::max<uint64_t>(parts->count(), 1);
+  if (*number > last)
+    co_return refuse(kInvalidPartNumber, "the object ends with part " + std::to_string(last));
+  Excerpt part{ByteRange{0, object.size()}, std::nullopt};
+  if (parts->count() != 0) part = {parts->range(*number), parts->checksum(*number), last};
+  // A client verifies the checksum of a part, and cannot do that with a composite one.
+  if (const auto sum = checksumHeader(object.record.headers);
+      last == 1 && sum && !isComposite(*sum))
+    part.checksum = sum;
+  co_return part;
+}
+
 // The stored headers, with the changes that response-* parameters ask for.
-Outcome<HttpFields> headersOf(const Request& request, const Object& object, bool whole) {
+Outcome<HttpFields> headersOf(const Request& request, const Object& object,
+                              const Excerpt& excerpt) {
   HttpFields fields = object.record.headers;
-  const auto checksum = checksumHeader(fields);
-  // A client expects that it can verify the checksum of a part.
-  if (checksum && isComposite(*checksum) && request.has("partNumber")) whole = false;
-  if (!whole || request.header("x-amz-checksum-mode") != "ENABLED")
-    std::erase_if(fields, [](const HttpField& f) { return Digest::ofHeader(f.name).has_value(); });
-  else if (checksum)
-    fields.push_back({kChecksumType, checksumType(*checksum)});
+  const auto ofObject = checksumHeader(fields);
+  std::erase_if(fields, [](const HttpField& f) { return Digest::ofHeader(f.name).has_value(); });
+  if (excerpt.checksum && request.header("x-amz-checksum-mode") == "ENABLED") {
+    fields.push_back(*excerpt.checksum);
+    if (ofObject) fields.push_back({kChecksumType, checksumType(*ofObject)});
+  }
+  if (excerpt.partsCount != 0)
+    fields.push_back({"x-amz-mp-parts-count", std::to_string(excerpt.partsCount)});
   for (const std::string_view name : kStoredHeaders) {
     const std::string_view value = request.parameter("response-" + std::string(name));
     if (value.empty()) continue;
@@ -37,13 +87,30 @@ Outcome<HttpFields> headersOf(const Request& request, const Object& object, bool
   return fields;
 }
 
-Outcome<std::optional<ByteRange>> rangeOf(const Request& request, const Object& object) {
-  if (request.has("partNumber") && request.parameter("partNumber") != "1")
-    return refuse(kInvalidPart, "a stored object has one part; use the Range header");
-  if (request.has("partNumber") && object.size() != 0) return ByteRange{0, object.size()};
-  if (!gateway::rangeApplies(request.headers, object.record.etag, object.attr.mtimeNs))
-    return std::nullopt;
-  return parseRange(request.header("range"), object.size());
+// Adds one page of the table.
+Outcome<void> addObjectParts(Xml& xml, const Request& request, const PartTable& parts) {
+  constexpr uint64_t kPartsInPage = 1000;
+  const auto numberIn = [&request](std::string_view name, uint64_t absent) {
+    return request.header(name).empty() ? absent : gateway::wholeNumber(request.header(name));
+  };
+  const auto asked = numberIn("x-amz-max-parts", kPartsInPage),
+             marker = numberIn("x-amz-part-number-marker", 0);
+  if (!asked || !marker)
+    return refuse(kInvalidArgument,
+                  "x-amz-max-parts and x-amz-part-number-marker must be numbers, 0 or more");
+  if (parts.count() == 0) return {};
+  const uint64_t most = std::min(*asked, kPartsInPage), after = std::min(*marker, parts.count()),
+                 last = std::min(after + most, parts.count());
+  xml.open("ObjectParts").add("PartsCount", parts.count()).add("MaxParts", most);
+  xml.add("PartNumberMarker", *marker).add("NextPartNumberMarker", last);
+  xml.add("IsTruncated", last < parts.count() && most != 0 ? "true" : "false");
+  for (uint64_t number = after + 1; number <= last; ++number) {
+    xml.open("Part").add("PartNumber", number).add("Size", parts.range(number).length);
+    if (const auto sum = parts.checksum(number)) addChecksum(xml, *sum);
+    xml.close();
+  }
+  xml.close();
+  return {};
 }
 
 Outcome<std::set<std::string>> askedAttributes(const Request& request) {
@@ -98,6 +165,12 @@ Task<Outcome<std::string>> copyWhole(Call& call) {
       CO_TRY(record);
     } else {
       CO_TRY(co_await call.copy(*source, *draft, 0));
+      // The copy has the ETag of its source, so it needs the same parts.
+      auto parts = co_await partTableOf(call.store, *source);
+      CO_TRY(parts);
+      if (parts->count() != 0)
+        CO_TRY(co_await call.store.setAttribute((*draft)->attr.ino, kPartTableXattr,
+                                                parts->encode(record->etag)));
     }
     CO_TRY(co_await call.storeAnnounced(kObjectCopied, *draft, *record, *protection));
   }
@@ -147,21 +220,23 @@ Task<Outcome<Version>> removeAndNotify(Call& call, std::string key, std::string 
   co_return version;
 }
 
-Task<Outcome<Version>> removeListed(Call& call, const Deletions::Entry& entry) {
+Task<Outcome<Version>> removeListed(Call& call, const Deletions::Entry& entry, bool onceEmpty) {
   CO_TRY(call.rights.check(call.named, "DeleteObject", entry.key, !entry.version.empty()));
   if (!entry.etag.empty() && entry.etag != "*")
     CO_TRY(call.rights.check(call.named, "GetObject", entry.key, !entry.version.empty()));
-  co_return co_await removeAndNotify(call, entry.key, entry.version, {.ifMatch = entry.etag});
+  co_return co_await removeAndNotify(call, entry.key, entry.version,
+                                     {.ifMatch = entry.etag, .onceEmpty = onceEmpty});
 }
 
 }  // namespace
 
 Task<Outcome<void>> getObject(Call& call) {
-  const bool withData = call.request.method == "GET" || call.customerKey;
+  const bool byPart = call.request.has("partNumber");
+  const bool open = call.request.method == "GET" || call.customerKey || byPart;
   auto versioning = Versioning::decode(call.named.versioning);
   CO_TRY(versioning);
   auto object =
-      co_await findObject(*call.bucket, *versioning, call.request.key, call.versionId(), withData);
+      co_await findObject(*call.bucket, *versioning, call.request.key, call.versionId(), open);
   CO_TRY(object);
   CO_TRY(co_await ssec::unlock(call.store, *object, call.customerKey));
   HttpFields version = versionFields(object->record.version);
@@ -185,9 +260,13 @@ Task<Outcome<void>> getObject(Call& call) {
   CO_TRY(modified);
   if (!*modified) co_return co_await call.reply(304, version);
 
-  auto part = rangeOf(call.request, *object);
-  CO_TRY(part);
-  auto fields = headersOf(call.request, *object, !*part || call.request.has("partNumber"));
+  Outcome<Excerpt> excerpt;
+  if (byPart)
+    excerpt = co_await excerptByPart(call, *object);
+  else
+    excerpt = excerptByRange(call.request, *object);
+  CO_TRY(excerpt);
+  auto fields = headersOf(call.request, *object, *excerpt);
   CO_TRY(fields);
   auto storageClass = co_await call.classes.classOf(object->attr);
   CO_TRY(storageClass);
@@ -196,18 +275,20 @@ Task<Outcome<void>> getObject(Call& call) {
   if (object->record.encrypted && co_await call.encryption.confirm())
     fields->push_back({kEncryptionHeader, kAes256});
   fields->insert(fields->end(), version.begin(), version.end());
-  co_return co_await replyObject(call.store, call.http, *part ? 206 : 200, std::move(*fields),
-                                 *object, *part);
+  // Content-Range cannot describe an empty part.
+  if (excerpt->range && excerpt->range->length == 0)
+    co_return co_await call.reply(200, std::move(*fields));
+  co_return co_await replyObject(call.store, call.http, excerpt->range ? 206 : 200,
+                                 std::move(*fields), *object, excerpt->range);
 }
 
-// A completed object keeps no list of its parts, so the reply never has ObjectParts.
 Task<Outcome<void>> getAttributes(Call& call) {
   const Request& request = call.request;
   CO_TRY(
       call.rights.check(call.named, "GetObjectAttributes", request.key, request.has("versionId")));
   auto asked = askedAttributes(request);
   CO_TRY(asked);
-  auto object = co_await call.object();
+  auto object = co_await call.object(asked->contains("ObjectParts"));
   CO_TRY(object);
   CO_TRY(co_await ssec::unlock(call.store, *object, call.customerKey));
   call.xmlFields = versionFields(object->record.version);
@@ -219,6 +300,11 @@ Task<Outcome<void>> getAttributes(Call& call) {
   if (asked->contains("ETag")) xml.add("ETag", object->record.etag);
   if (const auto sum = checksumHeader(object->record.headers); sum && asked->contains("Checksum"))
     addChecksum(xml.open("Checksum"), *sum).add("ChecksumType", checksumType(*sum)).close();
+  if (asked->contains("ObjectParts")) {
+    auto parts = co_await partTableOf(call.store, *object);
+    CO_TRY(parts);
+    CO_TRY(addObjectParts(xml, request, *parts));
+  }
   if (asked->contains("StorageClass")) {
     auto storageClass = co_await call.classes.classOf(object->attr);
     CO_TRY(storageClass);
@@ -275,12 +361,17 @@ Task<Outcome<void>> deleteObjects(Call& call) {
   constexpr size_t kAtOnce = 32;  // concurrent changes share the flushes of the MDS's log
   auto asked = parseDeletions(call.body);
   CO_TRY(asked);
+  // PyArrow deletes a tree by naming its files and directories in any order. Hadoop names only
+  // directories, the parents of each file that it has written; these must stay.
+  const bool withFiles = std::ranges::any_of(
+      asked->entries, [](const Deletions::Entry& entry) { return !entry.key.ends_with('/'); });
   Xml xml("DeleteResult");
   for (std::span rest = asked->entries; !rest.empty();) {
     const auto batch = rest.first(std::min(rest.size(), kAtOnce));
     rest = rest.subspan(batch.size());
     std::vector<Task<Outcome<Version>>> running;
-    for (const Deletions::Entry& entry : batch) running.push_back(removeListed(call, entry));
+    for (const Deletions::Entry& entry : batch)
+      running.push_back(removeListed(call, entry, withFiles));
     const auto results = co_await whenAll(call.store.env.reactor, std::move(running));
     for (size_t i = 0; i < batch.size(); ++i) {
       if (results[i] && asked->quiet) continue;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "tools/gateway/s3/text.h"
+#include "tools/gateway/s3/xml_body.h"
 
 namespace cairn::s3 {
 
@@ -54,6 +55,13 @@ Outcome<uint64_t> Request::limit(std::string_view name, uint64_t most) const {
   const auto number = gateway::wholeNumber(parameter(name));
   if (!number) return refuse(kInvalidArgument, std::string(name) + " must be a number, 0 or more");
   return std::min(*number, most);
+}
+
+Outcome<uint64_t> Request::partNumber() const {
+  const uint64_t number = gateway::wholeNumber(parameter("partNumber")).value_or(0);
+  if (number == 0 || number > kMaxParts)
+    return refuse(kInvalidArgument, "partNumber must be a number from 1 to 10000");
+  return number;
 }
 
 Outcome<std::optional<ByteRange>> parseRange(std::string_view header, uint64_t size) {

@@ -37,6 +37,8 @@ struct Request : Target {
   // The value of a parameter such as max-keys. Returns `most` if the parameter is absent, or larger
   // than `most`.
   [[nodiscard]] Outcome<uint64_t> limit(std::string_view parameter, uint64_t most) const;
+  // The value of the parameter partNumber. Errors: kInvalidArgument.
+  [[nodiscard]] Outcome<uint64_t> partNumber() const;
 };
 
 // Applies a Range header to an object of `size` bytes. Returns no range if the header is not a

@@ -92,7 +92,8 @@ constexpr Route kRoutes[] = {
 constexpr std::string_view kArguments[] = {
     "continuation-token", "delimiter", "encoding-type", "fetch-owner", "key-marker", "list-type",
     "marker", "max-buckets", "max-keys", "max-parts", "max-uploads", "part-number-marker", "prefix",
-    "start-after", "upload-id-marker", "version-id-marker", "versionId", "x-id"};
+    "start-after", "upload-id-marker", "version-id-marker", "versionId", "x-id",
+    "bucket-region"};  // selects all buckets, because each bucket accepts any region
 // A header whose name has one of these prefixes is refused.
 constexpr std::string_view kUnsupportedHeaders[] = {
     "x-amz-checksum-md5", "x-amz-checksum-sha512", "x-amz-checksum-xxhash",

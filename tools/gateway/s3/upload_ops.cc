@@ -59,13 +59,12 @@ struct PartDraft {
 };
 
 Task<Outcome<PartDraft>> beginPart(Call& call) {
-  const uint64_t number = gateway::wholeNumber(call.request.parameter("partNumber")).value_or(0);
-  if (number == 0 || number > kMaxParts)
-    co_return refuse(kInvalidArgument, "partNumber must be a number from 1 to 10000");
+  auto number = call.request.partNumber();
+  CO_TRY(number);
   auto upload = co_await uploadOf(call);
   CO_TRY(upload);
   CO_TRY(co_await continueEncryption(call, *upload));
-  co_return PartDraft{std::move(*upload), number};
+  co_return PartDraft{std::move(*upload), *number};
 }
 
 // `length` is 0 if it is unknown.
@@ -168,6 +167,8 @@ Task<Outcome<Record>> joinParts(Call& call, Upload upload, std::vector<ChosenPar
   CO_TRY(draft);
   record.plainSize = draft->plainSize;
   if (draft->checksum && !record.plainSize) record.headers.push_back(*draft->checksum);
+  CO_TRY(co_await store.setAttribute(draft->file->attr.ino, kPartTableXattr,
+                                     draft->parts.encode(record.etag)));
   CO_TRY(co_await call.storeAnnounced(kUploadCompleted, draft->file, record, *protection));
   co_return record;
 }
