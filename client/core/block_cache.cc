@@ -1,5 +1,8 @@
 #include "client/core/block_cache.h"
 
+#include <algorithm>
+#include <bit>
+
 #include "client/core/chunk_io.h"
 
 namespace cairn::client {
@@ -10,15 +13,20 @@ BlockCache::Blocks::iterator BlockCache::erase(Blocks::iterator it) {
   return blocks_.erase(it);
 }
 
-std::optional<Buffer> BlockCache::find(InodeId ino, uint64_t index, uint64_t length) {
+void BlockCache::trim() {
+  while (used_ > limit_ && !ages_.empty()) erase(blocks_.find(ages_.back()));
+}
+
+std::optional<Buffer> BlockCache::find(InodeId ino, uint64_t index, uint64_t from, uint64_t to) {
   auto it = blocks_.find({ino, index});
   if (it == blocks_.end()) return std::nullopt;
-  if (it->second.bytes.size() < length) {
+  if (it->second.length < to) {
     erase(it);
     return std::nullopt;
   }
   ages_.splice(ages_.begin(), ages_, it->second.age);
-  return it->second.bytes;
+  const Buffer part = it->second.bytes.slice(from, to - from);
+  return it->second.changes ? buffers_.copyOf(part.bytes()) : part;
 }
 
 bool BlockCache::holds(InodeId ino, uint64_t index) const {
@@ -51,11 +59,32 @@ void BlockCache::finish(const std::shared_ptr<Fill>& fill, Result<Buffer> result
     if (auto it = blocks_.find(key); it != blocks_.end()) erase(it);
     ages_.push_front(key);
     used_ += result->size();
-    blocks_.emplace(key, Block{*result, ages_.begin()});
-    while (used_ > limit_ && !ages_.empty()) erase(blocks_.find(ages_.back()));
+    blocks_.emplace(key, Block{*result, ages_.begin(), result->size()});
+    trim();
   }
   fill->result = std::move(result);
   fill->done.set();
+}
+
+void BlockCache::update(InodeId ino, uint64_t offset, Bytes data) {
+  // A stream of large writes should not pay for copies.
+  constexpr uint64_t kLargestUpdate = kPieceSize / 4;
+  const uint64_t index = offset / kPieceSize, from = offset % kPieceSize, to = from + data.size();
+  const auto it = blocks_.find({ino, index});
+  if (it == blocks_.end() || from > it->second.length || to > kPieceSize ||
+      data.size() > kLargestUpdate || filling(ino, index))
+    return invalidate(ino, offset, offset + data.size());
+  Block& block = it->second;
+  const uint64_t length = std::max(block.length, to);
+  if (!std::exchange(block.changes, true) || length > block.bytes.size()) {
+    Buffer own = buffers_.get(std::bit_ceil(length));
+    std::copy_n(block.bytes.data(), block.length, own.data());
+    used_ += own.size() - block.bytes.size();
+    block.bytes = std::move(own);
+  }
+  std::ranges::copy(data, block.bytes.data() + from);
+  block.length = length;
+  trim();
 }
 
 void BlockCache::invalidate(InodeId ino, uint64_t from, uint64_t to) {

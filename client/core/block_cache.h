@@ -8,6 +8,8 @@
 // the change. invalidate() drops the cached pieces of the range. A fill of the range that has
 // already begun may still return the old bytes. So its result is not cached, and later readers do
 // not wait for that fill.
+// After a successful write, the caller calls update() instead of invalidate(). Otherwise a small
+// database would fetch whole pieces again after each transaction.
 // No method suspends. One reactor thread.
 #pragma once
 
@@ -33,13 +35,14 @@ class BlockCache {
     Result<Buffer> result;  // valid once `done` is set
   };
 
-  BlockCache(Reactor& reactor, uint64_t limitBytes) : reactor_(reactor), limit_(limitBytes) {}
+  BlockCache(Reactor& reactor, BufferPool& buffers, uint64_t limitBytes)
+      : reactor_(reactor), buffers_(buffers), limit_(limitBytes) {}
   BlockCache(const BlockCache&) = delete;
   BlockCache& operator=(const BlockCache&) = delete;
 
-  // Returns the piece if it is cached and at least `length` bytes long. A shorter piece is dropped,
+  // Returns the bytes [from, to) of the piece, if it is cached. A shorter piece is dropped,
   // because the file has grown since it was read.
-  std::optional<Buffer> find(InodeId ino, uint64_t index, uint64_t length);
+  std::optional<Buffer> find(InodeId ino, uint64_t index, uint64_t from, uint64_t to);
   [[nodiscard]] bool holds(InodeId ino, uint64_t index) const;
   // The piece's fill in flight, or nullptr.
   [[nodiscard]] std::shared_ptr<Fill> filling(InodeId ino, uint64_t index) const;
@@ -49,6 +52,8 @@ class BlockCache {
 
   // Call when bytes [from, to) of the file have changed.
   void invalidate(InodeId ino, uint64_t from, uint64_t to);
+  // Like invalidate(), but a small write inside a piece, or at its end, changes the cached copy.
+  void update(InodeId ino, uint64_t offset, Bytes data);
   void drop(InodeId ino) { invalidate(ino, 0, UINT64_MAX); }
 
   [[nodiscard]] uint64_t usedBytes() const { return used_; }
@@ -62,11 +67,15 @@ class BlockCache {
   struct Block {
     Buffer bytes;
     std::list<Key>::iterator age;
+    uint64_t length = 0;   // the number of valid bytes; the rest of `bytes` is room for appends
+    bool changes = false;  // true if update() writes into `bytes`; find() then returns copies
   };
   using Blocks = std::map<Key, Block>;
   Blocks::iterator erase(Blocks::iterator it);
+  void trim();
 
   Reactor& reactor_;
+  BufferPool& buffers_;
   const uint64_t limit_;
   uint64_t used_ = 0;
   Blocks blocks_;

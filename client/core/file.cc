@@ -205,7 +205,8 @@ Task<void> File::flush(std::shared_ptr<File> self, DirtyMap::Run run, SessionId 
     if (session != self->core_.io.session()) {
       // Lost with the session; loseUnflushed() has recorded the error.
     } else if (stored) {
-      self->changedOnDisk(from, to);
+      for (const auto& extent : run)
+        self->core_.cache.update(self->ino_, extent->from, extent->bytes().bytes());
       self->state_.stored(to);
     } else if (stored.error().code != Errc::kCanceled) {
       self->recordLoss(stored.error());

@@ -122,9 +122,9 @@ Task<Result<Buffer>> File::readPiece(std::shared_ptr<File> self, uint64_t from, 
   const uint64_t index = from / kPieceSize, start = index * kPieceSize;
   BlockCache& cache = self->core_.cache;
   if (!fresh) {
-    auto hit = cache.find(self->ino_, index, to - start);
+    auto hit = cache.find(self->ino_, index, from - start, to - start);
     (hit ? self->core_.stats.hitBytes : self->core_.stats.missBytes) += to - from;
-    if (hit) co_return hit->slice(from - start, to - from);
+    if (hit) co_return std::move(*hit);
     auto fill = cache.filling(self->ino_, index);
     if (!fill && keep) fill = self->startFill(index, to - start, session);
     if (fill) {

@@ -282,7 +282,10 @@ Task<Result<void>> File::writeThrough(uint64_t offset, Buffer data, SessionId se
       for (auto& r : co_await whenAll(core_.env.reactor, std::move(pieces)))
         if (!r && outcome) outcome = std::move(r);
     }
-    changedOnDisk(offset, end);
+    if (outcome && stillIn(session))
+      core_.cache.update(ino_, offset, data.bytes());
+    else
+      changedOnDisk(offset, end);
     CO_TRY(stillIn(session));
     changedThrough(outcome, end);
     // Zero any part that was stored past the end, so that it does not appear when the file grows.

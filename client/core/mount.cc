@@ -114,7 +114,7 @@ Mount::Mount(Env& env, Options options, MountInfo info)
       mds_(session_, leases_, queue_, reports_,
            options_.metadataCacheBytes + NameCache::kLimitBytes),
       io_(env, options_, maps_, links_, throttle_, stop_),
-      cache_(env.reactor, options_.cacheBytes),
+      cache_(env.reactor, env.buffers, options_.cacheBytes),
       budget_(env.reactor, options_.writeBufferBytes),
       kernel_(core_, files_),
       core_{.env = env_,

@@ -11,7 +11,7 @@ namespace {
 struct Fixture {
   sim::SimWorld world{1};
   sim::SimNode& node = world.addNode("host");
-  BlockCache cache{node.reactor(), 4 * kMiB};
+  BlockCache cache{node.reactor(), node.buffers(), 4 * kMiB};
   void put(uint64_t ino, uint64_t index, size_t size = kMiB) {
     cache.finish(cache.begin(InodeId{ino}, index), node.buffers().zeroed(size));
   }
@@ -21,7 +21,7 @@ struct Fixture {
 TEST_CASE("block cache: keeps what was used last within its bound") {
   Fixture f;
   for (uint64_t i = 0; i < 4; ++i) f.put(1, i);
-  CHECK(f.cache.find(InodeId{1}, 0, kMiB));
+  CHECK(f.cache.find(InodeId{1}, 0, 0, kMiB));
   f.put(1, 4);
   CHECK(f.cache.holds(InodeId{1}, 0));
   CHECK_FALSE(f.cache.holds(InodeId{1}, 1));
@@ -60,7 +60,7 @@ TEST_CASE("block cache: invalidation takes the touched pieces of one file only")
 TEST_CASE("block cache: a piece that is too short for the file by now is read again") {
   Fixture f;
   f.put(1, 0, 4096);
-  CHECK(f.cache.find(InodeId{1}, 0, 4096));
-  CHECK_FALSE(f.cache.find(InodeId{1}, 0, 4097));
+  CHECK(f.cache.find(InodeId{1}, 0, 0, 4096));
+  CHECK_FALSE(f.cache.find(InodeId{1}, 0, 0, 4097));
   CHECK_FALSE(f.cache.holds(InodeId{1}, 0));
 }

@@ -169,3 +169,22 @@ TEST_CASE("read: copyRange copies data, up to the end of the source") {
   CHECK((c.stored("copy") == std::string(5000, '\0') + data.substr(100)));
   CHECK(c.run(c.fs->copyRange(out, 0, out, 10, 100)).error().code == Errc::kInvalid);
 }
+
+TEST_CASE("read: small writes and appends do not make a reader fetch their piece again") {
+  for (int flags : {O_RDWR, O_RDWR | O_DSYNC}) {
+    FakeCluster c;
+    std::string data = pattern(100 * kKiB, 1);
+    auto h = coldFile(c, data, flags);
+    for (uint64_t i = 0; i < 20; ++i) {
+      const auto earlier = c.run(c.fs->read(h, 0, kMiB));
+      const std::string before = data, record = pattern(5000, i);
+      const uint64_t at = i % 2 == 0 ? 1000 * i : data.size();
+      data.replace(at, record.size(), record);
+      REQUIRE(c.write(h, at, record));
+      REQUIRE(c.run(c.fs->fdatasync(h)));
+      CHECK(c.read(h, 0, kMiB) == data);
+      CHECK(join(*earlier) == before);
+    }
+    CHECK(c.storage.reads == 1);
+  }
+}
