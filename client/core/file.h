@@ -239,8 +239,9 @@ class File : public std::enable_shared_from_this<File> {
   void doubtChunk(uint32_t index, ChunkAddr chunk) { chunks_.doubt(index, chunk); }
 
   // Call at close(2). Counts the file's stored blocks, and sends the count to the MDS. Does so only
-  // if the file may have holes and the MDS lacks that count. Without the write lease, only the
-  // file's last writer counts, later and in the background.
+  // if the file may have holes and the MDS lacks that count. If this client lacks the write
+  // lease, it counts only if it was the file's last writer. It then counts later, in the
+  // background.
   Task<void> countBlocks();
   // Whether any change still has to be flushed, or sent to the MDS.
   [[nodiscard]] bool pending() const {
@@ -264,7 +265,8 @@ class File : public std::enable_shared_from_this<File> {
   void loseUnflushed(const std::string& why);
   // True if every change that has returned to its caller would survive a crash of this client.
   [[nodiscard]] bool allDurable() const { return synced_ == unsynced_ && !holds(); }
-  // The end of the current session records no error for this file. Requires: allDurable().
+  // After this call, the loss of the current session records no error for this file.
+  // Requires: allDurable().
   void excuseLoss() { excused_ = core_.leases.session() + 1; }
   // Acquires a lease, so that attr() and foreignWrites() include the changes of all other clients.
   Task<Result<void>> catchUp();
@@ -447,6 +449,10 @@ class File : public std::enable_shared_from_this<File> {
   Task<Result<void>> reserve(uint64_t from, uint64_t to, SessionId session);
   Task<Result<void>> unreserve(uint64_t from, uint64_t to, SessionId session);
   Task<Result<void>> unreserveEmpty(SessionId session);
+  // True if the file has reserved space past its end. If the file has holes, or its blocks are not
+  // counted (uncounted()), the check can miss space that another mount has reserved.
+  [[nodiscard]] bool reservesPastEnd() const;
+  Task<Result<void>> unreserveTail(SessionId session);
   Task<Result<void>> extendTo(uint64_t size, SessionId session, Caller caller);
   Task<Result<Attr>> mutateAttr(AttrChange change, SessionId session = {});
   [[nodiscard]] bool uncounted() const;
@@ -480,6 +486,8 @@ class File : public std::enable_shared_from_this<File> {
   Pulse flushed_;  // fires when a flush ends, or dirty data is lost with the session
   size_t flushesInFlight_ = 0;
   uint64_t flushBytesInFlight_ = 0;
+  // The end of the space that this mount has reserved with FALLOC_FL_KEEP_SIZE. 0 after a reload.
+  uint64_t allocatedEnd_ = 0;
   TimePoint pendingSince_{}, writtenAt_{}, progressReportedAt_{};
   TimePoint unreservedUntil_{};  // see skipFirstReservation()
   MapEpoch dataFence_;           // ServerAttr::dataFence when the lease began

@@ -59,6 +59,13 @@ Task<Result<Attr>> File::resize(AttrChange change, SessionId session) {
   CO_TRY(co_await reserveQuota(to, session));
   if (to > before && state_.server().tailUnclean) CO_TRY(co_await cleanTail(session));
   if (to == 0 && before == 0) CO_TRY(co_await unreserveEmpty(session));
+  if (to != 0 && to == before && reservesPastEnd()) {
+    // This can fail, for example if it must copy a chunk of a snapshot. The space then stays
+    // reserved, and the truncation still succeeds.
+    auto freed = co_await unreserveTail(session);
+    if (!freed && (freed.error().code == Errc::kCanceled || leaseWent(freed.error())))
+      co_return fail(freed.error());
+  }
   auto attr = co_await mutateAttr(std::move(change), session);
   CO_TRY(attr);
   if (to == 0) errors_.emptied();
@@ -138,6 +145,7 @@ Task<Result<void>> File::fallocate(const Handle& handle, int mode, uint64_t offs
     CO_TRY(co_await clearPrivileges({.clearSuid = clearSuid, .dropCapability = true}, session));
     CO_TRY(co_await uncount(session));
     holes_ = true;
+    if (keepSize && what != FALLOC_FL_PUNCH_HOLE) allocatedEnd_ = std::max(allocatedEnd_, next);
     if (what != 0 && at == offset) CO_TRY(co_await punch(offset, end, session));
     if (what == FALLOC_FL_PUNCH_HOLE) break;
     // Clean before reserving, because cleaning removes the chunks past the end of the file.
@@ -263,14 +271,41 @@ Task<Result<void>> File::unreserve(uint64_t from, uint64_t to, SessionId session
       {.ino = ino_, .freedFrom = from, .freedTo = roundUp(to, kChunkSize)}, session);
 }
 
-// The MDS removes chunks only if the size shrinks, but an empty file can have reserved space. Only
-// the first 256 GiB are searched, because each 64 GiB costs a request.
+// Reserved chunks are searched only up to 256 GiB past the end: each 64 GiB costs a request.
+constexpr uint32_t kSearchedPastEnd = 4 * kMaxChunksPerCall;
+
+// The MDS removes chunks only if the size shrinks, but an empty file can have reserved space.
 Task<Result<void>> File::unreserveEmpty(SessionId session) {
-  constexpr uint32_t kSearched = 4 * kMaxChunksPerCall;
   if (!holes_ && state_.server().chunkCount == 0) co_return Result<void>{};
-  auto first = co_await chunks_.firstFrom(0, kSearched);
+  auto first = co_await chunks_.firstFrom(0, kSearchedPastEnd);
   CO_TRY(first);
-  if (*first) CO_TRY(co_await removeWhole(**first, kSearched - **first, session));
+  if (*first) CO_TRY(co_await removeWhole(**first, kSearchedPastEnd - **first, session));
+  co_return Result<void>{};
+}
+
+bool File::reservesPastEnd() const {
+  const ServerAttr& a = state_.server();
+  return allocatedEnd_ > a.size || a.chunkCount * kChunkSize > roundUp(a.size, kChunkSize) ||
+         a.blocks.value_or(0) * kBlockSize > roundUp(a.size, kBlockSize);
+}
+
+// RocksDB reserves 70 MiB for a log. It frees the unused part by truncating the log to its size.
+Task<Result<void>> File::unreserveTail(SessionId session) {
+  const uint64_t from = roundUp(state_.server().size, kBlockSize);
+  const uint64_t firstWhole = roundUp(from, kChunkSize);
+  const uint64_t to = std::min(firstWhole + kSearchedPastEnd * kChunkSize, kMaxFileSize);
+  for (uint32_t index = chunkOf(firstWhole); index < chunkOf(to);) {
+    auto next = co_await chunks_.firstFrom(index, chunkOf(to));
+    CO_TRY(next);
+    if (!*next) break;
+    index = std::min(**next + kMaxChunksPerCall, chunkOf(to));
+    CO_TRY(co_await removeWhole(**next, index - **next, session));
+  }
+  CO_TRY(co_await zeroStored(from, firstWhole, session));
+  if (chunks_.anyReplaced()) CO_TRY(co_await commitIn(session, true));
+  CO_TRY(co_await commitOnly({.ino = ino_, .freedFrom = state_.server().size, .freedTo = to},
+                             session));
+  allocatedEnd_ = 0;
   co_return Result<void>{};
 }
 

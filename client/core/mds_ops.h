@@ -78,7 +78,7 @@ struct CommitRequest {
   bool dropCapability = false;  // remove security.capability
   std::vector<Caller> writers = {};
   uint64_t allocatedEnd = 0;            // fallocate(2) has reserved space up to this offset
-  uint64_t freedFrom = 0, freedTo = 0;  // a failed fallocate(2) has freed this range
+  uint64_t freedFrom = 0, freedTo = 0;  // the reserved space in this range was freed
 };
 
 struct LockAnswer {

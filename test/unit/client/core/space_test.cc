@@ -252,6 +252,23 @@ TEST_CASE("space: truncating an empty file frees its reserved space") {
   CHECK(c.mds.file("f").chunks.empty());
 }
 
+TEST_CASE("space: truncating a file to its size frees the space past its end") {
+  FakeCluster c;
+  auto h = c.create("f");
+  const std::string data = pattern(5000, 1);
+  REQUIRE(c.write(h, 0, data));
+  AttrChange change;
+  change.size = data.size();
+  for (uint64_t reserved : {kMiB, 3 * kChunkSize}) {
+    REQUIRE(c.run(c.fs->fallocate(h, FALLOC_FL_KEEP_SIZE, 0, reserved)));
+    const size_t zeroed = c.count("osd zero");
+    for (int i = 0; i < 2; ++i) REQUIRE(c.run(c.fs->setattr(inoOf(c, "f"), change)));
+    CHECK(c.count("osd zero") == zeroed + 1);
+    CHECK(c.mds.file("f").chunks.size() == 1);
+    CHECK(c.stored("f") == data);
+  }
+}
+
 TEST_CASE("space: what deleted files are still to give back is waited for, not for ever") {
   FakeCluster c;
   auto h = c.create("f");
