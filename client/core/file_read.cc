@@ -38,7 +38,7 @@ Task<Result<std::vector<Buffer>>> File::read(Handle& handle, uint64_t offset, ui
     if (mayBeChanged) co_await kernel_.beforeMappedFill();
     auto parts = co_await readHeld(handle, offset, length, how, session);
     if (use->lost() || (!parts && leaseWent(parts.error()))) continue;
-    if (!parts || !request.lapsed()) co_return parts;
+    if (!parts || !(request.lapsed() || request.overwritten())) co_return parts;
   }
 }
 

@@ -18,6 +18,11 @@
 //   2. A drop begins before the write starts to wait for its lease. So the drop does not skip the
 //      write's pages, and removes those that are unlocked.
 //   3. A read fills the removed pages again, with the data from before the write.
+//
+// The kernel can drop the unlocked pages of any write, and then read them again. So if a write to a
+// read's pages ends while the read is running, the read fetches its data again. That happens only
+// once, because no further write can begin while the read has the pages locked. If the read ends
+// first, the edge drops its pages (client/fuse/refills.h).
 #pragma once
 
 #include "client/core/file.h"
@@ -36,6 +41,8 @@ class PageRequest {
     file_.pageRequests_.erase(at_);
     Core& core = file_.core_;
     if (!pages_.write || core.stop.isSet()) return;
+    for (PageRequest* other : file_.pageRequests_)
+      other->overwritten_ |= other->pages_.from < pages_.to && pages_.from < other->pages_.to;
     if (lapsed())
       core.scope.spawn(core.dropPages(file_.ino_));
     else if ((waited_ || misplaced_) && core.kernel.onLateWrite)
@@ -50,11 +57,16 @@ class PageRequest {
   [[nodiscard]] bool isWaitingWrite() const { return waits_ && pages_.write; }
   // Whether the leases have lapsed since the request began, or since the last beginAnew().
   [[nodiscard]] bool lapsed() const { return any() && lapses_ != file_.core_.leases.lapses(); }
+  // Whether a write to these pages has ended since the request began, or since beginAnew().
+  [[nodiscard]] bool overwritten() const { return overwritten_; }
   // Call if the kernel has cached a write's data at the wrong offset. Example: an append goes to
   // the true end of the file, but the kernel has put the data at the outdated file size that it had
   // cached.
   void misplaced() { misplaced_ = true; }
-  void beginAnew() { lapses_ = file_.core_.leases.lapses(); }
+  void beginAnew() {
+    lapses_ = file_.core_.leases.lapses();
+    overwritten_ = false;
+  }
 
   // While a Waiting object exists, the request counts as waiting for a lease. `request` may be
   // null.
@@ -84,7 +96,7 @@ class PageRequest {
   KernelState& file_;
   const KernelFiles::PageWait pages_;
   uint64_t lapses_;  // LeaseTable::lapses() at the start or the last beginAnew()
-  bool waits_ = false, waited_ = false, misplaced_ = false;
+  bool waits_ = false, waited_ = false, misplaced_ = false, overwritten_ = false;
   std::list<PageRequest*>::iterator at_;
 };
 

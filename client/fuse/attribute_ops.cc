@@ -22,17 +22,24 @@ Task<Result<void>> replyChanged(FuseEdge& edge, fuse_req_t request, int valid,
   const bool raises = (valid & FUSE_SET_ATTR_SIZE) == 0 && edge.doubtsSize(attr->ino);
   if (raises) co_await edge.settleSize(*attr);
   if (S_ISREG(attr->mode)) edge.sizeForced(attr->ino, FuseEdge::threadOf(request).pid);
-  struct stat st = FuseEdge::statOf(*attr);
+  struct stat st = edge.statOf(*attr);
   fuse_reply_attr(request, &st, raises ? 0 : edge.attrTimeout(attr->ino));
   co_return Result<void>{};
 }
 
-Task<Result<void>> replySettled(fuse_req_t request, Task<Result<FuseEdge::Settled>> task,
-                                std::optional<uint64_t> ownSize) {
+Task<Result<void>> replySettled(FuseEdge& edge, fuse_req_t request,
+                                Task<Result<FuseEdge::Settled>> task,
+                                std::optional<uint64_t> ownSize, bool throughPages) {
   auto settled = co_await std::move(task);
   CO_TRY(settled);
   if (ownSize) settled->attr.size = *ownSize;
-  struct stat st = FuseEdge::statOf(settled->attr);
+  if (throughPages)
+    if (const auto older = edge.pageKeeper.mtimeForRead(settled->attr.ino, settled->attr.mtimeNs,
+                                                        settled->attr.size)) {
+      settled->attr.mtimeNs = *older;
+      settled->timeoutSec = 0;
+    }
+  struct stat st = edge.statOf(settled->attr);
   fuse_reply_attr(request, &st, settled->timeoutSec);
   co_return Result<void>{};
 }
@@ -99,7 +106,9 @@ void getattr(fuse_req_t r, fuse_ino_t ino, fuse_file_info* info) {
   const bool throughPages = info != nullptr && !openFileOf(r, info).direct;
   const auto ownSize = info != nullptr ? e.fs.ownSize(handleOf(r, info)) : std::nullopt;
   const auto checker = info == nullptr ? FuseEdge::threadOf(r).pid : FuseEdge::Checker();
-  e.run(r, "getattr", replySettled(r, e.settledAttr(InodeId(ino), throughPages, checker), ownSize));
+  e.run(r, "getattr",
+        replySettled(e, r, e.settledAttr(InodeId(ino), throughPages, checker), ownSize,
+                     throughPages));
 }
 
 // The kernel sends a SETATTR without fields in two cases. Before it changes the data of a file with

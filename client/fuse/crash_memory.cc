@@ -22,7 +22,7 @@ const fuse_in_header& headerInSlot(const uint8_t* slot) {
 
 bool needsReply(const fuse_in_header& header) {
   return header.len != 0 && header.opcode != FUSE_FORGET && header.opcode != FUSE_BATCH_FORGET &&
-         header.opcode != FUSE_INTERRUPT;
+         header.opcode != FUSE_INTERRUPT && header.opcode != FUSE_NOTIFY_REPLY;
 }
 
 void forEachSlot(int fd, size_t slotBytes, const auto& visit) {

@@ -348,6 +348,7 @@ Task<void> FuseEdge::serve(std::function<void()> onGone) {
   }
   mounted_ = false;
   gone_.set();
+  refills.endWaits();
   if (!handedOver_) onGone();
   for (auto& [unique, say] : std::exchange(onGivenUp, {})) say();
   co_await scope_.join();
@@ -378,6 +379,11 @@ FuseEdge::Taken FuseEdge::takeRequests() {
 
 void FuseEdge::dispatch(std::span<uint8_t> request) {
   const auto* header = reinterpret_cast<const fuse_in_header*>(request.data());
+  if (header->opcode == FUSE_NOTIFY_REPLY) {
+    refills.retrieved(header->unique,
+                      request.subspan(sizeof *header + sizeof(fuse_notify_retrieve_in)));
+    return;
+  }
   if (refusing_) {
     (void)tell(header->unique, ENOTCONN, {});
     return;

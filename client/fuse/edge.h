@@ -25,14 +25,19 @@
 //     getcwd(2) for processes inside it. The edge does not raise the FUSE epoch (Linux 6.16)
 //     either: that would invalidate all names, with the same harm.
 //
+// A mount's own writes need care too. The edge drops pages that the kernel has filled with old data
+// during a write (refills.h). It also answers some requests for attributes with an old mtime on
+// purpose, so that the kernel keeps its pages (page_keeper.h).
+//
 // After a reply to a lookup or create, the kernel sets up the inode only when the requesting
 // process runs again and *consumes* the reply. Until then an invalidation of the inode fails, so
 // the edge repeats the invalidation until it succeeds.
 //
-// That could take for ever if the kernel has *replaced* the inode. It does so when a reply has a
-// new generation, as for a directory that is restored from the trash. The old inode keeps its share
-// of the lookup count, but no invalidation finds it. So for a replaced inode, the edge invalidates
-// only once, and does not let the kernel cache the attributes from a lookup.
+// These repetitions would never end if the kernel has *replaced* the inode. The kernel replaces an
+// inode when a reply has a new generation, as for a directory that is restored from the trash. The
+// old inode keeps its share of the lookup count, but no invalidation finds it. So for a replaced
+// inode, the edge invalidates only once, and does not let the kernel cache the attributes from a
+// lookup.
 //
 // Reads and mappings cannot go past the file size that the kernel has cached, so that size must be
 // current. But the kernel ignores the size in a reply in two cases.
@@ -50,10 +55,10 @@
 // consumes an older reply. The kernel could then miss another mount's appends. So if the kernel may
 // have missed a larger size, the edge pushes that size to the kernel before replying (raiseSize).
 //
-// When the kernel takes a new size from a reply, it zeroes its pages past that size. If it does so
-// late, it zeroes later appends, and a mapping writes the zeros back. So the edge raises a doubtful
-// size before it answers LOOKUP or SETATTR. The kernel never ignores the size of the latter,
-// so the next raise waits until that reply is consumed.
+// When the kernel takes a new size from a reply, it zeroes its pages past that size. If the kernel
+// applies the reply late, it zeroes bytes that were appended meanwhile. A mapping then writes these
+// zeros back. So the edge raises a doubtful size before it answers LOOKUP or SETATTR. The kernel
+// never ignores the size in a SETATTR reply. So the next raise waits until that reply is consumed.
 //
 // The kernel may send RELEASE after close(2) has returned, so a closed file may seem to still hold
 // its locks. When client/core needs to know which locks are really held, it calls hearCloses()
@@ -84,7 +89,9 @@
 #include "client/fuse/kernel_names.h"
 #include "client/fuse/load_meter.h"
 #include "client/fuse/page_drops.h"
+#include "client/fuse/page_keeper.h"
 #include "client/fuse/processes.h"
+#include "client/fuse/refills.h"
 #include "client/fuse/replays.h"
 #include "client/fuse/successor_hooks.h"
 #include "client/fuse/tracers.h"
@@ -188,7 +195,9 @@ class FuseEdge {
   Filesystem& fs;
   KernelCache& cache;
   Processes processes;
+  PageKeeper pageKeeper;
   Replays replays{*this};
+  Refills refills{reactor, std::bind_front(&FuseEdge::retrieve, this)};
   // To open a directory by its file handle, the kernel looks up "..", and then searches a listing
   // of that parent for the directory's name. Listings omit `.snap`, so the search for it would fail
   // with ESTALE. So when a thread looks up ".." in a `.snap`, this map records the thread's id and
@@ -235,7 +244,8 @@ class FuseEdge {
   //   - The kernel would split a write(2) at each page that is not cached, and other clients could
   //     append between the parts.
   [[nodiscard]] static bool bypassesPages(int flags) { return (flags & O_APPEND) != 0; }
-  static struct stat statOf(const Attr& attr);
+  // For a reply to the kernel. Tells `pageKeeper` of the mtime.
+  struct stat statOf(const Attr& attr);
   static timespec timeOf(int64_t ns);
   // The number for a new OpenFile or OpenDir. Call before the reply to the request `unique`.
   uint64_t newOpenId(auto& opened, uint64_t unique) {
@@ -272,6 +282,8 @@ class FuseEdge {
   Task<std::optional<uint64_t>> dropCachedEnd(InodeId ino, std::optional<uint64_t> again = {});
   // Call before replying to an append; see KernelFiles::guardedAppend.
   Task<void> settleAppend(InodeId ino);
+  // Drops the pages that Refills::watch() has returned.
+  Task<void> dropRefilled(InodeId ino, Refills::Stale stale);
   // Adds one to the kernel's lookup count of the inode.
   void entryGiven(const fuse_entry_param& entry);
   struct KnownInode {
@@ -393,6 +405,7 @@ class FuseEdge {
   // Replies EINTR to callers that were killed. Runs until `gone_` is set.
   Task<void> dismissCallers();
   Task<void> dropPages(InodeId ino, std::shared_ptr<PageDrops::Walk> walk);
+  bool retrieve(uint64_t unique, InodeId ino, Refills::Span bytes);  // see Refills::Retrieve
   // Runs `notify`, which sends notifications to the kernel and may block, on a pool thread.
   Task<void> notifyOnPool(std::function<void()> notify);
   Task<void> disconnect();

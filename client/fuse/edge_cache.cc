@@ -25,6 +25,11 @@ double seconds(Duration d) {
   return std::chrono::duration<double>(d).count();
 }
 
+Task<void> setAfter(Task<void> task, std::shared_ptr<Event> done) {
+  co_await std::move(task);
+  done->set();
+}
+
 }  // namespace
 
 timespec FuseEdge::timeOf(int64_t ns) {
@@ -39,6 +44,7 @@ timespec FuseEdge::timeOf(int64_t ns) {
 }
 
 struct stat FuseEdge::statOf(const Attr& a) {
+  pageKeeper.shown(a.ino, a.mtimeNs);
   struct stat st{};
   st.st_ino = a.ino.value;
   st.st_mode = a.mode;
@@ -165,6 +171,30 @@ Task<void> FuseEdge::settleAppend(InodeId ino) {
   if (files_.guardedAppend(ino) == append) files_.endGuard(ino);
 }
 
+// The kernel locks no page for this notification, so it needs no pool thread.
+bool FuseEdge::retrieve(uint64_t unique, InodeId ino, Refills::Span bytes) {
+  const struct {
+    fuse_out_header header;
+    fuse_notify_retrieve_out retrieve;
+  } told{{sizeof told, FUSE_NOTIFY_RETRIEVE, 0},
+         {unique, nodeOf(ino), bytes.from, static_cast<uint32_t>(bytes.to - bytes.from), 0}};
+  return mounted_ && ::write(fuse_session_fd(session_), &told, sizeof told) > 0;
+}
+
+// The wait is bounded, because all pool threads may be waiting for the write's locked page.
+Task<void> FuseEdge::dropRefilled(InodeId ino, Refills::Stale stale) {
+  constexpr Duration kPatience = 5s;
+  if (mounted_ && stale.unlocked) {
+    const auto done = std::make_shared<Event>(reactor);
+    start(setAfter(drops_.drop(ino, *stale.unlocked), done));
+    if (!co_await done->waitFor(kPatience))
+      env.log.warning(
+          "the kernel has not yet dropped overwritten pages; a mapping may show old data",
+          {{"inode", ino.value}});
+  }
+  if (mounted_ && stale.maybeLocked) start(drops_.drop(ino, *stale.maybeLocked));
+}
+
 Task<void> FuseEdge::endDoubt(InodeId ino, std::shared_ptr<std::atomic<uint32_t>> thread) {
   co_await names_.sizeConsumed(ino);
   if (doubtsSize(ino)) {
@@ -253,6 +283,8 @@ void FuseEdge::entriesForgotten(InodeId ino, uint64_t count) {
   }
   known_.erase(ino);
   cachedNotes_.erase(ino);
+  refills.forget(ino);
+  pageKeeper.forget(ino);
   cache.forgotten(ino);
 }
 
@@ -296,6 +328,7 @@ Task<void> FuseEdge::attrForgotten(InodeId ino) {
 }
 
 void FuseEdge::startDrop(InodeId ino) {
+  pageKeeper.forget(ino);
   if (mounted_) scope_.spawn(drops_.drop(ino));
 }
 

@@ -100,6 +100,7 @@ Task<Result<void>> FuseEdge::handOverWhenSettled(uint64_t unique) {
     if (reactor.now() >= deadline)
       co_return fail(Errc::kBusy, settled.error().message + "; try again when that has changed");
     hold(settled.error().code == Errc::kBusyTryLater);
+    if (refills.waiting()) (void)takeRequests();
     co_await gone_.waitFor(kSettlingCheck);
   }
   // No other task may run from here until abandon() has stopped the filesystem.
@@ -169,6 +170,7 @@ OpenFile& FuseEdge::inheritFile(uint64_t id, const std::shared_ptr<Handle>& hand
   const auto file = std::make_shared<OpenFile>(
       Filesystem::Opened{.attr = lastKnownAttr(*handle), .handle = handle}, flags);
   handedOut(id, file);
+  refills.filled(file->ino, {0, UINT64_MAX}, 0);  // the predecessor's reads are unknown
   noteOpen(*file, id, 0);
   lastOpenId_ = std::max(lastOpenId_, id);
   return *file;

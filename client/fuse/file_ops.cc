@@ -46,6 +46,29 @@ Task<Result<void>> replyWritten(fuse_req_t request, size_t size, Task<Result<voi
   co_return Result<void>{};
 }
 
+Task<Result<std::vector<Buffer>>> readIntoPages(FuseEdge& edge, uint32_t caller, InodeId ino,
+                                                uint64_t offset,
+                                                Task<Result<std::vector<Buffer>>> task) {
+  auto parts = co_await std::move(task);
+  CO_TRY(parts);
+  uint64_t end = offset;
+  for (const Buffer& part : *parts) end += part.size();
+  edge.refills.filled(ino, {offset, end}, caller);
+  co_return parts;
+}
+
+Task<Result<void>> writeIntoPages(FuseEdge& edge, std::shared_ptr<Handle> handle,
+                                  Refills::Write write, Task<Result<void>> task) {
+  const Attr before = lastKnownAttr(*handle);
+  write.sizeBefore = before.size;
+  const auto stale = co_await edge.refills.watch(write, std::move(task));
+  CO_TRY(stale);
+  if ((write.offset | write.data.size() | before.size) % pageBytes() == 0)
+    edge.pageKeeper.written(write.ino, before.mtimeNs, lastKnownAttr(*handle).mtimeNs);
+  if (stale->unlocked || stale->maybeLocked) co_await edge.dropRefilled(write.ino, *stale);
+  co_return Result<void>{};
+}
+
 // A write that bypasses the page cache.
 Task<Result<void>> writeDirectly(FuseEdge& edge, uint64_t unique, uint32_t caller, InodeId ino,
                                  std::shared_ptr<OpenFile> file, uint64_t end, bool append,
@@ -61,6 +84,7 @@ Task<Result<void>> writeDirectly(FuseEdge& edge, uint64_t unique, uint32_t calle
   std::optional<uint64_t> dropped;
   if (append) dropped = co_await edge.dropCachedEnd(ino);
   auto written = co_await std::move(task);
+  edge.pageKeeper.forget(ino);  // or a concurrent write into pages would hide this write's mtime
   (void)co_await edge.dropCachedEnd(ino, dropped);
   if (append) co_await edge.settleAppend(ino);
   if (!written) co_await edge.writeFailed(ino, *file, caller, end);
@@ -125,13 +149,15 @@ void open(fuse_req_t r, fuse_ino_t ino, fuse_file_info* info) {
                   e.fs.open(InodeId(ino), info->flags, clearSuid, std::move(caller))));
 }
 
-void read(fuse_req_t r, fuse_ino_t, size_t size, off_t offset, fuse_file_info* info) {
+void read(fuse_req_t r, fuse_ino_t ino, size_t size, off_t offset, fuse_file_info* info) {
   auto& e = FuseEdge::of(r);
-  e.run(r, "read",
-        replyRead(
-            r,
-            e.fs.read(handleOf(r, info), static_cast<uint64_t>(offset), static_cast<uint32_t>(size),
-                      {.intoPages = fillsPages(*info), .quiet = (info->flags & O_NOATIME) != 0})));
+  const Reading how{.intoPages = fillsPages(*info), .quiet = (info->flags & O_NOATIME) != 0};
+  const auto at = static_cast<uint64_t>(offset);
+  auto parts = e.fs.read(handleOf(r, info), at, static_cast<uint32_t>(size), how);
+  if (how.intoPages)
+    parts = readIntoPages(e, FuseEdge::threadOf(r).pid, InodeId(ino), at, std::move(parts));
+  if (how.intoPages) e.pageKeeper.filled(InodeId(ino), openFileOf(r, info).writable);
+  e.run(r, "read", replyRead(r, std::move(parts)));
 }
 
 void write(fuse_req_t r, fuse_ino_t ino, const char* data, size_t size, off_t offset,
@@ -148,10 +174,14 @@ void write(fuse_req_t r, fuse_ino_t ino, const char* data, size_t size, off_t of
                     .flags = info->flags};
   const auto at = static_cast<uint64_t>(offset);
   openFileOf(r, info).closed = false;
-  auto written = e.fs.write(handleOf(r, info), at, e.takeWritten(data, size), how);
-  if (!fromMapping && !intoPages)
-    written = writeDirectly(e, e.taking(), static_cast<uint32_t>(fuse_req_ctx(r)->pid),
-                            InodeId(ino), e.openFile(info), at + size,
+  const uint32_t caller = FuseEdge::threadOf(r).pid;
+  const Buffer bytes = e.takeWritten(data, size);
+  auto written = e.fs.write(handleOf(r, info), at, bytes, how);
+  if (intoPages && handleOf(r, info))  // the files of views have no Handle
+    written = writeIntoPages(e, handleOf(r, info), {e.taking(), InodeId(ino), caller, at, bytes},
+                             std::move(written));
+  if (!intoPages && !fromMapping)
+    written = writeDirectly(e, e.taking(), caller, InodeId(ino), e.openFile(info), at + size,
                             (info->flags & O_APPEND) != 0, std::move(written));
   e.run(r, "write", replyWritten(r, size, std::move(written)));
 }

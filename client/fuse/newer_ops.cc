@@ -50,7 +50,7 @@ StatxTime timeOf(const timespec& t) {
 Task<Result<std::string>> statx(FuseEdge& edge, InodeId ino) {
   const auto settled = co_await edge.settledAttr(ino, false);
   CO_TRY(settled);
-  const struct stat st = FuseEdge::statOf(settled->attr);
+  const struct stat st = edge.statOf(settled->attr);
   StatxOut out{};
   setTimeout(settled->timeoutSec, out.attrValid, out.attrValidNsec);
   Statx& x = out.stat;

@@ -143,7 +143,7 @@ class Replays::Replay {
     fuse_entry_param entry{};
     entry.ino = edge_.nodeOf(attr->ino);
     entry.generation = attr->generation;
-    entry.attr = FuseEdge::statOf(*attr);
+    entry.attr = edge_.statOf(*attr);
     if (edge_.answer(unique, 0, bytesOf(rawEntry(entry))) == 0) edge_.entryGiven(entry);
     return {};
   }
@@ -151,7 +151,7 @@ class Replays::Replay {
   Result<void> giveAttr(uint64_t unique, const Result<Attr>& attr) {
     TRY(attr);
     fuse_attr_out out{};
-    out.attr = rawAttr(FuseEdge::statOf(*attr));
+    out.attr = rawAttr(edge_.statOf(*attr));
     edge_.answer(unique, 0, bytesOf(out));
     return {};
   }

@@ -20,7 +20,7 @@ import sys
 import threading
 import time
 
-from harness import CAIRN, DEFAULT_SETTINGS, Cluster, check, say, sh
+from harness import CAIRN, DEFAULT_SETTINGS, Cluster, check, eventually, say, sh
 
 ROUNDS = int(os.environ.get("CAIRN_ROUNDS", "150"))
 SEED = int(os.environ.get("CAIRN_SEED", str(random.randrange(1 << 32))))
@@ -491,6 +491,29 @@ def inside(a, b, _dice):
         subprocess.run(["umount", inner], check=False)
 
 
+def refilled_during_write(cluster):
+    """A mapping shows a write, although its page was dropped and read again during the write. LMDB depends on that."""
+    path = f"{cluster.mount}/refilled"
+    append(path, bytes(2 * mmap.PAGESIZE))
+    fd, synchronous = os.open(path, os.O_RDWR), os.open(path, os.O_WRONLY | os.O_DSYNC)
+    os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_RANDOM)  # a read that includes buffered data would wait for the write
+    with mmap.mmap(fd, 0, prot=mmap.PROT_READ) as memory, concurrent.futures.ThreadPoolExecutor() as pool:
+        check(memory[:3] == bytes(3), "the page is cached")
+        try:
+            for name in cluster.osd_names():
+                cluster.kill(name, signal.SIGSTOP)
+            os.pwrite(fd, b"a new mtime", mmap.PAGESIZE)
+            written = pool.submit(os.pwrite, synchronous, b"new", 0)
+            eventually(lambda: memory[:3] == b"new", "the write has begun")
+            pool.submit(os.pread, fd, 3, 0).result(30)  # fetches the mtime, drops the page and fills it again
+        finally:
+            for name in cluster.osd_names():
+                cluster.kill(name, signal.SIGCONT)
+        check(written.result() == 3 and memory[:3] == b"new", "the mapping shows the write")
+    os.close(fd)
+    os.close(synchronous)
+
+
 with Cluster("coherence", settings=DEFAULT_SETTINGS) as c:
     second = os.path.join(c.root, "mnt2")
     os.makedirs(second)
@@ -498,6 +521,8 @@ with Cluster("coherence", settings=DEFAULT_SETTINGS) as c:
     sh([CAIRN, "mount", mds, second], timeout=60)
     try:
         say(f"seed {SEED} (CAIRN_SEED), {ROUNDS} rounds (CAIRN_ROUNDS)")
+        say(refilled_during_write.__doc__)
+        refilled_during_write(c)
         for part in (names, attributes, privileges, closed, opened, mapped, appended, beside_stores, appends_beside_stores,
                      appends_at_first_store, late_replies, stores_after_cut,
                      appended_later, failed_at_the_end, exclusive, unlinked, inside, walked):

@@ -232,3 +232,15 @@ TEST_CASE("pages: what mappings have changed under a lease that was lost is not 
                           {.fromMapping = true})));
   CHECK(c.read(h, 0, 10) == "YYYY");
 }
+
+TEST_CASE("pages: a read that a write has overtaken fills its pages with the new data") {
+  FakeCluster c;
+  auto h = c.create("f");
+  REQUIRE(c.write(h, 0, "old"));
+  REQUIRE(c.run(c.fs->fsync(h)));
+  c.eachOsd([](FakeOsd& o) { o.delay = [] { return 200ms; }; });
+  auto read = started(c, c.fs->read(h, 0, 4096, {.intoPages = true}));
+  REQUIRE(c.run(c.fs->write(h, 0, c.bytes("new"), {.intoPages = true})));
+  REQUIRE(c.world.runUntil([&] { return read->has_value(); }, 1s));
+  CHECK(join(***read) == "new");
+}

@@ -3,4 +3,6 @@ client_tests += files(
   'jobs_test.cc',
   'kernel_names_test.cc',
   'page_drops_test.cc',
+  'page_keeper_test.cc',
+  'refills_test.cc',
 )

@@ -1,0 +1,81 @@
+#include "client/fuse/refills.h"
+
+#include <algorithm>
+
+namespace cairn::client {
+namespace {
+
+Refills::Span spanAround(Refills::Span a, Refills::Span b) {
+  return {std::min(a.from, b.from), std::max(a.to, b.to)};
+}
+
+// Widens `pages` to include the pages in which `a` and `b` overlap.
+void addOverlap(std::optional<Refills::Span>& pages, Refills::Span a, Refills::Span b) {
+  const uint64_t from = std::max(a.from, b.from), to = std::min(a.to, b.to);
+  if (from >= to) return;
+  const Refills::Span overlap{roundDown(from, pageBytes()), roundUp(to, pageBytes())};
+  pages = spanAround(pages.value_or(overlap), overlap);
+}
+
+}  // namespace
+
+void Refills::filled(InodeId ino, Span bytes, uint32_t thread) {
+  constexpr size_t kMostFills = 16;
+  for (auto [it, end] = running_.equal_range(ino); it != end; ++it)
+    addOverlap(it->second.stale.unlocked, it->second.bytes, bytes);
+  std::vector<Fill>& fills = fills_[ino];
+  if (fills.empty() || (fills.size() < kMostFills && fills.back().bytes.to != bytes.from))
+    fills.push_back({bytes, thread});
+  else
+    fills.back() = {spanAround(fills.back().bytes, bytes),
+                    fills.back().thread == thread ? thread : 0};
+}
+
+Task<Result<Refills::Stale>> Refills::watch(Write write, Task<Result<void>> task) {
+  const auto running =
+      running_.emplace(write.ino, Running{{write.offset, write.offset + write.data.size()}, {}});
+  // Before the write, so that a reload need not take further requests to let a slow write end.
+  if (auto fills = fills_.extract(write.ino))
+    co_await checkEarlier(write, std::move(fills.mapped()), running->second.stale);
+  auto written = co_await std::move(task);
+  const Stale stale = running_.extract(running).mapped().stale;
+  CO_TRY(written);
+  co_return stale;
+}
+
+Task<void> Refills::checkEarlier(const Write& write, std::vector<Fill> fills, Stale& stale) {
+  const uint64_t end = write.offset + write.data.size();
+  Span tail{std::max(write.offset, roundDown(end - 1, pageBytes())), end};  // may be locked
+  if (end - tail.from == pageBytes() && end <= write.sizeBefore) tail.from = end;
+  std::optional<Span> lastPage;
+  for (const Fill& fill : fills) {
+    // The writer's own read came before the write, unless it writes from a mapping of this file.
+    if (write.thread != 0 && fill.thread == write.thread) continue;
+    addOverlap(stale.unlocked, {write.offset, tail.from}, fill.bytes);
+    addOverlap(lastPage, tail, fill.bytes);
+  }
+  if (!lastPage) co_return;
+  Wait wait{Event(reactor_), {}};
+  if (retrieve_(write.unique, write.ino, tail)) {
+    waits_[write.unique] = &wait;
+    co_await wait.done.wait();
+  }
+  const Bytes wanted = write.data.bytes().subspan(tail.from - write.offset);
+  if (wait.cached.empty())
+    stale.maybeLocked = lastPage;
+  else if (std::ranges::mismatch(wait.cached, wanted).in1 != wait.cached.end())
+    addOverlap(stale.unlocked, tail, tail);
+}
+
+void Refills::retrieved(uint64_t unique, Bytes cached) {
+  const auto wait = waits_.extract(unique);
+  if (!wait) return;  // a predecessor has asked, and then crashed
+  wait.mapped()->cached.assign(cached.begin(), cached.end());
+  wait.mapped()->done.set();
+}
+
+void Refills::endWaits() {
+  for (const auto& [unique, wait] : std::exchange(waits_, {})) wait->done.set();
+}
+
+}  // namespace cairn::client
