@@ -222,8 +222,9 @@ struct Options {
 struct Reading {
   bool intoPages = false;  // the read fills the kernel's page cache, where mappings see the bytes
   bool quiet = false;      // do not update the access time (O_NOATIME)
-  // The file offset at which the caller will stop reading. Read-ahead stops there too, unless the
-  // caller has begun where the file's previous reader stopped.
+  // The file offset at which the caller will stop reading. Read-ahead stops there too. Exception:
+  // if a read begins at the `stopsAt` of the file's previous read, the caller is probably reading
+  // one range after the other. That handle's read-ahead then ignores `stopsAt`.
   uint64_t stopsAt = UINT64_MAX;
 };
 

@@ -44,9 +44,10 @@ class KernelFiles {
   [[nodiscard]] virtual SizeDoubt sizeDoubt(InodeId ino) const = 0;
   // Call when the kernel's size has been raised to at least `doubt.size`.
   virtual void sizeRaised(InodeId ino, SizeDoubt doubt) = 0;
-  // A raise makes the kernel ignore the rest of the reply too. So after a change of the mode or
-  // the owner, this returns true a few times: send those replies without a raise. Never true for a
-  // mapped file.
+  // When the edge raises the kernel's size, the kernel ignores all attributes in the reply that
+  // follows, including a new mode or owner. So after a change of the mode or the owner, the next
+  // few calls of takeNewRights() return true. If the result is true, send the reply without raising
+  // the size. The result is always false for a mapped file.
   virtual bool takeNewRights(InodeId ino) = 0;
 
   // A cached page holds zeros after the end of the file. A write that bypasses the page cache can

@@ -52,7 +52,8 @@ class KernelState {
   // pending.
   void openedToWrite() { missesSizes_ = true; }
   // Call when another client has extended the file. From then on the size can be in doubt even
-  // without writers, because the kernel keeps only the first of two replies that overlap.
+  // without local writers. The reason: if two requests for the attributes run at the same time, the
+  // kernel applies only the first reply, and ignores the size in the second.
   void grewElsewhere() { missesSizes_ = true; }
   // Call when the file has grown and the kernel may not know the new size. The call is unnecessary
   // if a local write(2) made the file grow and the kernel has computed the new size itself.
@@ -82,8 +83,9 @@ class KernelState {
   void pagesUntrue(bool open);
   void dropAtOpen() { stale_ = true; }
   // Whether an open must drop the kernel's pages, because they became stale while the file was
-  // closed here. The opener drops them only when it runs again. So this stays true for
-  // further opens, until a read or a write proves the drop.
+  // closed on this mount. The kernel drops the pages only when the opening process runs again, some
+  // time after the reply. So the result stays true for further opens, until a read or a write (see
+  // show()) proves that the pages were dropped.
   bool takeStale() { return openerDrops_ |= std::exchange(stale_, false); }
   // Call forgetPages() before asking the kernel to drop the file's pages. Pass its result to
   // pagesDropped() when the kernel has dropped them.
@@ -135,7 +137,8 @@ class KernelState {
   uint64_t answeredUnder_ = 0;  // the lease (LeaseTable::since) of the latest reply with attributes
   TimePoint answeredAt_{};      // time of the first reply with attributes under that lease
 
-  // More than one, because the kernel also ignores a reply that overlaps with another.
+  // How often takeNewRights() returns true after rightsChanged(). Once is not enough: the kernel
+  // may also ignore a reply because another request for the attributes ran at the same time.
   static constexpr uint8_t kUnraisedReplies = 16;
   uint8_t unraisedReplies_ = 0;
   bool missesSizes_ = false;

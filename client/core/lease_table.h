@@ -13,9 +13,10 @@
 // kinds without waiting for another client. So giving up a lease always completes, even if other
 // requests of this mount are waiting at the MDS.
 //
-// A lease that has been unused for two lease periods is returned, or becomes *soft*. The mount
-// loses its soft leases when it reconnects, and all read leases when they lapse
-// (lease_table_soft.cc).
+// A lease that has been unused for two lease periods is returned, or becomes *soft*: a read lease
+// that the mount keeps only for its cache. When the mount reconnects, it loses its soft leases.
+// When the leases *lapse* (the MDS has not renewed them in time), the mount loses all its read
+// leases, soft or not (lease_table_soft.cc).
 #pragma once
 
 #include <functional>

@@ -28,8 +28,9 @@ class MapCache {
   // Never null; empty, with epoch 0, before the first fetch. The map is immutable, so a copy of the
   // pointer stays valid across waits.
   [[nodiscard]] const std::shared_ptr<const ClusterMap>& map() const { return map_; }
-  // Begins with the map and the lease period of the mount's predecessor (succession.h). That map
-  // may lack fields that the predecessor did not know, so it is fetched again in the background.
+  // Takes over the map and the lease period of the mount's predecessor (succession.h). The
+  // predecessor may be an older release that did not know all fields of the map. So inherit() also
+  // fetches the whole map again in the background.
   void inherit(ClusterMap map, Duration lease);
   // Asks the MDS once for a newer map. Concurrent calls share one request.
   Task<Result<void>> refresh();
@@ -60,7 +61,7 @@ class MapCache {
   // Called before each keepalive. Returns the statistics of this mount, which the keepalive
   // carries. Must be set before keepAlive() is called.
   std::function<Activity()> activity;
-  // Called with each latest reply. May be empty.
+  // Called with the limits in each reply to a keepalive or to refresh(). May be empty.
   std::function<void(const ClusterLimits&)> onLimits;
   // Returns the source of load reports, or null. Must be set before keepAlive() is called.
   std::function<LoadSource*()> load;

@@ -47,7 +47,7 @@ class NameCache {
   // Counts a lookup that the cache could not answer. Returns the number of such lookups in `dir`.
   // That number restarts at 0 with each new lease, and after doubtAttrs().
   uint32_t countMiss(InodeId dir);
-  // The next two do not count as a use of any lease.
+  // Unlike the queries above, the next two functions do not mark any lease as recently used.
   [[nodiscard]] bool knowsAnythingOf(InodeId ino) const;
   [[nodiscard]] std::vector<InodeId> nonDirectoriesIn(InodeId dir) const;
   // False if a directory's lease has ended while a Change of a name in that directory is running.
@@ -89,8 +89,9 @@ class NameCache {
 
     // The inode that `names[i]` referred to when the mutation began, if that is known.
     [[nodiscard]] std::optional<InodeId> before(size_t i) const { return before_[i].ino; }
-    // Call just before done(), for each inode in MdsReply.unbound. Otherwise the cache may
-    // be unsure which inodes have changed. It then forgets the attributes of all.
+    // Call just before done(), for each inode that has lost a name (MdsReply.unbound). Without this
+    // call, the cache may not know which inodes have changed. In that case the cache marks the
+    // attributes of all inodes as stale.
     void unbound(InodeId ino) {
       cache_->doubtAttr(ino);
       reported_ = true;

@@ -19,7 +19,8 @@ class NearCopies {
   NearCopies(Env& env, std::optional<Location> location)
       : env_(env), location_(std::move(location)) {}
 
-  // Call with each new map. Logs whether the location has OSDs, if that has changed.
+  // Call with each new map. Logs whether any OSD is on this client's host or in its rack: at the
+  // first call, and whenever the answer changes.
   void follow(const ClusterMap& map);
   // The nearest usable in-sync member of the chunk's group, as an entry of `map`. Null unless that
   // member is nearer than the primary and the pool is replicated.

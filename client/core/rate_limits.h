@@ -42,7 +42,7 @@ struct ClusterLimits {
   void take(std::string_view name, const std::string& value);
 };
 
-// An addition to ThrottleStats, which cannot grow.
+// Further statistics. They are not in ThrottleStats, because the layout of that struct is fixed.
 struct MoreThrottleStats {
   LimitStats metadata;
   ClusterLimits ofCluster;

@@ -1,9 +1,11 @@
 // With Options::relocks, lets a program such as QEMU go on after the mount has lost its session.
-// The mount takes the program's locks again, and repeats the requests that the loss has failed.
-// common/schema/LOCKS.md lists the conditions. One reactor thread.
+// The mount takes the program's locks again, and repeats the requests that have failed because of
+// the loss. common/schema/LOCKS.md lists the conditions. One reactor thread.
 //
-// The handles are broken as usual, and stay so until all checks have passed. So a failed check
-// needs to undo only the new locks.
+// As after any loss of a session, the handles that took the locks are marked as broken
+// (Handle::broken). Relocker checks that the file is unchanged, and that no other owner has a
+// conflicting lock. Relocker clears the mark only after all checks have passed. So after a failed
+// check, Relocker only has to release the locks that it has just taken.
 #pragma once
 
 #include "client/core/file_locks.h"
@@ -21,11 +23,13 @@ class Relocker {
   void sessionLost();
 
   [[nodiscard]] bool busy(InodeId ino) const { return files_.contains(ino); }
-  // Waits while busy(). The program's own changes of locks must wait for that.
+  // Waits while busy(). Call before the program locks or unlocks the file.
   Task<void> settled(InodeId ino);
-  // Call after an operation has failed. True if it should be repeated. `seen` is the value of
-  // Handle::relocks before the operation; the call updates it. Requires: the kernel keeps no page
-  // locked for the operation, because the checks can wait for pages.
+  // Call after an operation has failed. Returns true if the locks were taken again, so that the
+  // caller should repeat the operation. `seen` is the value of Handle::relocks before the
+  // operation; the call updates `seen`. Requires: the kernel keeps no page locked for the
+  // operation. The reason is that this call waits for the checks, and the checks can wait for
+  // locked pages.
   Task<bool> repeats(const Handle& handle, uint32_t& seen);
 
  private:

@@ -83,7 +83,8 @@ class Session {
     // From this call on, requests to OSDs must demand a cluster map of at least this epoch. That
     // map has the fence against expired sessions (common/schema/LEASES.md).
     std::function<void(MapEpoch)> onBarrier;
-    // True if the mount may name the inode again without a lookup.
+    // True if the mount may send another request for the inode without looking it up first. The
+    // inode's pass (passes.h) must then be kept.
     std::function<bool(InodeId)> inUse;
     // With Options::batches, query() and mutate() call this first, and fail if it fails.
     std::function<Task<Result<void>>(const Fill&)> admit;
@@ -118,7 +119,7 @@ class Session {
   }
   // Treats the session as expired, and opens a new one. The old one times out at the MDS.
   Task<void> giveUp();
-  // Closes the connection. The next request then follows a reclaim.
+  // Closes the connection. The next request opens a new connection, which begins with a reclaim.
   void reconnect() { mds_.disconnect(); }
   // Whether the MDS accepts reports of local opens (open_reports.h).
   [[nodiscard]] bool takesOpens() const { return takesOpens_; }

@@ -21,7 +21,7 @@ class Succession {
   // Starts to store all buffered changes. Succeeds if nothing is buffered or in progress. The
   // message of an error names the obstacle. Errors:
   //   - kBusyTryLater: the obstacle ends by itself if the caller holds back new operations.
-  //   - kBusy: holding them back would not end the obstacle.
+  //   - kBusy: holding back new operations would not end the obstacle.
   virtual Result<void> settle() = 0;
   // `handles` are the open files that the successor gets. The successor releases all other open
   // files, and their locks.
@@ -37,8 +37,9 @@ class Succession {
   [[nodiscard]] virtual CrashNotes* crashNotes() const = 0;
   // Saves the state that changes rarely, and so has no crash notes. Works at any time.
   virtual void saveSettings(schema::Handover::Builder out) const = 0;
-  // In place of restore(), and with its requirements: continues as after the loss of the session.
-  // Returns a handle for each fact of the kind kOpenFile, in their order.
+  // Call in place of restore(); the requirements are the same. The Filesystem then continues as if
+  // it had lost its session. Returns one handle for each fact of the kind kOpenFile, in the order
+  // of `facts`.
   virtual Handles recover(schema::Handover::Reader settings, std::span<const CrashFact> facts) = 0;
 
  protected:

@@ -33,12 +33,12 @@ class Throttle {
   // Applies at once, also to waiting requests. Errors: see checkLimits().
   Result<void> set(const RateLimits& limits);
   void setMetadataLimit(uint64_t perSec);
-  // Where the client and the cluster both have a limit, the lower one applies. Returns false if
-  // that changes nothing.
+  // Sets the cluster's limits. Where the client and the cluster both have a limit, the lower one
+  // applies. Returns false and does nothing if the cluster's limits are unchanged, or after lift().
   bool obey(const ClusterLimits& limits);
-  // Removes all limits. Those of the cluster do not come back.
+  // Removes all limits. Later calls of obey() have no effect.
   void lift();
-  // Lets the requests go that wait for the limit on metadata.
+  // Exempts the requests that now wait in passToMds() from the limit. Later requests are limited.
   void releaseMetadata() { ++releases_; }
   // The client's own limits. stats() has the limits that apply.
   [[nodiscard]] RateLimits limits() const { return own_; }

@@ -17,8 +17,9 @@ class WideWindow {
   // The distance from the reader up to which data is worth fetching. It is 0 until the usual
   // read-ahead of `readaheadBytes` has proved slow.
   uint64_t reachBytes(uint64_t readaheadBytes);
-  // The file offset up to which the chunk has been requested; 0 at first. The caller advances it.
-  // So data that is evicted or unreadable is not requested again and again.
+  // The file offset up to which the chunk has been requested; 0 at first. The caller advances this
+  // offset, and requests only data past it. So data that is evicted or unreadable is not requested
+  // again and again.
   uint64_t& requestedTo(uint32_t chunk) { return requestedTo_[chunk]; }
 
   uint64_t reader = 0;  // from WideReaders::newReader(); 0 until the run is long
@@ -26,7 +27,9 @@ class WideWindow {
  private:
   bool begun_ = false;
   bool fromStart_ = false;  // the run began at the start of the file
-  bool slow_ = false;       // stays set, although the reader then gets faster
+  // True once the usual read-ahead has proved slow. Stays true even when the wider fetching has
+  // made the reader fast.
+  bool slow_ = false;
   uint64_t missedBytes_ = 0;
   // The reader has recently read `recentBytes_` within `recentTime_`.
   uint64_t recentBytes_ = 0;

@@ -14,8 +14,9 @@ inline std::string cacheFileIn(const std::string& directory) {
 }
 
 // Returns a file of `sizeBytes`, which is encrypted unless `keys` is null. An existing file is
-// replaced if it has another size, or is not under the current key. With `keys`, the old file's
-// plain data or key block is overwritten first. So the caller must check that `path` is not a link.
+// replaced if it has another size, or is not encrypted with the current key. If `keys` is given,
+// the call first makes the old file unreadable: it overwrites the data of a plain file, or the key
+// block of an encrypted file. So the caller must check that `path` is not a link to another file.
 // Requires: `sizeBytes` is a whole number of segments; `env` and `keys` outlive the call.
 // Errors: kInvalid if the existing file is encrypted and `keys` is null; those of the disk.
 Task<Result<std::unique_ptr<cairn::File>>> openCacheFile(Env& env, std::string path,

@@ -86,7 +86,9 @@ class DiskCache {
   std::set<uint32_t> unsaved_;      // segments whose summary on disk is out of date
   uint64_t writingBytes_ = 0;
   Pulse written_{env_.reactor};
-  size_t overdueReads_ = 0;  // while this is not 0, the disk gets no new pieces or reads
+  // The reads that have timed out, but are still running on the disk. While there are any, add()
+  // stores nothing and read() reports a miss.
+  size_t overdueReads_ = 0;
   DiskCacheStats stats_;
   Event closing_;
   TaskScope transfers_, saver_;

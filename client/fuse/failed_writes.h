@@ -20,7 +20,8 @@ namespace cairn::client {
 
 class FailedWrites {
  public:
-  // From now on, each failure has a crash note, because its truncation may arrive after a restart.
+  // After this call, each failed write is also recorded in `notes`. The mount may crash and restart
+  // before the kernel sends the matching truncation.
   void noteIn(CrashNotes* notes, const void* handle) {
     notes_ = notes;
     handle_ = handle;

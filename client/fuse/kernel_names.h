@@ -45,7 +45,8 @@ class KernelNames {
   void moved(InodeId from, InodeId to);
   // Waits until all names that the kernel has cached in `dir` have expired.
   Task<void> runOut(InodeId dir);
-  // Call when a reply to `thread` forces a size on the kernel (edge.h). Send the reply at once.
+  // Call when a reply to `thread` has a size of `file` that the kernel will apply on consuming the
+  // reply, as with SETATTR (edge.h). The caller must then send the reply at once.
   void giveSize(InodeId file, uint32_t thread);
   // Waits until all such replies for `file` are consumed.
   Task<void> sizeConsumed(InodeId file);

@@ -24,7 +24,8 @@ class LoadMeter final : public LoadSource {
     if (watch_) end(unique, reply);
   }
 
-  // A read of a job can wait for a request to this mount (jobs.h). None starts while suspended.
+  // The meter finds the job of a thread by reading proc(5). Such a read can block until this mount
+  // has answered a request (jobs.h). So a reload suspends the meter, and no new read starts then.
   void suspend(bool on);
   [[nodiscard]] bool findingJobs() const { return findingJobs_; }
 

@@ -39,8 +39,8 @@ std::string deviceOf(const std::string& directory);
 // if none is found.
 std::string whereMounted(const std::string& device);
 
-// Paths below the mount at `directory`, relative to it, like "/a/b". Covers all mount namespaces
-// that /proc shows.
+// The result of pathsInUse(): the paths that are in use below the mount at `directory`. They are
+// relative to `directory`, like "/a/b". Covers all mount namespaces that /proc shows.
 struct PathsInUse {
   std::vector<std::string> mountPoints;  // also through bind mounts
   std::vector<std::string> held;         // sources of bind mounts, and working directories

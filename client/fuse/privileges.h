@@ -22,8 +22,9 @@
 
 namespace cairn::client {
 
-// `init` is the INIT request. Linux 5.10 does not know the promise, and sets no flag for buffered
-// writes or O_TRUNC. There, these requests count as flagged unless the caller is root.
+// `init` is the INIT request. Linux 5.10 does not support FUSE_HANDLE_KILLPRIV_V2, and sets no flag
+// for buffered writes or O_TRUNC. On such a kernel, the function returns true for these requests
+// unless the caller is root.
 [[nodiscard]] bool flaggedToClearSuid(std::span<const uint8_t> request,
                                       std::span<const uint8_t> init);
 

@@ -1,11 +1,15 @@
-// The argument of kReplay (control.h). README.md explains replays.
+// The argument of kReplay (control.h). In a *replay*, a thread repeats another client's change as a
+// system call, so that the kernel reports the change to inotify(7). The mount confirms the call
+// without running it. A *placeholder* is an invented inode that only the kernel has. README.md has
+// the rules.
 #pragma once
 
 #include <cstdint>
 
 namespace cairn::client {
 
-// A name whose lookup shows the state before a change.
+// A name that the change affects. When the replaying thread looks the name up, the mount shows the
+// state from before the change. `shows` selects the result of that lookup.
 struct ReplayedName {
   enum class Shows : uint64_t {
     kNothing,
@@ -15,7 +19,8 @@ struct ReplayedName {
     kMoved,      // `ino`, or a placeholder of its type
   };
   uint64_t dir = 0;
-  // The inode that has this name at present, or 0 for none. If that is wrong, the replay fails.
+  // The inode that has this name at present, or 0 for none. If the mount finds that `actual` is out
+  // of date, the replay fails.
   uint64_t actual = 0;
   Shows shows = Shows::kNothing;
   uint64_t ino = 0;
@@ -25,7 +30,7 @@ struct ReplayedName {
 struct ReplayPlan {
   ReplayedName names[2] = {};  // the second one is the target of a rename
   uint64_t touched = 0;        // the inode whose write or attribute change is replayed
-  uint64_t thread = 0;         // gettid(2), to prove that both sides see the same processes
+  uint64_t thread = 0;         // gettid(2); proves that sender and mount share a PID namespace
   uint64_t session = 0;        // in the reply: the mount's session
 };
 

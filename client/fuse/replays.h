@@ -17,8 +17,9 @@ class Replays {
  public:
   explicit Replays(FuseEdge& edge) : edge_(edge) {}
 
-  // Sets the plan for the thread's next system calls. The thread counts as replaying until
-  // end() is called for `directory`, the number of an OpenDir.
+  // Sets the plan for the thread's next system calls. `directory` is the number of the OpenDir on
+  // which the thread has sent the plan. The thread counts as replaying until end() is called with
+  // that number.
   void prepare(uint32_t thread, uint64_t directory, const ReplayPlan& plan);
   void end(uint64_t directory);
   [[nodiscard]] bool has(uint32_t thread) const { return threads_.contains(thread); }

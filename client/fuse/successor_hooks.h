@@ -1,4 +1,5 @@
-// How a reload or a restart (README.md) reaches the program that takes the mount over.
+// The hooks through which a mount passes its state to the program that takes the mount over, in a
+// reload or a restart (README.md).
 #pragma once
 
 #include <capnp/message.h>
@@ -17,7 +18,8 @@ struct SuccessorHooks {
   // Keeps the state and a duplicate of the descriptor for the new program. Once this call
   // succeeds, the handover cannot be undone.
   std::function<Result<void>(capnp::MessageBuilder& state, int fuseFd)> keep;
-  // Gives the keeper the state for a restart, with duplicates of the descriptors that it names.
+  // Gives the state for a restart to the *keeper*: the parent process that starts a new mount
+  // process after a crash. The keeper also gets duplicates of the descriptors that `state` lists.
   std::function<void(capnp::MessageBuilder& state)> deposit;
 };
 

@@ -14,7 +14,8 @@ namespace cairn::client {
 // The policy selected by these mount(2) flags.
 AccessPolicy accessPolicyOf(unsigned long flags);
 
-// Applies the options that are not settings, except those for the first connect (bg, retry).
+// Copies the mount options in `given` to `o`. Leaves out the settings of [client] (see
+// applySettings()), and the options for the first connect (bg, retry).
 void applyGiven(const GivenOptions& given, Options& o);
 
 // Each of `settings` has the form "client.KEY=VALUE", and wins over the file.

@@ -1,4 +1,4 @@
-// A directory in place of the root: HOST:PORT:/PATH.
+// A source of the form HOST:PORT:/PATH makes a mount show the directory PATH instead of the root.
 #pragma once
 
 #include <filesystem>

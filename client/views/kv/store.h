@@ -31,7 +31,8 @@ class SideEffects {
   virtual Task<Result<void>> apply(std::shared_ptr<Handle> lock) = 0;
   // Completes the side effects that prepare() recorded in the last stored turn. If prepare() ran
   // for a turn that was never stored, also undoes the work of that prepare() call.
-  // After the error kReadOnly, reads go on, and each of them calls recover() again.
+  // If recover() fails with kReadOnly, steps that only read still run, although the side effects
+  // are incomplete. The store then calls recover() again before later steps.
   virtual Task<Result<void>> recover(Transaction& stored, std::shared_ptr<Handle> lock) = 0;
 
  protected:
