@@ -46,14 +46,15 @@ struct BucketOptions {
   ObjectStore* objects = nullptr;  // must outlive the store; null if the data is on a local disk
   uint64_t spoolBytes = kGiB;      // used by create()
   Duration delay = 30s;            // the setting osd.bucket_delay
-  // The setting osd.bucket_point_interval. Without it, the store saves no recovery points.
+  // The setting osd.bucket_point_interval. If unset, the store saves no recovery points.
   std::optional<Duration> pointInterval = {};
   size_t partBytes = 512 * kKiB;  // the average size of a part of a recovery point
 };
 
 struct RebuiltStore {
-  // Store::rebuild() sets this note. It is cleared when the MDS knows that the store is an old
-  // copy.
+  // Store::rebuild() sets the note with this name (Store::note()). While the note is set, the OSD
+  // registers in such a way that the MDS treats the store as an old copy. The note is cleared after
+  // that registration (service/held_map.h).
   static constexpr std::string_view kNote = "rebuilt";
   OsdId osd;
   WallNs pointNs = 0;           // the store has all changes up to this time
@@ -84,13 +85,15 @@ struct StoreOptions {
   // If set, the store discards its free space (the setting osd.discard). The value is the pause
   // between two sweeps over the device, during which freed blocks accumulate.
   std::optional<Duration> discardPause = {};
-  // If true, open() moves the log from `device` to the file `log`. If false, it moves the log back.
+  // For a store on a device. If true, open() moves the log from the device to the file `log`. If
+  // false, open() moves the log back to the device.
   bool logInDirectory = false;
   // The sizes of the read cache (osd/cache/README.md). A store in a bucket has no such cache.
   uint64_t memoryCacheBytes = 0;
   uint64_t ssdCacheBytes = 0;  // of the file `cache`; only for a store on a device
   // If true, open() enlarges the store. A store on a device grows to fill the device. Any other
-  // store grows to `sizeBytes`, but only if `sizeIsChosen`. Growing a file needs `reserveAgain`.
+  // store grows to `sizeBytes`, but only if `sizeIsChosen` is true: osd.size was given explicitly,
+  // and is not just the default. Growing a file needs `reserveAgain`.
   bool grow = false;
   bool sizeIsChosen = false;
 };
@@ -339,8 +342,9 @@ class Store {
   virtual Task<Result<void>> dropGroup(GroupId group) = 0;
 
   [[nodiscard]] virtual Space space() const = 0;
-  // The share of each pool in Space::usedBytes, without running mutations. Pools that take no space
-  // are not listed. The numbers are exact only if each clone() stays within one pool.
+  // The share of each pool in Space::usedBytes. Mutations that are still running do not count.
+  // Pools that take no space are not listed. The numbers are exact only if each clone() stays
+  // within one pool.
   [[nodiscard]] virtual PoolBytes stored() const = 0;
   // Lists the pools that have compressed data here.
   [[nodiscard]] virtual CompressedSizes compressed() const = 0;

@@ -13,7 +13,9 @@ inline constexpr const char* kPartPrefix = "index-";
 
 struct PointId {
   uint64_t number = 0;
-  uint64_t owner = 0;  // 0 for the store's first directory; each rebuild draws a new value
+  // Identifies the local directory that saved the point. It is 0 for the store's original
+  // directory. Each rebuild makes a new directory, which gets a random value.
+  uint64_t owner = 0;
 
   // The name of the point's *head*, the object that lists its parts. Newer points have greater
   // names.
@@ -66,7 +68,8 @@ class PointCodec {
   [[nodiscard]] std::optional<std::string> unseal(std::string_view sealed) const;
 
   [[nodiscard]] std::string encodeHead(const Superblock& superblock, const PointHead& head) const;
-  // Skips the superblock. Errors, without a message: kCorrupt, kVersion.
+  // The object of a head begins with a superblock, which this function skips. Errors, without a
+  // message: kCorrupt, kVersion.
   [[nodiscard]] Result<PointHead> decodeHead(std::string_view object) const;
 
  private:

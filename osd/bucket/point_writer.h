@@ -36,7 +36,8 @@ class PointWriter {
   Kv& kv_;
   const PointCodec codec_;
   Bucket::Sizes heads_;  // as of the last checkHeads()
-  // The parts that a new point may use. No removal was ever sent for them.
+  // The parts that a new point may use. No removal was ever sent for these parts. That matters,
+  // because even a failed removal may still take effect later.
   std::map<PointDigest, PointPart> parts_;
   std::vector<std::string> leftovers_;  // removed from the back, so heads go before parts
 };

@@ -30,7 +30,9 @@ class Uploader {
     // The objects of the segments that were in the spool at beginCut(). Every other segment has
     // the object that its record named at that time.
     std::map<SegmentId, SegmentObject> uploaded;
-    size_t garbage = 0;  // this many of the oldest garbage objects are not part of the cut
+    // The number of garbage objects that were held at beginCut(). These are the oldest held
+    // objects, and the cut needs none of them. See releaseGarbage().
+    size_t garbage = 0;
   };
   // One cut runs at a time. If an upload fails, the cut fails. So writes do not keep waiting for
   // the cut while the bucket is unreachable.

@@ -25,8 +25,11 @@ class LineTable {
   // The line's slot, if all `blocks` are valid there. A match counts as a use of the line.
   std::optional<Slot> find(Line line, LineBlocks blocks);
   // Gives the line a slot, which the caller must fill. If no slot is free, this tries to evict one
-  // line. Returns nullopt if the candidate for eviction was used recently, or the needed slot is
-  // pinned. The next call tries the next candidate. Requires: capacity() > 0.
+  // line. Returns nullopt in these cases:
+  //   - The line already has a slot, and that slot is pinned.
+  //   - The candidate for eviction was used recently, or its slot is pinned. The next call tries
+  //     the next candidate.
+  // Requires: capacity() > 0.
   std::optional<Slot> claim(Line line, LineBlocks valid);
   void invalidate(Line line, LineBlocks blocks);
   // claim() does not return a pinned slot. Each pin() needs one unpin().

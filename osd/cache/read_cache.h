@@ -62,7 +62,8 @@ class ReadCache final : public File {
   std::optional<SsdLines> ssd_;
   std::map<Line, Loading> loading_;
   // The lines whose load failed. They are not loaded again, because a disk may need seconds to
-  // report a bad sector. A line can include free space, where no repair rewrites a bad sector.
+  // report a bad sector. Such a sector may stay bad: it can lie in a free block of the line, and a
+  // repair rewrites only blocks that are in use.
   std::set<Line> unreadable_;
   uint64_t &fromMemory_, &fromSsd_, &fromDisk_;  // bytes
 };

@@ -17,7 +17,8 @@ class DeviceScanner {
                 std::filesystem::path sysfs = "/sys")
       : paths_(std::move(paths)), smart_(std::move(smart)), sysfs_(std::move(sysfs)) {}
 
-  // Empty if no path lies on a block device. A path's device stays listed after it vanishes.
+  // Empty if no path lies on a block device. If a path's device vanishes from sysfs, later scans
+  // still list that device.
   std::vector<DiskDevice> scan(WallNs now);
 
  private:

@@ -5,7 +5,8 @@
 
 namespace cairn::osd {
 
-// Accepts any text. The result has no name and no age, and no SMART data without a verdict.
+// Accepts any text. Does not set DeviceLabel::name or SmartData::ageSec. DiskDevice::smart is set
+// only if the text has the device's own verdict (`smart_status.passed`).
 DiskDevice parseSmartctl(const std::string& text);
 
 }  // namespace cairn::osd

@@ -29,7 +29,9 @@ class ByteBudget {
 
  private:
   using Seconds = std::chrono::duration<double>;
-  static constexpr double kSavedSeconds = 0.05;  // makes up for late timers
+  // While no debt is left, the budget saves up to this much time as credit. So work that begins
+  // late, because its timer fired late, does not lower the average rate.
+  static constexpr double kSavedSeconds = 0.05;
 
   [[nodiscard]] double debtAt(TimePoint now) const {
     if (rate_ == 0) return 0;

@@ -43,7 +43,8 @@ class DiskQueue {
   schema::DeviceClass deviceClass = schema::DeviceClass::SSD;
 
  private:
-  // The requests of one session. Only the holder of `first` competes with other sessions.
+  // The requests of one session. Only the request that holds the mutex `first` competes with the
+  // requests of other sessions.
   struct Lane {
     explicit Lane(Reactor& reactor) : first(reactor) {}
     AsyncMutex first;
@@ -58,7 +59,9 @@ class DiskQueue {
 
   Reactor& reactor_;
   uint64_t jobs_ = 0, bytes_ = 0;  // in flight
-  // Scales the limit. Other primaries use the same disk, so the share shrinks while jobs are slow.
+  // The fraction of the limit that this OSD may use. Other primaries send work to the same disk,
+  // and this OSD cannot count that work. So the share shrinks while jobs are slow, and grows again
+  // while they are quick.
   double share_ = 1;
   TimePoint halvedAt_{}, shareKeptUntil_{};
   Event room_;

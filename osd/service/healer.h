@@ -43,8 +43,8 @@ class Healer {
   Task<Result<uint64_t>> heal(GroupRef group, ChunkId chunk, BlockRange range);
   // Like heal(), but returns the range's data, even if the store has no space for the repair.
   Task<Result<ReadData>> read(GroupRef group, ChunkId chunk, BlockRange range);
-  // Reads the range from another in-sync member, and repairs nothing. For an OSD whose bucket
-  // fails. Requires: the range is locked.
+  // Reads the range from another in-sync member, and repairs nothing. This OSD uses the call if its
+  // own data is in a bucket, and that bucket is failing. Requires: the range is locked.
   Task<std::optional<ReadData>> readElsewhere(GroupRef group, ChunkId chunk, BlockRange range);
   // Replaces this OSD's copy of the block, damaged or not, with the copy on `member`. Requires: the
   // block is locked exclusively. Durable when it completes. Errors: kCorrupt or kIo if `member`

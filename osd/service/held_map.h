@@ -28,8 +28,10 @@ class HeldMap {
   // Durably records the present run of the daemon, whose id is `incarnation`. Call before
   // registering. Returns the incarnations to send in OsdRegister.runs: first the incarnation that
   // the kept map lists for this OSD, then the later ones. If no map is kept, records nothing and
-  // returns an empty list. A rebuilt store names no earlier run, so the MDS always takes it for an
-  // old copy.
+  // returns an empty list.
+  //
+  // If the store was just rebuilt from a bucket (RebuiltStore::kNote), returns only `incarnation`.
+  // The list then lacks the run that registered last, so the MDS treats the store as an old copy.
   Task<Result<std::vector<uint64_t>>> recordRun(uint64_t incarnation);
 
  private:

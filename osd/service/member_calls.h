@@ -82,7 +82,8 @@ class MemberCalls {
   // has kDamagedHash.
   Task<Result<MemberDigest>> digest(OsdId to, GroupId group, ChunkId chunk, uint32_t offset,
                                     uint32_t length);
-  // Like digest(), for callers that need no hashes. Reads no data unless the chunk is full.
+  // Like digest(), for callers that need no hashes. It asks only for the last possible block of the
+  // chunk. That block is usually a hole, and the member then reads no data.
   Task<Result<MemberDigest>> stat(OsdId to, GroupId group, ChunkId chunk);
   // Reads at most 4 MiB from the member and verifies the data. kCorrupt, kIo: the member cannot
   // read the blocks.

@@ -47,7 +47,8 @@ struct OsdOptions {
   ScanDevices scanDevices = {};  // optional; without it, heartbeats have no DiskReport
   bool diskWarnings = true;
 
-  // Takes the values of the live settings. Requires: `store` is set. Errors: kInvalid.
+  // Copies the *live* settings, which can change without a restart, from `config` into these
+  // options. Requires: `store` is set. Errors: kInvalid.
   Result<void> takeLiveSettings(const Config& config);
 };
 

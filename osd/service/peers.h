@@ -49,7 +49,9 @@ class Peers {
   Task<void> close();
 
  private:
-  // A change of the connection would fail the calls in flight. So new calls wait for their end.
+  // The switch of a peer's connection from the main network to the peer network. The switch would
+  // fail the calls in flight on the old connection. So new calls wait, for a limited time, until
+  // those calls have ended.
   struct Changeover {
     explicit Changeover(Reactor& reactor) : queue(reactor), idle(reactor) {}
     AsyncMutex queue;  // keeps the order of the waiting calls

@@ -59,7 +59,7 @@ class Recovery {
   // Call when the map or a group has changed.
   void wake() { work_.set(); }
 
-  // Sets only the work that is left.
+  // Sets only the fields `chunksLeft` and `bytesLeft` of the result.
   [[nodiscard]] RecoveryProgress progress();
   // The groups that this OSD has left, but whose primary may still need this OSD's old data.
   [[nodiscard]] std::set<GroupId> kept() const;

@@ -54,9 +54,12 @@ class RequestGate {
         probe_(probe),
         dropping_(std::move(dropping)) {}
 
-  // Checks that a client key is valid, and that its role allows the request. If our map lacks the
-  // key, refreshes the map first, and also checks the peer's address. Errors: kAccess,
-  // kUnavailable (still unknown), and those of Credential::checkRole().
+  // Checks that a client key is valid, and that its role allows the request. For a confined key,
+  // also checks the request's permits.
+  // If our map lacks the key, refreshes the map first. In that case the call also checks that the
+  // key may be used from the peer's address, because Service::screen() could not check that.
+  // Errors: kAccess; kUnavailable if the refreshed map still lacks the key; and those of
+  // Credential::checkRole().
   Task<Result<void>> admitKey(const RpcPeer& peer, schema::OsdRequest::Reader request);
 
   // Checks map, lease and fence. If `chunk` is given, also checks that it belongs to the group. The

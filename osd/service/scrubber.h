@@ -16,7 +16,8 @@
 //
 // A group is due for a scrub when the interval since its last scrub has passed, or when a scrub is
 // requested. If members were missing during a scrub, the group is due again as soon as it has more
-// members in sync. The group that has been due longest comes first.
+// members in sync, but only within ScrubOptions::hours. The group that has been due longest comes
+// first.
 //
 // The times of requests and scrubs are kept in the store, so scrubbing resumes after a restart.
 // Each OSD keeps its own times, so a new primary does not know when its predecessor scrubbed the
@@ -41,7 +42,8 @@ struct ScrubOptions {
   // How many chunks are remembered as equal despite different block counts. Each such chunk beyond
   // this limit gets a deep scrub during every light scrub.
   size_t remembered = 65536;
-  // Outside these hours, the intervals count double. So too few hours cannot prevent scrubs.
+  // The preferred hours for scrubs. Outside these hours, an unrequested scrub is due only after
+  // twice its interval. So scrubs still happen if these hours are too short for all the work.
   DailyHours hours = {};
 };
 
@@ -60,7 +62,7 @@ class Scrubber {
   // Runs until stop().
   Task<void> run();
   void stop();
-  // The scrub of the current group goes on.
+  // Does not interrupt the scrub that is running.
   void setOptions(ScrubOptions options) { options_ = options; }
 
   [[nodiscard]] ScrubProgress progress();

@@ -8,8 +8,9 @@
 // Work for the most endangered data goes first. To prevent starvation, one turn in eight goes to
 // the work that has waited longest.
 //
-// Work that sends data to a joining OSD first waits for the *limit*, in a queue of its own. It
-// holds no turn meanwhile, so a low limit never delays other turns. One reactor thread.
+// The *limit* is a maximum rate for sending data to joining OSDs (the setting osd.recovery_limit).
+// Work that sends such data first waits, in a separate queue, until the limit lets it begin. The
+// work holds no turn meanwhile, so a low limit never delays other turns. One reactor thread.
 #pragma once
 
 #include <algorithm>

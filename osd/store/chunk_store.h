@@ -67,7 +67,8 @@ struct StoreFiles {
   [[nodiscard]] File& logFile() const { return log ? *log : *file; }
 };
 Task<Result<StoreFiles>> openStoreFiles(Env& env, StoreOptions options, bool writable);
-// Creates a file that the store can do without. kNoSpace if the metadata would lack room.
+// Creates a file that the store does not strictly need, such as `cache`. Returns kNoSpace if the
+// file would leave too little free space for the metadata (bytesToSpare() in headroom.h).
 Task<Result<std::unique_ptr<File>>> createOptionalFile(Env& env, const StoreOptions& options,
                                                        const Superblock& layout, std::string path,
                                                        uint64_t bytes);

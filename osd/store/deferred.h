@@ -46,7 +46,7 @@ class DeferredWrites {
   // Writes all entries added before the call to their places; the file's next sync makes them
   // durable. Stops at the first error and keeps the unwritten entries.
   Task<Result<void>> flush();
-  // No flush() runs while the guard is held.
+  // No flush() runs while the caller holds the returned guard.
   Task<AsyncMutex::Guard> pause() { return lock_.lock(); }
   // Like flush(), but writes the entries as they are now, even if they are replaced or dropped
   // meanwhile. Requires: the caller holds the guard of pause(), and a ticket of the BlockGuard.

@@ -1,9 +1,9 @@
 // Tells the store's device about free *places* (physical blocks); see "Discard" in README.md. One
 // reactor thread.
 //
-// Invariant: a place is discarded only while it is borrowed from the allocator. So the log record
-// that freed the place is durable, no I/O on the place is in flight, and no write can allocate the
-// place.
+// Invariant: a place is discarded only while it is borrowed from the allocator
+// (BlockGuard::borrow()). So the log record that freed the place is durable, no I/O on the place is
+// in flight, and no write can allocate the place.
 #pragma once
 
 #include <cstdint>

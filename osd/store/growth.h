@@ -6,9 +6,10 @@
 
 namespace cairn::osd {
 
-// Follows StoreOptions::grow. Durably extends the store's file, and updates `files.superblock`,
-// which the caller must then write. If the file cannot be extended, logs a warning and keeps the
-// old size. Requires: `files.file` is not wrapped yet, and `files.kv` is open.
+// If StoreOptions::grow asks for a larger store, durably extends the store's file, and updates
+// `files.superblock`, which the caller must then write. If the file cannot be extended, logs a
+// warning and keeps the old size. Requires: `files.file` is not yet wrapped for a bucket, a cache
+// or encryption, and `files.kv` is open.
 Task<Result<void>> prepareGrowth(Env& env, const StoreOptions& options, StoreFiles& files);
 
 }  // namespace cairn::osd

@@ -17,7 +17,8 @@ namespace cairn::osd {
 static_assert(std::endian::native == std::endian::little, "the format is little-endian");
 
 inline constexpr uint64_t kSuperblockCopies = 2;  // at 0 and at 4 KiB
-// The size of the store's first area, which holds the superblocks, a mark and zeros.
+// The size of the store's first area, which holds the superblocks, the progress mark (log_move.h)
+// and zeros.
 inline constexpr uint64_t kHeadBytes = kMiB;
 // The minimum size of the write-ahead log. The largest record must fit in a quarter of this size.
 inline constexpr uint64_t kMinWalBytes = 4 * kMiB;

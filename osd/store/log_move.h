@@ -13,9 +13,12 @@ namespace cairn::osd {
 Task<Result<void>> moveLog(Env& env, const StoreOptions& options, StoreFiles& files,
                            const std::optional<Secret>& secret);
 
-// An old copy of the directory has a log that agrees with its metadata, but not with the device. To
-// detect such a copy, the device gets a mark with a record that is durable in the metadata. A
-// missing or damaged mark is ignored.
+// These two functions are used while the log is in the directory. They detect that the directory
+// was replaced by an old copy. The log and the metadata of such a copy agree with each other, but
+// are older than the data on the device.
+// markProgress() writes a *mark* to the device: the number of a log record whose changes are
+// durable in the metadata. checkProgress() returns kCorrupt if the metadata does not include that
+// record. A missing or damaged mark is ignored.
 Task<void> markProgress(Env& env, StoreFiles& files, Lsn durable);
 Task<Result<void>> checkProgress(Env& env, const StoreOptions& options, StoreFiles& files);
 

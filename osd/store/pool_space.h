@@ -1,5 +1,5 @@
-// Counts the places (physical blocks) that each pool takes. A place counts from its first reference
-// to its last.
+// Counts the places (physical blocks) that each pool takes. A place counts once, as long as it has
+// at least one reference.
 //
 // Kept in memory only; Store::open() rebuilds the counts from the chunks' maps. One reactor thread.
 #pragma once
