@@ -9,7 +9,7 @@ namespace cairn {
 inline constexpr const char* kViewStateName = ".cairn";
 // In an S3 bucket.
 inline constexpr const char* kBucketWorkName = ".cairn-s3";
-// Beside the buckets.
+// The S3 gateway's event queues, in the directory that holds the buckets.
 inline constexpr const char* kEventQueues = ".cairn-events";
 // In the root of the filesystem or of a realm.
 inline constexpr const char* kVolumesName = ".volumes";

@@ -7,7 +7,8 @@
 namespace cairn {
 
 // The time to add to a request's limit. All requests to a cloud OSD share the link to its bucket,
-// and 64 MiB take 54 s at 10 Mbit/s. A dead OSD is noticed much earlier, by its silence.
+// and 64 MiB take 54 s at 10 Mbit/s. The longer limit does not delay the detection of a dead OSD.
+// Such an OSD sends nothing at all, and that silence is noticed much earlier.
 constexpr Duration patienceFor(schema::DeviceClass deviceClass) {
   return deviceClass == schema::DeviceClass::CLOUD ? 60s : 0s;
 }

@@ -12,10 +12,12 @@ namespace cairn {
 // the pool accepts, and has a weight above 0. It need not be up.
 bool isUsable(const OsdEntry& osd, const Pool& pool);
 
-// OSDs that share some members of each group by weight. A hybrid pool has one *lane* for each
-// class. Any other pool has a single lane.
+// A *lane* is a set of OSDs that provides a fixed number (`members`) of each group's members.
+// Within a lane, the OSDs are chosen by weight. A hybrid pool (Pool::ssdCopies) has one lane for
+// each device class. For example, a lane of SSDs provides one of three copies, and a lane of hard
+// disks provides the other two. Any other pool has a single lane.
 struct Lane {
-  std::vector<const OsdEntry*> osds;  // those that are in; they point into the map
+  std::vector<const OsdEntry*> osds;  // only OSDs marked `in`; points into the map
   size_t members = 0;
 };
 // If a hybrid pool has only OSDs of one class, it has a single lane too.
@@ -32,8 +34,10 @@ std::optional<uint16_t> lowestPerDomain(const ClusterMap& map, const Pool& pool,
 
 // For a hybrid pool: "needs 1 SSD and 2 hard disks: add ...".
 std::string classShortageText(const Pool& pool);
-// A warning if one class of a hybrid pool fills in for the other; otherwise empty. It is also empty
-// while data moves.
+// Returns a warning if no group of a hybrid pool has exactly Pool::ssdCopies copies on SSDs. One
+// device class then holds copies that belong on the other. Otherwise returns an empty string. The
+// result is also empty while a group lacks a copy or has a joining member, and while rebalancing is
+// paused.
 std::string wrongClassesText(const ClusterMap& map, const Pool& pool);
 
 // How many domains may fail together, whichever they are.

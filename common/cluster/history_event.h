@@ -13,7 +13,8 @@ namespace cairn {
 
 struct HistoryEvent {
   using Phase = schema::HistoryEvent::Phase;
-  // Identifies an alert, whose text may change while it lasts: the kind and the subject.
+  // The kind and the subject, which together identify an alert. The text is not included, because
+  // it may change while the alert lasts.
   using Topic = std::pair<std::string, std::string>;
 
   std::string kind = {}, subject = {}, text = {}, host = {};

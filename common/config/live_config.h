@@ -31,8 +31,9 @@ class LiveConfig {
   // `own` was loaded with `table`. `table` and `log` must outlive this object.
   LiveConfig(std::span<const Setting> table, const Config& own, Log& log);
 
-  // Replaces all stored values, and sets the level of the log. A name or a value that this daemon
-  // cannot use is logged and ignored. Returns false if `stored` is the same as before.
+  // Replaces the values of the previous call by `stored`, the full set of values that the cluster
+  // stores. If the log level changes, also sets that level in the log. A name or a value that this
+  // daemon cannot use is logged and ignored. Returns false if `stored` is the same as before.
   bool adopt(const SettingValues& stored);
 
   [[nodiscard]] const Config& current() const { return current_; }

@@ -15,8 +15,9 @@ inline constexpr int64_t kTi = 1024 * kGi;
 
 inline constexpr std::string_view kLogLevels = "debug|info|warning|error";
 
-// Lets `cairn config set` change the setting. An admin key may run that command. So never mark a
-// key, a path, a command, a lease, or a setting that protects the audit trail or old dumps.
+// Lets `cairn config set` change the setting. Any client with an admin key may run that command. So
+// never use this function for a setting that gives a key, a path, a command or a lease. Also never
+// use it for a setting that protects the audit trail or old dumps.
 constexpr Setting liveSetting(Setting setting) {
   setting.needsRestart = false;
   return setting;

@@ -68,7 +68,8 @@ class Daemon {
 
   [[nodiscard]] Env& env() { return env_; }
   [[nodiscard]] const Config& config() const { return config_; }
-  // config(), and the values of the cluster once the daemon has adopted them.
+  // The settings of config(), overlaid with the values that the cluster stores. These values apply
+  // once the daemon has passed them to LiveConfig::adopt().
   [[nodiscard]] LiveConfig& live() { return live_; }
   // Set by SIGTERM or SIGINT. The main task must then close everything that it opened, and return.
   [[nodiscard]] Event& stopping() { return stopping_; }

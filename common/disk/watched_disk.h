@@ -11,9 +11,10 @@
 // lost.
 //
 // Files in different directories count as different devices, for example a hard disk in /dev and a
-// cache on an SSD. Only the device that has caused lost time can reduce it by its operations.
+// cache on an SSD. A completed operation reduces the lost time only if it ran on the device that
+// last made the lost time grow.
 //
-// Opening and removing are not watched. One reactor thread.
+// Opening, removing and discarding are not watched. One reactor thread.
 #pragma once
 
 #include <list>
@@ -89,7 +90,7 @@ class WatchedDisk final : public Disk {
   Began began_;
   std::list<Watched*> files_;
   Duration lost_{};
-  Device blamed_ = 0;  // for the last growth of `lost_`
+  Device blamed_ = 0;  // the device that last made `lost_` grow
   Device main_ = 0;    // has the largest file
   uint64_t largestBytes_ = 0, mainInFlight_ = 0;
   DiskTotals totals_;

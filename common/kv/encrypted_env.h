@@ -53,7 +53,9 @@ class EncryptedEnv final : public leveldb::EnvWrapper {
   leveldb::Status NewRandomAccessFile(const std::string& name,
                                       leveldb::RandomAccessFile** file) override;
   leveldb::Status NewWritableFile(const std::string& name, leveldb::WritableFile** file) override;
-  // If another process wrote the file, the first append calls rewrite() on the file.
+  // If another process wrote the file, the first append calls rewrite() on the file. The reason is
+  // that the file may once have been longer, for example before a power loss. An append with the
+  // old secret would then encrypt different data with the same key stream.
   leveldb::Status NewAppendableFile(const std::string& name, leveldb::WritableFile** file) override;
   leveldb::Status GetFileSize(const std::string& name, uint64_t* size) override;
 

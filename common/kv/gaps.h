@@ -1,5 +1,6 @@
-// Lets iterators jump over deleted keys. README.md, "Gaps", explains the purpose. Private to
-// common/kv. The thread that owns the store.
+// Lets iterators jump over deleted keys. A *gap* is a range of keys that is known to hold no live
+// key. README.md, "Gaps", explains the purpose. Private to common/kv. Use it on the thread that
+// owns the store.
 #pragma once
 
 #include <cstdint>
@@ -18,8 +19,9 @@ class WriteBatch;
 
 namespace cairn {
 
-// LevelDB's default order, under the same name. It also counts its calls, because LevelDB does not
-// tell how many deleted keys an iterator has passed.
+// A comparator with the same order and the same name as LevelDB's default comparator. It also
+// counts its calls. LevelDB does not tell how many deleted keys an iterator has passed, so the
+// number of comparisons serves as an estimate.
 const leveldb::Comparator& countingComparator();
 // The calls that this thread has made to countingComparator().
 uint64_t keyComparisons();
@@ -60,8 +62,9 @@ class KeyGaps {
   uint64_t writes_ = 0;
 };
 
-// Returns an iterator with the keys of `inner`, which finds and skips gaps. It stops doing so after
-// the next write, and on other threads. Requires: `inner` shows the store's newest state, and
+// Returns an iterator over the same keys as `inner`. That iterator skips the known gaps, and adds
+// the gaps that it finds to `gaps`. After the next write to the store, or on another thread, the
+// iterator still works, but ignores `gaps`. Requires: `inner` shows the store's newest state, and
 // `gaps` outlives the result.
 std::unique_ptr<KvIterator> skippingGaps(std::unique_ptr<KvIterator> inner, KeyGaps& gaps);
 

@@ -25,8 +25,9 @@ struct LoadKey {
   auto operator<=>(const LoadKey&) const = default;
 };
 
-// The sum of rows() and `others` is always exact. A row is a lower bound: if the table overflows,
-// light rows move into `others`, and start from zero when their keys return.
+// The sum of rows() and `others` is always exact. The counts of a single row may be too low. If the
+// table overflows, trim() adds the lightest rows to `others` and removes them. If the key of such a
+// row appears again, its row starts from zero.
 class LoadTable {
  public:
   static constexpr size_t kMostRows = 1024, kReportedRows = 64;
@@ -34,8 +35,9 @@ class LoadTable {
   void add(const LoadKey& key, const LoadCounts& counts);
   // Accepts any input. Cuts long names, and ignores the rows after the first kReportedRows.
   void add(schema::LoadTable::Reader in);
-  // Keeps the `most` heaviest rows. A row's weight is its largest share in any column, so one large
-  // writer stays among many processes that each send more requests.
+  // Keeps the `most` heaviest rows. A row's weight is its largest share of the total in any column.
+  // For example, a process with 1 % of the requests and 60 % of the written bytes has the weight
+  // 0.6. So its row is kept, even if many other processes each send more requests.
   void trim(size_t most);
   void write(schema::LoadTable::Builder out) const;
   [[nodiscard]] const std::map<LoadKey, LoadCounts>& rows() const { return rows_; }

@@ -1,4 +1,5 @@
-// Where ledgers and their notes are stored (tools/cairn/transfer/FORMAT.md).
+// Where ledgers and their notes are stored (tools/cairn/transfer/FORMAT.md). A *ledger* is a file
+// that holds the state of one directory's transfers. Its *notes* are its extended attributes.
 // The S3 gateway and the MDS read them too.
 #pragma once
 

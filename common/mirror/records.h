@@ -1,5 +1,8 @@
 // The records that a mirror stores and sends, and their encoding (tools/cairn/mirror/FORMAT.md).
 // No I/O.
+//
+// A mirror has a *source* and one or more *targets*; each of these is a *side*. A *round* is one
+// run that brings a target up to date. A *promotion* makes a target the source.
 #pragma once
 
 #include <algorithm>
@@ -30,9 +33,12 @@ inline constexpr size_t kMaxTargets = 8;
 // True for 1 to 32 letters, digits, dashes and underscores, unless a dash is first.
 bool isValidTargetName(std::string_view name);
 
-// The snapshots that a side keeps for the other sides, if a mirror has several targets.
+// If a mirror has several targets, a side must not prune the snapshots that the other sides still
+// need. These snapshots are called *held*.
 struct Holds {
-  uint64_t promotions = 0;  // a source with a lower count has been replaced
+  // The number of promotions. If a source offers a lower count than its target has, that source has
+  // been replaced by a promotion.
+  uint64_t promotions = 0;
   uint64_t targets = 0;
   std::vector<std::string> snapshots = {};
 
@@ -58,7 +64,8 @@ struct Settings {
   // and cannot prune a held snapshot.
   std::vector<std::string> names = {};  // of the other targets
   Holds holds = {};                     // as last received; a promoted side inherits them
-  // Those of `names` that also get rounds while this side is a target. It is then a *relay*.
+  // The targets in `names` to which this side sends rounds even while it is a target itself. A
+  // target that passes snapshots on in this way is a *relay*.
   std::vector<std::string> relayed = {};
 
   [[nodiscard]] bool relaysTo(const std::string& name) const;
@@ -95,12 +102,13 @@ inline Duration lagLimit(Duration every) {
 }
 
 // Returns the interval at which the changes of the source reach the target of a relay. `every` is
-// the interval of the relay's rounds, and `received` is its own progress as a target.
+// the interval of the relay's rounds, and `received` is the relay's own progress as a target.
 inline Duration chainInterval(Duration every, const Progress& received) {
   return every + std::clamp<Duration>(received.every, 0s, 365 * 24h);
 }
 
-// True if a relay has passed on all that it has received. The target's lag is then not its fault.
+// True if a relay has passed on all that it has received. If the relay's target lags in that case,
+// the cause lies between the source and the relay.
 inline bool isPassedOn(const Progress& sent, const Progress& received) {
   return sent.syncedNs != 0 && sent.syncedNs >= received.syncedNs;
 }

@@ -67,8 +67,9 @@ class HttpTransfer {
   }
 
  private:
-  // The portable build runs Debian's libcurl on distributions that keep their certificate
-  // authorities elsewhere. Null if libcurl's default applies.
+  // Returns the path of the system's file of certificate authorities, or null if libcurl's default
+  // applies. The portable build runs Debian's libcurl on other distributions too, and these may
+  // keep that file at another path than Debian does.
   static const char* foreignAuthorities() {
     if (::access("/etc/ssl/certs/ca-certificates.crt", F_OK) == 0) return nullptr;
     for (const char* path : {"/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",  // Red Hat

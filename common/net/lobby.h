@@ -1,7 +1,7 @@
-// The connections of a server whose peers have not proved who they are. If the server needs room,
-// the lobby chooses a connection to close. The lobby finds the host with the most connections, and
-// chooses that host's oldest connection. So a host that opens many silent connections loses its own
-// connections first. One reactor thread.
+// The *lobby* holds those connections of a server on which the peer has not yet proved its
+// identity. If the server needs room, the lobby chooses a connection to close. The lobby finds the
+// host with the most connections, and chooses that host's oldest connection. So a host that opens
+// many silent connections loses its own connections first. One reactor thread.
 #pragma once
 
 #include <functional>

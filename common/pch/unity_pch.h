@@ -4,7 +4,7 @@
 #pragma once
 
 #include "common/pch/common_pch.h"
-// Kept apart, because common_pch.h must come first.
+// The headers below form a separate block, because common_pch.h must come first.
 #include <atomic>
 #include <charconv>
 #include <cmath>

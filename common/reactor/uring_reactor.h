@@ -67,8 +67,9 @@ class UringOp final : public Completion {
 
 class UringReactor final : public Reactor {
  public:
-  // Emulates the ring if the kernel refuses io_uring. With CAIRN_IO_URING=0 in the environment it
-  // always emulates, and with 1 it fails instead.
+  // Emulates the ring if the kernel refuses io_uring. The environment variable CAIRN_IO_URING
+  // changes this rule. With 0, the ring is always emulated. With 1, the ring is never emulated, and
+  // create() fails if the kernel refuses io_uring.
   static Result<std::unique_ptr<UringReactor>> create(UringOptions options = {});
   ~UringReactor() override;
   UringReactor(const UringReactor&) = delete;

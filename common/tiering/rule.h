@@ -18,7 +18,8 @@ namespace tiering {
 inline constexpr size_t kMaxStages = 16;
 inline constexpr uint32_t kChunksPerMove = 16;
 inline constexpr uint32_t kInodesPerReplacement = 256;  // see schema::TierReplacePool
-// A migration names at most so many of the snapshots that hold chunks of its old pool.
+// The report of a pool migration lists the snapshots that still hold chunks in the old pool. It
+// lists at most this many.
 inline constexpr size_t kMaxNamedSnapshots = 100;
 // When the MDS lists a directory for tiering, each file's entry (schema::TierEntry) includes only
 // the chunks whose index is below this number.

@@ -168,8 +168,9 @@ class RpcHandler {
     (void)peer;
     co_return Result<void>{};
   }
-  // Called only for a peer with a client key, at its hello and before each of its requests. An
-  // error is sent as the reply. A refused hello does not close the peer's older connection.
+  // Called only for a peer with a client key, at its hello and before each of its requests. If
+  // screen() returns an error, that error is sent as the reply. An accepted hello closes the older
+  // connection of the same peer, but a hello that screen() refuses does not.
   virtual Result<void> screen(const RpcPeer&, ScreenMemo&) { return {}; }
   // `request` and `peer` live until the task ends. The returned message or Error is sent as the
   // reply.
