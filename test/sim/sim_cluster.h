@@ -55,8 +55,10 @@ struct ClusterOptions {
   size_t parallel = 0;     // likewise, for Options::parallelWrites
   bool relocks = false;    // for all mounts
   Duration outageGrace{};
-  bool journal = false;  // if true, the MDS keeps the journal of moves, which a restore redoes
-  bool audit = false;    // if true, a single MDS keeps the audit trail; a group always does
+  // If true, the MDS keeps the *journal of moves*, which lists the chunks that tiering has moved. A
+  // restore of the metadata applies these moves again (cairn-mds-backup(7)).
+  bool journal = false;
+  bool audit = false;  // if true, a single MDS keeps the audit trail; a group always does
 };
 
 class SimCluster {

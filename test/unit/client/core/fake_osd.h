@@ -18,7 +18,7 @@ struct FakeStorage {
   std::set<uint64_t> gone;                                              // removed by the MDS
   uint64_t bytesInFlight = 0, maxBytesInFlight = 0;                     // of writes
   uint64_t reads = 0, readBytes = 0;
-  OsdId lastSender;  // of the data of a read
+  OsdId lastSender;  // the OSD that has sent the data of the latest read
 
   void write(uint64_t chunk, uint32_t offset, Bytes bytes);
   void zero(uint64_t chunk, uint32_t offset, uint32_t length);

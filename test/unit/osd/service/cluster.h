@@ -184,7 +184,8 @@ class TestCluster {
 
 std::vector<uint8_t> bytesOf(size_t count, uint32_t seed);
 
-// For the OSDs that start next. A test that sets this must reset it.
+// The daily hours for scrubs. Each OSD takes this value when it starts. A test that sets the value
+// must reset it afterwards.
 inline DailyHours scrubHours;
 
 }  // namespace cairn::osd::test

@@ -10,7 +10,8 @@
 
 namespace cairn::osd::test {
 
-// Returns the bytes of all pools. Mutations may be running.
+// Counts the stored bytes of each pool, and checks that Store::stored() has the same numbers.
+// Returns the sum over all pools. May be called while mutations are running.
 inline uint64_t recountPools(Store& store) {
   const auto chunks = store.list(ChunkId(0), 1000);
   REQUIRE(chunks);

@@ -101,7 +101,8 @@ class StoreHost {
     env_ = std::make_unique<Env>(node->env());
     bucket.serve(*node);
   }
-  // Call before create(). The spool has two slots.
+  // Call before create(). Puts the data into `bucket`. The *spool*, the local file for blocks that
+  // are not uploaded yet, has room for two segments (osd/bucket/README.md).
   void useBucket(Duration delay) { options.bucket = {&bucket, 8 * kMiB, delay}; }
   // Call before create(). Puts the data on the device kDevice.
   void useDevice() {
