@@ -11,7 +11,8 @@ Result<unsigned> startAllMds(const Embedded& e, bool fresh);
 // These two do nothing if the daemon is running.
 Result<void> startOsd(const Embedded& e, const EmbeddedOsd& o);
 Result<void> startTierd(const Embedded& e);
-// Runs `cairn-osd --rebuild` for the store with this uuid. kCanceled if it has printed an error.
+// Runs `cairn-osd --rebuild` for the store with this uuid. Errors: kCanceled if that program fails;
+// the program has then printed the reason itself.
 Result<void> rebuildStore(const Embedded& e, const EmbeddedOsd& o, const std::string& store);
 // Requires: the mount's process is not running.
 Result<void> startMount(const Embedded& e);

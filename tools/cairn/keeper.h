@@ -22,7 +22,8 @@ namespace cairn::tools {
 // Requires: the process has one thread.
 std::optional<int> forkUnderKeeper(char* const* arguments, const std::function<void()>& inKeeper);
 
-// The first descriptor is the program. After an error, the keeper has the previous deposit.
+// The first descriptor must be the executable that the keeper runs at a restart. After an error,
+// the keeper still has the previous deposit.
 Result<void> depositWithKeeper(std::span<const int> descriptors);
 // Clears the deposit, so the keeper will not restart this process. Does nothing without a keeper.
 void withdrawFromKeeper();

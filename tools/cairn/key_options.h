@@ -16,7 +16,8 @@ struct KeyTermOptions {
 
   void addTo(CLI::App& command);
   [[nodiscard]] bool given() const { return expires || !from.empty(); }
-  // Returns `terms` with the given options in place. Errors: kInvalid.
+  // The *terms* of a key say until when and from where the key may be used. Returns `terms`,
+  // changed by the options that were given. Errors: kInvalid.
   [[nodiscard]] Result<KeyTerms> appliedTo(KeyTerms terms, WallNs now) const;
 };
 

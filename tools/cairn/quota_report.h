@@ -12,8 +12,9 @@ namespace cairn::tools::quota {
 struct Line {
   client::QuotaUsage usage;
   bool ofOwner = false;
-  std::string dir = {};  // for a user or a group: empty in the whole filesystem
-  bool isScope = false;  // true if users or groups have quotas in `dir`
+  // Empty if the quota of a user or a group applies to the whole filesystem.
+  std::string dir = {};
+  bool isScope = false;                            // true if users or groups have quotas in `dir`
   std::optional<client::QuotaUsage> subdirs = {};  // the default for the subdirectories of `dir`
 };
 

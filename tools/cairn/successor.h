@@ -1,8 +1,9 @@
 // Replaces the program of a running mount, for `cairn reload` (client/fuse/README.md). The process
 // stays the same, so service managers and pid files notice nothing.
 //
-// The new program is always the file at the path from which the mount was started. A caller cannot
-// name another one, because root in a container can send the request too.
+// The new program is always the file at the path from which the mount was started. The request for
+// a reload cannot name another program. Otherwise root in a container, which can send that request
+// too, could make the mount run any program.
 #pragma once
 
 #include <capnp/serialize.h>
@@ -34,7 +35,8 @@ struct MountRecipe {
 // yet.
 Result<void> checkOutsideMount(const std::string& path, const std::string& directory);
 
-// The command line of this process, for execve(2). It serves ps(1); a successor does not parse it.
+// The command line of this process, for execve(2). It is passed on only so that ps(1) shows the
+// same command; a successor does not parse it.
 class OwnCommandLine {
  public:
   OwnCommandLine();

@@ -25,7 +25,8 @@ class TopRows {
   void add(schema::LoadPage::Report::Reader report);
   // The number of clients that have reported.
   [[nodiscard]] size_t clients() const { return clients_.size(); }
-  // The first `most` rows in the order of --sort, followed by up to two sums of the other rows.
+  // The first `most` rows in the order of --sort, followed by up to two rows that sum up the rest:
+  // one for the kind kUnattributed, and one for all other kinds.
   // `beat`: the time between two reports of a client.
   [[nodiscard]] std::vector<TopRow> ranked(schema::LoadBy by, const std::string& sort, size_t most,
                                            Duration interval, Duration beat) const;

@@ -19,7 +19,8 @@ class WholeFile {
   Result<void> append(std::string_view bytes);
   // Replaces the first bytes. No append() may follow.
   Result<void> overwriteStart(std::string_view bytes);
-  // kUnsynced saves a sync of the whole filesystem. A power cut may then bring the old file back.
+  // kDurable makes the rename durable, which needs a sync of the whole filesystem. kUnsynced skips
+  // that sync, so a power cut may bring the old file back.
   enum class Name { kDurable, kUnsynced };
   Result<void> finish(Name name = Name::kDurable);
 

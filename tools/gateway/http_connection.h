@@ -42,7 +42,7 @@ class HttpConnection final : Timer {
  public:
   HttpConnection(Reactor& reactor, Stream& stream, Lobby& lobby, const HttpObserver& observer);
 
-  // Lets one header Authorization of up to `bytes` come on top of kMaxHeadBytes.
+  // Allows one Authorization header of up to `bytes` that does not count towards kMaxHeadBytes.
   void allowLongAuthorization(size_t bytes) { mostAuthorizationBytes_ = bytes; }
   // Waits for the next request. Returns false if the connection must be closed instead, for
   // example because the previous reply is incomplete.

@@ -1,5 +1,6 @@
 // The kernel goes on sending the data of a closed connection, also after its process has ended.
-// That data is lost if the network ends with the process, as that of a container does.
+// But a container's network is removed when the container's main process ends, and that data is
+// then lost.
 #pragma once
 
 #include <cstdint>

@@ -36,8 +36,9 @@ class ChunkCopy {
   // that check passes, share() adds `original` to `checked`.
   Task<Result<void>> share(ChunkId original, std::unordered_set<ChunkId>& checked,
                            uint32_t pieceBytes, Step step);
-  // Like run(), but the copy shares the blocks that are equal in the source and in `base`. That
-  // chunk may change or vanish at any time. Requires: it is in the copy's placement group.
+  // Like run(), but the copy shares the blocks that are equal in the source and in `base`. The
+  // chunk `base` may change or vanish at any time. Requires: `base` is in the copy's placement
+  // group.
   // If `base` is damaged, the copy shares nothing. As in share(), the clone's redundant data is
   // checked unless `base` is in `checked`. A successful call adds the copy to `checked`.
   Task<Result<void>> derive(ChunkId base, std::unordered_set<ChunkId>& checked, uint32_t pieceBytes,

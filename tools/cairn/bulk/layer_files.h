@@ -1,8 +1,10 @@
 // Finds the files of an overlay in the target of `cairn cp --delete`.
 //
-// The paths of the layers in the mount table can lead anywhere by now. But an overlay shows each
-// file with the name and the birth time that it has in its layer. A copy has another birth
-// time, but a hard link or a snapshot of the file counts as the file itself.
+// The mount table has the paths of an overlay's layers, but these paths may lead to other
+// directories by now. So the check compares names and birth times: an overlay shows each file with
+// the name and the birth time that the file has in its layer. A copy of the file has another birth
+// time, and does not match. A hard link or a snapshot of the file has the same birth time, and so
+// counts as the file itself.
 #pragma once
 
 #include "common/base/result.h"

@@ -15,8 +15,9 @@ namespace cairn::tools::bulk {
 
 struct Pruned {
   uint64_t deleted = 0, errors = 0;
-  // For a dry run: the relative paths of the source that lead to a removed entry in the target.
-  // That entry is of another kind, or its name differs in case.
+  // For a dry run, which removes nothing: the relative paths of the source at which the copy must
+  // treat the target's entry as removed. A real run removes that entry because only one side has a
+  // directory there, or because the target ignores case and has "A" where the source has "a".
   std::set<std::string> replaced;
 };
 

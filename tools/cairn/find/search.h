@@ -16,7 +16,7 @@ class MatchHandler {
   virtual ~MatchHandler() = default;
   // Runs for many matches at once. The result says whether to call report() for this one.
   virtual Task<Result<bool>> act(tiering::Link& link, const Entry& match) = 0;
-  // May block, because no request is waiting meanwhile.
+  // May block. The search calls it only while none of its requests is in progress.
   virtual void report(const Entry& match) = 0;
 };
 

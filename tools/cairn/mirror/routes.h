@@ -1,4 +1,6 @@
 // A *route* is what a source or a relay stores about one of its targets (README.md).
+// A *relay* is a target that passes the received snapshots on to further targets. A *base* is the
+// snapshot from which a round sends the changes.
 #pragma once
 
 #include "tools/cairn/mirror/side.h"
@@ -25,11 +27,15 @@ struct Routes {
   [[nodiscard]] const Route* find(const std::string& name) const;
   // True if the directory is a target, or a demoted source.
   [[nodiscard]] bool receives() const { return role == Role::kTarget || role == Role::kDemoted; }
-  // False for a route that a former source only remembers.
+  // True for all routes of a source. If receives() is true, only the relayed routes
+  // (Settings::relayed) are active. For example, a demoted source still stores its old routes, but
+  // they are not active.
   [[nodiscard]] bool isActive(const Route& route) const;
   // True if the route exists, and the role allows its rounds.
   [[nodiscard]] bool sendsTo(const std::string& name) const;
-  // The time between the rounds of `route`, plus that of the relays and the source before it.
+  // The time between two rounds of `route`. A relay adds the intervals of all earlier sides of the
+  // chain. For example, if the source sends every 5 min and the relay every 10 min, the result is
+  // 15 min.
   [[nodiscard]] Duration intervalOf(const Route& route) const;
   // The snapshots that no side may prune. A mirror with only two sides has none.
   [[nodiscard]] Holds holds() const;
@@ -45,7 +51,8 @@ Task<Result<void>> clearRoute(Ledger& notes);
 
 using RoutesWork = std::function<Task<Result<void>>(Routes&)>;
 // Runs `work` while no other process changes the settings, chooses a snapshot to send, or prunes.
-// All runners wait for it, so `work` must not use a link. Lock order: the ledger's lock is first.
+// All runners (`cairn mirror run`) wait until `work` ends, so `work` must not use a Link (link.h).
+// Lock order: the ledger's lock is first.
 Task<Result<void>> withRoutes(Ledger& ledger, RoutesWork work);
 
 // Prunes the source after a target has confirmed `base`, and ends holds that are no longer needed.

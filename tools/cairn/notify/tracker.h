@@ -23,7 +23,9 @@ class Tracker {
   // If `repeat` is 0, there are no reminders.
   Tracker(Duration delay, Duration repeat) : delay_(delay), repeat_(repeat) {}
 
-  // Unless the list is `complete`, the MDS's other alerts keep their state.
+  // `alerts` lists the current alerts. If `complete` is true, a known alert that the list lacks
+  // counts as gone. If `complete` is false, this applies only to kUnreachable; the alerts of the
+  // MDS that the list lacks keep their state.
   void observe(TimePoint now, const std::vector<HistoryEvent>& alerts, bool complete);
   // The message that is due after the last observe(). Then call delivered() or failed().
   [[nodiscard]] std::optional<News> due() const;

@@ -8,7 +8,9 @@ namespace cairn::tools::bugreport {
 struct Options {
   Target target;
   std::string file;
-  int timeoutSec = 8;  // above a command's MDS timeout, so the report gets the command's error
+  // The time limit of each part. The default is longer than the time for which a `cairn` command
+  // waits for the MDS. So the command fails before it is killed, and the report gets its error.
+  int timeoutSec = 8;
 };
 
 // Prints what the archive holds. Fails only if the archive cannot be written.

@@ -25,7 +25,7 @@ struct Applied {
   FlagMap flags;
 };
 
-// What applySteps() may do to the flags of chattr(1).
+// What applySteps() may do to the flags of chattr(1). To *lift* a flag is to clear it.
 struct FlagRules {
   bool sets = true;        // if false, kProtect is ignored
   bool liftsBase = false;  // kLift may lift the flags that `before` shows

@@ -46,7 +46,8 @@ class Ledger {
 
   // The file that stores the notes. hold() locks it in LockSpace::kRange.
   [[nodiscard]] InodeId file() const { return file_; }
-  // The byte whose offset is the number of file(). So each annex has another byte of the ledger.
+  // A piece for hold(): the one byte whose offset is the inode number of file(). Each annex has its
+  // own file, so the ledger and each of its annexes stand for different bytes of the ledger's file.
   [[nodiscard]] LockPiece ownByte() const { return {file_.value, file_.value, LockType::kWrite}; }
 
   Site& site;

@@ -11,7 +11,9 @@ namespace cairn::tools::transfer {
 using UseSpool = std::function<Task<Result<void>>(OpenFile)>;
 
 // Stores the rest of `input`, and passes the whole, verified stream to `use`. Then empties the
-// spool, unless a resumed stream could overcome the error. Requires: input.start() was called.
+// spool. After an error, the spool is kept if it has a usable checkpoint, so that the stream can be
+// resumed. But if the error is a lack of space, the spool is always emptied.
+// Requires: input.start() was called.
 Task<Result<void>> withSpooled(Ledger& ledger, StreamInput& input, UseSpool use);
 // Returns an empty string if the spool has no checkpoint.
 Task<Result<std::string>> spoolToken(Ledger& ledger);

@@ -28,7 +28,9 @@ class StreamOutput {
  private:
   ByteSink sink_;
   AsyncMutex writing_;
-  std::vector<Step> header_;  // it waits for the next step, which decides the version
+  // The header steps. They are encoded only when the first other step arrives, because the stream's
+  // format version depends on whether that step declares flags.
+  std::vector<Step> header_;
   std::optional<StreamEncoder> encoder_;
   std::string buffer_;
 };

@@ -12,8 +12,9 @@ struct Coverage {
   [[nodiscard]] std::string text() const;
 };
 
-// Like pairEntries(), but shows the ledgers' directory in the root as empty and as never changing.
-// Its notes describe the inodes of this cluster, and each transfer changes them.
+// Like pairEntries(), with one exception. The root of the filesystem has a directory that stores
+// the ledgers (ledger.h). The result shows that directory as empty and as never changing. Ledgers
+// are not copied because they describe the inodes of this cluster, and each transfer changes them.
 Task<Result<std::vector<EntryPair>>> copiedEntries(MdsConnection& mds, InodeId before,
                                                    InodeId after);
 

@@ -23,7 +23,8 @@ struct Change {
   uint64_t sizeBytes = 0;   // kWritten
   bool writerLost = false;  // kWritten: a writer's session expired
 
-  // For kWritten. These are not stored in the position; their defaults cause more events.
+  // For kWritten. The next two fields are not stored in the position (position.h). After a restart
+  // they have their defaults, so --inotify may report more events than necessary.
   std::set<uint64_t> writers = {0};  // sessions, or 0 if unknown; none after a mere rename
   bool announced = false;            // an earlier change has reported this name, or the name is old
 };

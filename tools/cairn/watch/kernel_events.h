@@ -37,7 +37,8 @@ class KernelEvents {
   // The errno with which the mount has refused to replay, or 0. After that, no call has an effect.
   [[nodiscard]] int refusal() const { return refusal_; }
   [[nodiscard]] uint64_t session() const { return session_; }
-  // The last failure of a single event, unless a later change has caused it.
+  // The last error that has prevented a single event. Errors such as ENOENT do not count: they only
+  // mean that the path has changed again since the replayed change.
   [[nodiscard]] const std::optional<Error>& loss() const { return loss_; }
 
   // `path` is relative to the mount point, like "/a/b". Follows no link, and enters no other mount.

@@ -12,7 +12,8 @@ Task<Outcome<bool>> isCanceled(client::Filesystem& fs, const Pass& token);
 // Durable when it returns. Succeeds also if the token is canceled already.
 Task<Outcome<void>> noteCanceled(client::Filesystem& fs, const Pass& token,
                                  const client::Caller& caller);
-// Removes a few notes whose tokens have expired: more than noteCanceled() adds.
+// Removes up to 8 notes whose tokens have expired. noteCanceled() adds only one note, so expired
+// notes do not pile up if each cancellation also calls this function.
 Task<Result<void>> forgetExpired(client::Filesystem& fs, const client::Caller& caller);
 
 }  // namespace cairn::hdfs

@@ -7,7 +7,8 @@
 
 namespace cairn::hdfs {
 
-// The cluster's key is the only secret in the proof of an LDAP user.
+// An LDAP user can have a proof only if this is true. The gateway stores no password for such a
+// user, so the cluster's key is the only secret from which the proof can be derived.
 bool hasClusterKey(const Env& env);
 // The proof for a new token of the user. The token ends at `endNs`, or never if that is 0.
 std::string makeProof(Env& env, const share::User& user, WallNs endNs);

@@ -1,6 +1,7 @@
-// The sorted entries that a listing holds in memory. If their reader is slow while other listings
-// wait for the budget, the batch drops most entries and gives its share back. The listing reads the
-// dropped entries again in its next batch. One reactor thread.
+// The sorted entries that a listing holds in memory. If the client reads them slowly while other
+// listings wait for the budget (listing_budget.h), the batch drops most entries and gives its share
+// of the budget back. The listing reads the dropped entries again in its next batch. One reactor
+// thread.
 #pragma once
 
 #include <map>

@@ -10,8 +10,8 @@ namespace cairn::ldap {
 struct Person {
   std::string name;  // in lower case
   std::string dn;
-  // Differs for a new entry with the same name. If the server records changes of the password, it
-  // also differs after each. It is not secret.
+  // The stamp changes if the entry is replaced by a new entry with the same name. If the server
+  // records password changes, the stamp also changes with each new password. It is not secret.
   std::string stamp = {};
   std::optional<uint32_t> uid = {}, gid = {};  // no id is below Options::minId
   std::set<uint32_t> gids = {};                // of `groups`

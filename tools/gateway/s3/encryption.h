@@ -1,5 +1,6 @@
 // Without a key from the client (ssec/), S3's server-side encryption is the cluster's encryption at
-// rest. The gateway only finds out whether the servers do. One reactor thread.
+// rest. The gateway then encrypts nothing itself; it only checks that the servers encrypt. One
+// reactor thread.
 #pragma once
 
 #include <map>

@@ -6,8 +6,9 @@
 
 namespace cairn::s3 {
 
-// Version 2 signs only some parameters, so this refuses a URL that has others, or names no object.
-// Removes the signature from `request.query`, and moves the headers there to `request.headers`.
+// Version 2 signs only certain query parameters. So this function refuses a URL that has other
+// parameters, or that names no object. It removes the signature from `request.query`. If the query
+// carries headers as parameters, the function moves them to `request.headers`.
 Outcome<Sender> authenticateUrlV2(Request& request, const Accounts& accounts, WallNs now);
 Outcome<Sender> authenticateFormV2(const HttpFields& fields, const Accounts& accounts, WallNs now);
 

@@ -63,7 +63,8 @@ class Store {
   // finds only a regular file.
   Task<Outcome<std::optional<Object>>> object(InodeId parent, std::string name, bool open);
   Task<Outcome<std::optional<Object>>> object(InodeId ino, bool open);
-  // Like object(), but saves the moves of a large result. `into` must be new, and outlive the call.
+  // Like object(), but fills in `into`, which avoids moving the large Object as a return value.
+  // `into` must be new, and outlive the call.
   // Returns false if there is no such object.
   Task<Outcome<bool>> load(InodeId parent, std::string name, bool open, Object& into);
   // The names in a directory that begin with `prefix`, in no order.

@@ -24,15 +24,15 @@ class Transitions {
 
   // Records that this gateway applies the rules itself.
   void enable() { enabled_ = true; }
-  // Fails if the transitions of new rules could not be made. Errors: kInvalidStorageClass,
-  // kInvalidArgument; after enable(), also those of checkRole().
+  // Checks new rules: fails if the gateway would be unable to carry out their transitions. Errors:
+  // kInvalidStorageClass, kInvalidArgument; after enable(), also those of checkRole().
   [[nodiscard]] Outcome<void> check(const Lifecycle& lifecycle) const;
   // Errors: kAccessDenied if the gateway's key may not move data.
   [[nodiscard]] Outcome<void> checkRole() const;
 
   // Queues the move of a regular file to the coldest of `classes`, unless the file is that cold
-  // already. Returns false if a tiering rule or a pin prevents the move. `directory`: see
-  // Link::inherited().
+  // already. Returns false, and queues nothing, if a tiering rule or a pin applies to the file, or
+  // if the file has several names (hard links). `directory`: see Link::inherited().
   Task<Outcome<bool>> plan(std::string key, Attr file, InodeId directory,
                            std::vector<std::string> classes);
   // Makes the queued moves. A file that has changed since plan() stays, which is no failure.

@@ -1,6 +1,6 @@
-// Limits the memory that all SFTP connections hold together. Waiting cannot keep the limit, because
-// a client that does not read holds its buffers forever. So the budget evicts connections. One
-// reactor thread.
+// Limits the memory that all SFTP connections hold together. It is not enough to make connections
+// wait for free memory, because a client that does not read holds its buffers forever. So the
+// budget *evicts* (closes) connections. One reactor thread.
 #pragma once
 
 #include <algorithm>

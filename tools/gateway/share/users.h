@@ -33,7 +33,8 @@ struct Protocol {
   const char* prefix;  // of its settings, and of process names in the audit trail
   const char* manual;
   const char* complaint;  // logged when its file of users becomes invalid
-  // If false, an account with a directory is refused, and one without a password needs Kerberos.
+  // True for SFTP. The other protocols refuse an account that is confined to a directory
+  // (Account::directory). They admit an account without a password only through Kerberos.
   bool ssh = false;
 };
 

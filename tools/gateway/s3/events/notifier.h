@@ -48,8 +48,8 @@ class Notifier {
   // Errors: kInvalidArgument if there is no such target, or the bucket may not use it.
   Outcome<EventTarget> targetFor(const std::string& bucket, const std::string& name);
   // Call before a change that can cause one of `kinds`. `event` gives the sender, the bucket and
-  // the key. Sends no request if no rule matches. `rules` must outlive the call, and `bucket` the
-  // notice.
+  // the key. If no rule matches, the call sends no request to the cluster. `rules` must outlive the
+  // call. `bucket` must outlive the notice.
   // Errors: kSlowDown if a queue is full; kUnavailable if a target is missing; kKeyTooLong.
   Task<Outcome<Notice>> prepare(Bucket& bucket, const EventRules& rules, EventKinds kinds,
                                 ObjectEvent event);

@@ -16,8 +16,9 @@ class DeliverySchedule {
  public:
   static constexpr Duration kFirstDelay = 250ms, kLongestDelay = 1min;
 
-  // False while events of the last plan have not been tried. This spares the MDS from listing the
-  // long queue of a dead target again and again.
+  // True if the caller should list the queue and call plan(). False while next() has not returned
+  // all new events of the last plan(). So the MDS need not list the long queue of a dead target
+  // again and again.
   [[nodiscard]] bool needsPlan() const { return untried_.empty(); }
   // `names` is the whole queue, oldest first.
   void plan(std::vector<std::string> names, TimePoint now);
