@@ -81,7 +81,7 @@ class Backups {
  private:
   Task<Result<Backup>> makeAlone();
   Task<bool> isDue();
-  // True if the change files lead from `dump` to the state `now`.
+  // True if the change files hold all commands between `dump` and the state `now`.
   Task<bool> changesLead(DumpInfo dump, CommandMark now);
   // Lists the newest `most` dumps, sorted by name. Skips a file if it was named by hand, or if the
   // date in its name is in the future. Also skips a file if its header is unreadable, or if the

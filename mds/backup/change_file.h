@@ -1,5 +1,6 @@
 // A *change file* holds consecutive commands in compressed blocks (README.md, mds/FORMAT.md). A
-// dump and the commands that follow it give a later state. Any thread; calls with `files` block.
+// dump and the commands that follow it give a later state. Any thread. A function with the
+// parameter `files` blocks the calling thread.
 #pragma once
 
 #include <optional>
@@ -35,8 +36,8 @@ struct ChangeBlock {
   [[nodiscard]] std::string encode(std::string_view name) const;
 };
 
-// Follows the commands that continue a dump. Ignores repeated commands, and those of other
-// histories.
+// Follows the commands that continue a dump. Ignores repeated commands. Also ignores commands that
+// do not continue the chain, such as those that a restore has abandoned.
 class ChangeChain {
  public:
   // `visit` receives each command of the chain once, in order. The chain ends before the first

@@ -16,7 +16,8 @@ namespace cairn::mds {
 
 class ChangeWriter {
  public:
-  // `env` must outlive this object. `state` is the mark of the database.
+  // `env` must outlive this object. `state` identifies the last command that the database has
+  // applied.
   ChangeWriter(Env& env, BackupOptions options, Uuid cluster, CommandMark state);
 
   // False if the options ask for no automatic backups. The writer then does nothing.

@@ -20,8 +20,9 @@ struct Candidate {
 std::vector<Candidate> candidates(const ClusterMap& map, const Pool& pool);
 
 // Sets the pool's failure domain to the host, if the pool then fits. Otherwise sets it to the OSD.
-// With `mayShareHosts`, a host can get several members of a group, but as few as possible. That
-// is not done if the hosts are so unequal that over a fifth of their space would stay unused.
+// With `mayShareHosts`, a host can get several members of a group, but as few as possible.
+// Exception: the hosts may be so unequal in size that over a fifth of their space would stay
+// unused. The failure domain is then the OSD.
 void chooseFailureDomain(const ClusterMap& map, Pool& pool, bool mayShareHosts);
 // The first value of kCommandRules with Pool::perDomain.
 inline constexpr uint16_t kPerDomainSinceRules = 22;
@@ -35,8 +36,8 @@ bool sharesHostsNeedlessly(const ClusterMap& map, const Pool& pool);
 
 // For a pool that does not fit into the cluster: "needs 3 hosts and has 2: start more ...".
 std::string shortageText(const ClusterMap& map, const Pool& pool);
-// ", or set per-domain=N" if the pool would then fit; otherwise empty. Not for an outage, because
-// the setting would outlast it.
+// Returns ", or set per-domain=N" if the pool would fit with that setting; otherwise empty. Do not
+// show this hint for a shortage that an outage causes: the setting would stay after the outage.
 std::string perDomainHint(const ClusterMap& map, const Pool& pool);
 
 // Number of groups for a new pool: a power of two in [128, 8192], chosen so that each OSD holds

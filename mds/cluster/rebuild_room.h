@@ -11,7 +11,8 @@ namespace cairn::mds {
 class RebuildRoom {
  public:
   // Returns the warning, or an empty text if there is room. `bytes` is the data in each pool.
-  // While groups lack members, or their moves run or are paused, returns the previous result.
+  // Returns the previous result while a pool with data has a group that lacks members or is moving.
+  // Also returns the previous result while rebalancing is paused.
   // Tries the loss of each OSD and of each host; in a large cluster, only of the fullest ones.
   std::optional<std::string> warning(const ClusterMap& map,
                                      const std::map<PoolId, uint64_t>& bytes);

@@ -27,7 +27,8 @@ std::vector<ScarceOsd> findScarceOsds(const Pool& pool, const std::map<OsdId, do
 // Adds the list to `command`, which grows by at most 8 * (kMaxScarceOsds + 1) bytes.
 void writeScarceOsds(const std::vector<ScarceOsd>& osds, schema::Command::Builder command);
 
-// True if the command may allocate `chunk`, which would be in `group`. The fullest member decides.
+// True if the command may allocate `chunk`, which would be in `group`. The probability of true is
+// the lowest ScarceOsd::chance among the group's members.
 // The result is pseudorandom, and the state machine depends on it. So the computation must never
 // change.
 bool acceptsNewChunk(schema::Command::Reader command, const PlacementGroup& group, ChunkId chunk);

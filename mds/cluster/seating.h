@@ -32,7 +32,8 @@ struct Seating {
 };
 
 // Returns the share of each of `seating.osds`. `has` is empty, or lists the number of groups that
-// each OSD is in; shares are rounded towards these numbers, except in a hybrid pool.
+// each OSD is in now. A fractional share is rounded towards that number if possible, except in a
+// hybrid pool.
 std::vector<uint32_t> sharesOf(const Seating& seating, const Pool& pool,
                                std::span<const uint32_t> has = {});
 

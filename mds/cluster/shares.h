@@ -11,7 +11,7 @@ struct Claim {
   uint64_t weight = 0;
   uint32_t has = 0;    // the units that this claim holds before the division
   uint64_t tie = 0;    // breaks ties; unique per claim
-  uint32_t seats = 1;  // multiplies the cap
+  uint32_t seats = 1;  // the claim's share is at most `seats` * `most` (see divide())
 };
 
 // Divides `total` units among the claims in proportion to their weights, and returns each claim's

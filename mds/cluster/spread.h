@@ -1,8 +1,8 @@
 // Puts consecutive chunks of a file on different OSDs. A sequential reader or writer uses several
 // chunks at once, and two of them on one disk would halve its speed. Any thread.
 //
-// The state machine depends on the results. So the computation may change only for commands with
-// higher `rules`.
+// The state machine depends on the results. So the computation may change only for commands that
+// are logged with a new, higher value of kCommandRules.
 #pragma once
 
 #include <functional>

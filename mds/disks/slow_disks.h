@@ -1,5 +1,7 @@
-// Finds the disks that are far slower than the others of their class for minutes. A disk counts
-// only if it is also slow for any disk of its class, so unequal models and loads give no warning.
+// Finds slow disks. A disk is slow if its service time meets both conditions for 5 minutes:
+//   - It is at least 5 times the median of the disk's class.
+//   - It is at least 100 ms for a hard disk, or 20 ms for an SSD. Because of this fixed minimum, a
+//     disk gets no warning just for being a slower model, or for having another load.
 // One thread.
 #pragma once
 

@@ -23,7 +23,8 @@ class HandoverBackoff {
   }
 
  private:
-  // A follower reads the arbiter several times in this period, and reports a failure.
+  // Within kShortest, a follower reads the arbiter several times. If these reads fail, the follower
+  // reports the problem, and so is not fit to lead.
   static constexpr Duration kShortest = 15s;
   static constexpr Duration kLongest = 1h;
 

@@ -15,7 +15,8 @@ HistoryEvent osdEvent(std::string kind, const OsdEntry& osd, std::string text);
 // `what` continues a sentence that begins with the client's name.
 HistoryEvent clientEvent(std::string kind, const SessionInfo& client, const std::string& what);
 
-// The changes between two maps. Up and down are left out: they end and begin an alert.
+// The changes between two maps. Leaves out that an OSD went down or came up, because the history
+// records those changes as the beginning and the end of an alert.
 using OsdEntries = decltype(ClusterMap::osds);
 std::vector<HistoryEvent> osdChanges(const OsdEntries& before, const OsdEntries& after);
 

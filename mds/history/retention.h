@@ -1,5 +1,6 @@
-// Chooses the events that leave the history. Each topic has its own limit, so a flapping OSD
-// displaces only its own past. One thread.
+// Chooses the events that leave the history. Each *topic* (a kind of event with one subject) has
+// its own limit. So an OSD that goes down and up again and again pushes out its own older events,
+// and cannot fill the history. One thread.
 #pragma once
 
 #include <map>

@@ -51,7 +51,8 @@ struct MemberStatus {
   std::string addr, host, version, diskKey;
   bool down = false, inSync = false;
   UsedSettings settings = {};
-  Duration clockOffset{};  // the time of day in its last reply, minus the leader's at the arrival
+  // The time of day in the member's last reply, minus the leader's time when that reply arrived.
+  Duration clockOffset{};
 };
 struct GroupStatus {
   std::vector<MemberStatus> followers;

@@ -21,9 +21,10 @@
 //   - the `away` OSDs (see below) that are not marked out, so that a short absence moves no data;
 //   - the OSDs of the usual target. Such an OSD is skipped if the paused target already has
 //     Pool::perDomain OSDs in the same failure domain.
-// A group in the middle of a move could end up with too many members in one failure domain. Such a
-// group keeps its usual target, and so finishes the move. That does not apply if the paused target
-// is exactly `osds`: the pause then takes no member away, and only delays the correction.
+// If a group is in the middle of a move, its paused target can have too many OSDs in one failure
+// domain. Such a group keeps its usual target, and so finishes the move. Exception: if the paused
+// target is exactly `osds`, the group uses the paused target. The pause then takes no member away,
+// and only delays the correction.
 // An OSD that was joining only to rebalance is not in the paused target. So it leaves `joining` as
 // the pause begins. That OSD deletes the data that it received, and starts over after the pause.
 // Keeping the data would be costly. The primary would have to send every write to the OSD during
@@ -67,8 +68,9 @@
 //   - Target OSDs hold distinct shards. Otherwise a shard could be missing although all target OSDs
 //     are in sync. If a changed target has two holders of one shard, only one keeps the shard. A
 //     holder in `osds` is preferred, then one in `complete`, then one in `away`. The other holder
-//     starts over with a different shard. Of two holders in `osds`, the older one keeps it, because
-//     the members from before the move fit into the failure domains.
+//     starts over with a different shard. If both holders are in `osds`, the one that entered
+//     `osds` first keeps the shard. The reason: the members from before the move do not exceed the
+//     limit for each failure domain.
 //
 // Away (ClusterState.away): OSDs that left `osds` and have not been in sync since. These OSDs keep
 // their data, even if the group has replaced them. When an away OSD returns, there are two cases:
@@ -95,7 +97,7 @@ void newEpoch(OpContext& ctx, ClusterState& cluster);
 
 // Applies the rule to one group whose `osds` is not empty; the caller updates the epochs. `placed`
 // is the group's entry in ClusterState.targets, and `away` is its entry in ClusterState.away.
-// `rules` is that of the command.
+// `rules` is the value of kCommandRules with which the command was logged.
 void settle(const ClusterMap& map, const Pool& pool, const std::vector<OsdId>& placed,
             PlacementGroup& group, std::vector<OsdId>& away, uint16_t rules);
 

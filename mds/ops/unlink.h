@@ -10,7 +10,9 @@ namespace cairn::mds::ops {
 void addName(OpContext& ctx, Inode& dir, std::string_view name, Inode& inode);
 // Errors: kBusy if `expected` is set and `victim` differs from it.
 Result<void> checkVictim(const Inode& victim, schema::Victim::Reader expected);
-// Errors: kBusy if the command is from a batch, and its client has changed other inodes than these.
+// A client applies a batched remove or rename locally first, and lists the affected inodes in the
+// command. Errors: kBusy if the command is from a batch, and lists other inodes than `moved` and
+// `victim`.
 Result<void> checkAsBatched(const OpContext& ctx, const Inode* moved, const Inode* victim);
 // Errors: kPermission if `dir` or `victim` is protected, so that the name must stay.
 Result<void> checkRemovable(const OpContext& ctx, const Inode& dir, const Inode& victim);

@@ -45,7 +45,7 @@ struct QuotaAccount {
   void add(const Charge& charge);
   // Copies the limits and the length of the grace period.
   void takeLimits(const QuotaAccount& from);
-  // Makes the next updateGrace() begin the running periods anew.
+  // Makes the next updateGrace() restart the grace periods that are running.
   void restartGrace() { bytes.graceEndsNs = inodes.graceEndsNs = 0; }
   // Starts and ends grace periods. Call after a change of the usage or the limits.
   void updateGrace(int64_t nowNs);

@@ -18,8 +18,9 @@ class QuotaLedger {
   // A *recount* corrects Inode::quota and Inode::scope below a directory whose quotas have changed,
   // or that has moved. One command recounts at most this many directory entries.
   static constexpr size_t kEntriesAtOnce = 1024;
-  // The maximum number of subdirectories in a directory that sets default limits for them. Each one
-  // that takes the default has a quota, which stays in memory.
+  // The maximum number of subdirectories in a directory that sets default limits for them. The
+  // number is limited because each subdirectory that takes the default has its own quota, and all
+  // quotas stay in memory.
   static constexpr uint32_t kMaxSubdirs = 100'000;
 
   QuotaLedger(OpContext& ctx, QuotaTable& table) : ctx_(ctx), table_(table) {}
@@ -30,7 +31,8 @@ class QuotaLedger {
     return hasQuota(dir.ino) ? dir.ino : dir.quota;
   }
   [[nodiscard]] bool hasQuota(InodeId dir) const;
-  // The scope that the directory's entries are charged in; 0: none.
+  // A *scope* is a directory in which users or groups have quotas. Returns the scope that the
+  // directory's entries are charged in; 0: none.
   [[nodiscard]] InodeId scopeInside(const Inode& dir) const {
     return isScope(dir.ino) ? dir.ino : dir.scope;
   }
@@ -45,7 +47,7 @@ class QuotaLedger {
   // Errors: kNotFound.
   Result<void> dropOwnLimits(Inode& dir);
   Result<void> dropSubdirLimits(Inode& dir);
-  // Makes the directory a scope, or ends that. OwnerLedger keeps the limits in the scope.
+  // Sets whether the directory is a scope. OwnerLedger keeps the limits in the scope.
   Result<void> setScope(Inode& dir, bool on);
   // Ends the quota, whatever limits it has. Requires: hasQuota(dir.ino).
   void remove(const Inode& dir);

@@ -37,8 +37,8 @@ class QuotaService {
   // directories, exceededOwners() for users and groups.
   [[nodiscard]] size_t exceeded() const;
   [[nodiscard]] size_t exceededOwners() const;
-  // One alert for each of these counts that is not 0. With an alert for each quota, users could
-  // displace the rest of the cluster's history.
+  // One alert for each of these counts that is not 0. If each quota had its own alert, users could
+  // cause so many alerts that all other events would be pushed out of the cluster's history.
   [[nodiscard]] std::vector<HistoryEvent> alerts() const;
 
  private:

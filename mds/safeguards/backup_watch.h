@@ -13,10 +13,10 @@ class BackupWatch {
   BackupWatch(Env& env, Proposer& proposer) : env_(env), proposer_(proposer) {}
 
   void useSettings(const Config& config);
-  // Call when a copy reports that it is up to date. If mds.backup_max_lag is not set, sets it to 15
-  // minutes.
+  // Call when `cairn mds backup --follow` reports that its copy of the metadata is up to date. If
+  // mds.backup_max_lag is not set, sets it to 15 minutes.
   Task<void> noteCopied();
-  // 0 if no copy has reported to this leader.
+  // The time of the last such report; 0 if this leader has received none.
   [[nodiscard]] WallNs copiedNs() const { return copiedNs_; }
   void judge(Health& out) const;
 

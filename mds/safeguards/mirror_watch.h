@@ -1,5 +1,9 @@
 // Notices mirrors that fail, lag or have no runner (README.md). It reads their ledgers, so it
 // covers both the sources and the targets in this cluster. One reactor thread.
+//   - A *ledger* is a file in /.transfers. Its xattrs hold a mirror's settings and progress.
+//   - The *runner* is the process `cairn mirror run`.
+//   - A *round* is one update of a mirror's target from its source.
+//   - A *relay* is a target that passes the rounds on to further targets.
 #pragma once
 
 #include "common/mirror/records.h"
@@ -23,7 +27,9 @@ class MirrorWatch {
  private:
   struct Watched {
     InodeId dir;
-    std::string target;  // its name; empty for the default one, and for the rounds that `dir` gets
+    // The name of a target of `dir`. Empty for the default target. Also empty if this entry watches
+    // the rounds that `dir` itself receives.
+    std::string target;
 
     [[nodiscard]] std::string subject() const;
     auto operator<=>(const Watched&) const = default;

@@ -15,7 +15,7 @@ namespace cairn::mds {
 
 class ClockWatch {
  public:
-  // Each side has its own alert, so that an administrator can ignore that of the clients.
+  // Each side has its own alert, so that an administrator can ignore the alert about the clients.
   enum class Side : uint8_t { kServers, kClients };
 
   // `reactor` must outlive this object. `host` is the leader's.

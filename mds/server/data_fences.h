@@ -1,6 +1,6 @@
-// A client may write data to the OSDs, and expire before it commits the write at the MDS. This
-// table tracks the files that may have changed in this way (Attr.dataFence in
-// common/schema/LEASES.md). The table is in memory only. One reactor thread.
+// A client may write data to the OSDs, and its session may expire before the client commits the
+// write at the MDS. This table tracks the files that may have changed in this way (Attr.dataFence
+// in common/schema/LEASES.md). The table is in memory only. One reactor thread.
 #pragma once
 
 #include <unordered_map>

@@ -298,8 +298,8 @@ class Leases {
 
   // Call when the session is marked as absent. Makes its read leases soft.
   void becameAbsent(SessionId session) { table_.softenAll(session); }
-  // Call periodically, before overdue(). Lets each stat(2) go on that waits only for sessions that
-  // are absent.
+  // Call periodically, before overdue(). If a stat(2) waits only for absent sessions (see
+  // Sessions), ends that wait. The stat(2) then gets the last committed attributes.
   void passAbsent(TimePoint now);
   // Returns the sessions to expire. A session is a candidate if it has an unanswered recall, or if
   // other sessions are waiting for its reclaim. A candidate is returned if one of these holds:

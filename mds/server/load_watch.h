@@ -22,7 +22,7 @@ class LoadWatch {
 
  private:
   struct Watch;
-  // Drops old reports, and ends the watch if no command polls any more.
+  // Drops old reports, and ends the watch if no `cairn top` polls any more.
   void expire();
 
   Env& env_;

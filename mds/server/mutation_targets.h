@@ -33,8 +33,9 @@ struct Changed {
 };
 Changed changedBy(schema::Mutation::Reader m);
 
-// Snapshots are read-only, and `.snap` is reserved in every directory. The state machine cannot
-// check this, because it may replay the log of an older release that had neither rule.
+// Checks two rules: snapshots are read-only, and the name `.snap` is reserved in every directory.
+// The state machine cannot check these rules, because it may replay the log of an older release
+// that had neither rule.
 Result<void> checkNotInView(schema::Mutation::Reader m);
 
 }  // namespace cairn::mds

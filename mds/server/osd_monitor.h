@@ -125,7 +125,8 @@ class OsdMonitor {
   [[nodiscard]] size_t upCount() const;
   // The last time at which check() found a group that accepts no writes. If check() has never found
   // such a group, returns the time of start(). Groups without any in-sync member are ignored.
-  // The time also advances while a cloud OSD reports that its bucket fails, but must keep serving.
+  // A heartbeat also advances the time if a cloud OSD reports a failing bucket, and that OSD is not
+  // allowed to rest (unfit_osds.h).
   [[nodiscard]] TimePoint writableSince() const { return writableSince_; }
   // The activity reported by the OSDs that are up.
   [[nodiscard]] std::map<OsdId, Activity> activities() const;

@@ -1,5 +1,6 @@
-// The leader's position in its pass over all dentries, which records the parents of old files
-// (mds/ops/fill_parents.cc). Kept in memory only. One thread.
+// Older releases stored files without their parent directories. The leader makes one pass over all
+// dentries to record these parents (mds/ops/fill_parents.cc). This class holds the position of that
+// pass. Kept in memory only. One thread.
 #pragma once
 
 #include <map>

@@ -34,7 +34,7 @@ class Queries {
   Result<OutMessage> chunks(schema::Chunks::Reader args);
   Result<OutMessage> chunkList(schema::ChunkListPlace::Reader after);
   // kNotDirectory if the path goes through a non-directory. Symbolic links are not followed.
-  // If a directory on the path is `stale`, returns that directory instead.
+  // If `stale` returns true for a directory on the path, the walk stops and returns that directory.
   Result<Inode> resolve(std::string_view path, const std::function<bool(InodeId)>& stale);
   // The reply to an open or lease request: the attributes and the start of the chunk map.
   Result<OutMessage> entry(const Inode& inode, Grants& grants, LeaseMode wanted = LeaseMode::kRead,

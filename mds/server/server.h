@@ -301,7 +301,7 @@ class Server final : public RpcHandler {
   void forgetSession(RpcPeer& peer);
   Caller& callerOf(RpcPeer& peer) { return peerAt_.at(&peer)->caller; }
   void passSilent(TimePoint now);
-  // Errors: kBusy if a client that writes below `dir` is in an outage.
+  // Errors: kBusy if a client with a write lease below `dir` is silent, but may come back.
   Result<void> checkWritersInContact(InodeId dir);
   std::vector<SessionId> toExpire();
   void applied(schema::Command::Reader command, const Applied& result);

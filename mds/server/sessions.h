@@ -36,7 +36,7 @@ class Sessions {
   };
   // Each of these times counts from a session's last request.
   struct Patience {
-    Duration silence = {};  // then the client has stopped trusting its leases
+    Duration silence = {};  // after this time, the client has stopped trusting its leases
     Duration grace = {};    // the setting mds.outage_grace
     Duration outage = {};   // the setting mds.outage_timeout
   };
@@ -113,7 +113,9 @@ class Sessions {
   void setLapses(SessionId id, bool lapses) {
     if (auto it = sessions_.find(id); it != sessions_.end()) it->second.lapses = lapses;
   }
-  // Marks a silent session as absent. False if it is absent already, or if its client is too old.
+  // Marks a silent session as absent. Returns false and does nothing if the session is absent
+  // already, or has not reclaimed yet. The same holds if the client runs an older release, so that
+  // State::lapses is false.
   bool markAbsent(SessionId id, bool cutOff);
   [[nodiscard]] bool absent(SessionId id) const {
     const State* s = find(id);
@@ -121,7 +123,8 @@ class Sessions {
   }
   // True if the session is absent, and other sessions must still wait for its files and locks.
   [[nodiscard]] bool spared(SessionId id, TimePoint now) const;
-  // True if the session has missed keepalives, so that it may be in an outage too.
+  // True if State::lapses is set, and the session has been silent for over half of
+  // Patience::silence. Such a session has missed keepalives, and may be cut off from the MDS.
   [[nodiscard]] bool fading(SessionId id, TimePoint now) const;
   // Sessions that have been silent for more than `longerThan`.
   [[nodiscard]] std::vector<SessionId> silent(TimePoint now, Duration longerThan) const;
@@ -171,7 +174,9 @@ class Sessions {
  private:
   const Duration timeout_;
   std::map<SessionId, State> sessions_;
-  // For each recent outage of a session: when it began, and until when it spares other sessions.
+  // One entry for each session that has recently returned from an outage. The key is the time at
+  // which the session fell silent. Other sessions that fell silent at about that time probably
+  // return soon too. The value is the time until which those sessions are spared().
   std::map<TimePoint, TimePoint> returns_;
   std::set<SessionId> unreclaimed_;          // a subset of `sessions_`
   std::set<SessionId> unreclaimedBatchers_;  // a subset of `unreclaimed_`

@@ -5,8 +5,9 @@
 
 namespace cairn::mds {
 
-// Lets the reactor read its sockets. A loop that calls plain yield() runs many times before the
-// reactor reads one. Any `rest` above 0 has that effect; a loop of short steps needs a short rest.
+// Sleeps for `rest`, so that the reactor reads its sockets. Plain yield() is not enough: a loop
+// that calls yield() runs many times before the reactor reads a socket. Any `rest` above 0 lets the
+// reactor read. If the loop's steps are short, pass a short `rest`.
 inline auto yieldToNetwork(Reactor& reactor, Duration rest = 100us) {
   return sleepFor(reactor, rest);
 }

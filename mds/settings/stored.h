@@ -8,7 +8,8 @@
 
 namespace cairn::mds {
 
-// At most one field is set. None: all daemons.
+// The daemons to which a value applies. At most one field is set. If no field is set, the value
+// applies to all daemons.
 struct SettingScope {
   OsdId osd = {};
   std::string host = {}, deviceClass = {};
@@ -33,7 +34,8 @@ using StoredSettings = std::vector<StoredSetting>;
 
 SettingValues valuesForMds(const StoredSettings& all);
 SettingValues valuesForOsd(const StoredSettings& all, const OsdEntry& osd);
-// The host of a scope is a shell pattern here. An exact name wins, and then the longest pattern.
+// For mounts, SettingScope::host is a shell pattern. If several values of one setting match `host`,
+// the value with the exact host name wins. Otherwise the value with the longest pattern wins.
 SettingValues valuesForMount(const StoredSettings& all, const std::string& host);
 
 class Txn;

@@ -1,5 +1,5 @@
-// Identifies a state of the database by its last command. The index alone would not do: after a
-// restore, other commands get the same indices.
+// Identifies a state of the database by its last command. The command's index alone is not enough:
+// after a restore, other commands get the same indices.
 #pragma once
 
 #include "common/base/ids.h"

@@ -36,7 +36,8 @@ class TierService {
   // A sentence if rules exist, tiering is not paused, and no cairn-tierd has reported for a minute.
   // Otherwise empty.
   [[nodiscard]] std::string whyStopped() const;
-  // True while the daemons may still be looking for this new leader.
+  // True during this leader's first minute, until a cairn-tierd reports. The daemons may still be
+  // looking for the new leader during that time.
   [[nodiscard]] bool awaitsDaemons() const;
   void listDaemons(schema::StatusReply::Builder status) const;
   void steer(schema::Command::Builder command, InodeId above = {}) {

@@ -23,8 +23,9 @@ struct TreeSums {
 
 class TotalsMemo {
  public:
-  // Each count begins a new epoch. A change is stamped with the newest epoch. So a stamp below a
-  // count's epoch shows that there was no change since that count began.
+  // Each count of a tree (TreeCount) begins a new epoch. When a directory changes, the memo stamps
+  // it with the newest epoch. So if a directory's stamp is below a count's epoch, the directory has
+  // not changed since that count began.
   using Epoch = uint64_t;
 
   // A directory and its files, without the contents of its subdirectories.

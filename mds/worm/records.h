@@ -37,10 +37,10 @@ class WormRecords {
   Result<InodeId> nextQueue(InodeId after);
   // The earliest entries of `top` that are due in [fromNs, toNs].
   Result<std::vector<WormEntry>> entries(InodeId top, int64_t fromNs, int64_t toNs, size_t limit);
-  // The directories from each name of the file up to its write-once directory. If the MDS cannot
-  // find all hard links of the file, it assumes that the missing links are in `dir`. The result is
-  // empty if the file must not be sealed: it has no name, or it is a working file of one of Cairn's
-  // programs.
+  // For each name of the file, returns the directories from the name's parent up to the file's
+  // write-once directory. If the MDS cannot find all hard links of the file, it assumes that the
+  // missing links are in `dir`. The result is empty if the file must not be sealed: it has no name,
+  // or it is a working file of one of Cairn's programs.
   Result<std::vector<InodeId>> directoriesAbove(const Inode& file, InodeId dir);
 
   // Call these only inside a command.

@@ -12,7 +12,8 @@ class Sealer {
  public:
   // The references must outlive this object. The sealer skips a file if a lease holder has been
   // silent for longer than `patience`. Otherwise it recalls the leases, and waits at most
-  // `patience` for them. Requires: a session survives a silence of 2 * `patience`.
+  // `patience` for them. Requires: the MDS does not expire a session that has been silent for only
+  // 2 * `patience`.
   Sealer(Env& env, StateMachine& state, Proposer& proposer, Leases& leases, Duration patience);
 
   // Works until `stopped` is set. Seals nothing while `paused` returns true.
