@@ -87,7 +87,7 @@ def objects_are_files() -> None:
     s3.delete_object(Bucket="files", Key="empty")
     os.makedirs(f"{top}/table/year")
     write(f"{top}/table/year/f", b"")
-    for names in (["table/year/", "table/"], ["table/year/f"]):
+    for names in (["table/year/", "table/", "elsewhere"], ["table/year/f"]):
         s3.delete_objects(Bucket="files", Delete={"Objects": [{"Key": k} for k in names]})
     check(os.path.isdir(f"{top}/table/year"), "a directory from a mount stays if a client only clears the markers above a file")
     for name in "fg":

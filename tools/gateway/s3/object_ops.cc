@@ -220,6 +220,14 @@ Task<Outcome<Version>> removeAndNotify(Call& call, std::string key, std::string 
   co_return version;
 }
 
+// PyArrow deletes a tree by naming its files and directories in any order. Hadoop names only
+// directories, the parents of each file that it has written; these must stay.
+bool namesFileBelow(const Deletions& asked, std::string_view key) {
+  return key.ends_with('/') && std::ranges::any_of(asked.entries, [key](const auto& other) {
+           return other.key.starts_with(key) && !other.key.ends_with('/');
+         });
+}
+
 Task<Outcome<Version>> removeListed(Call& call, const Deletions::Entry& entry, bool onceEmpty) {
   CO_TRY(call.rights.check(call.named, "DeleteObject", entry.key, !entry.version.empty()));
   if (!entry.etag.empty() && entry.etag != "*")
@@ -361,17 +369,13 @@ Task<Outcome<void>> deleteObjects(Call& call) {
   constexpr size_t kAtOnce = 32;  // concurrent changes share the flushes of the MDS's log
   auto asked = parseDeletions(call.body);
   CO_TRY(asked);
-  // PyArrow deletes a tree by naming its files and directories in any order. Hadoop names only
-  // directories, the parents of each file that it has written; these must stay.
-  const bool withFiles = std::ranges::any_of(
-      asked->entries, [](const Deletions::Entry& entry) { return !entry.key.ends_with('/'); });
   Xml xml("DeleteResult");
   for (std::span rest = asked->entries; !rest.empty();) {
     const auto batch = rest.first(std::min(rest.size(), kAtOnce));
     rest = rest.subspan(batch.size());
     std::vector<Task<Outcome<Version>>> running;
     for (const Deletions::Entry& entry : batch)
-      running.push_back(removeListed(call, entry, withFiles));
+      running.push_back(removeListed(call, entry, namesFileBelow(*asked, entry.key)));
     const auto results = co_await whenAll(call.store.env.reactor, std::move(running));
     for (size_t i = 0; i < batch.size(); ++i) {
       if (results[i] && asked->quiet) continue;
