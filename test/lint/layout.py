@@ -14,10 +14,14 @@ TOP_LEVEL = {
 }
 NAME = re.compile(r"[a-z0-9]+(_[a-z0-9]+)*")
 MAX_COLUMNS = 100
+MAX_PROSE_COLUMNS = 120
 MAX_LINES = 1000
 UNFINISHED = re.compile(r"\b(TODO|FIXME|XXX|HACK)\b")
 CODE = (".h", ".cc")
 SCRIPTS = (".py", ".sh", ".build", ".capnp", ".md", ".txt", ".service", ".conf")
+MANUALS = (".1", ".3", ".5", ".7", ".8")
+EXAMPLE_EDGE = re.compile(r"\s*```|\.(nf|fi|EX|EE|TS|TE)$")
+NOT_PROSE = re.compile(r"\s*\||\.")  # a row of a table, or a macro
 
 
 def tracked():
@@ -62,6 +66,15 @@ def check_code(path, text):
         yield f"{path}: {len(lines)} lines, and its opening does not say why"
 
 
+def check_prose(path, text):
+    in_example = False
+    for number, line in enumerate(text.split("\n"), 1):
+        if EXAMPLE_EDGE.match(line):
+            in_example = not in_example
+        elif len(line) > MAX_PROSE_COLUMNS and not in_example and not NOT_PROSE.match(line):
+            yield f"{path}:{number}: {len(line)} columns of prose, more than {MAX_PROSE_COLUMNS}"
+
+
 def check_mirror(path, folder_exists):
     """test/unit/mds/ops/rename_test.cc tests mds/ops/."""
     folder = path.parent.relative_to("test/unit")
@@ -81,4 +94,6 @@ for path in tree.files(*CODE, *SCRIPTS):
         problems += check_code(path, text)
     if path.match("test/unit/**/*_test.cc"):
         problems += check_mirror(path, lambda f: (tree.ROOT / f).is_dir())
+for path in [*tree.files(".md", *MANUALS), *sorted(name for name in TOP_LEVEL if name.endswith(".md"))]:
+    problems += check_prose(path, tree.text(path))
 tree.finish(problems, f"{count} files are laid out as agreed")
