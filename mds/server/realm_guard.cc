@@ -1,6 +1,7 @@
 // A request that is not listed here is refused.
 #include "mds/server/realm_guard.h"
 
+#include "mds/quota/table.h"
 #include "mds/state/versions.h"
 
 namespace cairn::mds {

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "osd/store/blob.h"
+
 namespace cairn::osd {
 
 namespace {

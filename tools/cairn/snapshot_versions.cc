@@ -2,6 +2,7 @@
 // so it needs no key, and shows only the files that the user can reach.
 #include <sys/stat.h>
 
+#include <CLI/CLI.hpp>
 #include <filesystem>
 #include <iostream>
 

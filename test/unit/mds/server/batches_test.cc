@@ -110,7 +110,7 @@ TEST_CASE_FIXTURE(BatchRig, "a directory that is delegated again does not starve
 
 // A file with more names than its inode records counts as part of every snapshot.
 TEST_CASE_FIXTURE(BatchRig, "a snapshot recalls a file to which a batch gives one name too many") {
-  for (size_t i = 1; i < Inode::kMaxLinkDirs; ++i)
+  for (size_t i = 1; i < mds::Inode::kMaxLinkDirs; ++i)
     REQUIRE(holder.mutate(changes::link(file, kRootInode, std::to_string(i))).code() == Errc::kOk);
   const InodeId dir = inoOf(holder.makeDirectory(kRootInode, "d"));
   const Change take = changes::makeDirectory(inView(kListView, dir), "s");

@@ -24,7 +24,7 @@ struct Watched : Rig {
     return got.reply().getKeepalive().getWantsLoad();
   }
   Client client{world};
-  Peer admin{world, "admin", {Role::ADMIN, {}, 0}};
+  Peer admin{world, "admin", {schema::Hello::Role::ADMIN, {}, 0}};
   std::optional<Got> last;
 };
 
