@@ -279,6 +279,10 @@ constexpr Setting kNbd[] = {
     {"nbd.file", "The file that is served, as a path in the cluster: /.volumes/NAME for a volume.",
      Unit::kText, ""},
     {"nbd.name", "Name of the export. Unset: the last part of nbd.file.", Unit::kText, ""},
+    {"nbd.protocol",
+     "How clients reach the volume. With vhost-user, one QEMU on this machine shares its guest's "
+     "memory with the daemon, which is faster.",
+     Unit::kChoice, "nbd", 0, 0, "nbd|vhost-user"},
     {"nbd.socket",
      "Unix socket on which clients are served. Not used when the service manager hands over a "
      "socket.",

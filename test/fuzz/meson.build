@@ -12,6 +12,7 @@ foreach name, parser : {
   'stream_fuzz': declare_dependency(sources: files('../../tools/cairn/transfer/stream.cc',
     '../../tools/cairn/transfer/resume_point.cc'), dependencies: dep_xxhash),
   'timeseries_fuzz': dep_gateway,
+  'virtqueue_fuzz': dep_nbd,
 }
   executable(name, name + '.cc', include_directories: root_inc, dependencies: [parser, dep_common],
     cpp_args: '-fsanitize=fuzzer', link_args: '-fsanitize=fuzzer', build_by_default: false)

@@ -39,7 +39,7 @@ constexpr int kDetachSec = 60;
 struct ExportCommand {
   Target target;
   std::string what, socket, listen, tlsPsk, tlsCertificates;
-  bool readOnly = false, shared = false;
+  bool readOnly = false, shared = false, vhost = false;
   LimitFlags limits;
 };
 
@@ -210,6 +210,7 @@ Result<void> writeConfig(const Exported& e, const ExportCommand& o,
   if (!o.tlsPsk.empty()) text += "tls_psk = " + quoted(normalPath(o.tlsPsk)) + "\n";
   if (!o.tlsCertificates.empty())
     text += "tls_certificates = " + quoted(normalPath(o.tlsCertificates)) + "\n";
+  if (o.vhost) text += "protocol = \"vhost-user\"\n";
   if (o.readOnly) text += "read_only = true\n";
   if (o.shared) text += "shared = true\n";
   for (const auto& [key, limit] : {std::pair{"read_limit", limits.readBytesPerSec},
@@ -264,9 +265,11 @@ Result<void> exportIt(const ExportCommand& o) {
   auto lock = EmbeddedLock::take(e->base);
   TRY(lock);
   const bool running = e->process().running().has_value();
-  const bool otherOptions = !o.socket.empty() || !o.listen.empty() || o.readOnly;
+  const auto stored = Config::load(nbdSettings(), e->config());
+  const bool toVhost = o.vhost && !(stored && stored->text("nbd.protocol") == "vhost-user");
+  const bool otherOptions = !o.socket.empty() || !o.listen.empty() || o.readOnly || toVhost;
   bool otherwise = otherOptions || o.shared;
-  if (const auto stored = Config::load(nbdSettings(), e->config())) {
+  if (stored) {
     TRY(checkSameFile(*e, *stored));
     // The migration may have ended since, and the guest may run on the other machine.
     const bool wasShared = stored->boolean("nbd.shared");
@@ -352,7 +355,8 @@ Result<void> stopExports(const Embedded& cluster) {
 void addExportCommands(CLI::App& volume, int& exitCode) {
   auto e = std::make_shared<ExportCommand>();
   auto* c = volume.add_subcommand(
-      "export", "Serve a volume on this machine; prints its NBD URI, and how clients attach it");
+      "export",
+      "Serve a volume on this machine; prints its NBD URI or socket, and how clients attach it");
   addTargetOptions(*c, e->target);
   c->add_option("NAME", e->what, "The volume, or the path of any other file")->required();
   auto* socket =
@@ -378,6 +382,9 @@ void addExportCommands(CLI::App& volume, int& exitCode) {
       ->check(named)
       ->needs(listen)
       ->excludes(psk);
+  c->add_flag("--vhost", e->vhost,
+              "Serve one QEMU on this machine through shared memory (vhost-user) instead of NBD")
+      ->excludes(listen);
   c->add_flag("--read-only", e->readOnly, "Clients cannot change the volume");
   c->add_flag("--shared", e->shared,
               "Other machines may attach the volume too, for a live migration");

@@ -100,14 +100,37 @@ Result<Use> useOf(const std::string& name, const Config& config) {
   return overTcp(name, at);
 }
 
+// QEMU's ids and node names begin with a letter, and node names have at most 31 characters.
+std::string qemuName(const std::string& name) {
+  const bool fits = name.size() <= 31 && std::isalpha(static_cast<unsigned char>(name[0])) != 0;
+  return fits ? name : "disk0";
+}
+
+void printVhostUse(const std::string& name, const std::string& socket) {
+  const std::string id = qemuName(name);
+  std::cout << socket << "\nQEMU:    -chardev socket,id=" << id << ",path=" << qemuValue(socket)
+            << ",reconnect=1 -device vhost-user-blk-pci,chardev=" << id
+            << "\n  and once for the guest, with the size of -m: -object "
+               "memory-backend-memfd,id=ram,share=on,size=SIZE -machine memory-backend=ram\n"
+            << "  From QEMU 9.2 on, write reconnect-ms=1000 instead of reconnect=1.\n"
+            << "libvirt: <disk type='vhostuser' device='disk'><driver name='qemu' type='raw'/>"
+               "<source type='unix' path='"
+            << socket
+            << "'><reconnect enabled='yes' timeout='1'/></source><target dev='vda' bus='virtio'/>"
+               "</disk>\n  and once inside <domain>: <memoryBacking><source type='memfd'/>"
+               "<access mode='shared'/></memoryBacking>\n";
+}
+
 }  // namespace
 
 Result<void> printUse(const std::string& name, const Config& config) {
+  if (config.text("nbd.protocol") == "vhost-user") {
+    printVhostUse(name, config.text("nbd.socket"));
+    return {};
+  }
   const auto use = useOf(name, config);
   TRY(use);
-  // QEMU's node names begin with a letter, and have at most 31 characters.
-  const bool fits = name.size() <= 31 && std::isalpha(static_cast<unsigned char>(name[0])) != 0;
-  const std::string node = fits ? name : "disk0";
+  const std::string node = qemuName(name);
   const std::string blockdev = "driver=nbd,node-name=" + node + ",export=" + name + "," +
                                use->qemuServer + ",reconnect-delay=3600,discard=unmap";
   const std::string device = "virtio-blk-pci,drive=" + node;

@@ -46,6 +46,16 @@ Result<VolumeOptions> volumeOptions(const Config& config) {
   return o;
 }
 
+Result<Protocol> protocolOf(const Config& config, const Door& door, bool tls) {
+  if (config.text("nbd.protocol") == "nbd") return Protocol::kNbd;
+  if (tls || door.address())
+    return fail(Errc::kInvalid,
+                "nbd.protocol = vhost-user: it shares memory, so it needs a Unix socket without "
+                "TLS; set nbd.socket, and neither nbd.listen nor nbd.tls_psk or "
+                "nbd.tls_certificates");
+  return Protocol::kVhostUser;
+}
+
 Task<Result<int>> serve(Daemon& daemon, bool takeOver) {
   const Config& config = daemon.config();
   auto options = volumeOptions(config);
@@ -57,6 +67,8 @@ Task<Result<int>> serve(Daemon& daemon, bool takeOver) {
   auto door =
       Door::open(static_cast<UringNetwork&>(daemon.env().network), config, tls->has_value());
   CO_TRY(door);
+  const auto protocol = protocolOf(config, **door, tls->has_value());
+  CO_TRY(protocol);
   // Only an inherited socket gets here. Its unit may limit the peers, which this daemon cannot see.
   if (!*tls && (*door)->reachable())
     daemon.env().log.warning("every machine that reaches the socket can read and write the volume",
@@ -66,7 +78,7 @@ Task<Result<int>> serve(Daemon& daemon, bool takeOver) {
   const std::string name =
       config.isSet("nbd.name") ? config.text("nbd.name") : file.substr(file.rfind('/') + 1);
   if (*tls && (*door)->address()) options->uri = tlsUri(*(*door)->address(), name);
-  Server server(daemon.env(), *options, name, (*door)->listener(), std::move(*tls),
+  Server server(daemon.env(), *options, name, (*door)->listener(), *protocol, std::move(*tls),
                 daemon.stopping());
   daemon.setHealth([&server] { return server.health(); });
   Result<void> shown;
@@ -94,7 +106,8 @@ int main(int argc, char** argv) {
   using namespace cairn;
   DaemonSpec spec;
   spec.program = "cairn-nbd";
-  spec.description = "Serves one file of a Cairn cluster as a block device, over NBD.";
+  spec.description =
+      "Serves one file of a Cairn cluster as a block device, over NBD or vhost-user.";
   spec.section = "nbd";
   spec.settings = nbdSettings();
   bool takeOver = false;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/logging/log.h"
+#include "tools/nbd/vhost/hypervisor.h"
 
 namespace cairn::nbd {
 
@@ -14,11 +15,12 @@ constexpr Duration kPatience = 30s;
 }  // namespace
 
 Server::Server(Env& env, VolumeOptions options, std::string name, Listener& listener,
-               std::optional<tls::Acceptor> tls, Event& stopping)
+               Protocol protocol, std::optional<tls::Acceptor> tls, Event& stopping)
     : env_(env),
       options_(std::move(options)),
       name_(std::move(name)),
       listener_(listener),
+      protocol_(protocol),
       stopping_(stopping),
       news_(env.reactor),
       scope_(env.reactor) {
@@ -34,6 +36,8 @@ Task<void> Server::awaitStop() {
 
 Task<Result<void>> Server::run(std::function<void()> onReady) {
   scope_.spawn(awaitStop());
+  // QEMU freezes its guest from the moment it connects until it is answered.
+  if (protocol_ == Protocol::kVhostUser) scope_.spawn(acceptClients());
   Result<void> outcome;
   std::string waitsFor;  // the reason that was logged last
   for (bool first = true; outcome && !stopping_.isSet();) {
@@ -55,12 +59,13 @@ Task<Result<void>> Server::run(std::function<void()> onReady) {
     volume_ = std::move(*volume);
     options_.takeOver = false;  // applies only to the first attach
     if (std::exchange(first, false)) {
-      scope_.spawn(acceptClients());
+      if (protocol_ == Protocol::kNbd) scope_.spawn(acceptClients());
       onReady();
     }
     outcome = co_await serveVolume();
   }
   stopping_.set();
+  if (hypervisor_ != nullptr) hypervisor_->shutdown();
   co_await scope_.join();
   co_return outcome;
 }
@@ -79,6 +84,7 @@ Task<Result<void>> Server::serveVolume() {
   volume_->liftLimits();
   if (volume_->lost()) env_.log.warning("the session was lost: the volume is attached again");
   for (Connection* c : clients_) volume_->lost() ? c->shutdown() : c->finish();
+  if (borrower_ != nullptr) borrower_->pause();
   Event none(env_.reactor);
   TaskScope watch(env_.reactor);
   watch.spawn(awaitNone(none));
@@ -97,7 +103,7 @@ Task<Result<void>> Server::serveVolume() {
 }
 
 Task<void> Server::awaitNone(Event& none) {
-  while (!clients_.empty()) co_await news_.wait();
+  while (!clients_.empty() || borrower_ != nullptr) co_await news_.wait();
   none.set();
 }
 
@@ -128,6 +134,7 @@ Task<void> Server::acceptClients() {
 }
 
 Task<void> Server::admit(std::unique_ptr<Stream> stream) {
+  if (protocol_ == Protocol::kVhostUser) co_return co_await serveHypervisor(*stream);
   if (!gate_) co_return co_await serve(*stream, nullptr);
   const auto secured = co_await gate_->admit(std::move(stream));
   if (!secured) co_return;
@@ -152,6 +159,47 @@ Task<void> Server::serve(Stream& stream, const Secured* secured) {
   }
   --streams_;
   news_.fire();
+}
+
+Task<void> Server::serveHypervisor(Stream& stream) {
+  // The writes of the last guest must end before those of the next one begin.
+  while (hypervisor_ != nullptr && hypervisor_->gone()) {
+    hypervisor_->shutdown();
+    co_await news_.wait();
+  }
+  if (stopping_.isSet()) co_return;
+  if (hypervisor_ != nullptr) {
+    env_.log.warning("a client was refused", {{"reason", "another hypervisor is connected"}});
+    co_return;
+  }
+  vhost::Disk disk(env_, name_, options_.readOnly);
+  vhost::Hypervisor hypervisor(env_, stream, disk);
+  hypervisor_ = &hypervisor;
+  TaskScope lending(env_.reactor);
+  lending.spawn(lendVolume(disk));
+  co_await hypervisor.run();
+  news_.fire();
+  co_await lending.join();
+  co_await disk.join();
+  hypervisor_ = nullptr;
+  news_.fire();
+}
+
+Task<void> Server::lendVolume(vhost::Disk& disk) {
+  while (!disk.ended()) {
+    if (!attached_ || volume_->lost()) {
+      co_await news_.wait();
+      continue;
+    }
+    borrower_ = &disk;
+    const auto served = co_await disk.serve(*volume_);
+    if (!served && !volume_->lost()) {
+      env_.log.error("a hypervisor was disconnected", {{"reason", served.error().text()}});
+      hypervisor_->shutdown();
+    }
+    borrower_ = nullptr;
+    news_.fire();
+  }
 }
 
 }  // namespace cairn::nbd

@@ -1,7 +1,8 @@
-// Serves one volume to the NBD clients that connect to a listening socket. The server first
-// *attaches* the volume: it opens and locks the volume's file. If the session with the MDS is lost,
-// the server closes the clients' connections, and attaches the volume again in a new session. A
-// client that connects meanwhile has to wait.
+// Serves one volume to the clients of a listening socket: NBD clients, or one hypervisor that
+// speaks vhost-user. The server first *attaches* the volume: it opens and locks the volume's file.
+// If the session with the MDS is lost, the server closes the NBD connections, and attaches the
+// volume again in a new session. New clients, and the requests of a hypervisor's guest, wait
+// meanwhile.
 // One reactor thread. All references passed to the server must outlive it.
 #pragma once
 
@@ -14,10 +15,17 @@
 
 namespace cairn::nbd {
 
+namespace vhost {
+class Disk;
+class Hypervisor;
+}  // namespace vhost
+
+enum class Protocol : uint8_t { kNbd, kVhostUser };
+
 class Server {
  public:
-  // `name`: the name of the export. With `tls`, every client must use TLS.
-  Server(Env& env, VolumeOptions options, std::string name, Listener& listener,
+  // `name`: the name of the export. With `tls`, every client must use TLS; it needs kNbd.
+  Server(Env& env, VolumeOptions options, std::string name, Listener& listener, Protocol protocol,
          std::optional<tls::Acceptor> tls, Event& stopping);
   Server(const Server&) = delete;
   Server& operator=(const Server&) = delete;
@@ -35,6 +43,8 @@ class Server {
   Task<void> acceptClients();
   Task<void> admit(std::unique_ptr<Stream> stream);
   Task<void> serve(Stream& stream, const Secured* secured);
+  Task<void> serveHypervisor(Stream& stream);
+  Task<void> lendVolume(vhost::Disk& disk);
   Task<void> awaitNone(Event& none);
   Task<void> endGone(const Connection& newcomer);
 
@@ -42,14 +52,17 @@ class Server {
   VolumeOptions options_;
   const std::string name_;
   Listener& listener_;
+  const Protocol protocol_;
   std::optional<Gate> gate_;
   Event& stopping_;
   std::unique_ptr<Volume> volume_;
   bool attached_ = false;  // true while the volume is attached; only then are clients served
   std::list<Connection*> clients_;
   size_t streams_ = 0;
-  Pulse news_;             // signals a change of the fields above, or of `stopping`
-  uint64_t arrivals_ = 0;  // how many clients have completed the negotiation so far
+  vhost::Hypervisor* hypervisor_ = nullptr;
+  vhost::Disk* borrower_ = nullptr;  // the hypervisor's disk, while it uses the volume
+  Pulse news_;                       // signals a change of the fields above, or of `stopping`
+  uint64_t arrivals_ = 0;            // how many clients have completed the negotiation so far
   TaskScope scope_;
 };
 

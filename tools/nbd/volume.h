@@ -1,10 +1,10 @@
 // Presents a file of the cluster as a disk attached to one host. A Volume has its own session and a
-// lock on the file, and translates NBD requests into file operations. One reactor thread.
+// lock on the file, and translates block requests into file operations. One reactor thread.
 //
 // Durability: when write() completes, the data is on every in-sync copy. So flush() has nothing to
 // write, and no acknowledged write is lost if cairn-nbd is killed.
 //
-// Order: while a request changes data, the caller must hold a lock on the request's byte range.
+// Order: while an NBD request changes data, the caller must hold a lock on its byte range.
 // order() provides these locks. The caller must take them in the order in which it received the
 // requests. So if an NBD client resends a request that is still running, the resent request waits
 // until the original has ended.
