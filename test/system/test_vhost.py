@@ -2,6 +2,7 @@
 """Volumes over vhost-user, with a real QEMU: every request of the guest finishes exactly once, and with the right data."""
 import os
 import signal
+import socket
 import struct
 import subprocess
 
@@ -79,7 +80,9 @@ with Cluster("vhost", osds=1, replicas=1, osd_size="512MiB", settings=SHORT_LEAS
     say("a guest and the mount see the same bytes")
     c.admin("volume", "create", "vm1", "100MiB")
     printed = c.admin("volume", "export", "vm1", "--vhost", "--shared")
-    guest = Driver(printed).reset()
+    with socket.socket(socket.AF_UNIX) as silent:  # like an NBD client; it must not keep the guest out
+        silent.connect(printed.splitlines()[0])
+        guest = Driver(printed).reset()
     check(guest.size() == 100 * MIB, "the disk has the volume's size")
     data = os.urandom(9 * MIB + 512)
     check(guest.run(WRITE, 60 * MIB + 512, data) == OK and guest.run(FLUSH) == OK, "a long, unaligned write succeeds")

@@ -163,7 +163,7 @@ Task<void> Server::serve(Stream& stream, const Secured* secured) {
 
 Task<void> Server::serveHypervisor(Stream& stream) {
   // The writes of the last guest must end before those of the next one begin.
-  while (hypervisor_ != nullptr && hypervisor_->gone()) {
+  while (hypervisor_ != nullptr && hypervisor_->idle()) {
     hypervisor_->shutdown();
     co_await news_.wait();
   }

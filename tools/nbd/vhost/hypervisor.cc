@@ -4,6 +4,7 @@
 
 #include "common/logging/log.h"
 #include "common/net/stream_socket.h"
+#include "tools/nbd/deadline.h"
 
 namespace cairn::nbd::vhost {
 
@@ -30,7 +31,11 @@ Hypervisor::Reply Hypervisor::replyWith(const T& value, SharedFd fd) {
 }
 
 Hypervisor::Hypervisor(Env& env, Stream& stream, Disk& disk)
-    : env_(env), reactor_(dynamic_cast<UringReactor&>(env.reactor)), stream_(stream), disk_(disk) {}
+    : env_(env),
+      reactor_(dynamic_cast<UringReactor&>(env.reactor)),
+      stream_(stream),
+      disk_(disk),
+      spoke_(env.reactor) {}
 
 void Hypervisor::shutdown() {
   disk_.end();
@@ -43,6 +48,7 @@ Task<void> Hypervisor::run() {
   };
   TaskScope watch(env_.reactor);
   watch.spawn(awaitHangUp());
+  watch.spawn(warnIfSilent());
   const auto ended = co_await answerAll();
   if (!ended && ended.error().code != Errc::kUnavailable)
     env_.log.warning("a hypervisor was disconnected", {{"reason", ended.error().message}});
@@ -57,10 +63,18 @@ Task<void> Hypervisor::awaitHangUp() {
   shutdown();
 }
 
+// The connection stays: QEMU connects before it allocates the guest's memory, which can take long.
+Task<void> Hypervisor::warnIfSilent() {
+  if (!co_await spoke_.waitFor(kNegotiateWithin))
+    env_.log.warning("a client is silent",
+                     {{"remedy", "if it is an NBD client, export the volume without vhost-user"}});
+}
+
 Task<Result<void>> Hypervisor::answerAll() {
   const int socket = socketOf(stream_);
   while (true) {
     const auto message = co_await receiveMessage(reactor_, socket);
+    spoke_.set();
     if (disk_.ended()) co_return Result<void>{};
     CO_TRY(message);
     const Header& header = message->header;

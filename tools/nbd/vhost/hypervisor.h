@@ -19,7 +19,8 @@ class Hypervisor {
   // Answers messages until the connection ends, and then ends the Disk.
   Task<void> run();
   void shutdown();
-  [[nodiscard]] bool gone() const { return disk_.ended() || stream_.peerGone(); }
+  // True if the peer has left, or has sent no message yet. It may then make way for a newcomer.
+  [[nodiscard]] bool idle() const { return !spoke_.isSet() || disk_.ended() || stream_.peerGone(); }
 
  private:
   // The reply to a message that has one of its own.
@@ -31,6 +32,7 @@ class Hypervisor {
   static Reply replyWith(const T& value, SharedFd fd = nullptr);
 
   Task<void> awaitHangUp();
+  Task<void> warnIfSilent();
   Task<Result<void>> answerAll();
   Task<Result<Reply>> answer(const Message& message);
   Result<Reply> answerAtOnce(const Message& message);
@@ -46,6 +48,7 @@ class Hypervisor {
   UringReactor& reactor_;
   Stream& stream_;
   Disk& disk_;
+  Event spoke_;  // a message has come, or the connection has ended
   uint64_t features_ = 0;
   std::map<uint32_t, QueueLayout> layouts_;
   SharedFd backChannel_;  // for messages to the hypervisor
