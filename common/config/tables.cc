@@ -287,6 +287,10 @@ constexpr Setting kNbd[] = {
      "Unix socket on which clients are served. Not used when the service manager hands over a "
      "socket.",
      Unit::kPath, ""},
+    {"nbd.socket_group",
+     "Group whose members may use nbd.socket too, such as that of libvirt's QEMU. They can then "
+     "read and write the volume. Unset: only the daemon's user may.",
+     Unit::kText, ""},
     {"nbd.listen",
      "Address and port where clients are served instead of on the socket. Without TLS it must be a "
      "loopback address, and every user of the machine can read and write the volume.",

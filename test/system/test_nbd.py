@@ -103,7 +103,9 @@ with Cluster("nbd", osds=3, replicas=2) as c:
     small = [cairn, "volume", "export", "small", *here]
     check("not a socket" in refused([*small, "--socket", precious]) and sh(["cat", precious]) == "precious", "a file stays")
     check("vm1 uses" in refused([*small, "--socket", export("vm1")[1]]), "so does the socket of another export")
-    shared = sh([*small, "--shared", "--socket", f"{c.root}/small.sock"])
+    check("no such group" in refused([*small, "--group", "no-such-group"]), "an unknown group is named")
+    shared = sh([*small, "--shared", "--socket", f"{c.root}/small.sock", "--group", "daemon"])
+    check(sh(["stat", "-c", "%G %a", f"{c.root}/small.sock"]) == "daemon 660\n", "the group may use the socket")
     c.kill("nbd-small", signal.SIGTERM)
     check("--shared" in refused(small), "a volume is shared again only on request")
     check(sh([*small, "--shared"]) == shared, "and then on its previous socket")

@@ -38,7 +38,7 @@ constexpr int kDetachSec = 60;
 
 struct ExportCommand {
   Target target;
-  std::string what, socket, listen, tlsPsk, tlsCertificates;
+  std::string what, socket, group, listen, tlsPsk, tlsCertificates;
   bool readOnly = false, shared = false, vhost = false;
   LimitFlags limits;
 };
@@ -210,6 +210,7 @@ Result<void> writeConfig(const Exported& e, const ExportCommand& o,
   if (!o.tlsPsk.empty()) text += "tls_psk = " + quoted(normalPath(o.tlsPsk)) + "\n";
   if (!o.tlsCertificates.empty())
     text += "tls_certificates = " + quoted(normalPath(o.tlsCertificates)) + "\n";
+  if (!o.group.empty()) text += "socket_group = " + quoted(o.group) + "\n";
   if (o.vhost) text += "protocol = \"vhost-user\"\n";
   if (o.readOnly) text += "read_only = true\n";
   if (o.shared) text += "shared = true\n";
@@ -267,7 +268,8 @@ Result<void> exportIt(const ExportCommand& o) {
   const bool running = e->process().running().has_value();
   const auto stored = Config::load(nbdSettings(), e->config());
   const bool toVhost = o.vhost && !(stored && stored->text("nbd.protocol") == "vhost-user");
-  const bool otherOptions = !o.socket.empty() || !o.listen.empty() || o.readOnly || toVhost;
+  const bool otherOptions =
+      !o.socket.empty() || !o.group.empty() || !o.listen.empty() || o.readOnly || toVhost;
   bool otherwise = otherOptions || o.shared;
   if (stored) {
     TRY(checkSameFile(*e, *stored));
@@ -382,6 +384,9 @@ void addExportCommands(CLI::App& volume, int& exitCode) {
       ->check(named)
       ->needs(listen)
       ->excludes(psk);
+  c->add_option("--group", e->group, "Members of this group may use the socket too")
+      ->type_name("NAME")
+      ->excludes(listen);
   c->add_flag("--vhost", e->vhost,
               "Serve one QEMU on this machine through shared memory (vhost-user) instead of NBD")
       ->excludes(listen);

@@ -1,6 +1,7 @@
 #include "tools/nbd/listen.h"
 
 #include <arpa/inet.h>
+#include <grp.h>
 #include <netinet/in.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -71,6 +72,18 @@ Result<int> listenUnix(const std::string& path) {
   return fd;
 }
 
+Result<void> openToGroup(const std::string& socket, const std::string& name) {
+  const std::string setting = "nbd.socket_group = " + name;
+  const group* found = ::getgrnam(name.c_str());
+  if (found == nullptr)
+    return fail(Errc::kInvalid, setting + ": there is no such group; getent group lists them");
+  if (::lchown(socket.c_str(), static_cast<uid_t>(-1), found->gr_gid) != 0)
+    return fail(Errc::kInvalid,
+                errnoError(errno, setting).message + "; run as root, or as a member of that group");
+  if (::chmod(socket.c_str(), 0660) != 0) return fail(errnoError(errno, quotedName(socket)));
+  return {};
+}
+
 }  // namespace
 
 Result<std::unique_ptr<Door>> Door::open(UringNetwork& network, const Config& config, bool tls) {
@@ -105,6 +118,8 @@ Result<std::unique_ptr<Door>> Door::open(UringNetwork& network, const Config& co
     door->path_ = path;
     door->name_ = "unix:" + path;
     door->listener_ = network.adopt(*fd, door->name_);
+    if (const std::string& group = config.text("nbd.socket_group"); !group.empty())
+      TRY(openToGroup(hidden, group));
   }
   return door;
 }
