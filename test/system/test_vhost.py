@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
 """Volumes over vhost-user, with a real QEMU: every request of the guest finishes exactly once, and with the right data."""
+import errno
 import os
 import signal
 import socket
 import struct
 import subprocess
 
-from harness import BUILD, CAIRN, SHORT_LEASE, Cluster, alive, check, eventually, fails, need, say, sh
+from harness import BUILD, CAIRN, SHORT_LEASE, Cluster, alive, check, error_of, eventually, fails, need, say, sh
 from qemu import vhost_options
 from virtio_driver import DATA, DISCARD, FLUSH, IO_ERROR, NEXT, OK, READ, SERIAL, TABLES, UNSUPPORTED, WRITE, ZEROES, Driver
 
@@ -19,8 +20,8 @@ def stored(offset: int, length: int) -> bytes:
         return os.pread(f.fileno(), length, offset)
 
 
-def logged(text: str) -> bool:
-    return text in sh(["cat", f"{c.data}/log/nbd-vm1.log"])
+def logged(text: str) -> int:
+    return sh(["cat", f"{c.data}/log/nbd-vm1.log"]).count(text)
 
 
 def zeroing(offset: int, length: int, flags: int) -> bytes:
@@ -29,6 +30,7 @@ def zeroing(offset: int, length: int, flags: int) -> bytes:
 
 def start_stalled_writes(guest: Driver) -> list[bytes]:
     """Stops the OSD and starts 20 writes. A later request finishes before them. Returns their data."""
+    check(guest.run(WRITE, 0, bytes(BLOCK)) == OK, "the daemon has the write lease")
     c.kill("osd1", signal.SIGSTOP)
     blocks = [os.urandom(BLOCK) for _ in range(20)]
     for i, block in enumerate(blocks):
@@ -84,6 +86,7 @@ with Cluster("vhost", osds=1, replicas=1, osd_size="512MiB", settings=SHORT_LEAS
         silent.connect(printed.splitlines()[0])
         guest = Driver(printed).reset()
     check(guest.size() == 100 * MIB, "the disk has the volume's size")
+    eventually(lambda: guest.interrupts() & 1, "a queue begins with an interrupt")
     data = os.urandom(9 * MIB + 512)
     check(guest.run(WRITE, 60 * MIB + 512, data) == OK and guest.run(FLUSH) == OK, "a long, unaligned write succeeds")
     eventually(lambda: guest.interrupts() & 1, "the guest is interrupted")
@@ -121,28 +124,40 @@ with Cluster("vhost", osds=1, replicas=1, osd_size="512MiB", settings=SHORT_LEAS
     check_written(guest, [*blocks, data[:BLOCK]])
 
     say("after a lost session, the requests run again")
-    pid, complaints = c.pid("nbd-vm1"), guest.qemu.stderr()
+    pid, complaints, losses = c.pid("nbd-vm1"), guest.qemu.stderr(), logged("the session was lost")
     blocks = start_stalled_writes(guest)
     c.kill("nbd-vm1", signal.SIGSTOP)
     c.kill("osd1", signal.SIGCONT)
     stored(0, 1)  # needs the lease, so the MDS expires the silent daemon
     c.kill("nbd-vm1", signal.SIGCONT)
-    eventually(lambda: logged("the session was lost"), "the daemon attaches the volume again")
+    eventually(lambda: logged("the session was lost") > losses, "the daemon attaches the volume again")
     check_written(guest, blocks)
     check(alive(pid) and guest.qemu.stderr() == complaints, "QEMU has noticed nothing")
 
     say("writes wait for space, also through a restart")
-    fails("dd if=/dev/zero of=flood bs=1M oflag=direct", "No space", cwd=c.mount)
+    with open(f"{c.mount}/flood", "wb") as flood:
+        taken = 0
+        while not (error := error_of(os.posix_fallocate, flood.fileno(), taken, 4 * MIB)):
+            taken += 4 * MIB
+    check(error == errno.ENOSPC, "the pool is full")
     for head in range(5):  # together, they exceed the daemon's memory for requests
         guest.start(head, WRITE, 80 * MIB, data, DATA + MIB)
     guest.start(5, READ, 0, BLOCK)
     check(guest.wait(keep=5) == {5: OK}, "a read does not wait behind them")
     eventually(lambda: logged("wait for space"), "the daemon says so")
     c.kill("nbd-vm1", signal.SIGTERM)
+    waits = logged("wait for space")
     c.up()
+    eventually(lambda: logged("wait for space") > waits, "the next daemon waits too")
     check(not guest.finished(), "the guest gets no error")
+    guest.qemu.ask("stop")
+    guest.qemu.ask("cont")
+    check(guest.wait() == dict.fromkeys(range(5), IO_ERROR), "QEMU can pause the guest, which fails the writes")
+    waits = logged("wait for space")
+    guest.start(0, WRITE, 80 * MIB, data)
+    eventually(lambda: logged("wait for space") > waits, "a later write waits again")
     os.remove(f"{c.mount}/flood")
-    check(guest.wait() == dict.fromkeys(range(5), OK) and stored(80 * MIB, len(data)) == data, "the writes succeed")
+    check(guest.wait() == {0: OK} and stored(80 * MIB, len(data)) == data, "it succeeds when there is room")
 
     say("a guest migrates while it reads, and while its daemon restarts")
     elsewhere = f"{c.root}/elsewhere.sock"

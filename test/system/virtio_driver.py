@@ -72,7 +72,7 @@ class Driver:
         struct.pack_into("<H", self.memory, AVAILABLE + 4 + 2 * (self.offered % ENTRIES), head)
         self.running.add(head)
         self.offered = (self.offered + 1) % 65536
-        struct.pack_into("<H", self.memory, AVAILABLE + 2, self.offered)
+        self.memory[AVAILABLE + 2:AVAILABLE + 4] = struct.pack("<H", self.offered)  # pack_into would write zeros first
         self.port("outw", PORTS + 16, 0)
 
     def start(self, head: int, kind: int, offset: int = 0, data: bytes | int = b"", address: int = 0) -> None:

@@ -345,8 +345,8 @@ Task<Result<void>> resize(Session s, const VolumeCommand& o) {
   if (!grown->empty())
     std::cout << ", and so has " << *grown;
   else if (!alone)
-    std::cout << "; NBD clients see the new size when they reconnect, a vhost-user guest at once, "
-                 "and a mapping when this command runs on its host";
+    std::cout << "; NBD clients see the new size when they reconnect, a vhost-user guest within a "
+                 "second, and a mapping when this command runs on its host";
   std::cout << "\n";
   co_return Result<void>{};
 }

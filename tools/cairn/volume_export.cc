@@ -5,6 +5,7 @@
 //   BASE/log/nbd-NAME.log
 // BASE is the directory of an embedded cluster. For all other clusters it is machineBase().
 #include <fcntl.h>
+#include <grp.h>
 #include <signal.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -259,6 +260,9 @@ Result<void> prepareTls(const ExportCommand& o) {
 Result<void> exportIt(const ExportCommand& o) {
   const auto limits = o.limits.parse(0);
   TRY(limits);
+  if (!o.group.empty() && ::getgrnam(o.group.c_str()) == nullptr)
+    return fail(Errc::kInvalid, "--group " + quotedName(o.group) +
+                                    ": there is no such group; getent group lists them");
   auto e = locate(o);
   TRY(e);
   std::error_code ec;

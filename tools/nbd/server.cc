@@ -9,7 +9,7 @@ namespace cairn::nbd {
 
 namespace {
 constexpr size_t kMaxClients = 16;
-constexpr Duration kRetryEvery = 500ms;
+constexpr Duration kRetryEvery = 500ms, kAnswerHypervisorAfter = 500ms;
 // How long a shutdown waits for unreachable servers and stalled clients.
 constexpr Duration kPatience = 30s;
 }  // namespace
@@ -22,6 +22,7 @@ Server::Server(Env& env, VolumeOptions options, std::string name, Listener& list
       listener_(listener),
       protocol_(protocol),
       stopping_(stopping),
+      opening_(env.reactor),
       news_(env.reactor),
       scope_(env.reactor) {
   if (tls) gate_.emplace(env, std::move(*tls));
@@ -30,14 +31,14 @@ Server::Server(Env& env, VolumeOptions options, std::string name, Listener& list
 Task<void> Server::awaitStop() {
   co_await stopping_.wait();
   listener_.close();
+  opening_.set();
   if (gate_) gate_->close();
   news_.fire();
 }
 
 Task<Result<void>> Server::run(std::function<void()> onReady) {
   scope_.spawn(awaitStop());
-  // QEMU freezes its guest from the moment it connects until it is answered.
-  if (protocol_ == Protocol::kVhostUser) scope_.spawn(acceptClients());
+  scope_.spawn(acceptClients());
   Result<void> outcome;
   std::string waitsFor;  // the reason that was logged last
   for (bool first = true; outcome && !stopping_.isSet();) {
@@ -59,7 +60,7 @@ Task<Result<void>> Server::run(std::function<void()> onReady) {
     volume_ = std::move(*volume);
     options_.takeOver = false;  // applies only to the first attach
     if (std::exchange(first, false)) {
-      if (protocol_ == Protocol::kNbd) scope_.spawn(acceptClients());
+      opening_.set();
       onReady();
     }
     outcome = co_await serveVolume();
@@ -121,6 +122,12 @@ Task<void> Server::endGone(const Connection& newcomer) {
 }
 
 Task<void> Server::acceptClients() {
+  // QEMU freezes its guest until it is answered, so it should not wait for a slow attach. But an
+  // attach that fails at once must not cut its handshake: QEMU 7.2 would not connect again.
+  if (protocol_ == Protocol::kVhostUser)
+    (void)co_await opening_.waitFor(kAnswerHypervisorAfter);
+  else
+    co_await opening_.wait();
   while (true) {
     auto stream = co_await listener_.accept();
     if (!stream && stream.error().code == Errc::kCanceled) co_return;

@@ -30,7 +30,7 @@ class Server {
   Server(const Server&) = delete;
   Server& operator=(const Server&) = delete;
 
-  // Serves until `stopping` is set, then answers the requests in progress. Calls `onReady` when the
+  // Serves until `stopping` is set, then ends the requests in progress. Calls `onReady` when the
   // volume is first attached. Fails if the first attach fails, or if a later attach fails with an
   // error that waiting cannot cure. Always sets `stopping` before it returns.
   Task<Result<void>> run(std::function<void()> onReady);
@@ -55,8 +55,9 @@ class Server {
   const Protocol protocol_;
   std::optional<Gate> gate_;
   Event& stopping_;
+  Event opening_;  // the volume was attached for the first time, or the server stops
   std::unique_ptr<Volume> volume_;
-  bool attached_ = false;  // true while the volume is attached; only then are clients served
+  bool attached_ = false;  // true while the volume is attached; only then do requests run
   std::list<Connection*> clients_;
   size_t streams_ = 0;
   vhost::Hypervisor* hypervisor_ = nullptr;

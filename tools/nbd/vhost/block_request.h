@@ -1,4 +1,4 @@
-// The requests and the configuration of a virtio block device (virtio 1.2, section 5.2). Pure.
+// The requests and the configuration of a virtio block device (virtio 1.2, section 5.2).
 #pragma once
 
 #include <array>

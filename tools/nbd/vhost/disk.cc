@@ -138,7 +138,7 @@ Task<uint16_t> Disk::stopQueue(uint32_t index) {
   q.stopping = stoppingQueue_ = true;
   while (!ended_ && (q.broken ? q.running > 0 : q.ring->hasUnfinished())) co_await news_.wait();
   if (ended_) co_return 0;
-  q.stopping = stoppingQueue_ = false;
+  q.stopping = stoppingQueue_ = gaveUpOnSpace_ = false;
   if (q.ring->wantsInterrupt()) signalEvent(q.call);
   q.stoppedAt = q.ring->nextAvailable();
   q.ring.reset();
@@ -275,12 +275,14 @@ Result<void> Disk::stillWanted() const {
 // Virtio has no status for a full disk, and an I/O error would end the guest's filesystem.
 Task<Result<void>> Disk::retryWhenRoom(const Chain& chain, BlockRequest request, Error full) {
   Result<void> outcome = fail(std::move(full));
-  // The hypervisor hangs until a stopping queue is empty, so the wait must end then.
-  const auto mayWait = [this] { return !stoppingQueue_ && !leaving_.isSet(); };
+  const auto mayWait = [this] { return !gaveUpOnSpace_ && !leaving_.isSet(); };
   while (isOutOfSpace(outcome) && mayWait()) {
     (void)co_await leaving_.waitFor(kCheckSpaceEvery);
     const auto alone = co_await retrying_.lock();  // bounds the memory
-    if (!leaving_.isSet()) outcome = co_await perform(chain, request);
+    if (!mayWait()) break;
+    outcome = co_await perform(chain, request);
+    // The hypervisor hangs until a stopping queue is empty, and each failure can take seconds.
+    if (stoppingQueue_ && isOutOfSpace(outcome)) gaveUpOnSpace_ = true;
   }
   co_return outcome;
 }

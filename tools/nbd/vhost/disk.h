@@ -50,7 +50,8 @@ class Disk {
   // The guest signals new requests on `kick`. If the queue is started, only `kick` is replaced.
   // Errors: kBadMessage without setRecords().
   Result<void> startQueue(uint32_t index, QueueLayout layout, SharedFd kick);
-  // Finishes the requests that were taken, and returns the index of the next one.
+  // Finishes the requests that were taken, and returns the index of the next one. If the pool is
+  // still full, the writes that wait for space fail, in all queues.
   Task<uint16_t> stopQueue(uint32_t index);
   // A disabled queue takes only the requests that were left unfinished.
   void enableQueue(uint32_t index, bool enabled);
@@ -96,6 +97,7 @@ class Disk {
   std::optional<uint64_t> size_, toldSize_;
   bool ended_ = false, complained_ = false;
   bool stoppingQueue_ = false;  // stopQueue() is waiting
+  bool gaveUpOnSpace_ = false;  // the pool was still full during that wait
   Pulse news_;  // the size is known, a stopping queue has finished a request, or end() was called
 
   // Only during serve().

@@ -68,8 +68,8 @@ Result<void> GuestMemory::write(Segments segments, uint64_t offset, Bytes from) 
 
 void GuestMemory::setLog(SharedFile log) {
   log_ = std::move(log);
-  // If logging is on already, QEMU has reconnected during a migration. It has then dropped the
-  // last bits of the previous daemon, and has started the queues before it sent this log.
+  // If logging is on already, QEMU has reconnected during a migration. It never reads the pages
+  // that the previous daemon marked last. So mark all memory as changed.
   for (const Mapped& r : regions_) changed(r.guestAddress, r.file.bytes().size());
 }
 
@@ -78,8 +78,11 @@ void GuestMemory::changed(uint64_t address, uint64_t length) {
   constexpr uint64_t kLoggedPage = 4096;
   const MutBytes bits = log_.bytes();
   const uint64_t last = (address + length - 1) / kLoggedPage;
-  for (uint64_t page = address / kLoggedPage; page <= last && page / 8 < bits.size(); ++page)
-    std::atomic_ref(bits[page / 8]).fetch_or(static_cast<uint8_t>(1U << (page % 8)));
+  for (uint64_t page = address / kLoggedPage; page <= last && page / 8 < bits.size();) {
+    const uint64_t count = std::min(8 - page % 8, last - page + 1);
+    std::atomic_ref(bits[page / 8]).fetch_or(static_cast<uint8_t>((bit(count) - 1) << (page % 8)));
+    page += count;
+  }
 }
 
 }  // namespace cairn::nbd::vhost

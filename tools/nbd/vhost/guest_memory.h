@@ -39,6 +39,7 @@ class GuestMemory {
 
   // The *dirty log* has a bit for each 4 KiB. During a live migration, it tells the hypervisor
   // which pages it must send again.
+  // If logging is on already, setLog() marks all memory.
   void setLog(SharedFile log);
   void setLogging(bool on) { logging_ = on; }
   void changed(uint64_t address, uint64_t length);

@@ -66,8 +66,10 @@ Task<void> Hypervisor::awaitHangUp() {
 // The connection stays: QEMU connects before it allocates the guest's memory, which can take long.
 Task<void> Hypervisor::warnIfSilent() {
   if (!co_await spoke_.waitFor(kNegotiateWithin))
-    env_.log.warning("a client is silent",
-                     {{"remedy", "if it is an NBD client, export the volume without vhost-user"}});
+    env_.log.warning(
+        "a client is silent",
+        {{"reason",
+          "it is a paused or starting QEMU, or an NBD client, which this export does not serve"}});
 }
 
 Task<Result<void>> Hypervisor::answerAll() {

@@ -19,7 +19,8 @@ class Hypervisor {
   // Answers messages until the connection ends, and then ends the Disk.
   Task<void> run();
   void shutdown();
-  // True if the peer has left, or has sent no message yet. It may then make way for a newcomer.
+  // True if the peer has left, or has sent no message yet. The server may then replace it with a
+  // new connection.
   [[nodiscard]] bool idle() const { return !spoke_.isSet() || disk_.ended() || stream_.peerGone(); }
 
  private:

@@ -121,6 +121,9 @@ TEST_CASE("a buffer may cross regions, and the dirty log gets each page that is 
   std::vector<uint8_t> back(4);
   REQUIRE(guest.memory.read(segments, 0, back));
   CHECK(back == std::vector<uint8_t>{0, 1, 2, 3});
+  guest.memory.changed(14 * 4096 + 1, 11 * 4096);
+  CHECK(std::vector(log.bytes().begin(), log.bytes().begin() + 5) ==
+        std::vector<uint8_t>{0b11, 0xc0, 0xff, 0b11, 0});
   CHECK(!guest.memory.write(segments, 2, bytes));
   CHECK(!guest.memory.write(std::vector<Segment>{{8191, 3}}, 0, bytes));
 }
