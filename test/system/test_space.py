@@ -9,7 +9,7 @@ import random
 from harness import SANITIZED, Cluster, check, eventually, say, sh, write
 
 MIB = 1 << 20
-with Cluster("space", osds=3, replicas=2, osd_size="640MiB") as c:
+with Cluster("space", osds=3, replicas=2, osd_size="512MiB") as c:
     m = c.mount
 
     def free():
@@ -41,19 +41,19 @@ with Cluster("space", osds=3, replicas=2, osd_size="640MiB") as c:
     empty_taken, empty_used = taken(), used()
     say(f"{free() // MIB} MiB free when empty")
     for name in ("a", "b"):
-        sh(f"head -c {200 * MIB} /dev/urandom > {m}/{name}")
+        sh(f"head -c {136 * MIB} /dev/urandom > {m}/{name}")  # three chunks
     os.mkdir(f"{m}/small")
     for i in range(400):
         with open(f"{m}/small/{i}", "wb") as f:
             f.write(b"x" * 5000)
     os.sync()
-    eventually(lambda: taken() - empty_taken > 380 * MIB, "df shows what was written", 10)
+    eventually(lambda: taken() - empty_taken > 252 * MIB, "df shows what was written", 10)
 
     say("truncate, punch, delete, delete while open")
-    os.truncate(f"{m}/a", 100 * MIB)
-    eventually(lambda: taken() - empty_taken < 330 * MIB, "the truncated part is free", 10)
+    os.truncate(f"{m}/a", 68 * MIB)
+    eventually(lambda: taken() - empty_taken < 234 * MIB, "the truncated part is free", 10)
     sh(f"fallocate --punch-hole --offset {64 * MIB} --length {64 * MIB} {m}/b")
-    eventually(lambda: taken() - empty_taken < 266 * MIB, "the punched part is free", 10)
+    eventually(lambda: taken() - empty_taken < 170 * MIB, "the punched part is free", 10)
     held = open(f"{m}/b", "rb")
     digest = held.read(MIB)
     os.remove(f"{m}/b")
@@ -78,7 +78,7 @@ with Cluster("space", osds=3, replicas=2, osd_size="640MiB") as c:
                 f.write(block)
             f.flush()
             os.fsync(f.fileno())
-        raise AssertionError("4 GiB fitted on 1.5 GiB")
+        raise AssertionError("4 GiB fitted on 1.2 GiB")
     except OSError as e:
         check(e.errno == 28, f"a full cluster says ENOSPC, not {e}")
     check(os.path.getsize(f"{m}/flood") > promised - 4 * MIB, f"the {promised // MIB} MiB that df promised could be written")
@@ -91,7 +91,7 @@ with Cluster("space", osds=3, replicas=2, osd_size="640MiB") as c:
         say("full: the room of a deleted file can be used at once")
         for _ in range(5):
             with open(f"{m}/large", "wb") as f:
-                os.posix_fallocate(f.fileno(), 0, 384 * MIB)  # one copy of each chunk fits any OSD
+                os.posix_fallocate(f.fileno(), 0, 320 * MIB)  # one copy of each chunk fits any OSD
             os.remove(f"{m}/large")
         eventually(lambda: taken() - empty_taken < 5 * MIB, "the space is back", 20)
 
@@ -101,7 +101,7 @@ with Cluster("space", osds=3, replicas=2, osd_size="640MiB") as c:
         f.flush()
         try:
             os.posix_fallocate(f.fileno(), 0, 4096 * MIB)
-            raise AssertionError("4 GiB were reserved on 1.5 GiB")
+            raise AssertionError("4 GiB were reserved on 1.2 GiB")
         except OSError as e:
             check(e.errno == errno.ENOSPC, f"it is ENOSPC: {e}")
     eventually(lambda: taken() - empty_taken < 5 * MIB, "the reserved space is back", 20)
