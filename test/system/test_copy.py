@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """copy_file_range shares the blocks of its source: no space is taken until one of the two is changed, and then each has what is its own."""
 import contextlib
+import mmap
 import os
 import signal
 
@@ -28,13 +29,15 @@ with Cluster("copy", osds=3, replicas=2) as c:
     def checks(what):
         for name, twin in twins.items():
             with open(f"{m}/{name}", "rb") as f:
-                for at in range(0, len(twin.data) + 1, MIB):
-                    check(f.read(MIB) == twin.data[at:at + MIB], f"{name} differs in the MiB at {at}: {what}")
+                for at in range(0, twin.size + 1, MIB):
+                    expected = twin.data[at:min(at + MIB, twin.size)]
+                    check(f.read(MIB) == expected, f"{name} differs in the MiB at {at}: {what}")
 
     # Changes to the file and to bytes in memory, which are then compared.
     class Twin:
-        def __init__(self, name, data):
-            self.name, self.data = name, bytearray(data)
+        def __init__(self, name, memory):
+            self.name, self.size = name, SIZE
+            self.data = mmap.mmap(memory, SIZE, mmap.MAP_PRIVATE)  # the twins share the pages that they do not change
 
         def write(self, at, data):
             self.data[at:at + len(data)] = data
@@ -45,9 +48,11 @@ with Cluster("copy", osds=3, replicas=2) as c:
                 os.fsync(f.fileno())
 
     empty = used()
-    original = os.urandom(SIZE)
+    original = os.memfd_create("original")
+    for start in range(0, SIZE, MIB):
+        os.write(original, os.urandom(min(MIB, SIZE - start)))
     with open(f"{m}/original", "wb") as f:
-        f.write(original)
+        f.write(mmap.mmap(original, SIZE))
         f.flush()
         os.fsync(f.fileno())
     eventually(lambda: used() - empty > 2 * SIZE, "the OSDs tell of two copies of it", 10)
@@ -84,9 +89,9 @@ with Cluster("copy", osds=3, replicas=2) as c:
 
     say("truncate, punch and delete either side, and stop and start everything")
     os.truncate(f"{m}/original", 100 * MIB + 1)
-    del twins["original"].data[100 * MIB + 1:]
     os.truncate(f"{m}/original", 150 * MIB)
-    twins["original"].data.extend(bytes(50 * MIB - 1))
+    twins["original"].data[100 * MIB + 1:150 * MIB] = bytes(50 * MIB - 1)
+    twins["original"].size = 150 * MIB
     sh(f"fallocate --punch-hole --offset {30 * MIB + 5} --length {64 * MIB} {m}/a")
     twins["a"].data[30 * MIB + 5:94 * MIB + 5] = bytes(64 * MIB)
     os.remove(f"{m}/b")
