@@ -10,14 +10,12 @@ import contextlib
 import fcntl
 import glob
 import grp
-import http.client
 import json
 import os
 import pwd
 import select
 import shutil
 import socket
-import ssl
 import stat
 import subprocess
 import sys
@@ -165,6 +163,8 @@ def arp_owner(interface: str, address: str) -> str:
 @call
 def post(address: str, path: str, ca: str, certificate: str, key: str) -> tuple[int, str, str]:
     """Posts an empty JSON object over HTTPS. Answers like run()."""
+    import http.client  # here, because these two take a third of the agent's start, and most runs need neither
+    import ssl
     try:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.load_verify_locations(ca)
@@ -181,6 +181,7 @@ def post(address: str, path: str, ca: str, certificate: str, key: str) -> tuple[
 @call
 def ill_health(address: str) -> str:
     """Why the daemon with this metrics_listen is unhealthy; empty if it is healthy."""
+    import http.client
     try:
         with contextlib.closing(http.client.HTTPConnection(address, timeout=10)) as connection:
             connection.request("GET", "/healthz")
