@@ -21,6 +21,9 @@ PROGRAMS = {"cairn": "tools", "cairn-mds": "mds", "cairn-osd": "osd", "cairn-tie
 PACKAGES = ("cairn-tools", "cairn-client", "cairn-mds", "cairn-osd", "cairn-tierd")
 # The overlay has the files of these packages.
 PRESENT = ("etcd-server", "etcd-client", "openssl")
+# Each daemon-reload would start these, although a host has nothing for them to do.
+IDLE_GENERATORS = ("cryptsetup", "debug", "getty", "gpt-auto", "hibernate-resume", "integritysetup", "rc-local", "run",
+                   "system-update", "veritysetup")
 CLONE_NEWNS, MNT_DETACH = 0x20000, 2
 REBOOTED = 133  # the exit code of systemd-nspawn
 
@@ -59,7 +62,8 @@ def make_packages(directory: pathlib.Path, build_name: str, names: tuple[str, ..
         put(tree / f"usr/share/{name}.build", build_name)
         put(tree / "DEBIAN/md5sums", f"{hashlib.md5(build_name.encode()).hexdigest()}  usr/share/{name}.build\n")
         put(tree / "DEBIAN/control", stanza(name, "1"))
-        sh(["dpkg-deb", "-Znone", "--build", tree, directory / f"{name}.deb"])
+        # Compression costs less than it saves: each host gets the package through JSON and ssh, and hashes it four times.
+        sh(["dpkg-deb", "-Zzstd", "-z1", "--build", tree, directory / f"{name}.deb"])
         shutil.rmtree(tree)
 
 
@@ -130,6 +134,7 @@ class BootedHosts:
             "var/lib/dpkg/status": "".join(stanza(name, "1") + "Status: install ok installed\n\n" for name in PRESENT),
             # An empty unit is masked.
             **{f"etc/systemd/system/{unit}": "" for unit in ("getty.target", "timers.target", "ldconfig.service")},
+            **{f"etc/systemd/system-generators/systemd-{name}-generator": "" for name in IDLE_GENERATORS},
         }.items():
             put(self.path(host, path), text)
 

@@ -2,9 +2,11 @@
 """cairn-deploy takes a cluster through its life, with real ssh, apt and systemd, while a program keeps a file open."""
 # mypy: allow-untyped-calls
 import atexit
+import compileall
 import json
 import os
 import re
+import shutil
 import subprocess
 import tempfile
 from typing import Any
@@ -12,7 +14,11 @@ from typing import Any
 from booted_hosts import SOURCE, BootedHosts, make_packages
 from harness import BUILD, check, eventually, say, sh, skip
 
-DEPLOY = str(SOURCE / "tools/deploy/cairn-deploy")
+# cairn-deploy writes no bytecode, so each start would compile its sources. A compiled copy starts in half the time.
+COPY = tempfile.TemporaryDirectory(dir=BUILD)
+shutil.copytree(SOURCE / "tools/deploy", COPY.name, dirs_exist_ok=True)
+compileall.compile_dir(COPY.name, quiet=1)
+DEPLOY = f"{COPY.name}/cairn-deploy"
 SETTINGS = """\
 packages = "packages"
 [mds]
