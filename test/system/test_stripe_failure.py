@@ -19,6 +19,8 @@ with Cluster("stripe_failure", osds=6, osd_size="512MiB") as c:
     osds.all_at_once()
     osds.flipped_bytes("osd2")
     c.admin("fsck")  # which fails if it has something to say
+    # A rebuild that pauses for the load takes several times as long. The steps above and test_osd_failure have that one.
+    c.admin("config", "set", "osd.priority", "rebuild")
     osds.lost("osd3")
     c.down()
     c.check_stores()
