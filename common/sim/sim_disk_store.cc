@@ -37,7 +37,7 @@ void StoredFile::write(uint64_t offset, Bytes bytes, bool durable) {
   ++version_;
   for (size_t done = 0; done < bytes.size(); done += kBlockSize) {
     const uint64_t index = (offset + done) / kBlockSize;
-    auto copy = std::make_shared<BlockBytes>();
+    auto copy = std::make_shared_for_overwrite<BlockBytes>();
     std::memcpy(copy->data(), bytes.data() + done, kBlockSize);
     Block& block = blocks_[index];
     if (durable) {

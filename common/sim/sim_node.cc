@@ -34,8 +34,9 @@ void SimOp::await_suspend(std::coroutine_handle<> h) {
 }
 
 namespace {
-// A simulated process uses few buffers, so a small pool is enough.
-constexpr size_t kPoolBytes = 4u << 20;
+// Enough for the large buffers of a busy process. With MALLOC_PERTURB_, glibc overwrites each
+// buffer that does not fit, when it is freed and when it is allocated again.
+constexpr size_t kPoolBytes = 32u << 20;
 
 std::unique_ptr<DiskKeys> simulatedKeys(const std::string& names, Random& random) {
   if (names.empty()) return nullptr;

@@ -342,7 +342,9 @@ class StoreModel {
       CHECK((found->empty() || found->front().version != expected.version));
   }
 
-  void compare(ModelChunk& chunk, const Op& op, const ReadData& data) {
+  // Returns the tags that were read.
+  std::vector<uint64_t> compare(ModelChunk& chunk, const Op& op, const ReadData& data) {
+    std::vector<uint64_t> tags(op.count);
     if (!data.hole) {
       REQUIRE(data.data.size() == op.count * kBlockSize);
       REQUIRE(data.crcs.size() == op.count);
@@ -360,7 +362,9 @@ class StoreModel {
       if (!allowed)
         FAIL("chunk " << op.chunk + 1 << " block " << op.first + i << " has " << tag << ", not "
                       << block.tag);
+      tags[i] = tag;
     }
+    return tags;
   }
 
   // After recovery no outcome is uncertain: the data read here must persist.
@@ -374,10 +378,9 @@ class StoreModel {
       ModelChunk& chunk = chunks_[c];
       auto data = host_.read(c + 1, 0, kModelBlocks);
       REQUIRE_MESSAGE(data, data.error().text());
-      compare(chunk, {Op::Kind::kRead, c, 0, kModelBlocks, 0}, *data);
+      const auto read = compare(chunk, {Op::Kind::kRead, c, 0, kModelBlocks, 0}, *data);
       for (uint32_t i = 0; i < kModelBlocks; ++i) {
-        chunk.blocks[i] = {
-            data->hole ? 0 : tagOf(data->data.bytes().subspan(i * kBlockSize, kBlockSize)), {}};
+        chunk.blocks[i] = {read[i], {}};
         if (chunk.blocks[i].tag == 0) continue;
         ++written;
         tags.insert(chunk.blocks[i].tag);
