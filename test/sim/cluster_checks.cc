@@ -253,7 +253,10 @@ void checkDrained(SimCluster& cluster) {
     if (staged) why = SimCluster::osdHost(*staged) + " has changes staged";
     return !staged;
   };
-  const bool done = cluster.world.runUntil(drained, 120s);
+  // runUntil() would scan the stores after each event.
+  const TimePoint end = cluster.world.now() + 120s;
+  while (!drained() && cluster.world.now() < end) cluster.world.run(10ms);
+  const bool done = drained();
   CHECK_MESSAGE(done, "not drained: ", why);
 }
 

@@ -1,8 +1,22 @@
 #include "test/sim/file_model.h"
 
 #include <algorithm>
+#include <span>
+#include <string_view>
 
 namespace cairn::sim::test {
+namespace {
+
+// Marks the bytes of `found` that equal `data`, which continues with zeros. With `only`, other
+// bytes lose their mark. The loops have no branches, so that the compiler vectorises them.
+void allow(std::span<uint8_t> right, std::string_view found, std::string_view data, bool only) {
+  const uint8_t kept = only ? 0 : 1;
+  const size_t given = std::min(data.size(), right.size());
+  for (size_t i = 0; i < given; ++i) right[i] = (right[i] & kept) | (found[i] == data[i]);
+  for (size_t i = given; i < right.size(); ++i) right[i] = (right[i] & kept) | (found[i] == 0);
+}
+
+}  // namespace
 
 std::string FileModel::read(uint64_t offset, uint64_t length) const {
   if (offset >= size_) return {};
@@ -66,13 +80,13 @@ std::string FileModel::adopt(uint64_t size, std::string found) {
            std::to_string(sizeHigh_);
   if (found.size() != (size > base_ ? size - base_ : 0)) return "a short read";
   std::vector<uint8_t> right(found.size());  // vector<bool> is several times slower
-  for (size_t i = 0; i < found.size(); ++i)
-    right[i] = found[i] == (i < stable_.size() ? stable_[i] : '\0');
-  for (const Layer& l : layers_)
-    for (uint64_t at = l.from, end = std::min(l.to, base_ + found.size()); at < end; ++at) {
-      const bool equal = found[at - base_] == l.at(at);
-      right[at - base_] = equal || (right[at - base_] && !l.certain);
-    }
+  allow(right, found, stable_, true);
+  for (const Layer& l : layers_) {
+    const uint64_t from = l.from - base_, to = std::min<uint64_t>(l.to - base_, found.size());
+    if (from < to)
+      allow(std::span(right).subspan(from, to - from), std::string_view(found).substr(from), l.data,
+            l.certain);
+  }
   if (auto bad = std::ranges::find(right, false); bad != right.end()) {
     const auto at = static_cast<uint64_t>(bad - right.begin());
     return "byte " + std::to_string(base_ + at) + " of " + std::to_string(size) + " is " +

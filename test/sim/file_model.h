@@ -44,7 +44,6 @@ class FileModel {
     uint64_t from, to;
     std::string data;  // empty: zeros
     bool certain;      // durable: a crash cannot bring back older data in this range
-    [[nodiscard]] char at(uint64_t i) const { return data.empty() ? '\0' : data[i - from]; }
   };
   void resize(uint64_t size);
 
