@@ -26,9 +26,11 @@ def https_server(replies: dict[str, object]) -> Iterator[int]:
     class Handler(http.server.BaseHTTPRequestHandler):
         def do_GET(self) -> None:
             self.rfile.read(int(self.headers.get("Content-Length", 0)))
-            self.send_response_only(200)
+            path = self.path.partition("?")[0]
+            self.send_response_only(200 if path in replies else 404)
+            self.send_header("Content-Type", "application/json")
             self.end_headers()
-            self.wfile.write(json.dumps(replies[self.path]).encode())
+            self.wfile.write(json.dumps(replies.get(path, {})).encode())
 
         do_POST = do_GET
 
@@ -113,6 +115,49 @@ def the_chart_renders() -> None:
                   "sftp.enabled=true,sftp.directory=kubernetes", "sftp.hostKeySecret=a,encryption.secret=a"):
         done = subprocess.run([*quick, "--set", wrong], text=True, capture_output=True)
         check(done.returncode and re.split("[.=]", wrong)[-2] in done.stderr, f"{wrong}: {done.stderr}")
+
+
+def an_upgrade_keeps_the_directory_and_the_storage_class() -> None:
+    """The API server is a stand-in with the objects of an installation that has only the driver."""
+    refusals = (CHART / "templates/refusals.yaml").read_text()
+    for kind in ("Deployment", "StorageClass"):
+        check(re.search(rf'lookup "\S+" "{kind}"', refusals), f"refusals.yaml ignores the installed {kind}")
+    if not shutil.which("helm"):
+        say("left out: helm is not installed")
+        return
+
+    args = ["--controller", "--directory=a"]
+    controller = "/apis/apps/v1/namespaces/cairn/deployments/controller"
+    replies: dict[str, object] = {
+        "/version": {"major": "1", "minor": "34", "gitVersion": "v1.34.0"},
+        "/apis": {"groups": [{"name": group, "versions": [{"groupVersion": f"{group}/v1", "version": "v1"}]}
+                             for group in ("apps", "storage.k8s.io")]},
+        controller: {"kind": "Deployment", "spec": {"template": {"spec": {"containers": [{"args": args}, {}]}}}},
+        "/apis/storage.k8s.io/v1/storageclasses/cairn": {
+            "kind": "StorageClass", "metadata": {"name": "cairn"}, "provisioner": "csi.cairn", "reclaimPolicy": "Delete"},
+        "/apis/storage.k8s.io/v1": {"resources": [{"name": "storageclasses", "kind": "StorageClass"}]},
+        "/apis/apps/v1": {"resources": [{"name": f"{kind.lower()}s", "kind": kind, "namespaced": True}
+                                        for kind in ("Deployment", "StatefulSet")]}}
+    chart = shutil.copytree(CHART, root / "refusals")
+    for template in list((chart / "templates").rglob("*.yaml")):
+        if template.name != "refusals.yaml":
+            template.unlink()  # Helm would ask the server about each object
+
+    def refusal(values: str) -> str:
+        done = subprocess.run(["helm", "template", "cairn", chart, "-n", "cairn", "--dry-run=server", "--kubeconfig=/dev/null",
+                               f"--kube-apiserver=https://127.0.0.1:{port}", f"--kube-ca-file={root}/ca.crt", "--kube-token=a",
+                               f"--set=image=a,cluster.enabled=false,{values}"], text=True, capture_output=True,
+                              env=os.environ | {"KUBECACHEDIR": str(root / "cache")})
+        return done.stderr if done.returncode else ""
+
+    with https_server(replies) as port:
+        check("keep csi.directory=a." in (told := refusal("csi.directory=")), f"the directory may be forgotten: {told}")
+        check(not (told := refusal("csi.directory=a")), f"the same directory is refused: {told}")
+        args.pop()
+        check("keep csi.directory=kubernetes." in (told := refusal("csi.directory=a")), f"the default may change: {told}")
+        del replies[controller]
+        for value, old in (("reclaimPolicy=Retain", '"Delete"'), ("parameters.pool=a", "{}")):
+            check(f"keep {old}." in (told := refusal(f"csi.directory=b,storageClass.{value}")), f"{value}: {told}")
 
 
 def an_empty_etcd_joins_a_cluster_without_a_majority() -> None:
@@ -287,6 +332,7 @@ with pod_directory() as root:
     sh("openssl req -x509 -newkey ed25519 -nodes -subj /CN=test -addext subjectAltName=IP:127.0.0.1 "
        "-out ca.crt -keyout tls.key", cwd=root)
     for case in (the_templates_have_the_lines_of_the_manifests, the_chart_renders,
+                 an_upgrade_keeps_the_directory_and_the_storage_class,
                  an_empty_etcd_joins_a_cluster_without_a_majority, a_pod_finds_its_zone_and_remembers_it,
                  a_filesystem_is_created_when_all_osds_are_empty, a_daemon_stops_only_when_the_last_one_is_back,
                  the_pool_spreads_when_all_osds_are_in_three_zones, a_plain_server_is_not_encrypted,

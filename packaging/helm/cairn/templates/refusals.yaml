@@ -4,6 +4,37 @@
   {{- fail "image: is not set; build packaging/kubernetes/Containerfile, push it, and add --set image=NAME:TAG" }}
 {{- end }}
 
+{{- /* In another directory, the driver would report the old volumes as deleted, and leave their data. */}}
+{{- $controller := lookup "apps/v1" "Deployment" .Release.Namespace "controller" }}
+{{- range dig "spec" "template" "spec" "containers" list $controller }}
+  {{- if has "--controller" .args }}
+    {{- $old := "kubernetes" }}
+    {{- range .args }}
+      {{- if hasPrefix "--directory=" . }}
+        {{- $old = trimPrefix "--directory=" . }}
+      {{- end }}
+    {{- end }}
+    {{- $new := $.Values.csi.directory | default "kubernetes" }}
+    {{- if ne $old $new }}
+      {{- fail (cat "csi.directory: the driver keeps its volumes in" (quote $old) "and would not find them in"
+                    (printf "%q; keep csi.directory=%s." $new $old) "To change it anyway, read FIXED VALUES in"
+                    "cairn-kubernetes(7), and first run `kubectl -n" $.Release.Namespace "delete deployment controller`") }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+
+{{- /* Kubernetes refuses this too, but only after Helm has changed other objects. */}}
+{{- $class := lookup "storage.k8s.io/v1" "StorageClass" "" .Values.storageClass.name }}
+{{- if eq (get $class "provisioner") "csi.cairn" }}
+  {{- range $field := list "reclaimPolicy" "parameters" }}
+    {{- $old := get $class $field | default dict | toJson }}
+    {{- if ne $old (get $.Values.storageClass $field | default dict | toJson) }}
+      {{- fail (cat (print "storageClass." $field ":") "Kubernetes cannot change a storage class; keep" (print $old ".")
+                    "To change it for new volumes, first run" (print "`kubectl delete storageclass " $class.metadata.name "`")) }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+
 {{- $strongSecrets := list "cairn" "cairn-etcd" .Values.csi.adminSecret .Values.csi.mountSecret }}
 {{- with (.Values.notify).secret }}
   {{- if not $.Values.cluster.enabled }}
