@@ -1,6 +1,6 @@
 # Rules of the tree that a compiler does not know. Each prints FILE:LINE: what is wrong.
 python = find_program('python3')
-foreach name : ['includes', 'layout', 'seams']
+foreach name : ['includes', 'layout', 'phrases', 'seams']
   test(name, python, args: ['-B', files(name + '.py')], suite: 'lint')
 endforeach
 # Names that nobody has defined would be found only where a test gets that far.
