@@ -1,8 +1,12 @@
 #include "tools/nbd/server.h"
 
+#include <poll.h>
+
 #include <algorithm>
 
 #include "common/logging/log.h"
+#include "common/net/stream_socket.h"
+#include "tools/nbd/deadline.h"
 #include "tools/nbd/vhost/hypervisor.h"
 
 namespace cairn::nbd {
@@ -12,6 +16,14 @@ constexpr size_t kMaxClients = 16;
 constexpr Duration kRetryEvery = 500ms, kAnswerHypervisorAfter = 500ms;
 // How long a shutdown waits for unreachable servers and stalled clients.
 constexpr Duration kPatience = 30s;
+
+Task<void> warnIfSilent(Env& env, Event& spoke) {
+  if (!co_await spoke.waitFor(kNegotiateWithin))
+    env.log.warning(
+        "a client is silent",
+        {{"reason",
+          "it is a paused or starting QEMU, or an NBD client, which this export does not serve"}});
+}
 }  // namespace
 
 Server::Server(Env& env, VolumeOptions options, std::string name, Listener& listener,
@@ -33,6 +45,7 @@ Task<void> Server::awaitStop() {
   listener_.close();
   opening_.set();
   if (gate_) gate_->close();
+  for (Stream* stream : silent_) stream->shutdown();
   news_.fire();
 }
 
@@ -168,9 +181,28 @@ Task<void> Server::serve(Stream& stream, const Secured* secured) {
   news_.fire();
 }
 
+// There is no time limit: QEMU connects before it allocates the guest's memory, which can take
+// long, and a paused QEMU sends nothing until it resumes.
+Task<void> Server::awaitFirstMessage(Stream& stream) {
+  Event spoke(env_.reactor);
+  TaskScope watch(env_.reactor);
+  watch.spawn(warnIfSilent(env_, spoke));
+  const auto at = silent_.insert(silent_.end(), &stream);
+  co_await dynamic_cast<UringReactor&>(env_.reactor).pollFd(socketOf(stream), POLLIN);
+  silent_.erase(at);
+  spoke.set();
+  co_await watch.join();
+}
+
 Task<void> Server::serveHypervisor(Stream& stream) {
+  if (silent_.size() == kMaxClients) {
+    env_.log.warning("a client was refused", {{"reason", "there are 16 silent connections"}});
+    co_return;
+  }
+  // A silent client neither keeps a hypervisor out, nor takes its place.
+  if (!stopping_.isSet()) co_await awaitFirstMessage(stream);
   // The writes of the last guest must end before those of the next one begin.
-  while (hypervisor_ != nullptr && hypervisor_->idle()) {
+  while (hypervisor_ != nullptr && hypervisor_->gone()) {
     hypervisor_->shutdown();
     co_await news_.wait();
   }

@@ -43,6 +43,7 @@ class Server {
   Task<void> acceptClients();
   Task<void> admit(std::unique_ptr<Stream> stream);
   Task<void> serve(Stream& stream, const Secured* secured);
+  Task<void> awaitFirstMessage(Stream& stream);
   Task<void> serveHypervisor(Stream& stream);
   Task<void> lendVolume(vhost::Disk& disk);
   Task<void> awaitNone(Event& none);
@@ -60,6 +61,7 @@ class Server {
   bool attached_ = false;  // true while the volume is attached; only then do requests run
   std::list<Connection*> clients_;
   size_t streams_ = 0;
+  std::list<Stream*> silent_;  // clients of vhost-user that have sent nothing yet
   vhost::Hypervisor* hypervisor_ = nullptr;
   vhost::Disk* borrower_ = nullptr;  // the hypervisor's disk, while it uses the volume
   Pulse news_;                       // signals a change of the fields above, or of `stopping`

@@ -4,7 +4,6 @@
 
 #include "common/logging/log.h"
 #include "common/net/stream_socket.h"
-#include "tools/nbd/deadline.h"
 
 namespace cairn::nbd::vhost {
 
@@ -31,11 +30,7 @@ Hypervisor::Reply Hypervisor::replyWith(const T& value, SharedFd fd) {
 }
 
 Hypervisor::Hypervisor(Env& env, Stream& stream, Disk& disk)
-    : env_(env),
-      reactor_(dynamic_cast<UringReactor&>(env.reactor)),
-      stream_(stream),
-      disk_(disk),
-      spoke_(env.reactor) {}
+    : env_(env), reactor_(dynamic_cast<UringReactor&>(env.reactor)), stream_(stream), disk_(disk) {}
 
 void Hypervisor::shutdown() {
   disk_.end();
@@ -48,7 +43,6 @@ Task<void> Hypervisor::run() {
   };
   TaskScope watch(env_.reactor);
   watch.spawn(awaitHangUp());
-  watch.spawn(warnIfSilent());
   const auto ended = co_await answerAll();
   if (!ended && ended.error().code != Errc::kUnavailable)
     env_.log.warning("a hypervisor was disconnected", {{"reason", ended.error().message}});
@@ -63,20 +57,10 @@ Task<void> Hypervisor::awaitHangUp() {
   shutdown();
 }
 
-// The connection stays: QEMU connects before it allocates the guest's memory, which can take long.
-Task<void> Hypervisor::warnIfSilent() {
-  if (!co_await spoke_.waitFor(kNegotiateWithin))
-    env_.log.warning(
-        "a client is silent",
-        {{"reason",
-          "it is a paused or starting QEMU, or an NBD client, which this export does not serve"}});
-}
-
 Task<Result<void>> Hypervisor::answerAll() {
   const int socket = socketOf(stream_);
   while (true) {
     const auto message = co_await receiveMessage(reactor_, socket);
-    spoke_.set();
     if (disk_.ended()) co_return Result<void>{};
     CO_TRY(message);
     const Header& header = message->header;

@@ -19,9 +19,8 @@ class Hypervisor {
   // Answers messages until the connection ends, and then ends the Disk.
   Task<void> run();
   void shutdown();
-  // True if the peer has left, or has sent no message yet. The server may then replace it with a
-  // new connection.
-  [[nodiscard]] bool idle() const { return !spoke_.isSet() || disk_.ended() || stream_.peerGone(); }
+  // True if the peer has left. The server may then replace it with a new connection.
+  [[nodiscard]] bool gone() const { return disk_.ended() || stream_.peerGone(); }
 
  private:
   // The reply to a message that has one of its own.
@@ -33,7 +32,6 @@ class Hypervisor {
   static Reply replyWith(const T& value, SharedFd fd = nullptr);
 
   Task<void> awaitHangUp();
-  Task<void> warnIfSilent();
   Task<Result<void>> answerAll();
   Task<Result<Reply>> answer(const Message& message);
   Result<Reply> answerAtOnce(const Message& message);
@@ -49,7 +47,6 @@ class Hypervisor {
   UringReactor& reactor_;
   Stream& stream_;
   Disk& disk_;
-  Event spoke_;  // a message has come, or the connection has ended
   uint64_t features_ = 0;
   std::map<uint32_t, QueueLayout> layouts_;
   SharedFd backChannel_;  // for messages to the hypervisor
