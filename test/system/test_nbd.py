@@ -108,7 +108,9 @@ with Cluster("nbd", osds=3, replicas=2) as c:
     check(sh(["stat", "-c", "%G %a", f"{c.root}/small.sock"]) == "daemon 660\n", "the group may use the socket")
     c.kill("nbd-small", signal.SIGTERM)
     check("--shared" in refused(small), "a volume is shared again only on request")
-    check(sh([*small, "--shared"]) == shared, "and then on its previous socket")
+    check("unexport" in refused([*small, "--shared", "--group", "bin"]), "another group alone does not replace its settings")
+    check("not a socket" in refused([*small, "--socket", precious]), "nor do options with which it cannot start")
+    check(sh([*small, "--shared", "--group", "daemon"]) == shared, "it restarts on its previous socket")
     c.admin("volume", "unexport", "small")
     c.admin("volume", "rm", "small")
 

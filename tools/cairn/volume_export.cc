@@ -238,6 +238,20 @@ Result<void> startExport(const Exported& e, bool takeOver) {
   return e.process().start(command, kAttachSec);
 }
 
+// Stores new settings. If the export does not start with them, its previous settings return.
+Result<void> startWith(const Exported& e, const ExportCommand& o,
+                       const client::RateLimits& limits) {
+  const std::string file = e.config(), previous = file + ".old";
+  ::unlink(previous.c_str());
+  const bool known = ::link(file.c_str(), previous.c_str()) == 0;
+  if (!known && errno != ENOENT) return fail(errnoError(errno, quotedName(previous)));
+  auto started = writeConfig(e, o, limits);
+  if (started) started = startExport(e, true);
+  if (!started) known ? ::rename(previous.c_str(), file.c_str()) : ::unlink(file.c_str());
+  ::unlink(previous.c_str());
+  return started;
+}
+
 // Creates a missing file of keys. Checks the credentials before they replace an export's settings.
 Result<void> prepareTls(const ExportCommand& o) {
   if (o.tlsPsk.empty() && o.tlsCertificates.empty()) return {};
@@ -272,8 +286,7 @@ Result<void> exportIt(const ExportCommand& o) {
   const bool running = e->process().running().has_value();
   const auto stored = Config::load(nbdSettings(), e->config());
   const bool toVhost = o.vhost && !(stored && stored->text("nbd.protocol") == "vhost-user");
-  const bool otherOptions =
-      !o.socket.empty() || !o.group.empty() || !o.listen.empty() || o.readOnly || toVhost;
+  const bool otherOptions = !o.socket.empty() || !o.listen.empty() || o.readOnly || toVhost;
   bool otherwise = otherOptions || o.shared;
   if (stored) {
     TRY(checkSameFile(*e, *stored));
@@ -291,9 +304,11 @@ Result<void> exportIt(const ExportCommand& o) {
     if (wasShared) otherwise = otherOptions;  // --shared alone keeps the other options
   }
   if (!o.socket.empty()) TRY(checkSocketFree(*e, o.socket));
-  // Limits alone must not replace the stored settings, such as read_only.
+  // Limits or a group alone must not replace the stored settings, such as read_only.
+  const bool newGroup =
+      !o.group.empty() && !(stored && stored->text("nbd.socket_group") == o.group);
   const bool known = ::access(e->config().c_str(), F_OK) == 0;
-  if ((running && otherwise) || (known && !otherwise && o.limits.any()))
+  if ((running && otherwise) || (known && !otherwise && (o.limits.any() || newGroup)))
     return fail(Errc::kBusy,
                 e->name +
                     ": exported already; to change the options, first run: cairn volume unexport " +
@@ -301,11 +316,7 @@ Result<void> exportIt(const ExportCommand& o) {
   if (!running) {
     // A killed export restarts with its previous settings.
     TRY(prepareTls(o));
-    if (!known || otherwise) TRY(writeConfig(*e, o, *limits));
-    if (auto started = startExport(*e, true); !started) {
-      if (!known) ::unlink(e->config().c_str());
-      return started;
-    }
+    TRY(!known || otherwise ? startWith(*e, o, *limits) : startExport(*e, true));
   }
   auto config = Config::load(nbdSettings(), e->config());
   TRY(config);
