@@ -51,9 +51,9 @@ with Cluster("space", osds=3, replicas=2, osd_size="512MiB") as c:
 
     say("truncate, punch, delete, delete while open")
     os.truncate(f"{m}/a", 68 * MIB)
-    eventually(lambda: taken() - empty_taken < 234 * MIB, "the truncated part is free", 10)
+    eventually(lambda: taken() - empty_taken < 211 * MIB, "the truncated part is free", 10)
     sh(f"fallocate --punch-hole --offset {64 * MIB} --length {64 * MIB} {m}/b")
-    eventually(lambda: taken() - empty_taken < 170 * MIB, "the punched part is free", 10)
+    eventually(lambda: taken() - empty_taken < 147 * MIB, "the punched part is free", 10)
     held = open(f"{m}/b", "rb")
     digest = held.read(MIB)
     os.remove(f"{m}/b")
