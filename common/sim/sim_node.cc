@@ -35,7 +35,8 @@ void SimOp::await_suspend(std::coroutine_handle<> h) {
 
 namespace {
 // Enough for the large buffers of a busy process. With MALLOC_PERTURB_, glibc overwrites each
-// buffer that does not fit, when it is freed and when it is allocated again.
+// buffer that does not fit, when it is freed and when it is allocated again. A buffer in the pool
+// keeps its old bytes, as in a real process.
 constexpr size_t kPoolBytes = 32u << 20;
 
 std::unique_ptr<DiskKeys> simulatedKeys(const std::string& names, Random& random) {
