@@ -452,6 +452,7 @@ class File : public std::enable_shared_from_this<File> {
   // True if the file has reserved space past its end. If the file has holes, or its blocks are not
   // counted (uncounted()), the check can miss space that another mount has reserved.
   [[nodiscard]] bool reservesPastEnd() const;
+  Task<Result<void>> unreserveRest(uint64_t from, uint64_t to, SessionId session);
   Task<Result<void>> unreserveTail(SessionId session);
   Task<Result<void>> extendTo(uint64_t size, SessionId session, Caller caller);
   Task<Result<Attr>> mutateAttr(AttrChange change, SessionId session = {});

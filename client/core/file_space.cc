@@ -266,9 +266,20 @@ Task<Result<void>> File::unreserve(uint64_t from, uint64_t to, SessionId session
   const uint64_t firstWhole = roundUp(from, kChunkSize);
   CO_TRY(co_await removeWhole(chunkOf(firstWhole), chunkOf(roundUp(to, kChunkSize) - firstWhole),
                               session));
-  CO_TRY(co_await zeroStored(from, firstWhole, session));
-  co_return co_await commitOnly(
-      {.ino = ino_, .freedFrom = from, .freedTo = roundUp(to, kChunkSize)}, session);
+  co_return co_await unreserveRest(from, roundUp(to, kChunkSize), session);
+}
+
+// Frees the rest of the chunk at `from`, and tells the MDS that [from, to) is free. If that chunk
+// needs a copy and there is no room, the quota must still stop counting the later chunks.
+// Requires: those chunks are removed.
+Task<Result<void>> File::unreserveRest(uint64_t from, uint64_t to, SessionId session) {
+  const uint64_t firstWhole = roundUp(from, kChunkSize);
+  auto zeroed = co_await zeroStored(roundUp(from, kBlockSize), firstWhole, session);
+  if (!zeroed && zeroed.error().code != Errc::kNoSpace) co_return zeroed;
+  if (chunks_.anyReplaced()) CO_TRY(co_await commitIn(session, true));
+  CO_TRY(co_await commitOnly({.ino = ino_, .freedFrom = zeroed ? from : firstWhole, .freedTo = to},
+                             session));
+  co_return zeroed;
 }
 
 // Reserved chunks are searched only up to 256 GiB past the end: each 64 GiB costs a request.
@@ -291,8 +302,7 @@ bool File::reservesPastEnd() const {
 
 // RocksDB reserves 70 MiB for a log. It frees the unused part by truncating the log to its size.
 Task<Result<void>> File::unreserveTail(SessionId session) {
-  const uint64_t from = roundUp(state_.server().size, kBlockSize);
-  const uint64_t firstWhole = roundUp(from, kChunkSize);
+  const uint64_t from = state_.server().size, firstWhole = roundUp(from, kChunkSize);
   const uint64_t to = std::min(firstWhole + kSearchedPastEnd * kChunkSize, kMaxFileSize);
   for (uint32_t index = chunkOf(firstWhole); index < chunkOf(to);) {
     auto next = co_await chunks_.firstFrom(index, chunkOf(to));
@@ -301,10 +311,7 @@ Task<Result<void>> File::unreserveTail(SessionId session) {
     index = std::min(**next + kMaxChunksPerCall, chunkOf(to));
     CO_TRY(co_await removeWhole(**next, index - **next, session));
   }
-  CO_TRY(co_await zeroStored(from, firstWhole, session));
-  if (chunks_.anyReplaced()) CO_TRY(co_await commitIn(session, true));
-  CO_TRY(co_await commitOnly({.ino = ino_, .freedFrom = state_.server().size, .freedTo = to},
-                             session));
+  CO_TRY(co_await unreserveRest(from, to, session));
   allocatedEnd_ = 0;
   co_return Result<void>{};
 }

@@ -345,6 +345,7 @@ FakeMds::Answer FakeMds::mutate(schema::Mutation::Reader m) {
         ++executed["written"];
         written.insert(w.getChunk());
       }
+      if (c.getFreed().getTo() != 0) freedFrom = c.getFreed().getFrom();
       if (c.getSetMtime()) f->second.mtimeNs = c.getMtimeNs();
       if (c.getClearSuid()) f->second.mode &= ~uint32_t{S_ISUID};
       ++f->second.dataVersion;

@@ -111,6 +111,7 @@ class FakeMds final : public RpcHandler {
   std::set<uint64_t> reclaimedRead, reclaimedWrite;  // inodes in the latest reclaim
   std::vector<std::set<uint64_t>> reclaims;
   std::map<std::string, uint64_t> executed;  // counts mutations by kind, without retries
+  std::optional<uint64_t> freedFrom;         // of the last commit that has freed reserved space
   // received["repeated"] counts the retried mutations that were answered with a stored reply.
   std::map<std::string, uint64_t> received;
   uint64_t lastSession = 0, ackedBelow = 0;

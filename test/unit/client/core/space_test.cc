@@ -269,6 +269,24 @@ TEST_CASE("space: truncating a file to its size frees the space past its end") {
   }
 }
 
+TEST_CASE("space: removed chunks leave the quota even if the last chunk cannot be cut") {
+  FakeCluster c;
+  auto h = c.create("f");
+  REQUIRE(c.write(h, 0, pattern(5000, 1)));
+  REQUIRE(c.run(c.fs->fallocate(h, FALLOC_FL_KEEP_SIZE, 0, 3 * kChunkSize)));
+  Errc ofZero = Errc::kNoSpace;
+  c.eachOsd([&](FakeOsd& o) {
+    o.refuse = [&](schema::OsdRequest::Reader r) { return r.isZero() ? ofZero : Errc::kOk; };
+  });
+  AttrChange change;
+  change.size = 5000;
+  REQUIRE(c.run(c.fs->setattr(inoOf(c, "f"), change)));
+  CHECK(c.mds.freedFrom == kChunkSize);
+  ofZero = Errc::kOk;
+  REQUIRE(c.run(c.fs->setattr(inoOf(c, "f"), change)));
+  CHECK(c.mds.freedFrom == 5000);
+}
+
 TEST_CASE("space: what deleted files are still to give back is waited for, not for ever") {
   FakeCluster c;
   auto h = c.create("f");
