@@ -62,7 +62,8 @@ def removal(c, second):
     check({(r["uid"], r["gid"], r["process"], r["mount"], r["host"], r["address"], r["outcome"]) for r in found} ==
           {(USER, USER + 1, "rm", second, socket.gethostname(), "127.0.0.1", "ok")}, found)
     check(len(search(c, "--user", str(USER), "--host", socket.gethostname(), "--path", "a/[12]", "-n", "3")) == 3, "-n")
-    for nothing in (["--user", "77"], ["--host", "elsewhere"], ["--until", "1d"], ["--path", "/tre"]):
+    for nothing in (["--user", "77"], ["--host", "elsewhere"], ["--until", "1d"], ["--until", "2020-01-31T14:00:00.25+02:00"],
+                    ["--path", "/tre"]):
         check(not search(c, *nothing), nothing)
     print(c.admin("audit", "search", "--op", "rename,rmdir"), end="")
 

@@ -8,6 +8,7 @@
 
 #include "client/fuse/mount_table.h"
 #include "common/base/text.h"
+#include "common/base/utc.h"
 #include "common/config/config.h"
 
 namespace cairn::tools {
@@ -100,6 +101,7 @@ Result<std::string> auditPattern(const std::string& typed, Target& target) {
 Result<int64_t> auditTimeUs(const std::string& flag, const std::string& text) {
   const int64_t nowUs = std::chrono::system_clock::now().time_since_epoch() / 1us;
   if (auto age = parseDuration(text)) return nowUs - *age / 1us;
+  if (auto exact = parseUtc(text)) return std::max<int64_t>(*exact / 1000, 1);
   for (const char* form :
        {"%Y-%m-%dT%H:%M:%S", "%Y-%m-%dT%H:%M", "%Y-%m-%d %H:%M:%S", "%Y-%m-%d %H:%M", "%Y-%m-%d"}) {
     std::tm tm{};

@@ -13,3 +13,10 @@ TEST_CASE("a time is read back exactly, and needs a zone") {
        {"", "now", "2026-01-31T23:59:59", "2026-01-31T23:59:59Zx", "9999-01-31T23:59:59Z"})
     CHECK(!parseUtc(text));
 }
+
+TEST_CASE("a day that does not exist is refused") {
+  CHECK(parseUtc("2028-02-29T00:00:00Z"));
+  CHECK(!parseUtc("2026-02-29T00:00:00Z"));
+  CHECK(!parseUtc("2026-04-31T00:00:00Z"));
+  CHECK(parseUtc("2016-12-31T23:59:60Z").value() == parseUtc("2017-01-01T00:00:00Z").value());
+}
