@@ -147,7 +147,9 @@ void LeaseTable::save(Saved::Leases::Builder out) const {
   writeInodes(read, out.initRead(countOf(read)));
   writeInodes(write, out.initWrite(countOf(write)));
   out.setLastSerial(lastSerial_);
-  out.setValidUntilNs((validUntil_ - TimePoint{} - suspendedTime(env_.reactor.clock())) / 1ns);
+  const Duration suspended = std::max(suspendedTime(env_.reactor.clock()), Duration::zero());
+  out.setValidUntilNs((validUntil_ - TimePoint{} - suspended) / 1ns);
+  out.setSuspendedNs(suspended / 1ns);
   out.setPeriodNs(lease_ / 1ns);
 }
 
@@ -157,7 +159,10 @@ void LeaseTable::restore(Saved::Leases::Reader in) {
   for (uint64_t ino : in.getWrite()) granted(InodeId{ino}, LeaseMode::kWrite, lastSerial_);
   for (uint64_t ino : in.getSoft()) entries_.at(InodeId{ino}).soft = true;
   lease_ = in.getPeriodNs() * 1ns;
-  validUntil_ = TimePoint{} + in.getValidUntilNs() * 1ns + suspendedTime(env_.reactor.clock());
+  // A suspend since the save must not extend the leases.
+  const Duration suspended =
+      in.getSuspendedNs() >= 0 ? in.getSuspendedNs() * 1ns : suspendedTime(env_.reactor.clock());
+  validUntil_ = TimePoint{} + in.getValidUntilNs() * 1ns + suspended;
   lapsed_ = false;  // if the leases have run out meanwhile, watchTime() drops the kernel's pages
 }
 

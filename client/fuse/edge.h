@@ -100,6 +100,7 @@
 #include "common/metrics/metrics.h"
 #include "common/reactor/pulse.h"
 #include "common/reactor/sync.h"
+#include "common/reactor/system_clock.h"
 #include "common/reactor/uring_reactor.h"
 
 namespace cairn::client {
@@ -442,6 +443,7 @@ class FuseEdge {
   bool refusing_ = false;  // set by quit(): new requests fail
   bool unanswered_ = true;
   bool forgettingAll_ = false, forgetAgain_ = false;
+  Duration suspended_ = suspendedTime(reactor.clock());  // as watchSuspends() has last seen it
   // The raiseSize() calls in progress for settleFill(), by inode and SizeDoubt::growth.
   std::map<std::pair<InodeId, uint64_t>, std::shared_ptr<std::atomic<uint32_t>>> raising_;
   Semaphore raiseTurns_{reactor, 2};

@@ -307,9 +307,9 @@ Task<void> FuseEdge::forgetAllAttrs() {
 
 // The kernel's timeouts stand still during a suspend, so they would outlast their leases.
 Task<void> FuseEdge::watchSuspends() {
-  for (Duration known = suspendedTime(reactor.clock()); !co_await gone_.waitFor(1s);) {
-    const Duration before = std::exchange(known, suspendedTime(reactor.clock()));
-    if (known - before < 10ms) continue;
+  while (!co_await gone_.waitFor(1s)) {
+    const Duration before = std::exchange(suspended_, suspendedTime(reactor.clock()));
+    if (suspended_ - before < 10ms) continue;
     env.log.info("the machine was suspended: dropping the kernel's cache of attributes");
     doubtAllAttrs();
   }

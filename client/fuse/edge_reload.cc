@@ -122,6 +122,7 @@ void FuseEdge::save(schema::Handover::Builder out, uint64_t unique) const {
   edge.setRequest(unique);
   const TimePoint pausedAt = holding() ? heldAt_ : reactor.now();
   edge.setPausedAtNs((pausedAt - TimePoint{} - suspendedTime(reactor.clock())) / 1ns);
+  edge.setSuspendedNs(suspended_ / 1ns);
   auto lookups = edge.initLookups(static_cast<uint32_t>(known_.size()));
   for (uint32_t i = 0; const auto& [ino, inode] : known_) {
     lookups[i].setIno(ino.value);
@@ -204,6 +205,7 @@ Result<void> FuseEdge::takeOver(schema::Handover::Reader in,
     noteCached(InodeId{lookup.getIno()});
   }
   noteCached(top_);
+  suspended_ = edge.getSuspendedNs() * 1ns;
 
   TRY(reattach(edge, arguments));
   for (auto wait : edge.getLockWaits()) {

@@ -54,6 +54,7 @@ struct Handover {
     lockWaits @6 :List(Data);     # unanswered FUSE_SETLKW requests, oldest first
     request @7 :UInt64;           # the id of the unanswered request for this reload
     pausedAtNs @8 :Int64;         # CLOCK_MONOTONIC
+    suspendedNs @9 :Int64;        # FuseEdge::suspended_; 0 from an older release costs one needless invalidation
 
     struct Lookup {
       ino @0 :UInt64;
@@ -113,6 +114,7 @@ struct Handover {
     validUntilNs @3 :Int64;       # CLOCK_MONOTONIC
     periodNs @4 :Int64;
     soft @5 :List(UInt64);        # a part of `read`
+    suspendedNs @6 :Int64 = -1;   # CLOCK_BOOTTIME minus CLOCK_MONOTONIC at the save; -1: an older release
   }
 
   struct File {

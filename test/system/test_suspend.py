@@ -8,7 +8,8 @@ from pathlib import Path
 
 from harness import SETTINGS, Cluster, check, eventually, need, say, write
 
-# The size of the file SLEPT is the suspended time in seconds.
+# The size of the file SLEPT is the suspended time in seconds. The size of SLEPT.pid is a process in which the machine
+# is suspended during each execve.
 LIBRARY = b"""
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -19,6 +20,11 @@ int clock_gettime(clockid_t clock, struct timespec* time) {
   int result = syscall(SYS_clock_gettime, clock, time);
   if (clock == CLOCK_BOOTTIME && syscall(SYS_newfstatat, 0, SLEPT, &slept, 0) == 0) time->tv_sec += slept.st_size;
   return result;
+}
+__attribute__((constructor)) static void executed(void) {
+  struct stat pid, slept;
+  if (stat(SLEPT ".pid", &pid) == 0 && pid.st_size == getpid() && stat(SLEPT, &slept) == 0)
+    truncate(SLEPT, slept.st_size + 8 * 3600);
 }
 """
 
@@ -61,5 +67,18 @@ with c:
     suspend()
     eventually(lambda: waits(path), "stat waits for the metadata server", 10)
     c.kill("mds", signal.SIGCONT)
+    check(os.fstat(path).st_size == 8, "the mount goes on")
+
+    say("nor after a suspend in the middle of a reload")
+    with open(file, "rb"):  # a reload hands over only what it knows of open files
+        os.fstat(path)
+        c.kill("mds", signal.SIGSTOP)
+        c.cairn("reload", c.mount)
+        check(not waits(path), "without a suspend, the lease outlasts a reload")
+        write(f"{slept}.pid", b"")
+        os.truncate(f"{slept}.pid", c.pid("mount"))
+        c.cairn("reload", c.mount)
+        eventually(lambda: waits(path), "stat waits for the metadata server", 5)
+        c.kill("mds", signal.SIGCONT)
     check(os.fstat(path).st_size == 8, "the mount goes on")
     os.close(path)
