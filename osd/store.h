@@ -227,6 +227,9 @@ class Store {
   // kUnavailable while the store's bucket fails. The message gives the cause. If the last failure
   // was before `since`, the bucket counts as reachable.
   [[nodiscard]] virtual Result<void> reachable(TimePoint since = {}) const { return {}; }
+  // Fails while the bucket is reachable, but keeps refusing recovery points or removals. The
+  // message continues a sentence that begins with the OSD's name.
+  [[nodiscard]] virtual Result<void> upkeep() const { return {}; }
   // Call when the MDS has accepted this store. Until then, the store saves no recovery point and
   // removes no object. The reason is that this store might be a copy of another store that still
   // needs the objects.

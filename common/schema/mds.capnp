@@ -297,6 +297,7 @@ struct Heartbeat {
   detour @17 :Text;         # why traffic to other OSDs does not use osd.peer_network; empty: it does, or none is set
   settings @18 :Types.UsedSettings;
   disk @19 :DiskReport;
+  upkeep @20 :Text;         # which background work keeps failing in a bucket that still serves; empty: none
 }
 
 struct Scrub {

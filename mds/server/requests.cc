@@ -525,6 +525,7 @@ Task<Result<OutMessage>> Server::heartbeat(schema::Heartbeat::Reader beat) {
   writeMap(MapEpoch{beat.getMapEpoch()}, rests ? Duration::zero() : options_.osdLease, reply, true);
   reply.setAdopted(osds_.adopted().value);
   scrubWatch_.heartbeat(beat);
+  bucketWatch_.heartbeat(beat);
   settings_.heartbeat(beat, reply);
   disks_.heartbeat(beat);
   const std::string& seal = auditor_->publishedSeal();

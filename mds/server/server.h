@@ -31,6 +31,7 @@
 #include "mds/quota/service.h"
 #include "mds/readonly/guard.h"
 #include "mds/safeguards/backup_watch.h"
+#include "mds/safeguards/bucket_watch.h"
 #include "mds/safeguards/mirror_watch.h"
 #include "mds/safeguards/scrub_watch.h"
 #include "mds/server/checkpointer.h"
@@ -344,6 +345,7 @@ class Server final : public RpcHandler {
   BackupWatch backupWatch_{env_, proposer_};
   MirrorWatch mirrorWatch_{env_, state_, locks_.table()};
   ScrubWatch scrubWatch_{env_, state_};
+  BucketWatch bucketWatch_{state_};
   ClockWatch clocks_{env_.reactor, options_.host};
   MapSearch search_;
   QuotaService quotas_{env_, state_, proposer_, leases_};

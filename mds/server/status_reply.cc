@@ -137,6 +137,7 @@ void Server::judgeSafeguards(Health& out) const {
   backupWatch_.judge(out);
   mirrorWatch_.judge(out);
   scrubWatch_.judge(out);
+  bucketWatch_.judge(out);
   if (scheduleAttempt_ && env_.reactor.now() - scheduleAttempt_->second > kScheduleStalledAfter)
     out.alerts.push_back(
         {"snapshot-schedule", "stalled",

@@ -12,7 +12,7 @@ namespace cairn::osd {
 
 namespace {
 
-constexpr Duration kBucketPatience = 2s;
+constexpr Duration kBucketPatience = 2s, kRemovalPatience = 1min, kAfterOutage = 1min;
 // More than any head or part has. Limits the memory that a wrong size can take.
 constexpr uint64_t kLargestWhole = kGiB;
 constexpr const char* kMarkerName = "README";
@@ -58,6 +58,7 @@ std::optional<ObjectId> Bucket::idOf(const std::string& name) const {
 template <class T>
 Result<T> Bucket::noted(Requests& requests, const std::string& name, Result<T> result) {
   ++requests.sent;
+  if (result && requests.failure && !health()) outageUntil_ = env_.reactor.now() + kAfterOutage;
   if (result && std::exchange(requests.failure, std::nullopt))
     env_.log.info("the bucket serves requests again", {{"method", requests.method}});
   if (result || result.error().code != Errc::kUnavailable) return result;
@@ -78,6 +79,17 @@ Result<void> Bucket::health(TimePoint since) const {
       return fail(Errc::kUnavailable, "its bucket fails: " + requests->failure->message +
                                           "; check the network, the service and the credentials");
   return {};
+}
+
+bool Bucket::inOutage() const {
+  return !health() || env_.reactor.now() < outageUntil_;
+}
+
+Result<void> Bucket::removals() const {
+  if (!deletes_.failure || deletes_.lastFailure - deletes_.firstFailure < kRemovalPatience)
+    return {};
+  return fail(Errc::kUnavailable, "cannot remove objects, so deleted data keeps costing money: " +
+                                      deletes_.failure->message);
 }
 
 Task<Result<void>> Bucket::prepare() {

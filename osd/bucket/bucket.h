@@ -48,6 +48,11 @@ class Bucket {
   // kUnavailable if downloads or uploads have kept failing for a few seconds, and the last failure
   // was at `since` or later.
   [[nodiscard]] Result<void> health(TimePoint since = {}) const;
+  // True while health() fails, and for a minute afterwards. Other work has then had no time yet to
+  // succeed again.
+  [[nodiscard]] bool inOutage() const;
+  // kUnavailable if removals have kept failing for a minute.
+  [[nodiscard]] Result<void> removals() const;
   // If the last download has failed, requests a byte of the same object again.
   Task<void> probe();
   [[nodiscard]] std::string url() const { return objects_.url() + "/" + prefix_; }
@@ -70,6 +75,7 @@ class Bucket {
   ObjectStore& objects_;
   const std::string prefix_;
   bool markerFound_ = false;
+  TimePoint outageUntil_{};
   ObjectId unread_;  // the object of the last failed download
   Requests gets_, puts_, deletes_, pointGets_, pointPuts_, lists_;
   uint64_t &downloadedBytes_, &uploadedBytes_;

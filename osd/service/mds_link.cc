@@ -175,6 +175,7 @@ Task<Result<void>> MdsLink::beat() {
   if (activity_) activity_().write(h.initActivity());
   const Result<void> fit = options_.fit();
   if (!fit) h.setUnfit(fit.error().message);
+  if (const auto upkeep = store_.upkeep(); !upkeep) h.setUpkeep(upkeep.error().message);
   if (options_.detour) h.setDetour(options_.detour());
   if (options_.live != nullptr) writeUsedSettings(options_.live->used(), h.initSettings());
   if (options_.disk) options_.disk().write(h.initDisk());

@@ -100,6 +100,7 @@ class ChunkStore final : public Store {
   Task<void> close() override;
   Result<void> alive() const override;
   Result<void> reachable(TimePoint since) const override;
+  Result<void> upkeep() const override;
   void accepted() override;
   Result<bool> requestPoint(uint64_t record) override;
   Uuid uuid() const override { return files_.superblock.store; }

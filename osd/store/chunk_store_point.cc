@@ -22,6 +22,14 @@ Result<bool> ChunkStore::requestPoint(uint64_t record) {
   return true;
 }
 
+Result<void> ChunkStore::upkeep() const {
+  if (!files_.inBucket || files_.inBucket->bucket().inOutage()) return {};
+  if (failedPoints_ < kFailedPointsToReport) return files_.inBucket->bucket().removals();
+  return fail(
+      Errc::kUnavailable,
+      "cannot save recovery points, so a rebuild would lack its newer data: " + pointFailure_);
+}
+
 Task<void> ChunkStore::savePointsRegularly() {
   const Duration interval = *options_.bucket.pointInterval;
   TimePoint dueAt = env_.reactor.now();

@@ -10,6 +10,7 @@ import signal
 import subprocess
 
 from harness import CAIRN, CAIRN_OSD, SETTINGS, Cluster, check, eventually, fingerprint, same, say, sh, write
+from s3_encryption import make_key_for_policies
 from s3_tools import gateway, make_certificate
 
 MIB = 1 << 20
@@ -188,10 +189,16 @@ def moved_files_survive() -> None:
 
 def frees_objects() -> None:
     """All removals follow the last rebuild, because a rebuild brings back the chunks that were removed after its point."""
+    service.s3.put_bucket_policy(Bucket="cold", Policy=json.dumps({"Statement": [
+        {"Effect": "Deny", "Principal": "*", "Action": "s3:PutObject", "Resource": "arn:aws:s3:::cold/a/*/point-*"}]}))
     c.cairn("snapshot", "rm", top, "before")
     for name in ("top", "single", "moved"):
         shutil.rmtree(f"{c.mount}/{name}")
+    notice = eventually(lambda: [text for text in c.status()["notices"] if "recovery points" in text], "refused points are noticed")
+    check(notice[0].startswith("osd.2 ") and "AccessDenied" in notice[0], "the status gives the OSD and the service's answer")
+    service.s3.delete_bucket_policy(Bucket="cold")
     eventually(lambda: not objects(), "the bucket is empty", 60)
+    eventually(lambda: not any("recovery points" in text for text in c.status()["notices"]), "the notice ends")
     with open(f"{c.data}/targets.json", encoding="utf-8") as f:
         address = next(group["targets"][0] for group in json.load(f) if group["labels"]["instance"] == "osd2")
     served = sh(["curl", "-sf", "--noproxy", "*", f"http://{address}/metrics"])
@@ -202,6 +209,7 @@ def frees_objects() -> None:
 
 with Cluster("cloud-service", osds=1, replicas=1) as far:
     os.makedirs(f"{far.mount}/s3/cold")
+    make_key_for_policies(far)
     certificate, private = make_certificate(far.root)
     c = Cluster("cloud", osds=1, replicas=1, settings=QUICK)
     c.cairn("key", "new", "--disk", f"{c.root}/disk.key")

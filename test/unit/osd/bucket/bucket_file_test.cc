@@ -149,6 +149,36 @@ TEST_CASE_FIXTURE(BucketHost, "bucket: a store removes no object until the MDS a
   CHECK(bucket.blocks() == 0);
 }
 
+TEST_CASE_FIXTURE(BucketHost, "bucket: refused removals are reported, and the store serves on") {
+  bucket.keepsObjects = true;
+  REQUIRE(remove({1, 2, 3, 4}, 10) == Errc::kOk);
+  world.run(30s);
+  CHECK(store->upkeep());
+  world.run(1min);
+  REQUIRE(!store->upkeep());
+  CHECK(store->upkeep().error().message.contains("access denied"));
+  CHECK(store->reachable());
+  bucket.keepsObjects = false;
+  world.run(5s);
+  CHECK(store->upkeep());
+  CHECK(bucket.blocks() == 0);
+}
+
+TEST_CASE_FIXTURE(BucketHost, "bucket: an outage is not reported again as failing upkeep") {
+  bucket.down = true;
+  REQUIRE(remove({1, 2, 3, 4}, 10) == Errc::kOk);
+  add(5);
+  world.run(5min);
+  bucket.down = false;
+  bool quiet = true;
+  for (int i = 0; i < 900; ++i) {
+    quiet = quiet && store->upkeep();
+    world.run(100ms);
+  }
+  CHECK(quiet);
+  CHECK(bucket.blocks() == 256);
+}
+
 TEST_CASE_FIXTURE(BucketHost, "bucket: a store does not open without its bucket") {
   stop();
   options.bucket = {};

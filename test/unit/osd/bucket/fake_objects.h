@@ -40,6 +40,7 @@ class FakeObjects final : public ObjectStore {
   }
   Task<Result<void>> remove(std::string name) override {
     CO_TRY(co_await travel());
+    if (keepsObjects) co_return fail(Errc::kUnavailable, "access denied");
     objects.erase(name);
     co_return co_await travel();
   }
@@ -69,7 +70,8 @@ class FakeObjects final : public ObjectStore {
 
   std::map<std::string, std::string> objects;
   bool down = false;
-  std::string refused;  // the name of an object that cannot be read
+  bool keepsObjects = false;  // refuse removals
+  std::string refused;        // the name of an object that cannot be read
   Duration nextGetDelay{};
   uint64_t gets = 0, puts = 0;
 
