@@ -146,6 +146,8 @@ def check_volume(cluster: Cluster) -> None:
         for i in range(50):
             guest.write(i * BLOCK, DATA[:BLOCK])
     guest.close()
+    again = cluster.admin("volume", "export", "vm", "--read-limit", "8MiB", "--write-limit", "8MiB", "--iops-limit", "100")
+    check(again == told, "the same limits may be given again")
     refused(["volume", "export", "vm", "--iops-limit", "5", "--data", cluster.data], "cairn volume unexport")
     cluster.admin("volume", "unexport", "vm")
 

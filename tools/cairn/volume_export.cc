@@ -189,6 +189,11 @@ std::string defaultSocket(const Exported& e) {
   return e.base + "/run/" + std::to_string(crc32c(name)) + ".sock";
 }
 
+client::RateLimits limitsIn(const Config& stored) {
+  return {stored.bytes("nbd.read_limit"), stored.bytes("nbd.write_limit"),
+          static_cast<uint64_t>(stored.integer("nbd.iops_limit"))};
+}
+
 Result<void> writeConfig(const Exported& e, const ExportCommand& o,
                          const client::RateLimits& limits) {
   std::error_code ec;
@@ -307,8 +312,9 @@ Result<void> exportIt(const ExportCommand& o) {
   // Limits or a group alone must not replace the stored settings, such as read_only.
   const bool newGroup =
       !o.group.empty() && !(stored && stored->text("nbd.socket_group") == o.group);
+  const bool newLimits = o.limits.any() && !(stored && limitsIn(*stored) == *limits);
   const bool known = ::access(e->config().c_str(), F_OK) == 0;
-  if ((running && otherwise) || (known && !otherwise && (o.limits.any() || newGroup)))
+  if ((running && otherwise) || (known && !otherwise && (newLimits || newGroup)))
     return fail(Errc::kBusy,
                 e->name +
                     ": exported already; to change the options, first run: cairn volume unexport " +
