@@ -283,6 +283,7 @@ class ChunkStore final : public Store {
   bool accepted_ = false;
   std::optional<Lsn> inPoint_;  // the last record in the newest recovery point since open()
   int failedPoints_ = 0;        // failed attempts since that point
+  int refusedPoints_ = 0;       // those of them since the bucket's last outage
   std::string pointFailure_;    // the cause of the last failed attempt
   bool flushing_ = false;
   bool checkpointing_ = false;

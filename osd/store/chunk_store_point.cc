@@ -24,7 +24,7 @@ Result<bool> ChunkStore::requestPoint(uint64_t record) {
 
 Result<void> ChunkStore::upkeep() const {
   if (!files_.inBucket || files_.inBucket->bucket().inOutage()) return {};
-  if (failedPoints_ < kFailedPointsToReport) return files_.inBucket->bucket().removals();
+  if (refusedPoints_ < kFailedPointsToReport) return files_.inBucket->bucket().removals();
   return fail(
       Errc::kUnavailable,
       "cannot save recovery points, so a rebuild would lack its newer data: " + pointFailure_);
@@ -42,6 +42,7 @@ Task<void> ChunkStore::savePointsRegularly() {
     const auto saved = co_await savePoint();
     pointWanted_.reset();  // a request that this point does not satisfy is repeated
     failedPoints_ = saved ? 0 : failedPoints_ + 1;
+    refusedPoints_ = saved || files_.inBucket->bucket().inOutage() ? 0 : refusedPoints_ + 1;
     if (saved) {
       dueAt = env_.reactor.now() + interval;
       co_await files_.inBucket->points().removeLeftovers();
