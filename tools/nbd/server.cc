@@ -199,7 +199,7 @@ Task<void> Server::serveHypervisor(Stream& stream) {
     env_.log.warning("a client was refused", {{"reason", "there are 16 silent connections"}});
     co_return;
   }
-  // A silent client neither keeps a hypervisor out, nor takes its place.
+  // Below that limit, a silent client neither keeps a hypervisor out, nor takes its place.
   if (!stopping_.isSet()) co_await awaitFirstMessage(stream);
   // The writes of the last guest must end before those of the next one begin.
   while (hypervisor_ != nullptr && hypervisor_->gone()) {
