@@ -252,7 +252,12 @@ Result<void> startWith(const Exported& e, const ExportCommand& o,
   if (!known && errno != ENOENT) return fail(errnoError(errno, quotedName(previous)));
   auto started = writeConfig(e, o, limits);
   if (started) started = startExport(e, true);
-  if (!started) known ? ::rename(previous.c_str(), file.c_str()) : ::unlink(file.c_str());
+  if (!started && !known) ::unlink(file.c_str());
+  if (!started && known && ::rename(previous.c_str(), file.c_str()) != 0) {
+    const Error stuck = errnoError(errno, "cannot restore the settings in " + quotedName(previous));
+    return fail(started.error().code, started.error().message + "; " + stuck.message +
+                                          "; rename that file to " + quotedName(file));
+  }
   ::unlink(previous.c_str());
   return started;
 }
