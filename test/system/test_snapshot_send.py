@@ -193,6 +193,40 @@ def full_quota() -> None:
     equal("src", "src/.snap/a")
 
 
+def rollbacks_within_quotas() -> None:
+    def limit(directory: str, *limits: str) -> None:
+        sh([CAIRN, "quota", "set", directory, *limits])
+
+    def refused(reason: str) -> None:
+        before = contents("src"), os.listdir("src/.snap")
+        snapshot("rollback src a", b"", reason)
+        check((contents("src"), os.listdir("src/.snap")) == before, "a refused rollback has changed something")
+
+    def fits() -> None:
+        snapshot("rollback src a")
+        equal("src", "src/.snap/a")
+
+    limit("src", "--size", "8MiB")
+    sh("cd src; head -c 8M /dev/urandom >db; ln db link; touch log; mkdir .snap/a; : >db; head -c 8M /dev/zero >log")
+    fits()  # only if the log shrinks first
+
+    os.rename("src/log", "src/moved")
+    limit("src", "--inodes", "2")
+    refused("by 1 inode")  # for the directory in which the file would wait
+    limit("src", "--inodes", "3")
+    fits()
+
+    sh("cd src; rm db link; head -c 1M /dev/zero >new")
+    limit("src", "--size", "7MiB")
+    refused("the quota of /rollbacks_within_quotas/src by 1 MiB, so")
+    limit("src", "--size", "8MiB")
+    sh("head -c 3M /dev/zero >beside")
+    limit(".", "--size", "9MiB", "--inodes", "4")
+    refused("the quota of /rollbacks_within_quotas by 2 MiB and 1 inode")
+    os.unlink("beside")
+    fits()
+
+
 def ill_formed() -> None:
     symlink = b"\7\1\0\1s\x80\xc0\2\0\2.."
     for reason, steps in {"not a valid name": [b"\3\1\0\2.."], "not a directory": [symlink, b"\5\1\1x"],
@@ -285,8 +319,8 @@ def quick_cluster(name: str) -> Cluster:
 need("setfacl")
 with quick_cluster("send_near") as near, quick_cluster("send_far") as far:
     say(f"seed {SEED} (CAIRN_SEED), {ROUNDS} rounds (CAIRN_ROUNDS)")
-    for part in (all_kinds, shared_blocks, views, refusals, refused_removals, late_writers, full_quota, ill_formed,
-                 writers_during_receive, random_history, killed_receiver, killed_writer):
+    for part in (all_kinds, shared_blocks, views, refusals, refused_removals, late_writers, full_quota,
+                 rollbacks_within_quotas, ill_formed, writers_during_receive, random_history, killed_receiver, killed_writer):
         say(part.__name__)
         os.makedirs(f"{near.mount}/{part.__name__}/src")
         os.mkdir(f"{far.mount}/{part.__name__}")

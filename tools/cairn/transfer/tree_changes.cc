@@ -35,8 +35,8 @@ class TreeEmitter {
     for (const EntryPair* file : files_) coverage_.totalBytes += file->after->size;
     if (resume) CO_TRY(skipTo(*resume));
     for (Step& step : std::exchange(opening_, {})) CO_TRY(co_await emit(std::move(step)));
-    CO_TRY(co_await client::views::documents::forEach(
-        site_.env.reactor, files_.size(), [this](size_t i) { return emitFile(*files_[i]); }));
+    if (reach_ == Reach::kSameCluster) CO_TRY(co_await shrinkFiles());
+    CO_TRY(co_await emitFiles(files_));
     for (const DiffEntry* name : links_) CO_TRY(co_await emit(named(Step::kLink, *name)));
     for (const DiffEntry* dir : directories_) CO_TRY(co_await finish(*dir, sink_));
     co_return {};
@@ -223,6 +223,22 @@ class TreeEmitter {
     return fail(Errc::kStale,
                 "the interrupted stream came from another copy of the snapshot, or from another "
                 "release; send the whole stream again");
+  }
+
+  // Finishes the files that get smaller, and takes them out of the plan. Growing files may need
+  // their part of a quota. A stream cannot do this, because its format fixes the order.
+  Task<Result<void>> shrinkFiles() {
+    std::vector<const EntryPair*> shrinking;
+    for (const EntryPair* file : std::exchange(files_, {}))
+      (file->before && file->after->size < file->before->size ? shrinking : files_).push_back(file);
+    if (shrinking.empty()) co_return {};
+    CO_TRY(co_await emitFiles(shrinking));
+    co_return co_await emit({Step::kSync, kTopNode});
+  }
+
+  Task<Result<void>> emitFiles(const std::vector<const EntryPair*>& files) {
+    co_return co_await client::views::documents::forEach(
+        site_.env.reactor, files.size(), [&](size_t i) { return emitFile(*files[i]); });
   }
 
   Task<Result<void>> emitFile(const EntryPair& file) {

@@ -9,6 +9,7 @@
 #include "common/base/text.h"
 #include "common/config/config.h"
 #include "tools/cairn/transfer/applier.h"
+#include "tools/cairn/transfer/quota_fit.h"
 #include "tools/cairn/transfer/spool.h"
 #include "tools/cairn/transfer/tree_changes.h"
 
@@ -22,10 +23,15 @@ using Drift = std::vector<EntryPair>;
 // The drift, and the names of which only the ctime has changed.
 using Touched = std::vector<EntryPair>;
 
+Touched touchedIn(std::vector<EntryPair> pairs) {
+  std::erase_if(pairs, [](const EntryPair& p) { return !p.after || !p.touched(); });
+  return pairs;
+}
+
 Task<Result<Touched>> touchedSince(Site& site, const Snapshot& since, InodeId state) {
   auto pairs = co_await copiedEntries(site.mds, since.top, state);
-  if (pairs) std::erase_if(*pairs, [](const EntryPair& p) { return !p.after || !p.touched(); });
-  co_return pairs;
+  CO_TRY(pairs);
+  co_return touchedIn(std::move(*pairs));
 }
 
 Drift driftIn(Touched pairs) {
@@ -292,13 +298,15 @@ Task<Result<void>> undoUnfinished(Ledger& ledger, Snapshot base) {
 
 Task<Result<void>> rollBackTree(Ledger& ledger, Snapshot snapshot) {
   CO_TRY(checkNotRoot(ledger.dir));
-  auto drift = co_await driftOf(ledger.site, snapshot, ledger.dir.ino);
-  CO_TRY(drift);
-  auto unchanged = co_await isUnchanged(ledger, snapshot, *drift);
+  auto pairs = co_await copiedEntries(ledger.site.mds, snapshot.top, ledger.dir.ino);
+  CO_TRY(pairs);
+  const RollbackUsage usage = RollbackUsage::of(*pairs);
+  const Drift drift = driftIn(touchedIn(std::move(*pairs)));
+  auto unchanged = co_await isUnchanged(ledger, snapshot, drift);
   CO_TRY(unchanged);
   if (*unchanged) co_return co_await ledger.markFinished();
   // Mounts cache the state of a view, and rely on its log never going back.
-  for (const EntryPair& pair : *drift)
+  for (const EntryPair& pair : drift)
     if (pair.before && pair.after->belowView)
       co_return fail(Errc::kBusy,
                      quotedName(ledger.dir.path + "/" + pair.after->path) +
@@ -306,11 +314,12 @@ Task<Result<void>> rollBackTree(Ledger& ledger, Snapshot snapshot) {
                          "out of the directory first (with its gateways stopped), or use: cairn "
                          "snapshot clone");
   // The former files cannot move back into the realm, and its keys are not meant to see them.
-  for (const EntryPair& pair : *drift)
+  for (const EntryPair& pair : drift)
     if (pair.after->isRealmTop && pair.before && !pair.before->isRealmTop && pair.before->size != 0)
       co_return fail(Errc::kBusy, quotedName(ledger.dir.path + "/" + pair.after->path) +
                                       " got a confined key after this snapshot, so its earlier "
                                       "files cannot return in place; use: cairn snapshot clone");
+  CO_TRY(co_await checkFits(ledger.site, ledger.dir, usage));
   CO_TRY(co_await restoreTree(ledger, snapshot));
   co_return {};
 }
