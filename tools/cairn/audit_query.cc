@@ -3,7 +3,6 @@
 #include <pwd.h>
 
 #include <charconv>
-#include <ctime>
 #include <filesystem>
 
 #include "client/fuse/mount_table.h"
@@ -101,16 +100,7 @@ Result<std::string> auditPattern(const std::string& typed, Target& target) {
 Result<int64_t> auditTimeUs(const std::string& flag, const std::string& text) {
   const int64_t nowUs = std::chrono::system_clock::now().time_since_epoch() / 1us;
   if (auto age = parseDuration(text)) return nowUs - *age / 1us;
-  if (auto exact = parseUtc(text)) return std::max<int64_t>(*exact / 1000, 1);
-  for (const char* form :
-       {"%Y-%m-%dT%H:%M:%S", "%Y-%m-%dT%H:%M", "%Y-%m-%d %H:%M:%S", "%Y-%m-%d %H:%M", "%Y-%m-%d"}) {
-    std::tm tm{};
-    const char* rest = ::strptime(text.c_str(), form, &tm);
-    if (rest == nullptr || (*rest != '\0' && std::string_view(rest) != "Z")) continue;
-    const int day = tm.tm_mday;
-    const int64_t seconds = ::timegm(&tm);
-    if (tm.tm_mday == day) return std::clamp<int64_t>(seconds * 1'000'000, 1, INT64_MAX / 1000);
-  }
+  if (auto exact = parseShortUtc(text)) return std::max<int64_t>(*exact / 1000, 1);
   return fail(Errc::kInvalid,
               flag + ": '" + text +
                   "' is not a time; write an age like 30min or 2d, or UTC like 2026-01-31T12:00");

@@ -20,3 +20,18 @@ TEST_CASE("a day that does not exist is refused") {
   CHECK(!parseUtc("2026-04-31T00:00:00Z"));
   CHECK(parseUtc("2016-12-31T23:59:60Z").value() == parseUtc("2017-01-01T00:00:00Z").value());
 }
+
+TEST_CASE("a short time lacks only its last parts") {
+  const WallNs midnight = parseUtc("2026-01-31T00:00:00Z").value();
+  for (const char* text : {"2026-01-31", "2026-01-31Z", "2026-01-31T00:00", "2026-01-31 00:00:00",
+                           "2026-01-31T01:00+01:00", "2026-01-30 19:00:00.0 -0500"}) {
+    CAPTURE(text);
+    CHECK(parseShortUtc(text).value() == midnight);
+    CHECK(!parseUtc(text));
+  }
+  for (const char* text : {"31-01-26", "2026-01", "2026-02-30", "2026-01-31T12", "2026-01-31-12",
+                           "2026-01-31T12:00:", "2026-01-31T12:00.5", "2026-01-31T12:00+1"}) {
+    CAPTURE(text);
+    CHECK(!parseShortUtc(text));
+  }
+}
