@@ -12,7 +12,7 @@ from nbd_client import Client
 
 MIB = 1 << 20
 BLOCK = 4096
-need("nbdinfo", "nbdcopy", "qemu-img", "qemu-io")
+need("nbdinfo", "nbdcopy", "qemu-img", "qemu-io", "strace")
 
 
 def refused(command):
@@ -110,6 +110,11 @@ with Cluster("nbd", osds=3, replicas=2) as c:
     check("--shared" in refused(small), "a volume is shared again only on request")
     check("unexport" in refused([*small, "--shared", "--group", "bin"]), "another group alone does not replace its settings")
     check("not a socket" in refused([*small, "--socket", precious]), "nor do options with which it cannot start")
+    second_rename_fails = ["strace", "-ELSAN_OPTIONS=detect_leaks=0", "-o/dev/null", "--inject=/^rename:error=EIO:when=2"]
+    told = refused([*second_rename_fails, *small, "--socket", precious])
+    settings = told.partition("rename that file to ")[2].strip()
+    check(os.path.exists(f"{settings}.old"), f"settings that cannot be restored are lost: {told}")
+    os.rename(f"{settings}.old", settings)
     check(sh([*small, "--shared", "--group", "daemon"]) == shared, "it restarts on its previous socket")
     c.admin("volume", "unexport", "small")
     c.admin("volume", "rm", "small")
