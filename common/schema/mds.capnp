@@ -1111,6 +1111,7 @@ struct QuotaReport {
     ownLimits @6 :Bool;       # false if the limits are a default; for a directory, see `knowsSubdirs`
     subdirs @7 :Entry;        # the default for the subdirectories of `dir`, without a usage; absent: none
     scope @8 :Bool;           # users or groups have quotas in `dir`
+    unlinkedBytes @9 :UInt64; # the part of `bytes.used` that open files without a name hold; only for a directory
   }
   entries @0 :List(Entry);
   more @1 :Bool;              # another page follows

@@ -216,6 +216,7 @@ Result<OutMessage> QuotaService::list(schema::QuotaList::Reader request) {
     writeAccount(*quota, entries[i]);
     entries[i].setOwnLimits(quota->ownLimits);
     entries[i].setScope(quota->isScope);
+    entries[i].setUnlinkedBytes(quota->unlinkedBytes);
     if (quota->subdirs) writeAccount(*quota->subdirs, entries[i].initSubdirs());
   }
   return out;
