@@ -163,15 +163,15 @@ def broken_links() -> None:
 
 def seeded_and_full() -> None:
     write("src/f", os.urandom(64 * KIB))
-    sh(f'mkdir src/.snap/seed; {CAIRN} snapshot send src@seed | {CAIRN} snapshot receive "$COPY"', env=os.environ | {"COPY": COPY})
+    sh(f'mkdir src/inner src/.snap/seed; {CAIRN} snapshot send src@seed | {CAIRN} snapshot receive "$COPY"', env=os.environ | {"COPY": COPY})
     mirror("demote", COPY)
     set_target("src", COPY)
-    sh([CAIRN, "quota", "set", COPY, "--inodes", "6"])
-    eventually(lambda: os.statvfs(COPY).f_files == 6, "the quota applies")
-    sh("cd src; mv f g; mkdir d; echo a | tee $(seq 9)")
+    sh([CAIRN, "quota", "set", f"{COPY}/inner", "--inodes", "6"])  # a quota further up would not let the round begin
+    eventually(lambda: os.statvfs(f"{COPY}/inner").f_files == 6, "the quota applies")
+    sh("cd src; mv f g; mkdir d; cd inner; echo a | tee $(seq 9)")
     for _ in range(2):
         once(fails="make room")
-    sh([CAIRN, "quota", "rm", COPY])
+    sh([CAIRN, "quota", "rm", f"{COPY}/inner"])
     sync()
     check(snapshots("src") == snapshots(COPY), f"failed rounds leave snapshots: {snapshots(COPY)}")
     check(status()["bytes_sent"] < 8 * KIB, "the seed is not used")

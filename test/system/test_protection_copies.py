@@ -147,10 +147,10 @@ def interrupted_receives() -> None:
 
     run("echo 3 >>logs/log; cd logs; touch 1 2 3 4 5")
     stream = send("c", "b")
-    c.cairn("quota", "set", os.path.abspath("copy"), "--inodes", "11")
-    eventually(lambda: os.statvfs("copy").f_files == 11, "the quota applies")
-    snapshot("receive copy", stream, "make room")
-    c.cairn("quota", "set", os.path.abspath("copy"), "--inodes", "none")
+    c.cairn("quota", "set", os.path.abspath("copy/logs"), "--inodes", "4")
+    eventually(lambda: os.statvfs("copy/logs").f_files == 4, "the quota applies")
+    snapshot("receive copy", stream, "partly changed")
+    c.cairn("quota", "set", os.path.abspath("copy/logs"), "--inodes", "none")
     receive("c", stream)
 
 

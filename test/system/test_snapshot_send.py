@@ -193,15 +193,18 @@ def full_quota() -> None:
     equal("src", "src/.snap/a")
 
 
-def rollbacks_within_quotas() -> None:
-    def limit(directory: str, *limits: str) -> None:
-        sh([CAIRN, "quota", "set", directory, *limits])
+def limit(directory: str, *limits: str) -> None:
+    sh([CAIRN, "quota", "set", directory, *limits])
 
-    def refused(reason: str) -> None:
-        before = contents("src"), os.listdir("src/.snap")
-        snapshot("rollback src a", b"", reason)
-        check((contents("src"), os.listdir("src/.snap")) == before, "a refused rollback has changed something")
 
+def leaves_alone(directory: str, words: str, reason: str, stream: bytes = b"") -> None:
+    before, snapshots = contents(directory), os.listdir(f"{directory}/.snap")
+    snapshot(words, stream, reason)
+    same(contents(directory), before, f"{directory} after and before '{words}'")
+    check((now := os.listdir(f"{directory}/.snap")) == snapshots, f"{words} has changed {snapshots} to {now}")
+
+
+def quota_rollback() -> None:
     def fits() -> None:
         snapshot("rollback src a")
         equal("src", "src/.snap/a")
@@ -212,19 +215,34 @@ def rollbacks_within_quotas() -> None:
 
     os.rename("src/log", "src/moved")
     limit("src", "--inodes", "2")
-    refused("by 1 inode")  # for the directory in which the file would wait
+    leaves_alone("src", "rollback src a", "by 1 inode")  # for the directory in which the file would wait
     limit("src", "--inodes", "3")
+    os.mkdir("src/z")  # is removed in time
     fits()
 
     sh("cd src; rm db link; head -c 1M /dev/zero >new")
     limit("src", "--size", "7MiB")
-    refused("the quota of /rollbacks_within_quotas/src by 1 MiB, so")
+    leaves_alone("src", "rollback src a", "the quota of /quota_rollback/src by 1 MiB;")
     limit("src", "--size", "8MiB")
     sh("head -c 3M /dev/zero >beside")
     limit(".", "--size", "9MiB", "--inodes", "4")
-    refused("the quota of /rollbacks_within_quotas by 2 MiB and 1 inode")
-    os.unlink("beside")
+    leaves_alone("src", "rollback src a", "the quota of /quota_rollback by 2 MiB and 1 inode")
+    sh("cat beside >/dev/null; rm beside")  # the MDS learns of the close a little later
     fits()
+
+
+def quota_receive() -> None:
+    sh("cd src; mkdir d; touch a d/f; head -c 2M /dev/urandom >z")
+    receive("a", send("a"))
+    limit("far/copy", "--size", "2MiB", "--inodes", "4")
+    sh("cd src; truncate -s 4K z; head -c 2044K /dev/urandom >a")
+    receive("b", send("b", "a"))  # the quota is full before and after
+
+    sh("cd src; mkdir e; mv d/f e; rmdir d; echo more >>z")
+    stream = send("c", "b")
+    leaves_alone("far/copy", "receive far/copy", "by 4 KiB and 1 inode", stream)
+    limit("far/copy", "--size", "2052KiB", "--inodes", "5")
+    receive("c", stream)
 
 
 def ill_formed() -> None:
@@ -320,7 +338,7 @@ need("setfacl")
 with quick_cluster("send_near") as near, quick_cluster("send_far") as far:
     say(f"seed {SEED} (CAIRN_SEED), {ROUNDS} rounds (CAIRN_ROUNDS)")
     for part in (all_kinds, shared_blocks, views, refusals, refused_removals, late_writers, full_quota,
-                 rollbacks_within_quotas, ill_formed, writers_during_receive, random_history, killed_receiver, killed_writer):
+                 quota_rollback, quota_receive, ill_formed, writers_during_receive, random_history, killed_receiver, killed_writer):
         say(part.__name__)
         os.makedirs(f"{near.mount}/{part.__name__}/src")
         os.mkdir(f"{far.mount}/{part.__name__}")

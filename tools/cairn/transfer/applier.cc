@@ -11,6 +11,7 @@
 #include "tools/cairn/cluster_view.h"
 #include "tools/cairn/snapshot_list.h"
 #include "tools/cairn/transfer/flag_changes.h"
+#include "tools/cairn/transfer/quota_plan.h"
 
 namespace cairn::tools::transfer {
 
@@ -61,6 +62,7 @@ class Applier {
                         .attr = *top,
                         .original = before_,
                         .unfinished = !applied_.resumed};
+    plan_.noteFound(kTopNode, *top);
     auto done = co_await source(std::bind_front(&Applier::put, this));
     co_await running_.join();
     bool unfinished = !slots_.empty() || !postponed_.empty();
@@ -112,6 +114,11 @@ class Applier {
   // Checks all removals before it starts the first, so that a refusal leaves the tree unchanged.
   Task<Result<void>> put(Step step) {
     auto turn = co_await admitting_.lock();
+    if (step.kind == Step::kExpect) {
+      plan_.expect(step);
+      planned_ = true;
+      co_return {};
+    }
     if (step.declaresFlags()) {
       flags_.declare(step);
       if (before_ && flags_.keeps(kTopNode)) nodes_.at(kTopNode).unfinished = false;
@@ -122,8 +129,7 @@ class Applier {
       if (!allowed) co_return fail(errorAt(top_.path, allowed.error()));
     }
     if (step.kind != Step::kDetach && step.kind != Step::kRemove) {
-      for (Step& earlier : std::exchange(postponed_, {}))
-        CO_TRY(co_await start(std::move(earlier)));
+      CO_TRY(co_await makeRoom(step.kind != Step::kFind && std::exchange(planned_, false)));
       CO_TRY(admit(step));
       co_return co_await start(std::move(step));
     }
@@ -132,8 +138,25 @@ class Applier {
       co_await running_.join();
       auto allowed = co_await checkRemovable(nodes_.at(step.parent).attr.ino, step.name);
       if (!allowed) co_return fail(errorAt(pathOf(step), allowed.error()));
+      plan_.noteRemoval(*allowed);
+    } else {
+      plan_.noteMove();
     }
     postponed_.push_back(std::move(step));
+    co_return {};
+  }
+
+  // Starts the postponed steps. `byPlan`: first checks the quotas, and also shrinks files.
+  Task<Result<void>> makeRoom(bool byPlan) {
+    if (byPlan) {
+      auto fits = co_await plan_.checkFits(site_, top_);
+      if (!fits) error_ = fits.error();
+    }
+    if (error_) co_return fail(*error_);  // the steps of other files may follow a refused one
+    for (Step& step : std::exchange(postponed_, {})) CO_TRY(co_await start(std::move(step)));
+    if (!byPlan) co_return {};
+    for (Step& step : std::exchange(plan_, {}).shrinks()) CO_TRY(co_await start(std::move(step)));
+    co_await running_.join();
     co_return {};
   }
 
@@ -234,6 +257,7 @@ class Applier {
     CO_TRY(attr);
     node.attr = *attr;
     node.type = attr->mode & S_IFMT;
+    if (planned_) plan_.noteFound(number, *attr);
     if (node.parent->original) {
       auto original = co_await fs_.lookup(node.parent->original, node.name);
       CO_TRY(original);
@@ -244,18 +268,19 @@ class Applier {
     co_return co_await checkUnused(*attr);
   }
 
-  Task<Result<void>> checkRemovable(InodeId dir, std::string name) {
+  Task<Result<client::Attr>> checkRemovable(InodeId dir, std::string name) {
     auto attr = co_await fs_.lookup(dir, name);
     CO_TRY(attr);
     CO_TRY(flags_.admitRemoval(*attr));
-    if (!S_ISDIR(attr->mode)) co_return co_await checkUnused(*attr);
+    CO_TRY(co_await checkUnused(*attr));
+    if (!S_ISDIR(attr->mode)) co_return attr;
     auto snapshots = co_await fetchSnapshots(site_.mds, attr->ino);
     CO_TRY(snapshots);
     for (auto s : snapshots->entries)
       if (!s.getRemoved())
         co_return fail(Errc::kBusy,
                        "the directory must be removed, but has snapshots; move it out of the tree");
-    co_return {};
+    co_return attr;
   }
 
   // No snapshot holds a write that came after `before_`, and kFinish or kRemove would hide it.
@@ -290,12 +315,9 @@ class Applier {
   }
 
   Task<Result<void>> remove(InodeId dir, std::string name) {
-    CO_TRY(co_await checkRemovable(dir, name));  // the check in put() may be minutes old
-    if (!applied_.flags.empty()) {
-      auto attr = co_await fs_.lookup(dir, name);
-      CO_TRY(attr);
-      if (S_ISDIR(attr->mode) || attr->nlink == 1) applied_.flags.erase(attr->ino);
-    }
+    auto attr = co_await checkRemovable(dir, name);  // the check in put() may be minutes old
+    CO_TRY(attr);
+    if (S_ISDIR(attr->mode) || attr->nlink == 1) applied_.flags.erase(attr->ino);
     co_return co_await removeEntry(site_, dir, name);
   }
 
@@ -375,12 +397,22 @@ class Applier {
                                          step.offset, step.length);
       case Step::kShare:
         co_return co_await share(step, node.file);
+      case Step::kShrink:
+        co_return co_await shrink(node.attr.ino, step.stat.size);
       case Step::kXattr:
         node.xattrs[step.name] = step.data;
         co_return {};
       default:
         co_return co_await finish(step, node);
     }
+  }
+
+  Task<Result<void>> shrink(InodeId ino, uint64_t size) {
+    client::AttrChange change;
+    change.caller = caller_;
+    change.size = size;
+    CO_TRY(co_await fs_.setattr(ino, change));
+    co_return {};
   }
 
   Task<Result<void>> share(const Step& step, OpenFile to) {
@@ -456,6 +488,8 @@ class Applier {
   const InodeId before_;
   Applied& applied_;
   FlagChanges flags_;
+  QuotaPlan plan_;
+  bool planned_ = false;  // from the first kExpect until makeRoom() has used the plan
   bool topAdmitted_ = false;
   client::Filesystem& fs_ = site_.fs;
   const client::Caller& caller_ = client::ownCaller();

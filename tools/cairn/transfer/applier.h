@@ -41,7 +41,8 @@ struct FlagRules {
 // error, the tree may be partly changed.
 // `before` is a snapshot that shows `top` before the first step. Leave it unset for a new tree.
 // Errors: kBusy if a step affects a file that another program has locked or changed;
-// kPermission if it affects a protected file, and `rules` do not allow lifting the flag.
+// kPermission if it affects a protected file, and `rules` do not allow lifting the flag;
+// kQuota before the first change, if kExpect steps announce a result that does not fit.
 Task<Result<void>> applySteps(Site& site, Directory top, StepSource source, Applied& applied,
                               FlagRules rules = {}, InodeId before = {});
 

@@ -74,8 +74,8 @@ Task<Result<OpenFile>> openSpool(Ledger& ledger, uint64_t size) {
 // Encodes the steps anew, so that the parts of a resumed stream form one ordinary stream.
 class SpoolWriter {
  public:
-  SpoolWriter(Ledger& ledger, OpenFile file, const Spooled& from)
-      : ledger_(ledger), file_(std::move(file)), size_(from.size), resumable_(from.size != 0) {
+  SpoolWriter(Ledger& ledger, Spool& spool, const Spooled& from)
+      : ledger_(ledger), spool_(spool), size_(from.size), resumable_(from.size != 0) {
     if (resumable_) encoder_.continueAfter(from.checksum);
   }
 
@@ -90,7 +90,8 @@ class SpoolWriter {
     CO_TRY(co_await writeBuffer());
     CO_TRY(co_await site_.fs.flush(file_));
     if (input.resumed) CO_TRY(co_await verify());
-    auto room = co_await site_.fs.statfs(ledger_.dir.ino);
+    // The spool lies in the directory's pool, but outside of its quota.
+    auto room = co_await site_.fs.statfs(client::lastKnownAttr(*file_).ino);
     CO_TRY(room);
     if (std::max(room->bytesFree, room->roomIfPurged) >= size_) co_return {};
     co_return fail(Errc::kNoSpace, "the stream needs " + formatBytes(2 * size_) + " of free space");
@@ -99,7 +100,17 @@ class SpoolWriter {
   [[nodiscard]] bool resumable() const { return resumable_; }
 
  private:
+  void noteResult(const Step& step) {
+    if (step.kind == Step::kFinish) spool_.results[step.node] = step.stat;
+  }
+
+  Task<Result<void>> reread(Step step) {
+    noteResult(step);
+    co_return {};
+  }
+
   Task<Result<void>> put(Step step) {
+    noteResult(step);
     encoder_.append(step, buffer_);
     if (buffer_.size() < 256 * kKiB) co_return {};
     co_return co_await writeBuffer();
@@ -125,7 +136,7 @@ class SpoolWriter {
   Task<Result<void>> verify() {
     StreamInput stored(site_, file_);
     auto whole = co_await stored.start();
-    if (whole) whole = co_await stored.verify();
+    if (whole) whole = co_await stored.drain(std::bind_front(&SpoolWriter::reread, this));
     if (whole || site_.expired) co_return whole;
     resumable_ = false;
     co_return fail(whole.error().code,
@@ -135,7 +146,8 @@ class SpoolWriter {
 
   Ledger& ledger_;
   Site& site_ = ledger_.site;
-  const OpenFile file_;
+  Spool& spool_;
+  const OpenFile& file_ = spool_.file;
   uint64_t size_;  // without `buffer_`
   bool resumable_;
   StreamEncoder encoder_{true};
@@ -154,10 +166,11 @@ Task<Result<void>> withSpooled(Ledger& ledger, StreamInput& input, UseSpool use)
   }
   auto file = co_await openSpool(ledger, from->size);
   if (!file) co_return fail(errorAt(ledger.dir.path, file.error()));
-  SpoolWriter writer(ledger, *file, *from);
+  Spool spool{*file};
+  SpoolWriter writer(ledger, spool, *from);
   auto done = co_await writer.store(input);
   if (done)
-    done = co_await use(*file);
+    done = co_await use(spool);
   else
     done = fail(errorAt(ledger.dir.path, done.error()));
   co_await ledger.site.fs.release(*file);

@@ -8,7 +8,11 @@
 
 namespace cairn::tools::transfer {
 
-using UseSpool = std::function<Task<Result<void>>(OpenFile)>;
+struct Spool {
+  OpenFile file;
+  std::map<uint64_t, Stat> results = {};  // of the stream's kFinish steps, by node
+};
+using UseSpool = std::function<Task<Result<void>>(const Spool&)>;
 
 // Stores the rest of `input`, and passes the whole, verified stream to `use`. Then empties the
 // spool. After an error, the spool is kept if it has a usable checkpoint, so that the stream can be

@@ -42,6 +42,8 @@ struct Step {
     kResume,
     kSync,   // makes the writes to a file durable; for a directory, awaits all steps; never encoded
     kShare,  // shares a range of blocks with the file `source`; never encoded
+    kExpect,  // comes first, and announces the `stat` of a kFinish (quota_plan.h); never encoded
+    kShrink,  // truncates a file to `stat.size`; never encoded
   };
   Kind kind = kEnd;
   uint64_t node = 0, parent = 0;

@@ -34,9 +34,13 @@ class TreeEmitter {
     placeNames();
     for (const EntryPair* file : files_) coverage_.totalBytes += file->after->size;
     if (resume) CO_TRY(skipTo(*resume));
+    if (reach_ == Reach::kSameCluster && topPair_->before) {
+      for (const EntryPair* file : files_) CO_TRY(co_await announce(*file->after));
+      for (const DiffEntry* dir : directories_) CO_TRY(co_await announce(*dir));
+    }
     for (Step& step : std::exchange(opening_, {})) CO_TRY(co_await emit(std::move(step)));
-    if (reach_ == Reach::kSameCluster) CO_TRY(co_await shrinkFiles());
-    CO_TRY(co_await emitFiles(files_));
+    CO_TRY(co_await client::views::documents::forEach(
+        site_.env.reactor, files_.size(), [this](size_t i) { return emitFile(*files_[i]); }));
     for (const DiffEntry* name : links_) CO_TRY(co_await emit(named(Step::kLink, *name)));
     for (const DiffEntry* dir : directories_) CO_TRY(co_await finish(*dir, sink_));
     co_return {};
@@ -61,6 +65,10 @@ class TreeEmitter {
     auto taken = co_await sink_(std::move(step));
     sinkFailed_ |= !taken;
     co_return taken;
+  }
+
+  Task<Result<void>> announce(const DiffEntry& entry) {
+    return emit({.kind = Step::kExpect, .node = nodeOf(entry.ino), .stat = statOf(entry)});
   }
 
   // A rollback cannot write a protected inode, and need not if only its ctime or its block count
@@ -223,22 +231,6 @@ class TreeEmitter {
     return fail(Errc::kStale,
                 "the interrupted stream came from another copy of the snapshot, or from another "
                 "release; send the whole stream again");
-  }
-
-  // Finishes the files that get smaller, and takes them out of the plan. Growing files may need
-  // their part of a quota. A stream cannot do this, because its format fixes the order.
-  Task<Result<void>> shrinkFiles() {
-    std::vector<const EntryPair*> shrinking;
-    for (const EntryPair* file : std::exchange(files_, {}))
-      (file->before && file->after->size < file->before->size ? shrinking : files_).push_back(file);
-    if (shrinking.empty()) co_return {};
-    CO_TRY(co_await emitFiles(shrinking));
-    co_return co_await emit({Step::kSync, kTopNode});
-  }
-
-  Task<Result<void>> emitFiles(const std::vector<const EntryPair*>& files) {
-    co_return co_await client::views::documents::forEach(
-        site_.env.reactor, files.size(), [&](size_t i) { return emitFile(*files[i]); });
   }
 
   Task<Result<void>> emitFile(const EntryPair& file) {

@@ -9,7 +9,6 @@
 #include "common/base/text.h"
 #include "common/config/config.h"
 #include "tools/cairn/transfer/applier.h"
-#include "tools/cairn/transfer/quota_fit.h"
 #include "tools/cairn/transfer/spool.h"
 #include "tools/cairn/transfer/tree_changes.h"
 
@@ -23,15 +22,10 @@ using Drift = std::vector<EntryPair>;
 // The drift, and the names of which only the ctime has changed.
 using Touched = std::vector<EntryPair>;
 
-Touched touchedIn(std::vector<EntryPair> pairs) {
-  std::erase_if(pairs, [](const EntryPair& p) { return !p.after || !p.touched(); });
-  return pairs;
-}
-
 Task<Result<Touched>> touchedSince(Site& site, const Snapshot& since, InodeId state) {
   auto pairs = co_await copiedEntries(site.mds, since.top, state);
-  CO_TRY(pairs);
-  co_return touchedIn(std::move(*pairs));
+  if (pairs) std::erase_if(*pairs, [](const EntryPair& p) { return !p.after || !p.touched(); });
+  co_return pairs;
 }
 
 Drift driftIn(Touched pairs) {
@@ -228,9 +222,15 @@ Task<Result<Touched>> startFrom(Ledger& ledger, const Snapshot& base) {
   co_return co_await restoreTree(ledger, base);
 }
 
-Task<Result<void>> applySaved(Ledger& ledger, const Snapshot& base, OpenFile file) {
+Task<Result<void>> savedSteps(const Spool& spool, StreamInput& input, StepSink sink) {
+  for (const auto& [node, stat] : spool.results)
+    CO_TRY(co_await sink({.kind = Step::kExpect, .node = node, .stat = stat}));
+  co_return co_await input.drain(std::move(sink));
+}
+
+Task<Result<void>> applySaved(Ledger& ledger, const Snapshot& base, const Spool& spool) {
   Site& site = ledger.site;
-  StreamInput input(site, file);
+  StreamInput input(site, spool.file);
   CO_TRY(co_await input.start());
   auto touched = co_await startFrom(ledger, base);
   CO_TRY(touched);
@@ -251,7 +251,8 @@ Task<Result<void>> applySaved(Ledger& ledger, const Snapshot& base, OpenFile fil
   // If this receive is interrupted, its rollback writes all touched inodes again.
   CO_TRY(co_await rules.note(applied.flags));
   CO_TRY(co_await ledger.set(Ledger::kUnfinished, std::to_string(base.number)));
-  auto done = co_await applySteps(site, ledger.dir, std::bind_front(&StreamInput::drain, &input),
+  auto done = co_await applySteps(site, ledger.dir,
+                                  std::bind_front(savedSteps, std::cref(spool), std::ref(input)),
                                   applied, rules, base.top);
   if (!done && !applied.began) {
     CO_TRY(co_await ledger.markFinished());
@@ -298,15 +299,13 @@ Task<Result<void>> undoUnfinished(Ledger& ledger, Snapshot base) {
 
 Task<Result<void>> rollBackTree(Ledger& ledger, Snapshot snapshot) {
   CO_TRY(checkNotRoot(ledger.dir));
-  auto pairs = co_await copiedEntries(ledger.site.mds, snapshot.top, ledger.dir.ino);
-  CO_TRY(pairs);
-  const RollbackUsage usage = RollbackUsage::of(*pairs);
-  const Drift drift = driftIn(touchedIn(std::move(*pairs)));
-  auto unchanged = co_await isUnchanged(ledger, snapshot, drift);
+  auto drift = co_await driftOf(ledger.site, snapshot, ledger.dir.ino);
+  CO_TRY(drift);
+  auto unchanged = co_await isUnchanged(ledger, snapshot, *drift);
   CO_TRY(unchanged);
   if (*unchanged) co_return co_await ledger.markFinished();
   // Mounts cache the state of a view, and rely on its log never going back.
-  for (const EntryPair& pair : drift)
+  for (const EntryPair& pair : *drift)
     if (pair.before && pair.after->belowView)
       co_return fail(Errc::kBusy,
                      quotedName(ledger.dir.path + "/" + pair.after->path) +
@@ -314,12 +313,11 @@ Task<Result<void>> rollBackTree(Ledger& ledger, Snapshot snapshot) {
                          "out of the directory first (with its gateways stopped), or use: cairn "
                          "snapshot clone");
   // The former files cannot move back into the realm, and its keys are not meant to see them.
-  for (const EntryPair& pair : drift)
+  for (const EntryPair& pair : *drift)
     if (pair.after->isRealmTop && pair.before && !pair.before->isRealmTop && pair.before->size != 0)
       co_return fail(Errc::kBusy, quotedName(ledger.dir.path + "/" + pair.after->path) +
                                       " got a confined key after this snapshot, so its earlier "
                                       "files cannot return in place; use: cairn snapshot clone");
-  CO_TRY(co_await checkFits(ledger.site, ledger.dir, usage));
   CO_TRY(co_await restoreTree(ledger, snapshot));
   co_return {};
 }
