@@ -329,9 +329,15 @@ def runs_out_of_room() -> None:
         for target, text in (("m/quota", "quota exceeded"), ("tiny", "No space")):
             write(f"{public}/{target}/replaced", b"old")
             cp("full/small", f"{target}/small")
-            told = cp("full", target, code=1)["told"]
-            check(told.count(text) == told.count("make room") == 2, told)
+            done = cp("full", target, code=1)
+            told = done["told"]
+            check(told.count(text) == told.count(f"make room for {target}/") == 2 and done["copied_bytes"] == 0, str(done))
             check(names(target) == ["replaced", "small"] and read(f"{public}/{target}/replaced") == b"old", "no partial file")
+    here("mkdir many m/many && for i in $(seq 8); do mkdir many/$i && head -c 2M /dev/urandom > many/$i/f; done")
+    c.cairn("quota", "set", f"{public}/m/many", "--size", "18MiB")
+    cp("many", "m/many")
+    here("touch many/*/f")
+    check(cp("many", "m/many")["copied_bytes"] == 16 * MIB, "room for one replacement is enough")
 
 
 def is_durable() -> None:

@@ -69,7 +69,9 @@ bool Copier::passed(const TreeEntry& entry, const Result<void>& result) {
   if (result) return true;
   ++counts.errors;
   warn(quotedName(entry.path()) + ": " + result.error().message +
-       (result.error().outOfSpace() ? "; make room, and run the command again" : ""));
+       (result.error().outOfSpace()
+            ? "; make room for " + quotedName(targetPath(entry)) + ", and run the command again"
+            : ""));
   return false;
 }
 
@@ -232,10 +234,25 @@ void Copier::leave(TreeEntry& entry, int listingError) {
 // ---- Other entries ----
 
 void Copier::visit(TreeEntry& file) {
-  if (const auto outcome = copyName(file))
+  if (const auto outcome = copyWithinRoom(file))
     count(file, *outcome);
   else
     passed(file, fail(outcome.error()));
+}
+
+// A replacement holds the old file's room and its own for a while. So a copy can fail only because
+// of the copies beside it, and is then made again without them.
+Result<Copier::Outcome> Copier::copyWithinRoom(const TreeEntry& entry) {
+  const auto lacksRoom = [](const Result<Outcome>& r) { return !r && r.error().outOfSpace(); };
+  std::shared_lock beside(room_);
+  auto outcome = copyName(entry);
+  beside.unlock();
+  if (!lacksRoom(outcome) || targetIsFull_) return outcome;
+  const std::lock_guard alone(room_);
+  if (targetIsFull_) return outcome;
+  outcome = copyName(entry);
+  targetIsFull_ = lacksRoom(outcome);
+  return outcome;
 }
 
 Result<Copier::Outcome> Copier::copyName(const TreeEntry& entry) {
@@ -341,7 +358,8 @@ Result<void> Copier::copyFile(const TreeEntry& entry, const Node& found, const P
   Node& copy = file.node;
   if (copy.error != 0) return fail(errnoError(copy.error, "cannot create the copy"));
   copy.readXattrs();  // the directory's default ACL may have given it one
-  TRY(copyData(source, copy, counts.copiedBytes));
+  ByteTally bytes(counts.copiedBytes);
+  TRY(copyData(source, copy, bytes));
   const auto attributes = setAttributes(copy, source);
   // A file must not avoid its group's quota by staying in another group.
   if (!attributes && attributes.error().code == Errc::kQuota) return attributes;
@@ -356,6 +374,7 @@ Result<void> Copier::copyFile(const TreeEntry& entry, const Node& found, const P
     return fail(Errc::kCorrupt,
                 "the new copy differs from it, and was dropped; check both filesystems");
   TRY(file.publish());
+  bytes.keep();
   if (!syncs) unsynced_.add(std::move(kept), targetPath(entry));
   passed(entry, attributes);
   return {};

@@ -8,6 +8,7 @@
 
 #include <mutex>
 #include <set>
+#include <shared_mutex>
 
 #include "tools/cairn/bulk/commands.h"
 #include "tools/cairn/bulk/copy_ends.h"
@@ -67,6 +68,7 @@ class Copier : public TreeVisitor {
   Result<void> noteFilesystem(const Node& directory);
 
   Result<void> openDirectory(const TreeEntry& entry, Directory& directory);
+  Result<Outcome> copyWithinRoom(const TreeEntry& entry);
   Result<Outcome> copyName(const TreeEntry& entry);
   Result<Outcome> linkToFirst(const LinkGroup& group, const Place& place, const Node* old);
   Result<Outcome> copyInode(const TreeEntry& entry, Node& source, const Place& place, Node* old);
@@ -88,6 +90,10 @@ class Copier : public TreeVisitor {
   const ChangeSink onChange_;
   UnsyncedFiles unsynced_;
   std::optional<Node> target_;  // set before any entry below the top is listed
+
+  // Each copy of a file shares it, and a second attempt holds it alone. Taken before all others.
+  std::shared_mutex room_;
+  std::atomic<bool> targetIsFull_ = false;  // a second attempt has failed too
 
   std::mutex mutex_;                                                    // guards the members below
   std::map<const TreeEntry*, std::unique_ptr<Directory>> directories_;  // from enter() to leave()

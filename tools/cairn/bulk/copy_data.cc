@@ -129,8 +129,7 @@ Result<void> readSource(const Node& source, uint64_t at, uint64_t length) {
   return {};
 }
 
-Result<void> movePart(const Node& source, const Node& copy, FilePart part,
-                      std::atomic<uint64_t>& bytes) {
+Result<void> movePart(const Node& source, const Node& copy, FilePart part, ByteTally& bytes) {
   for (uint64_t at = part.from; at < part.to; at += kStepBytes) {
     const uint64_t length = std::min(kStepBytes, part.to - at);
     TRY(readSource(source, at, length));
@@ -147,8 +146,7 @@ Result<void> movePart(const Node& source, const Node& copy, FilePart part,
 
 // Returns the rest of the part. After an error, movePart() either does the work or tells which side
 // has failed. A full target and a failed device are final: the call may report them only once.
-Result<FilePart> sharePart(const Node& source, const Node& copy, FilePart part,
-                           std::atomic<uint64_t>& bytes) {
+Result<FilePart> sharePart(const Node& source, const Node& copy, FilePart part, ByteTally& bytes) {
   while (part.from < part.to) {
     auto in = static_cast<off_t>(part.from), out = in;
     const ssize_t n = ::copy_file_range(source.fd(), &in, copy.fd(), &out, part.to - part.from, 0);
@@ -163,7 +161,7 @@ Result<FilePart> sharePart(const Node& source, const Node& copy, FilePart part,
 
 }  // namespace
 
-Result<void> copyData(const Node& source, const Node& copy, std::atomic<uint64_t>& bytes) {
+Result<void> copyData(const Node& source, const Node& copy, ByteTally& bytes) {
   const uint64_t size = source.status.stx_size;
   FileParts parts(size, {&source});
   const bool shares = source.device() == copy.device();
