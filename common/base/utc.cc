@@ -27,7 +27,9 @@ Result<WallNs> parseTimeText(const std::string& text, bool lax) {
   const int day = tm.tm_mday;
   const int second = std::exchange(tm.tm_sec, 0);      // a leap second must not change the day
   const std::time_t seconds = ::timegm(&tm) + second;  // turns 30 February into a day of March
-  if (rest == nullptr || *rest != '\0' || tm.tm_year < 70 || tm.tm_year > 300 || tm.tm_mday != day)
+  const bool exists =
+      tm.tm_mday == day && zone.tm_gmtoff >= -12 * 3600 && zone.tm_gmtoff <= 14 * 3600;
+  if (rest == nullptr || *rest != '\0' || tm.tm_year < 70 || tm.tm_year > 300 || !exists)
     return fail(Errc::kInvalid, "'" + text + "' is not a time; write it like 2026-01-31T23:59:59Z");
   return (seconds - zone.tm_gmtoff) * 1'000'000'000 + fraction;
 }

@@ -30,7 +30,8 @@ TEST_CASE("a short time lacks only its last parts") {
     CHECK(!parseUtc(text));
   }
   for (const char* text : {"31-01-26", "2026-01", "2026-02-30", "2026-01-31T12", "2026-01-31-12",
-                           "2026-01-31T12:00:", "2026-01-31T12:00.5", "2026-01-31T12:00+1"}) {
+                           "2026-01-31T12:00:", "2026-01-31T12:00.5", "2026-01-31T12:00+1",
+                           "2026-01-31T12:00-13:00"}) {
     CAPTURE(text);
     CHECK(!parseShortUtc(text));
   }
