@@ -156,8 +156,10 @@ Result<void> ChunkStore::checkRoom(uint64_t blocks, uint64_t overwriting, Charge
   const uint64_t soon = allocator_.freeBlocks() + guard_.retiredBlocks();
   const uint64_t kept = charge == Charge::kReplacement ? 0 : reserveBlocks_ / kReplacementShare;
   if (soon >= blocks + kept && (growth == 0 || soon >= growth + reserveBlocks_)) return {};
-  return fail(Errc::kNoSpace, "the store in " + options_.directory + " is full: " +
-                                  std::to_string(soon * kBlockSize / kMiB) + " MiB are free");
+  return fail(Errc::kNoSpace,
+              "the store in " + options_.directory + " is full: " +
+                  std::to_string(soon * kBlockSize / kMiB) + " MiB are free, but it keeps " +
+                  std::to_string(reserveBlocks_ * kBlockSize / kMiB) + " MiB in reserve");
 }
 
 Task<Result<std::vector<PhysRun>>> ChunkStore::takeBlocks(const ChunkMap& chunk, uint32_t first,

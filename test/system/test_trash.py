@@ -129,7 +129,8 @@ def quotas_views_and_exceptions() -> None:
     check(sum(line["entries"] for line in listed(t)) == 2 and names(t) == ["view", "b"], f"{listed(t)}")
     c.cairn("quota", "set", t, "--size", "1MiB")
     sh("head -c 1M /dev/zero > a && rm a && head -c 1M /dev/zero > b && sync b", cwd=t)
-    check("quota" in trash("restore", f"{t}/a", code=1).rsplit(":", 1)[1], "a restore must fit the quota")
+    told = trash("restore", f"{t}/a", code=1)
+    check("quota exceeded. The rest stays in the trash" in told, f"a restore must fit the quota: {told}")
 
 
 def old_files_make_room() -> None:

@@ -193,7 +193,7 @@ class Restorer {
   // A failure does not stop the other entries. finish() reports it.
   void restore(const Removed& r) {
     auto dir = Directory::open(r.directory);
-    std::string path = r.directory;
+    std::string path = top_ = r.directory;
     for (const Entry& parent : r.parents) {
       path += "/" + parent.name;
       if (!succeeded(dir, path) || !succeeded(dir->restore(parent.id, parent.name), path)) return;
@@ -242,13 +242,17 @@ class Restorer {
 
   template <class T>
   bool succeeded(const Result<T>& result, const std::string& path) {
-    if (!result && failed_++ == 0) failure_ = quotedName(path) + ": " + result.error().message;
-    return result.has_value();
+    if (result || failed_++ != 0) return result.has_value();
+    failure_ = quotedName(path) + ": " + result.error().message + ". The rest stays in the trash; ";
+    if (result.error().code == Errc::kQuota) failure_ += "make room (see: cairn quota ls), and ";
+    failure_ += "find it with: cairn trash ls " + quotedName(top_);
+    return false;
   }
 
   const Selection& s_;
   Amount done_;
   uint64_t earlier_ = 0, taken_ = 0, hidden_ = 0, failed_ = 0;
+  std::string top_;  // the existing directory of the present restore()
   std::string failure_;
 };
 

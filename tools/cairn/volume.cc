@@ -166,13 +166,17 @@ Task<Result<void>> makeVolume(Session s, std::string name, Fill fill) {
   auto maker = co_await makerIn(s.fs, *directory);
   CO_TRY(maker);
   auto file = co_await s.fs.tmpfile(*directory, 0600, *maker, O_WRONLY);
-  CO_TRY(file);
+  if (!file) co_return nbd::failFor(name, file.error());
   Result<client::Attr> named;
   if (auto filled = co_await fill(*file))
     named = co_await s.fs.link(file->attr.ino, *directory, name, client::ownCaller());
   else
     named = fail(filled.error());
   co_await s.fs.release(file->handle);
+  if (!named && named.error().code == Errc::kQuota)
+    co_return fail(Errc::kQuota,
+                   quotedName(name) + " does not fit into /" + std::string(kDirectory) +
+                       " (a volume takes its full size, and one inode): " + named.error().message);
   if (!named) co_return fail(named.error().code == Errc::kExists ? taken : named.error());
   std::cout << "volume " << name << " of " << formatBytes(named->size)
             << "; attach it with: cairn volume export " << name << ", or: cairn volume map " << name

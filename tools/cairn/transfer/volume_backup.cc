@@ -143,6 +143,10 @@ struct BackupRun {
   Task<Result<void>> takeOwnSnapshot(std::string name) {
     auto taken = co_await site.mds.ask(
         [&](auto b) { describe(b.initMutate().initSnapshotCreate(), name); }, kRecallPatience);
+    if (failedWith(taken, Errc::kNoSpace))
+      co_return fail(Errc::kNoSpace, quotedName(request.volume) + ": " + taken.error().message +
+                                         ". Or back up an existing snapshot, as " +
+                                         quotedName(request.volume + "@SNAPSHOT"));
     if (!taken) co_return fail(errorAt(request.volume, taken.error()));
     co_return {};
   }
