@@ -185,6 +185,19 @@ def writers_during_receive() -> None:
     check(receiver.returncode == 0, "a reader counts as a writer")
 
 
+def writer_after_shortening() -> None:
+    """The receiver shortens z first, and writes it after all other files."""
+    sh("cd src; echo a | tee $(seq 100 499); head -c 8K /dev/zero >z")
+    receive("a", send("a"))
+    sh("cd src; echo b | tee -a $(seq 100 499); head -c 4K /dev/urandom >z")
+    write("stream", send("b", "a"))
+    with open("stream", "rb") as stream, subprocess.Popen([CAIRN, "snapshot", "receive", "far/copy"], stdin=stream) as receiver:
+        while receiver.poll() is None and os.path.getsize("far/copy/100") == 2:
+            time.sleep(0.002)
+        patch("far/copy/z", 0, b"late")
+    check(Path("far/copy/z").read_bytes().startswith(b"late"), "the receiver has overwritten another program's write")
+
+
 def full_quota() -> None:
     sh("cd src; touch y; mkdir .snap/a; mv y z; touch 1 2")
     sh([CAIRN, "quota", "set", "src", "--inodes", "3"])
@@ -338,7 +351,8 @@ need("setfacl")
 with quick_cluster("send_near") as near, quick_cluster("send_far") as far:
     say(f"seed {SEED} (CAIRN_SEED), {ROUNDS} rounds (CAIRN_ROUNDS)")
     for part in (all_kinds, shared_blocks, views, refusals, refused_removals, late_writers, full_quota,
-                 quota_rollback, quota_receive, ill_formed, writers_during_receive, random_history, killed_receiver, killed_writer):
+                 quota_rollback, quota_receive, ill_formed, writers_during_receive, writer_after_shortening,
+                 random_history, killed_receiver, killed_writer):
         say(part.__name__)
         os.makedirs(f"{near.mount}/{part.__name__}/src")
         os.mkdir(f"{far.mount}/{part.__name__}")

@@ -386,6 +386,7 @@ class Applier {
       // kFinish would hide a write that came after kFind.
       if (file->attr.mtimeNs != node.attr.mtimeNs) co_return writtenMeanwhile();
       node.foreignWrites = client::foreignWrites(*node.file);
+      applied_.ctimesNs.erase(node.attr.ino);  // of a kShrink
     }
     CO_TRY(checkSoleWriter(node));
     node.unfinished = step.kind != Step::kFinish;
@@ -398,7 +399,7 @@ class Applier {
       case Step::kShare:
         co_return co_await share(step, node.file);
       case Step::kShrink:
-        co_return co_await shrink(node.attr.ino, step.stat.size);
+        co_return co_await shrink(node, step.stat.size);
       case Step::kXattr:
         node.xattrs[step.name] = step.data;
         co_return {};
@@ -407,11 +408,22 @@ class Applier {
     }
   }
 
-  Task<Result<void>> shrink(InodeId ino, uint64_t size) {
+  // The file's next step may come much later. The file is closed until then, so that this step
+  // opens it again, and finds the writes of other programs before it overwrites them.
+  Task<Result<void>> shrink(Node& node, uint64_t size) {
+    const InodeId ino = node.attr.ino;
     client::AttrChange change;
     change.caller = caller_;
     change.size = size;
     CO_TRY(co_await fs_.setattr(ino, change));
+    auto attr = co_await fs_.getattr(ino);
+    CO_TRY(attr);
+    CO_TRY(checkSoleWriter(node));
+    node.attr = *attr;
+    node.unfinished = false;
+    co_await fs_.release(std::exchange(node.file, {}));
+    if (node.original) CO_TRY(co_await checkSameAttributes(site_, node.original, ino));
+    applied_.ctimesNs[ino] = attr->ctimeNs;
     co_return {};
   }
 

@@ -16,7 +16,8 @@ struct Applied {
   // The attributes that kFinish has given to each inode. If an earlier rollback has restored
   // inodes, the caller adds their attributes to this map before it calls applySteps().
   std::map<InodeId, Stat> finished;
-  // The ctime of each finished inode after its last step. Not filled for a new tree.
+  // The ctime of each inode that is finished, or only shortened, after its last step. Not filled
+  // for a new tree.
   std::map<InodeId, int64_t> ctimesNs;
   // After an error: the inodes that the steps have made or begun to change, but not finished.
   std::set<InodeId> begun;
