@@ -359,7 +359,11 @@ Result<void> Copier::copyFile(const TreeEntry& entry, const Node& found, const P
   if (copy.error != 0) return fail(errnoError(copy.error, "cannot create the copy"));
   copy.readXattrs();  // the directory's default ACL may have given it one
   ByteTally bytes(counts.copiedBytes);
-  TRY(copyData(source, copy, bytes));
+  if (auto copied = copyData(source, copy, bytes); !copied) {
+    // The MDS hears of a close only later, but a truncation frees the quota at once.
+    if (copied.error().outOfSpace()) (void)::ftruncate(copy.fd(), 0);
+    return copied;
+  }
   const auto attributes = setAttributes(copy, source);
   // A file must not avoid its group's quota by staying in another group.
   if (!attributes && attributes.error().code == Errc::kQuota) return attributes;
