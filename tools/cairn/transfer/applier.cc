@@ -62,7 +62,6 @@ class Applier {
                         .attr = *top,
                         .original = before_,
                         .unfinished = !applied_.resumed};
-    plan_.noteFound(kTopNode, *top);
     auto done = co_await source(std::bind_front(&Applier::put, this));
     co_await running_.join();
     bool unfinished = !slots_.empty() || !postponed_.empty();
@@ -115,8 +114,8 @@ class Applier {
   Task<Result<void>> put(Step step) {
     auto turn = co_await admitting_.lock();
     if (step.kind == Step::kExpect) {
-      plan_.expect(step);
-      planned_ = true;
+      if (!plan_) plan_.emplace().noteFound(kTopNode, nodes_.at(kTopNode).attr);
+      plan_->expect(step);
       co_return {};
     }
     if (step.declaresFlags()) {
@@ -129,7 +128,8 @@ class Applier {
       if (!allowed) co_return fail(errorAt(top_.path, allowed.error()));
     }
     if (step.kind != Step::kDetach && step.kind != Step::kRemove) {
-      CO_TRY(co_await makeRoom(step.kind != Step::kFind && std::exchange(planned_, false)));
+      if (plan_ && step.kind != Step::kFind) CO_TRY(co_await makeRoom());
+      CO_TRY(co_await startPostponed());
       CO_TRY(admit(step));
       co_return co_await start(std::move(step));
     }
@@ -138,24 +138,26 @@ class Applier {
       co_await running_.join();
       auto allowed = co_await checkRemovable(nodes_.at(step.parent).attr.ino, step.name);
       if (!allowed) co_return fail(errorAt(pathOf(step), allowed.error()));
-      plan_.noteRemoval(*allowed);
-    } else {
-      plan_.noteMove();
+      if (plan_) plan_->noteRemoval(*allowed);
+    } else if (plan_) {
+      plan_->noteMove();
     }
     postponed_.push_back(std::move(step));
     co_return {};
   }
 
-  // Starts the postponed steps. `byPlan`: first checks the quotas, and also shrinks files.
-  Task<Result<void>> makeRoom(bool byPlan) {
-    if (byPlan) {
-      auto fits = co_await plan_.checkFits(site_, top_);
-      if (!fits) error_ = fits.error();
-    }
-    if (error_) co_return fail(*error_);  // the steps of other files may follow a refused one
+  Task<Result<void>> startPostponed() {
+    if (error_) co_return fail(*error_);  // the source may go on with other files after a refusal
     for (Step& step : std::exchange(postponed_, {})) CO_TRY(co_await start(std::move(step)));
-    if (!byPlan) co_return {};
-    for (Step& step : std::exchange(plan_, {}).shrinks()) CO_TRY(co_await start(std::move(step)));
+    co_return {};
+  }
+
+  // Checks the quotas. Then removes and shortens files, so that the later steps have room.
+  Task<Result<void>> makeRoom() {
+    const QuotaPlan plan = *std::exchange(plan_, std::nullopt);
+    if (auto fits = co_await plan.checkFits(site_, top_); !fits) error_ = fits.error();
+    CO_TRY(co_await startPostponed());
+    for (Step& step : plan.shrinks()) CO_TRY(co_await start(std::move(step)));
     co_await running_.join();
     co_return {};
   }
@@ -257,7 +259,7 @@ class Applier {
     CO_TRY(attr);
     node.attr = *attr;
     node.type = attr->mode & S_IFMT;
-    if (planned_) plan_.noteFound(number, *attr);
+    if (plan_) plan_->noteFound(number, *attr);
     if (node.parent->original) {
       auto original = co_await fs_.lookup(node.parent->original, node.name);
       CO_TRY(original);
@@ -408,8 +410,8 @@ class Applier {
     }
   }
 
-  // The file's next step may come much later. The file is closed until then, so that this step
-  // opens it again, and finds the writes of other programs before it overwrites them.
+  // The file's next step may come much later. The file is closed until then, because only the
+  // check at its opening notices another program's write before that write is overwritten.
   Task<Result<void>> shrink(Node& node, uint64_t size) {
     const InodeId ino = node.attr.ino;
     client::AttrChange change;
@@ -500,8 +502,7 @@ class Applier {
   const InodeId before_;
   Applied& applied_;
   FlagChanges flags_;
-  QuotaPlan plan_;
-  bool planned_ = false;  // from the first kExpect until makeRoom() has used the plan
+  std::optional<QuotaPlan> plan_;  // from the first kExpect until makeRoom()
   bool topAdmitted_ = false;
   client::Filesystem& fs_ = site_.fs;
   const client::Caller& caller_ = client::ownCaller();

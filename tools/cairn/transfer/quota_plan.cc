@@ -33,9 +33,9 @@ uint64_t excessOf(UsageChange change, schema::QuotaReport::Meter::Reader meter, 
 
 struct QuotaPlan::Usage {
   UsageChange bytes, inodes;
-  // Entries that move wait in a directory of the applier. These are the changes up to the creation
-  // of that directory, and up to its removal. The second assumes that all directories come before.
-  UsageChange atFirstMove, atLastMove;
+  // Entries that move wait in a temporary directory, which takes an inode.
+  UsageChange atFirstMove;  // of inodes, until that directory is made
+  UsageChange atLastMove;   // until it is removed; assumes that all new directories exist by then
 };
 
 QuotaPlan::Existing::Existing(const client::Attr& attr)
@@ -57,10 +57,10 @@ QuotaPlan::Usage QuotaPlan::usage() const {
   uint64_t newDirectories = 0;
   for (const auto& [number, node] : nodes_) {
     if (!node.wanted) continue;
-    const uint64_t now = node.found ? chargedBytes(node.found->mode, node.found->size) : 0;
-    const uint64_t then = chargedBytes(node.wanted->mode, node.wanted->size);
-    usage.bytes.freed += now - std::min(now, then);
-    usage.bytes.added += then - std::min(now, then);
+    const uint64_t present = node.found ? chargedBytes(node.found->mode, node.found->size) : 0;
+    const uint64_t wanted = chargedBytes(node.wanted->mode, node.wanted->size);
+    usage.bytes.freed += present - std::min(present, wanted);
+    usage.bytes.added += wanted - std::min(present, wanted);
     if (node.found) {
       kept.insert(node.found->ino);
       continue;
@@ -84,7 +84,6 @@ Task<Result<void>> QuotaPlan::checkFits(Site& site, Directory top) const {
   // Only the quotas on one path are listed, so a second page would take thousands of them.
   auto reply = co_await site.mds.ask(
       [&](schema::MdsRequest::Builder b) { b.initQuotas().setIno(top.ino.value); });
-  if (failedWith(reply, Errc::kPermission)) co_return {};
   CO_TRY(reply);
   const auto report = reply->body<schema::MdsReply>().getQuotas();
   if (report.getCounting()) co_return {};

@@ -18,8 +18,8 @@ class QuotaPlan {
   void noteRemoval(const client::Attr& attr);
   void noteMove() { moves_ = true; }
 
-  // Checks the quotas of `top` and of the directories above it. Passes if their usage is unknown:
-  // during a recount, or if this process's key may not list them. Errors: kQuota.
+  // Checks the quotas of `top` and of the directories above it. Passes during a recount, when
+  // their usage is unknown. Errors: kQuota.
   Task<Result<void>> checkFits(Site& site, Directory top) const;
   // The kShrink steps.
   [[nodiscard]] std::vector<Step> shrinks() const;
