@@ -191,9 +191,8 @@ def writer_after_shortening() -> None:
     receive("a", send("a"))
     sh("cd src; echo b | tee -a $(seq 100 499); head -c 4K /dev/urandom >z")
     write("stream", send("b", "a"))
-    with open("stream", "rb") as stream, subprocess.Popen([CAIRN, "snapshot", "receive", "far/copy"], stdin=stream) as receiver:
-        while receiver.poll() is None and os.path.getsize("far/copy/100") == 2:
-            time.sleep(0.002)
+    with open("stream", "rb") as stream, subprocess.Popen([CAIRN, "snapshot", "receive", "far/copy"], stdin=stream):
+        eventually(lambda: os.path.getsize("far/copy/100") == 4, "the receiver writes the first file")
         patch("far/copy/z", 0, b"late")
     check(Path("far/copy/z").read_bytes().startswith(b"late"), "the receiver has overwritten another program's write")
 
@@ -256,6 +255,11 @@ def quota_receive() -> None:
     leaves_alone("far/copy", "receive far/copy", "by 4 KiB and 1 inode", stream)
     limit("far/copy", "--size", "2052KiB", "--inodes", "5")
     receive("c", stream)
+
+    limit("far/copy/e", "--size", "4KiB")
+    sh("cd src; rm a; head -c 8K /dev/zero >e/f")
+    snapshot("receive far/copy", send("d", "c"), "partly changed")
+    check("partly changed" in sh(f"{CAIRN} snapshot receive --abort far/copy 2>&1"), "an abort hides the changes")
 
 
 def ill_formed() -> None:

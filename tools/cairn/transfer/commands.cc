@@ -156,12 +156,22 @@ Task<Result<void>> printToken(Site& site, Destination to) {
   co_return {};
 }
 
+Task<Result<void>> abortUpdate(Ledger& ledger) {
+  CO_TRY(co_await discardSpool(ledger));
+  auto unfinished = co_await ledger.get(Ledger::kUnfinished);
+  CO_TRY(unfinished);
+  if (!unfinished->empty())
+    std::cerr << "note: an interrupted receive may have left " << quotedName(ledger.dir.path)
+              << " partly changed; to undo that, use: cairn snapshot rollback\n";
+  co_return {};
+}
+
 Task<Result<void>> abortReceive(Site& site, Destination to) {
   CO_TRY(co_await discardStage(site, to));
   auto dir = co_await site.fs.lookup(to.parent, to.name);
   if (failedWith(dir, Errc::kNotFound)) co_return co_await discardOrphanedSpools(site);
   CO_TRY(dir);
-  co_return co_await Ledger::hold(site, {to.path, dir->ino}, discardSpool);
+  co_return co_await Ledger::hold(site, {to.path, dir->ino}, abortUpdate);
 }
 
 // Writes a stream to standard output, and its progress to standard error.
