@@ -64,6 +64,7 @@ class Mount final : public Filesystem, private Succession {
   Task<Result<InodeId>> ownerUsage(QuotaUsage& usage, InodeId dir) override;
   [[nodiscard]] ClientStats stats() const override;
   [[nodiscard]] const DiskCacheStats& diskCacheStats() const override { return diskCache_.stats(); }
+  [[nodiscard]] bool openingDiskCache() const override { return reopening_; }
   Task<void> awaitDiskCache() override { return diskCache_.awaitRoom(); }
   Throttle& throttle() override { return throttle_; }
   Trash& trash() override { return trash_; }

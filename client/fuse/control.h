@@ -30,7 +30,9 @@ struct ScopeUsage {
 };
 constexpr unsigned kScopeUsage = _IOWR(0xCA, 12, ScopeUsage);
 
-// An ioctl(2) on any file or directory: Filesystem::diskCacheStats(). Errors: ENOTTY as above.
+// An ioctl(2) on any file or directory: Filesystem::diskCacheStats().
+// Errors: EAGAIN while Filesystem::openingDiskCache(). That can last minutes, and no signal could
+// end a wait in the mount. ENOTTY as above.
 constexpr unsigned kDiskCacheStats = _IOR(0xCA, 4, DiskCacheStats);
 
 // Names for setxattr(2) on a directory: Trash::restore() and Trash::purge(). The value is the

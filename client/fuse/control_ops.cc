@@ -119,6 +119,14 @@ Task<Result<void>> setLimits(fuse_req_t request, Result<RateLimits> wanted) {
   co_return Result<void>{};
 }
 
+void tellDiskCacheStats(fuse_req_t request) {
+  const Filesystem& fs = FuseEdge::of(request).fs;
+  if (fs.openingDiskCache())
+    fuse_reply_err(request, EAGAIN);
+  else
+    fuse_reply_ioctl(request, 0, &fs.diskCacheStats(), sizeof(DiskCacheStats));
+}
+
 Task<Result<void>> awaitDiskCache(fuse_req_t request) {
   co_await FuseEdge::of(request).fs.awaitDiskCache();
   fuse_reply_ioctl(request, 0, nullptr, 0);
@@ -173,10 +181,8 @@ void ioctl(fuse_req_t r, fuse_ino_t ino, unsigned command, void*, fuse_file_info
   if (command == kReload) return e.run(r, "reload", reload(r, e.taking()));
   if (command == kReplay)
     return e.run(r, "replay", prepareReplay(r, info->fh, argumentOf<ReplayPlan>(bytes)));
-  if (command == kDiskCacheStats)
-    fuse_reply_ioctl(r, 0, &e.fs.diskCacheStats(), sizeof(DiskCacheStats));
-  else
-    fuse_reply_err(r, ENOTTY);
+  if (command == kDiskCacheStats) return tellDiskCacheStats(r);
+  fuse_reply_err(r, ENOTTY);
 }
 
 }  // namespace

@@ -55,6 +55,7 @@ class MountedViews final : public Filesystem, private KernelCache, private Succe
   [[nodiscard]] const DiskCacheStats& diskCacheStats() const override {
     return below_->diskCacheStats();
   }
+  [[nodiscard]] bool openingDiskCache() const override { return below_->openingDiskCache(); }
   Task<void> awaitDiskCache() override { return below_->awaitDiskCache(); }
   Task<Result<InodeId>> ownerUsage(QuotaUsage& usage, InodeId dir) override {
     const auto place = places_.find(dir);

@@ -44,6 +44,12 @@ def client_at(mount: str) -> tuple[int, int]:
     return client["id"], client["pid"]
 
 
+def warm(path: str) -> tuple[int, int]:
+    """Returns the bytes that came from the OSDs and from the disk cache."""
+    sources = json.loads(c.cairn("cache", "warm", path, "--json"))
+    return sources["fetched_bytes"], sources["cached_bytes"]
+
+
 def install(source: str) -> None:
     """Replaces the program of the mount `a`, as a package does."""
     shutil.copy(source, program + ".new")
@@ -191,15 +197,12 @@ def settings() -> None:
         shown = json.loads(c.cairn("limit", a, "--json"))
         return [shown[name]["per_second"] for name in ("read", "iops")]
 
-    def cache() -> dict[str, int]:
-        return dict(json.loads(c.cairn("cache", a, "--json")))
-
     write(f"{b}/warm", os.urandom(4 * MIB))
-    c.cairn("cache", "warm", f"{a}/warm")
+    equal(warm(f"{a}/warm"), (4 * MIB, 0))
     write(config, b"[client]\nread_limit = '500MiB'\n")
     reload(a)
+    equal(warm(f"{a}/warm"), (0, 4 * MIB))
     equal(limits(), [500 * MIB, 0])
-    eventually(lambda: read(f"{a}/warm") and cache()["hit_bytes"] >= 4 * MIB, "the disk cache is kept")
     c.cairn("limit", a, "--iops", "900000")
     write(config, b"")
     reload(a)
@@ -283,6 +286,16 @@ def under_load() -> None:
     say(f"the median pause was {statistics.median(pauses)} ms, the longest {max(pauses)} ms; {report['operations']} operations on the shared file")
 
 
+def cache_gets_a_key() -> None:
+    """The mount overwrites its plain cache in the background, and warming waits for that."""
+    c.cairn("key", "new", "--disk", f"{c.root}/cache.key")
+    write(config, f"[client]\ndisk_cache_key = '{c.root}/cache.key'\n".encode())
+    reload(a)
+    equal(warm(f"{a}/warm"), (4 * MIB, 0))
+    reload(a)
+    equal(warm(f"{a}/warm"), (0, 4 * MIB))
+
+
 def umount_waits() -> None:
     save(f"{a}/last", b"stored")
     sh(["umount", a])
@@ -303,7 +316,7 @@ with Cluster("reload", replicas=2, osd_size="512MiB") as c:
         "-o", "key=a.key,disk_cache=cache", "--set", "client.disk_cache_bytes=256MiB", mds, "a"], cwd=c.root)
     session, pid = client_at(a)
     for step in (files_stay_open, closed_files_are_not_stale, locks_stay, views_stay, refusals, failed_start, settings, user_key,
-                 under_load):
+                 under_load, cache_gets_a_key):
         say(step.__name__)
         step()
     equal(client_at(a), (session, pid))

@@ -7,6 +7,8 @@
 #include <CLI/CLI.hpp>
 #include <cerrno>
 #include <cstdio>
+#include <iostream>
+#include <thread>
 
 #include "client/fuse/control.h"
 #include "common/base/owned_fd.h"
@@ -20,7 +22,14 @@ namespace cairn::tools {
 
 Result<client::DiskCacheStats> cacheStatsOf(int fd, const std::string& mount) {
   client::DiskCacheStats stats;
-  const int err = ::ioctl(fd, client::kDiskCacheStats, &stats) == 0 ? 0 : errno;
+  const auto ask = [&] { return ::ioctl(fd, client::kDiskCacheStats, &stats) == 0 ? 0 : errno; };
+  constexpr Duration kInterval = 10ms;
+  int err = ask();
+  for (Duration waited{}; err == EAGAIN; waited += kInterval, err = ask()) {
+    if (waited == 1s)
+      std::cerr << "cairn: waiting until " << quotedName(mount) << " has opened its disk cache\n";
+    std::this_thread::sleep_for(kInterval);
+  }
   if (err != 0 && err != ENOTTY) return fail(errnoError(err, quotedName(mount)));
   if (stats.sizeBytes == 0)
     return fail(Errc::kNotFound,

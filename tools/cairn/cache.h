@@ -8,7 +8,8 @@
 
 namespace cairn::tools {
 
-// `fd` is an open file of the mount at `mount`. Errors: kNotFound if the mount has no disk cache.
+// `fd` is an open file of the mount at `mount`. Waits while the mount opens its disk cache.
+// Errors: kNotFound if the mount has no disk cache.
 Result<client::DiskCacheStats> cacheStatsOf(int fd, const std::string& mount);
 
 }  // namespace cairn::tools
