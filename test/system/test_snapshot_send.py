@@ -7,9 +7,11 @@ import itertools
 import os
 import random
 import shutil
+import signal
 import struct
 import subprocess
 import time
+from collections.abc import Iterator
 from pathlib import Path
 
 from harness import CAIRN, SHORT_LEASE, Cluster, check, eventually, fingerprint, need, same, say, sh, write
@@ -46,6 +48,21 @@ def receive(name: str, stream: bytes) -> int:
 def patch(path: str, offset: int, data: bytes) -> None:
     with open(path, "r+b") as file:
         os.pwrite(file.fileno(), data, offset)
+
+
+@contextlib.contextmanager
+def second_mount(cluster: Cluster, top: str) -> Iterator[tuple[str, subprocess.Popen[bytes]]]:
+    """Yields the mount point and the process. The process is killed at the end."""
+    os.mkdir(mount := f"{cluster.root}/second")
+    command = [CAIRN, "mount", "-f", "--ready-fd", "1", "-o", "flush_age=600s",
+               f"{cluster.status()['mds'][0]['addr']}:{top}", mount]
+    with subprocess.Popen(command, stdout=subprocess.PIPE) as process:
+        try:
+            check(process.stdout and process.stdout.readline() == b"ready\n", "the second mount is ready")
+            yield mount, process
+        finally:
+            process.kill()
+    sh(["umount", "-l", mount])
 
 
 def all_kinds() -> None:
@@ -185,16 +202,28 @@ def writers_during_receive() -> None:
     check(receiver.returncode == 0, "a reader counts as a writer")
 
 
-def writer_after_shortening() -> None:
-    """The receiver shortens z first, and writes it after all other files."""
-    sh("cd src; echo a | tee $(seq 100 499); head -c 8K /dev/zero >z")
+def writers_between_steps() -> None:
+    """Each write restores the mtime. The receiver waits at the files in `held`, because a paused mount has their leases."""
+    sh("""cd src; mkdir -p dir/held; echo a | tee $(seq 100 199) $(seq -f dir/held/%g 100)
+          head -c 8K /dev/zero | tee 0-linked shortened rewritten old-name restored""")
     receive("a", send("a"))
-    sh("cd src; echo b | tee -a $(seq 100 499); head -c 4K /dev/urandom >z")
+    sh("""cd src; echo b | tee -a 1?? dir/held/*; head -c 4K /dev/urandom >shortened; head -c 8K /dev/urandom >rewritten
+          touch -d @1 0-linked; ln 0-linked link; mv old-name renamed; rm ../far/copy/restored""")
     write("stream", send("b", "a"))
-    with open("stream", "rb") as stream, subprocess.Popen([CAIRN, "snapshot", "receive", "far/copy"], stdin=stream):
-        eventually(lambda: os.path.getsize("far/copy/100") == 4, "the receiver writes the first file")
-        patch("far/copy/z", 0, b"late")
-    check(Path("far/copy/z").read_bytes().startswith(b"late"), "the receiver has overwritten another program's write")
+    with second_mount(far, "/writers_between_steps/copy/dir/held") as (mount, holder):
+        for path in (f"far/copy/{name}" for name in ("restored", "shortened", "rewritten", "renamed", "0-linked")):
+            snapshot("rollback far/copy a")
+            sh("cat $(seq 100)", cwd=mount)
+            holder.send_signal(signal.SIGSTOP)
+            with subprocess.Popen(f"{CAIRN} snapshot receive far/copy <stream", shell=True, stderr=subprocess.PIPE) as receiver:
+                eventually(lambda: os.path.getmtime("far/copy/0-linked") == 1, "the receiver finishes the first file")
+                old = os.stat(path)
+                patch(path, 0, b"late")
+                os.utime(path, ns=(old.st_atime_ns, old.st_mtime_ns))
+                holder.send_signal(signal.SIGCONT)
+                told = receiver.communicate()[1]
+            check(Path(path).read_bytes().startswith(b"late"), f"the receiver has overwritten the write to {path}")
+            check("b" not in os.listdir("far/copy/.snap") and b"another program" in told, f"the write to {path} is missed: {told}")
 
 
 def full_quota() -> None:
@@ -327,22 +356,14 @@ def random_history() -> None:
 
 def killed_writer() -> None:
     """A synced write into a hole changes neither the size nor a frozen chunk."""
-    mount = f"{near.root}/writer"
-    os.mkdir(mount)
     sh("truncate -s 70M src/sparse")
-    command = [CAIRN, "mount", "-f", "--ready-fd", "1", "-o", "flush_age=600s", near.status()["mds"][0]["addr"], mount]
-    with subprocess.Popen(command, stdout=subprocess.PIPE) as writer:
-        try:
-            check(writer.stdout and writer.stdout.readline() == b"ready\n", "the writer is mounted")
-            fd = os.open(f"{mount}/killed_writer/src/sparse", os.O_WRONLY | os.O_DSYNC)
-            os.pwrite(fd, b"first", 0)
-            receive("a", send("a"))
-            os.pwrite(fd, b"second", 65 * MIB)
-        finally:
-            writer.kill()
+    with second_mount(near, "/killed_writer/src") as (mount, _):
+        fd = os.open(f"{mount}/sparse", os.O_WRONLY | os.O_DSYNC)
+        os.pwrite(fd, b"first", 0)
+        receive("a", send("a"))
+        os.pwrite(fd, b"second", 65 * MIB)
     with contextlib.suppress(OSError):
         os.close(fd)
-    sh(["umount", "-l", mount])
     receive("b", send("b", since="a"))
     check("sparse" in snapshot("diff src a b").decode(), "the write is listed")
 
@@ -355,7 +376,7 @@ need("setfacl")
 with quick_cluster("send_near") as near, quick_cluster("send_far") as far:
     say(f"seed {SEED} (CAIRN_SEED), {ROUNDS} rounds (CAIRN_ROUNDS)")
     for part in (all_kinds, shared_blocks, views, refusals, refused_removals, late_writers, full_quota,
-                 quota_rollback, quota_receive, ill_formed, writers_during_receive, writer_after_shortening,
+                 quota_rollback, quota_receive, ill_formed, writers_during_receive, writers_between_steps,
                  random_history, killed_receiver, killed_writer):
         say(part.__name__)
         os.makedirs(f"{near.mount}/{part.__name__}/src")

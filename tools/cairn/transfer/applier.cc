@@ -288,14 +288,16 @@ class Applier {
   // No snapshot holds a write that came after `before_`, and kFinish or kRemove would hide it.
   Task<Result<void>> checkUnwritten(client::Attr file) {
     if (!before_) co_return {};
-    if (const auto known = applied_.finished.find(file.ino); known != applied_.finished.end()) {
-      if (known->second.mtimeNs == file.mtimeNs && known->second.size == file.size) co_return {};
-    } else {
+    if (!applied_.unwritten.contains(file.ino)) {
       auto then = co_await fs_.getattr(inView(viewOf(before_), file.ino));
-      if (!failedWith(then, Errc::kStale)) CO_TRY(then);
-      if (then && then->mtimeNs == file.mtimeNs && then->size == file.size) co_return {};
+      if (failedWith(then, Errc::kStale)) co_return writtenMeanwhile();
+      CO_TRY(then);
+      applied_.unwritten[file.ino] = WriteMarks::of(*then);
     }
-    co_return writtenMeanwhile();
+    WriteMarks& known = applied_.unwritten.at(file.ino);
+    if (WriteMarks::of(file).writtenSince(known)) co_return writtenMeanwhile();
+    known = WriteMarks::of(file);
+    co_return {};
   }
 
   static Result<void> checkSoleWriter(const Node& node) {
@@ -346,9 +348,16 @@ class Applier {
   }
 
   Task<Result<void>> link(const Step& step, InodeId dir) {
-    auto attr = co_await fs_.link(nodes_.at(step.node).attr.ino, dir, step.name, caller_);
+    const InodeId ino = nodes_.at(step.node).attr.ino;
+    if (applied_.ctimesNs.contains(ino)) {  // the link's ctime would hide a change since kFinish
+      auto now = co_await fs_.getattr(ino);
+      CO_TRY(now);
+      if (now->ctimeNs != applied_.ctimesNs.at(ino))
+        co_return fail(Errc::kBusy, "another program has changed the file meanwhile; stop it");
+    }
+    auto attr = co_await fs_.link(ino, dir, step.name, caller_);
     CO_TRY(attr);
-    if (before_) applied_.ctimesNs[attr->ino] = attr->ctimeNs;
+    if (before_) applied_.ctimesNs[ino] = attr->ctimeNs;
     co_return {};
   }
 
@@ -386,7 +395,9 @@ class Applier {
       CO_TRY(file);
       node.file = file->handle;
       // kFinish would hide a write that came after kFind.
-      if (file->attr.mtimeNs != node.attr.mtimeNs) co_return writtenMeanwhile();
+      if (WriteMarks::of(file->attr).writtenSince(WriteMarks::of(node.attr)))
+        co_return writtenMeanwhile();
+      applied_.unwritten.erase(node.attr.ino);
       node.foreignWrites = client::foreignWrites(*node.file);
       applied_.ctimesNs.erase(node.attr.ino);  // of a kShrink
     }

@@ -9,6 +9,23 @@
 
 namespace cairn::tools::transfer {
 
+// The attributes that reveal a write to a file, even if the writer has restored the mtime.
+struct WriteMarks {
+  // `attr` is a client::Attr or a DiffEntry.
+  static WriteMarks of(const auto& attr) {
+    return {attr.size, attr.dataVersion, attr.mtimeNs, attr.ctimeNs};
+  }
+
+  // A rename changes only the ctime. A count of the blocks raises only the data version.
+  [[nodiscard]] bool writtenSince(const WriteMarks& then) const {
+    return size != then.size || mtimeNs != then.mtimeNs ||
+           (dataVersion != then.dataVersion && ctimeNs != then.ctimeNs);
+  }
+
+  uint64_t size = 0, dataVersion = 0;
+  int64_t mtimeNs = 0, ctimeNs = 0;
+};
+
 // The changes that applySteps() has made so far.
 struct Applied {
   bool began = false;    // if false, the tree is unchanged
@@ -19,6 +36,9 @@ struct Applied {
   // The ctime of each inode that is finished, or only shortened, after its last step. Not filled
   // for a new tree.
   std::map<InodeId, int64_t> ctimesNs;
+  // The files that neither a step nor another program had written when they were last checked. The
+  // caller adds the files that an earlier rollback has restored.
+  std::map<InodeId, WriteMarks> unwritten;
   // After an error: the inodes that the steps have made or begun to change, but not finished.
   std::set<InodeId> begun;
   // The flags that inodes get after the last step. The caller may add inodes. A step that finishes

@@ -90,6 +90,12 @@ Task<Result<Change>> changeIn(Ledger& ledger, const Snapshot& since, Drift drift
   co_return change;
 }
 
+// True if another program has written a file that no step has opened.
+bool isWritten(const DiffEntry& now, const Applied& applied) {
+  const auto known = applied.unwritten.find(liveOf(now.ino));
+  return known != applied.unwritten.end() && WriteMarks::of(now).writtenSince(known->second);
+}
+
 // Fails if `state` differs from `since` by a change that the steps did not make.
 Task<Result<void>> checkResult(Ledger& ledger, const Snapshot& since, InodeId state,
                                const Applied& applied) {
@@ -102,7 +108,8 @@ Task<Result<void>> checkResult(Ledger& ledger, const Snapshot& since, InodeId st
     const bool explained = wanted == applied.finished.end()
                                ? isOnlyLifted(pair) && applied.flags.contains(ino)
                                : wanted->second == statOf(*pair.after);
-    if (!explained || flagsIn(applied.flags, ino).flags != pair.after->protection.flags ||
+    if (!explained || isWritten(*pair.after, applied) ||
+        flagsIn(applied.flags, ino).flags != pair.after->protection.flags ||
         (ctime != applied.ctimesNs.end() && ctime->second != pair.after->ctimeNs))
       co_return fail(Errc::kBusy,
                      quotedName(ledger.dir.path + "/" + pair.after->path) +
@@ -114,6 +121,7 @@ Task<Result<void>> checkResult(Ledger& ledger, const Snapshot& since, InodeId st
 // True if the steps explain why `pair` has drifted, although they were not all applied.
 bool isOwnChange(const EntryPair& pair, const Applied& applied) {
   const DiffEntry& now = *pair.after;
+  if (isWritten(now, applied)) return false;
   if (applied.ctimesNs.contains(now.ino)) return applied.ctimesNs.at(now.ino) == now.ctimeNs;
   // The entries of a directory are judged one by one.
   if (applied.begun.contains(now.ino) || S_ISDIR(now.mode) || isOnlyLifted(pair)) return true;
@@ -242,6 +250,7 @@ Task<Result<void>> applySaved(Ledger& ledger, const Snapshot& base, const Spool&
                   .note = std::bind_front(&Ledger::noteFlags, &ledger, base.number)};
   for (const EntryPair& pair : *touched) {
     if (pair.differs) applied.finished[pair.after->ino] = statOf(*pair.after);
+    if (S_ISREG(pair.after->mode)) applied.unwritten[pair.after->ino] = WriteMarks::of(*pair.after);
     const Protection flags = (isOnlyLifted(pair) ? pair.before : pair.after)->protection;
     if (!flags.any()) continue;
     applied.flags[pair.after->ino] = flags;
