@@ -53,7 +53,7 @@ def patch(path: str, offset: int, data: bytes) -> None:
 @contextlib.contextmanager
 def second_mount(cluster: Cluster, top: str) -> Iterator[tuple[str, subprocess.Popen[bytes]]]:
     """Yields the mount point and the process. The process is killed at the end."""
-    os.mkdir(mount := f"{cluster.root}/second")
+    os.makedirs(mount := f"{cluster.root}/second", exist_ok=True)
     command = [CAIRN, "mount", "-f", "--ready-fd", "1", "-o", "flush_age=600s",
                f"{cluster.status()['mds'][0]['addr']}:{top}", mount]
     with subprocess.Popen(command, stdout=subprocess.PIPE) as process:
@@ -291,6 +291,30 @@ def quota_receive() -> None:
     check("partly changed" in sh(f"{CAIRN} snapshot receive --abort far/copy 2>&1"), "an abort hides the changes")
 
 
+def failed_receive_is_dropped() -> None:
+    """The snapshot before the rollback of a receive that had no room stays only for the changes of other programs."""
+    sh("cd src; mkdir d e; touch d/f; head -c 64K /dev/zero >y")
+    receive("a", send("a"))
+    limit("far/copy/d", "--size", "4KiB")
+    sh("cd src; truncate -s 4K y; mv y z; head -c 8K /dev/zero >d/f; echo a | tee $(seq -f m%g 200)")
+    stream = send("b", "a")
+    for _ in range(3):
+        snapshot("receive far/copy", stream, "partly changed")
+    check(os.listdir("far/copy/.snap") == ["a"], "failed receives leave snapshots")
+
+    write("stream", stream)
+    with second_mount(far, "/failed_receive_is_dropped/copy/d") as (mount, holder):
+        snapshot("rollback far/copy a")
+        sh(f"cat {mount}/f")
+        holder.send_signal(signal.SIGSTOP)
+        with subprocess.Popen(f"{CAIRN} snapshot receive far/copy <stream", shell=True, stderr=subprocess.DEVNULL):
+            eventually(lambda: os.path.exists("far/copy/z"), "the receiver has begun")
+            os.chmod("far/copy/e", 0o700)
+            holder.send_signal(signal.SIGCONT)
+    snapshot("rollback far/copy a")
+    check(sh("stat -c %a far/copy/.snap/before-*/e") == "700\n", "another program's chmod is lost")
+
+
 def ill_formed() -> None:
     symlink = b"\7\1\0\1s\x80\xc0\2\0\2.."
     for reason, steps in {"not a valid name": [b"\3\1\0\2.."], "not a directory": [symlink, b"\5\1\1x"],
@@ -376,8 +400,8 @@ need("setfacl")
 with quick_cluster("send_near") as near, quick_cluster("send_far") as far:
     say(f"seed {SEED} (CAIRN_SEED), {ROUNDS} rounds (CAIRN_ROUNDS)")
     for part in (all_kinds, shared_blocks, views, refusals, refused_removals, late_writers, full_quota,
-                 quota_rollback, quota_receive, ill_formed, writers_during_receive, writers_between_steps,
-                 random_history, killed_receiver, killed_writer):
+                 quota_rollback, quota_receive, failed_receive_is_dropped, ill_formed, writers_during_receive,
+                 writers_between_steps, random_history, killed_receiver, killed_writer):
         say(part.__name__)
         os.makedirs(f"{near.mount}/{part.__name__}/src")
         os.mkdir(f"{far.mount}/{part.__name__}")

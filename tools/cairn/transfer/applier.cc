@@ -23,28 +23,6 @@ std::unexpected<Error> writtenMeanwhile() {
   return fail(Errc::kBusy, "another program has written the file meanwhile; stop it");
 }
 
-// Fails if `live` has another mode, owner or extended attribute than `original`. A missing
-// extended attribute is accepted, because a write drops capabilities.
-Task<Result<void>> checkSameAttributes(Site& site, InodeId original, InodeId live) {
-  const Error changed(Errc::kBusy, "another program has changed its attributes meanwhile; stop it");
-  auto then = co_await site.fs.getattr(original);
-  CO_TRY(then);
-  auto now = co_await site.fs.getattr(live);
-  CO_TRY(now);
-  if (now->mode != then->mode || now->uid != then->uid || now->gid != then->gid)
-    co_return fail(changed);
-  auto names = co_await site.fs.listxattr(live);
-  CO_TRY(names);
-  for (const std::string& name : *names) {
-    auto value = co_await site.fs.getxattr(live, name);
-    CO_TRY(value);
-    auto old = co_await site.fs.getxattr(original, name);
-    if (!failedWith(old, Errc::kNoAttribute)) CO_TRY(old);
-    if (!old || *old != *value) co_return fail(changed);
-  }
-  co_return {};
-}
-
 class Applier {
  public:
   Applier(Site& site, Directory top, Applied& applied, FlagRules rules, InodeId before)
@@ -397,9 +375,9 @@ class Applier {
       // kFinish would hide a write that came after kFind.
       if (WriteMarks::of(file->attr).writtenSince(WriteMarks::of(node.attr)))
         co_return writtenMeanwhile();
-      applied_.unwritten.erase(node.attr.ino);
       node.foreignWrites = client::foreignWrites(*node.file);
-      applied_.ctimesNs.erase(node.attr.ino);  // of a kShrink
+      applied_.unwritten.erase(node.attr.ino);
+      applied_.begun.erase(node.attr.ino);  // of a kShrink
     }
     CO_TRY(checkSoleWriter(node));
     node.unfinished = step.kind != Step::kFinish;
@@ -435,8 +413,8 @@ class Applier {
     node.attr = *attr;
     node.unfinished = false;
     co_await fs_.release(std::exchange(node.file, {}));
-    if (node.original) CO_TRY(co_await checkSameAttributes(site_, node.original, ino));
-    applied_.ctimesNs[ino] = attr->ctimeNs;
+    applied_.unwritten[ino] = WriteMarks::of(*attr);
+    applied_.begun.insert(ino);
     co_return {};
   }
 
@@ -537,6 +515,26 @@ Task<Result<void>> applySteps(Site& site, Directory top, StepSource source, Appl
                               FlagRules rules, InodeId before) {
   co_return co_await Applier(site, std::move(top), applied, std::move(rules), before)
       .run(std::move(source));
+}
+
+Task<Result<void>> checkSameAttributes(Site& site, InodeId original, InodeId live) {
+  const Error changed(Errc::kBusy, "another program has changed its attributes meanwhile; stop it");
+  auto then = co_await site.fs.getattr(original);
+  CO_TRY(then);
+  auto now = co_await site.fs.getattr(live);
+  CO_TRY(now);
+  if (now->mode != then->mode || now->uid != then->uid || now->gid != then->gid)
+    co_return fail(changed);
+  auto names = co_await site.fs.listxattr(live);
+  CO_TRY(names);
+  for (const std::string& name : *names) {
+    auto value = co_await site.fs.getxattr(live, name);
+    CO_TRY(value);
+    auto old = co_await site.fs.getxattr(original, name);
+    if (!failedWith(old, Errc::kNoAttribute)) CO_TRY(old);
+    if (!old || *old != *value) co_return fail(changed);
+  }
+  co_return {};
 }
 
 Task<Result<void>> choosePool(Site& site, InodeId ino, PoolId pool) {

@@ -33,10 +33,9 @@ struct Applied {
   // The attributes that kFinish has given to each inode. If an earlier rollback has restored
   // inodes, the caller adds their attributes to this map before it calls applySteps().
   std::map<InodeId, Stat> finished;
-  // The ctime of each inode that is finished, or only shortened, after its last step. Not filled
-  // for a new tree.
+  // The ctime of each finished inode after its last step. Not filled for a new tree.
   std::map<InodeId, int64_t> ctimesNs;
-  // The files that neither a step nor another program had written when they were last checked. The
+  // The last known state of the files that were checked or shortened, until a step opens them. The
   // caller adds the files that an earlier rollback has restored.
   std::map<InodeId, WriteMarks> unwritten;
   // After an error: the inodes that the steps have made or begun to change, but not finished.
@@ -66,6 +65,10 @@ struct FlagRules {
 // kQuota before the first change, if kExpect steps announce a result that does not fit.
 Task<Result<void>> applySteps(Site& site, Directory top, StepSource source, Applied& applied,
                               FlagRules rules = {}, InodeId before = {});
+
+// Fails with kBusy if `live` has another mode, owner or extended attribute than `original`.
+// A missing extended attribute is accepted, because a write drops capabilities.
+Task<Result<void>> checkSameAttributes(Site& site, InodeId original, InodeId live);
 
 // Sets the pool of a directory or of an empty file. Does nothing if the pool no longer exists.
 Task<Result<void>> choosePool(Site& site, InodeId ino, PoolId pool);

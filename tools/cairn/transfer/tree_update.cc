@@ -90,7 +90,7 @@ Task<Result<Change>> changeIn(Ledger& ledger, const Snapshot& since, Drift drift
   co_return change;
 }
 
-// True if another program has written a file that no step has opened.
+// True if another program has written a file that waits for its steps, or gets none.
 bool isWritten(const DiffEntry& now, const Applied& applied) {
   const auto known = applied.unwritten.find(liveOf(now.ino));
   return known != applied.unwritten.end() && WriteMarks::of(now).writtenSince(known->second);
@@ -134,8 +134,12 @@ bool isOwnChange(const EntryPair& pair, const Applied& applied) {
 Task<Result<void>> notePartial(Ledger& ledger, const Snapshot& base, const Applied& applied) {
   auto drift = co_await driftOf(ledger.site, base, ledger.dir.ino);
   CO_TRY(drift);
-  for (const EntryPair& pair : *drift)
+  for (const EntryPair& pair : *drift) {
     if (!isOwnChange(pair, applied)) co_return {};
+    // Only kFinish changes attributes.
+    if (pair.before && !applied.ctimesNs.contains(pair.after->ino))
+      CO_TRY(co_await checkSameAttributes(ledger.site, pair.before->ino, pair.after->ino));
+  }
   co_return co_await ledger.set(Ledger::kPartial, digestOf(base, *drift));
 }
 
