@@ -596,6 +596,7 @@ struct SnapshotCreate {
   scheduled @2 :Bool;       # from the leader, by the directory's schedule
   file @3 :Data;            # not empty: the snapshot is of this one file of `dir`
   fileIno @4 :UInt64;       # from the leader: the inode of `file` whose write leases it has recalled
+  evenIfFull @5 :Bool;      # with snapshotCreate: take it although the pool is full
 }
 
 struct SnapshotSchedule {

@@ -237,6 +237,7 @@ class Server final : public RpcHandler {
     Origin origin = {};
     // If not empty, the snapshot holds only the file with this name in `dir`.
     std::string file = {};
+    bool evenIfFull = false;  // see SnapshotCreate in mds.capnp
   };
   Result<InodeId> checkSnapshot(const Wanted& wanted, bool repeated);
   // Pass `request` if a client asked for the snapshot, so that a retry is recognized.

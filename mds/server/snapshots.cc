@@ -74,7 +74,7 @@ Result<InodeId> Server::checkSnapshot(const Wanted& wanted, bool repeated) {
   if (!space_.problem().empty()) return fail(Errc::kNoSpace, space_.problem());
   // After a snapshot, overwriting a file needs space and deleting it frees none.
   const ClusterMap map = osds_.currentMap();
-  if (const Pool* pool = map.pool(source->pool); pool != nullptr)
+  if (const Pool* pool = map.pool(source->pool); pool != nullptr && !wanted.evenIfFull)
     if (const Capacity room = capacity(map, *pool); room.bytesFree < room.bytesTotal / 100)
       return fail(
           Errc::kNoSpace,
@@ -151,7 +151,8 @@ Task<Result<OutMessage>> Server::snapshotCreate(schema::MdsRequest::Reader reque
                       std::string(nameOf(args.getName())),
                       false,
                       {request.getCaller(), peer.address(), peer.identity().key.id},
-                      std::string(nameOf(args.getFile()))};
+                      std::string(nameOf(args.getFile())),
+                      args.getEvenIfFull()};
   std::vector<SessionInfo> expired = state_.sessions();
   const auto number = co_await takeSnapshot(wanted, callerOf(peer), request);
   CO_TRY(number);

@@ -315,6 +315,31 @@ def failed_receive_is_dropped() -> None:
     check(sh("stat -c %a far/copy/.snap/before-*/e") == "700\n", "another program's chmod is lost")
 
 
+def full_pool() -> None:
+    def free() -> int:
+        return os.statvfs("far").f_bavail * 4096
+
+    sh("mkdir src/d; echo a >src/f")
+    base = send("a")
+    sh("cd src; mkdir many; echo a | tee $(seq -f many/%g 1200)")
+    many = send("many", "a")
+    sh("cd src; rm -r many f; touch d/1 d/2")
+    few = send("few", "a")
+    with quick_cluster("send_full") as small:
+        os.unlink("far")
+        os.symlink(small.mount, "far")
+        receive("a", base)
+        limit("far/copy/d", "--inodes", "1")
+        sh(f"fallocate -l {free() - 3 * MIB} far/filler")
+        eventually(lambda: free() < 4 * MIB, "less than 1 % is free")
+        snapshot("create far/copy refused", fails="is full")
+        leaves_alone("far/copy", "receive far/copy", "of free space", many)
+        snapshot("receive far/copy", few, "partly changed")
+        sh([CAIRN, "quota", "rm", "far/copy/d"])
+        receive("few", few)  # rolls back, and takes two snapshots
+        check(sorted(os.listdir("far/copy/.snap")) == ["a", "few"], "the failed receive leaves a snapshot")
+
+
 def ill_formed() -> None:
     symlink = b"\7\1\0\1s\x80\xc0\2\0\2.."
     for reason, steps in {"not a valid name": [b"\3\1\0\2.."], "not a directory": [symlink, b"\5\1\1x"],
@@ -400,7 +425,7 @@ need("setfacl")
 with quick_cluster("send_near") as near, quick_cluster("send_far") as far:
     say(f"seed {SEED} (CAIRN_SEED), {ROUNDS} rounds (CAIRN_ROUNDS)")
     for part in (all_kinds, shared_blocks, views, refusals, refused_removals, late_writers, full_quota,
-                 quota_rollback, quota_receive, failed_receive_is_dropped, ill_formed, writers_during_receive,
+                 quota_rollback, quota_receive, failed_receive_is_dropped, full_pool, ill_formed, writers_during_receive,
                  writers_between_steps, random_history, killed_receiver, killed_writer):
         say(part.__name__)
         os.makedirs(f"{near.mount}/{part.__name__}/src")

@@ -162,7 +162,7 @@ Task<Result<void>> abortUpdate(Ledger& ledger) {
   CO_TRY(unfinished);
   if (!unfinished->empty())
     std::cerr << "note: an interrupted receive may have left " << quotedName(ledger.dir.path)
-              << " partly changed; to undo that, use: cairn snapshot rollback\n";
+              << " partly changed; the next receive undoes that, or use: cairn snapshot rollback\n";
   co_return {};
 }
 

@@ -159,7 +159,8 @@ Task<Result<void>> Ledger::markFinished() {
 
 Task<Result<Snapshot>> Ledger::takeReceived(Step sent) {
   CO_TRY(co_await set(kTaking, encodeStep(sent)));
-  auto taken = co_await takeSnapshot(site, dir, sent.name);
+  // The data is stored already. A refusal would free nothing, and leave the receive unfinished.
+  auto taken = co_await takeSnapshot(site, dir, sent.name, IfFull::kTake);
   // Without an answer, the snapshot may exist. A metadata group reports a lost answer as kIo.
   if (!taken && !taken.error().retryable() && !failedWith(taken, Errc::kIo))
     CO_TRY(co_await set(kTaking, ""));

@@ -91,9 +91,10 @@ Result<void> checkSnapshotRight(const Site& site, const std::string& path) {
                   roleName(keys->own().role) + "; use a key with the role admin");
 }
 
-Task<Result<Snapshot>> takeSnapshot(Site& site, Directory dir, std::string name) {
+Task<Result<Snapshot>> takeSnapshot(Site& site, Directory dir, std::string name, IfFull ifFull) {
   auto request = [&](schema::MdsRequest::Builder b) {
     auto args = b.initMutate().initSnapshotCreate();
+    args.setEvenIfFull(ifFull == IfFull::kTake);
     args.setDir(dir.ino.value);
     args.setName(nameData(name));
   };

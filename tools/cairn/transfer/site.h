@@ -61,7 +61,10 @@ Task<Result<Snapshot>> findSnapshot(Site& site, Directory dir, std::string name)
 // Fails with kPermission if this process's key may not take and drop snapshots. `path` is used only
 // in the message.
 Result<void> checkSnapshotRight(const Site& site, const std::string& path);
-Task<Result<Snapshot>> takeSnapshot(Site& site, Directory dir, std::string name);
+// What takeSnapshot() does if less than 1 % of the directory's pool is free.
+enum class IfFull : uint8_t { kRefuse, kTake };
+Task<Result<Snapshot>> takeSnapshot(Site& site, Directory dir, std::string name,
+                                    IfFull ifFull = IfFull::kRefuse);
 Task<Result<void>> dropSnapshot(Site& site, InodeId dir, std::string name);
 
 // The user and group of this process, as the owner of new files.

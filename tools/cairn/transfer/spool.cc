@@ -93,8 +93,9 @@ class SpoolWriter {
     // The spool lies in the directory's pool, but outside of its quota.
     auto room = co_await site_.fs.statfs(client::lastKnownAttr(*file_).ino);
     CO_TRY(room);
-    if (std::max(room->bytesFree, room->roomIfPurged) >= size_) co_return {};
-    co_return fail(Errc::kNoSpace, "the stream needs " + formatBytes(2 * size_) + " of free space");
+    if (std::max(room->bytesFree, room->roomIfPurged) >= blockBytes_) co_return {};
+    co_return fail(Errc::kNoSpace,
+                   "the stream needs " + formatBytes(size_ + blockBytes_) + " of free space");
   }
 
   [[nodiscard]] bool resumable() const { return resumable_; }
@@ -102,6 +103,7 @@ class SpoolWriter {
  private:
   void noteResult(const Step& step) {
     if (step.kind == Step::kFinish) spool_.results[step.node] = step.stat;
+    if (step.kind == Step::kWrite) blockBytes_ += roundUp(step.data.size(), kBlockSize);
   }
 
   Task<Result<void>> reread(Step step) {
@@ -134,6 +136,7 @@ class SpoolWriter {
   }
 
   Task<Result<void>> verify() {
+    blockBytes_ = 0;
     StreamInput stored(site_, file_);
     auto whole = co_await stored.start();
     if (whole) whole = co_await stored.drain(std::bind_front(&SpoolWriter::reread, this));
@@ -148,7 +151,8 @@ class SpoolWriter {
   Site& site_ = ledger_.site;
   Spool& spool_;
   const OpenFile& file_ = spool_.file;
-  uint64_t size_;  // without `buffer_`
+  uint64_t size_;            // without `buffer_`
+  uint64_t blockBytes_ = 0;  // the space that the writes will take
   bool resumable_;
   StreamEncoder encoder_{true};
   std::string buffer_;

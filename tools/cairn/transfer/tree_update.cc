@@ -170,11 +170,17 @@ Error halfDone(const Directory& dir, Error error) {
   return error;
 }
 
-Task<Result<Snapshot>> keepPresent(Site& site, const Directory& dir) {
+Task<Result<Snapshot>> keepPresent(Ledger& ledger) {
+  Site& site = ledger.site;
+  const Directory& dir = ledger.dir;
+  auto unfinished = co_await ledger.get(Ledger::kUnfinished);
+  CO_TRY(unfinished);
+  // An interrupted receive may have filled the pool, and only its rollback frees that space.
+  const IfFull ifFull = unfinished->empty() ? IfFull::kRefuse : IfFull::kTake;
   const std::string name = kKeptPrefix + timeText(site.env.reactor.wallNow());
-  auto kept = co_await takeSnapshot(site, dir, name);
+  auto kept = co_await takeSnapshot(site, dir, name, ifFull);
   for (int n = 2; failedWith(kept, Errc::kExists); ++n)
-    kept = co_await takeSnapshot(site, dir, name + "-" + std::to_string(n));
+    kept = co_await takeSnapshot(site, dir, name + "-" + std::to_string(n), ifFull);
   CO_TRY(kept);
   std::cerr << "cairn: the present state of " << quotedName(dir.path) << " is kept as the snapshot "
             << kept->name << "\n";
@@ -188,7 +194,7 @@ Task<Result<Touched>> restoreTree(Ledger& ledger, const Snapshot& snapshot) {
   CO_TRY(own);
   FlagRules rules{.own = std::move(*own),
                   .note = std::bind_front(&Ledger::noteFlags, &ledger, snapshot.number)};
-  auto present = co_await keepPresent(site, ledger.dir);
+  auto present = co_await keepPresent(ledger);
   CO_TRY(present);
   Applied applied;
   auto done = co_await applySteps(
