@@ -103,7 +103,9 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
     data = data.slice(0, std::min<uint64_t>(data.size(), size() - offset));
     kernel_.mendWriteBack(offset, data.bytes());
   }
-  if (roundDown(offset, kBlockSize) > roundUp(size(), kBlockSize)) holes_ = true;
+  // The MDS does not call a file sparse if its only holes are whole chunks. A write may begin one.
+  const bool lacksChunks = state_.server().chunkCount * kChunkSize < state_.server().size;
+  if (lacksChunks || roundDown(offset, kBlockSize) > roundUp(size(), kBlockSize)) holes_ = true;
   if (how.intoPages && offset != asked) {
     // O_APPEND was set by fcntl(2), and the kernel cached the bytes at its stale end of file.
     request.misplaced();

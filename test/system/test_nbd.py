@@ -116,7 +116,9 @@ with Cluster("nbd", osds=3, replicas=2) as c:
     check(os.path.exists(f"{settings}.old"), f"settings that cannot be restored are lost: {told}")
     os.rename(f"{settings}.old", settings)
     check(sh([*small, "--shared", "--group", "daemon"]) == shared, "it restarts on its previous socket")
+    sh(["qemu-io", "-f", "raw", "-c", "write 512k 4k", shared.splitlines()[0]])
     c.admin("volume", "unexport", "small")
+    check(os.stat(f"{c.mount}/.volumes/small").st_blocks == 8, "the export counts the stored blocks when it ends")
     c.admin("volume", "rm", "small")
 
     say("the longest name fits into a socket's path")

@@ -140,6 +140,13 @@ with Cluster("volume_map", osds=3, replicas=2, settings=SHORT_LEASE) as c, conte
     check("has mapped the volume" in told, f"the export does not restart by itself: {told}")
     c.admin("volume", "unexport", "db")
 
+    say("the holes of an unmapped volume take no blocks")
+    c.admin("volume", "create", "thin", "1GiB", "--pool", "default")
+    sh(f"dd if=/dev/zero of={mapped('thin')} bs=4K seek=9 count=1 oflag=direct")
+    c.admin("volume", "unmap", "thin")
+    eventually(lambda: os.stat(f"{directory}/thin").st_blocks == 8, "the blocks are counted")
+    c.admin("volume", "rm", "thin")
+
     say("unmap stores the writes of a program that ends while it waits")
     unmap_under_writer(mapped("db"), b"0" * 4096)
     with open(f"{directory}/db", "rb") as volume:

@@ -143,11 +143,13 @@ Task<Result<void>> Volume::detach() {
   Event ended(env_.reactor);
   TaskScope watch(env_.reactor);
   watch.spawn(endInTime(*fs_, ended));
+  Result<void> closed;
+  if (handle_ && !lost_) closed = co_await fs_->flush(handle_);         // counts the stored blocks
   if (handle_) co_await fs_->release(std::exchange(handle_, nullptr));  // unlocks at the MDS
   auto flushed = co_await fs_->unmount();
   ended.set();
   co_await watch.join();
-  co_return flushed;
+  co_return flushed ? closed : flushed;
 }
 
 Task<Result<uint64_t>> Volume::size() {
