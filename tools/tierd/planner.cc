@@ -2,7 +2,9 @@
 
 #include <algorithm>
 
+#include "common/base/text.h"
 #include "common/cluster/health.h"
+#include "common/config/config.h"
 
 namespace cairn::tiering {
 
@@ -18,7 +20,7 @@ Move Planner::eviction(const Rule& rule, const FileInfo& file) {
       move.to = stage;
       if (file.size <= stage.largerBytes || !room_.relieves(from, stage.pool)) continue;
       if (room_.fits(move, kFullPercent)) return move;
-      plan_.problems.insert(fullPoolText(*room_.map().pool(stage.pool)));
+      plan_.problems.insert(noRoomText(move));
     }
   }
   return {};
@@ -74,12 +76,25 @@ const std::string& Planner::obstacle(PoolId id, bool urgent) {
   return why;
 }
 
+// Why `move` does not fit. Of the files that are too large for a pool, only the first is named.
+std::string Planner::noRoomText(const Move& move) {
+  const Pool& pool = *room_.map().pool(move.to.pool);
+  Move part = move;
+  part.file.chunks.resize(1);
+  if (!room_.fits(part, kFullPercent)) return fullPoolText(pool);
+  std::string& text = tooLarge_[move.to.pool];
+  if (text.empty())
+    text = "pool " + pool.name + " lacks room for large files, such as " +
+           quotedName(move.file.path) + " (" + formatBytes(move.file.bytes()) +
+           "); add OSDs or delete files";
+  return text;
+}
+
 void Planner::admit(Move move) {
   std::string why = obstacle(move.to.pool, move.urgent);
   // These moves would only be undone by the high mark.
   const bool optional = move.reason == Reason::kHeat || move.reason == Reason::kStray;
-  if (why.empty() && !room_.fits(move, kFullPercent))
-    why = fullPoolText(*room_.map().pool(move.to.pool));
+  if (why.empty() && !room_.fits(move, kFullPercent)) why = noRoomText(move);
   if (why.empty() && optional && !room_.fits(move, move.lowPercent))
     why = "pool " + room_.map().pool(move.to.pool)->name +
           " has reached its low mark: files that belong in it stay where they are";

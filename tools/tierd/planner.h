@@ -52,6 +52,7 @@ class Planner {
   Move eviction(const Rule& rule, const FileInfo& file);
   bool allNamesAgree(const Move& move, bool pinnedItself);
   const std::string& obstacle(PoolId pool, bool urgent);
+  std::string noRoomText(const Move& move);
   void admit(Move move);
 
   Room room_;
@@ -66,6 +67,7 @@ class Planner {
   // (Rule::highPercent).
   std::map<PoolId, uint8_t> crowded_;
   std::map<std::pair<PoolId, bool>, std::string> obstacles_;
+  std::map<PoolId, std::string> tooLarge_;  // of noRoomText()
 };
 
 }  // namespace cairn::tiering

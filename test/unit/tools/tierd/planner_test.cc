@@ -127,6 +127,18 @@ TEST_CASE_FIXTURE(Site, "a full pool that keeps a crowded one from draining is n
   CHECK(pass().problems.contains(fullPoolText(map.pools[kSlow])));
 }
 
+TEST_CASE_FIXTURE(Site, "an empty pool that is too small for a file is not called full") {
+  for (size_t i = 0; i < 2; ++i) {
+    add(kSlow, 0, 2 * kChunkSize).chunks.assign(2, {0, {}, kSlow, kChunkSize});
+    files[i].path = "/large" + std::to_string(i);
+    pins[i] = {kFast};
+  }
+  const Plan plan = pass();
+  CHECK(plan.waiting == 2);
+  REQUIRE(plan.problems.size() == 1);
+  CHECK(plan.problems.begin()->contains("lacks room for large files, such as /large0 (128 MiB)"));
+}
+
 TEST_CASE_FIXTURE(Site, "marks, heat and age do not move files in circles") {
   for (size_t i = 0; i < 20; ++i) {
     add(i < 12 ? kFast : kSlow, 0, (5 + i % 5) * kMiB);
