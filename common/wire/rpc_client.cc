@@ -205,8 +205,8 @@ Task<Result<InMessage>> RpcClient::greet(std::shared_ptr<Connection> conn,
   if (auto found = keys->adopt(file); !found) {
     const std::string why = found.error().message +
                             ". Run this as a user that may read it, or name a copy of it: "
-                            "cairn --key FILE for a command, mount -o key=FILE or client.key for a "
-                            "mount, osd.key for an OSD";
+                            "--key FILE at the end of a command, mount -o key=FILE or client.key "
+                            "for a mount, osd.key for an OSD";
     if (challenge.getKeyRequired() || keys->required() || keys->hasMet())
       co_return distrust("the cluster requires its key. " + why);
     if (!std::exchange(keys->warnedOfNoKey, true))

@@ -338,8 +338,9 @@ Result<void> unexportIt(const ExportCommand& o) {
   auto e = locate(o);
   TRY(e);
   const Error none(Errc::kNotFound, o.what +
-                                        ": not exported on this machine; cairn volume ls "
-                                        "shows where volumes are attached");
+                                        ": not exported on this machine; if the export had --data, "
+                                        "give that here too. cairn volume ls shows where volumes "
+                                        "are attached");
   if (::access(e->config().c_str(), F_OK) != 0) return fail(none);
   auto lock = EmbeddedLock::take(e->base);
   TRY(lock);
