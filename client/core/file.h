@@ -243,6 +243,9 @@ class File : public std::enable_shared_from_this<File> {
   // lease, it counts only if it was the file's last writer. It then counts later, in the
   // background.
   Task<void> countBlocks();
+  // Call at the release of a writable handle. Like countBlocks(), but only for the file's last
+  // writer, and it waits for the lease.
+  Task<void> countAtRelease();
   // Whether any change still has to be flushed, or sent to the MDS.
   [[nodiscard]] bool pending() const {
     return !dirty_.empty() || state_.uncommitted() || chunks_.anyReplaced() || state_.holds();

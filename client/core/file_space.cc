@@ -322,6 +322,8 @@ namespace {
 // A larger file stays uncounted: it shows the blocks that it would have without holes.
 constexpr uint32_t kMaxCounted = 4096;
 constexpr size_t kCountedAtOnce = 32;
+// No data depends on a count, so it does not wait for an OSD that is down.
+constexpr Duration kCountPatience = 2s;
 }  // namespace
 
 bool File::uncounted() const {
@@ -339,6 +341,11 @@ Task<void> File::countBlocks() {
     core_.scope.spawn(countLater(shared_from_this()));
 }
 
+Task<void> File::countAtRelease() {
+  if (uncounted() && !learnedShared_ && state_.wroteLast() && state_.server().nlink != 0)
+    co_await countLater(shared_from_this());
+}
+
 Task<void> File::countLater(std::shared_ptr<File> self) {
   if (auto use = co_await self->enter(LeaseMode::kWrite); use && self->uncounted())
     (void)co_await self->countHeld();
@@ -352,6 +359,9 @@ Task<Result<void>> File::countHeld() {
   const uint32_t end = chunkOf(roundUp(state_.server().size, kChunkSize));
   if (end > kMaxCounted || pending()) co_return Result<void>{};
   counting_ = true;
+  const auto givesUp = [this, deadline = core_.env.reactor.now() + kCountPatience] {
+    return core_.leases.givingUp(ino_) || core_.env.reactor.now() >= deadline;
+  };
   uint64_t blocks = 0;
   Result<void> outcome;
   for (uint32_t index = 0; index < end && outcome;) {
@@ -365,7 +375,7 @@ Task<Result<void>> File::countHeld() {
       }
       auto chunk = co_await chunks_.find(**next);
       if (!chunk) outcome = fail(chunk.error());
-      if (chunk && *chunk) counts.push_back(core_.io.storedBlocks(**chunk, session, recalled()));
+      if (chunk && *chunk) counts.push_back(core_.io.storedBlocks(**chunk, session, givesUp));
       index = **next + 1;
     }
     for (auto& count : co_await whenAll(core_.env.reactor, std::move(counts))) {

@@ -209,8 +209,8 @@ Task<void> Mount::release(std::shared_ptr<Handle> h) {
   if (!pass.admitted()) co_return;  // the end of the session releases everything
   if (relocker_.busy(h->file->ino())) co_await relocker_.settled(h->file->ino());
   co_await locks_.released(h);
-  // A loop device lets go of its file without a flush().
-  if (writable(h->flags)) co_await h->file->countBlocks();
+  // Volumes end without a flush(). The unlock comes first, because a new request expects it.
+  if (writable(h->flags)) co_await h->file->countAtRelease();
   files_.release(*h);
 }
 

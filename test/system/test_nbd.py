@@ -117,6 +117,7 @@ with Cluster("nbd", osds=3, replicas=2) as c:
     os.rename(f"{settings}.old", settings)
     check(sh([*small, "--shared", "--group", "daemon"]) == shared, "it restarts on its previous socket")
     sh(["qemu-io", "-f", "raw", "-c", "write 512k 4k", shared.splitlines()[0]])
+    c.admin("volume", "ls")  # takes the write lease from the export
     c.admin("volume", "unexport", "small")
     check(os.stat(f"{c.mount}/.volumes/small").st_blocks == 8, "the export counts the stored blocks when it ends")
     c.admin("volume", "rm", "small")
@@ -222,3 +223,12 @@ with Cluster("nbd", osds=3, replicas=2) as c:
     c.admin("volume", "create", "vm2", "70MiB", "--pool", "coded")
     check(volumes()["vm2"]["pool"] == "coded", "it lies where it was told to")
     clients_agree("vm2", 70 * MIB)
+
+    say("an export detaches although it cannot count the blocks of a volume")
+    c.admin("pool", "create", "single", "--replicas", "1")
+    c.admin("volume", "create", "vm3", "1GiB", "--pool", "single")
+    sh(["qemu-io", "-f", "raw", *(f"-cwrite {at}M 4k" for at in range(0, 1024, 64)), export("vm3")[0]])
+    c.kill("osd1")
+    c.admin("volume", "unexport", "vm3")
+    check(not volumes()["vm3"]["attached"], "the export has given up its lock")
+    c.up()

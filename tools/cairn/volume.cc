@@ -241,7 +241,9 @@ Task<Result<void>> copyVolume(Session s, const VolumeCommand& o, const Filesyste
 
   auto after = co_await s.fs.getattr(from.attr.ino);
   CO_TRY(after);
-  if (done != before->size || after->dataVersion != before->dataVersion)
+  // The last writer's count of the blocks raises the data version too, but not the ctime.
+  if (done != before->size ||
+      (after->dataVersion != before->dataVersion && after->ctimeNs != before->ctimeNs))
     co_return fail(Errc::kBusy, quotedName(o.source) + " was written during the copy; " + remedy);
   co_return co_await s.fs.fsync(to.handle);
 }

@@ -144,7 +144,8 @@ Task<Result<void>> Volume::detach() {
   TaskScope watch(env_.reactor);
   watch.spawn(endInTime(*fs_, ended));
   Result<void> closed;
-  if (handle_ && !lost_) closed = co_await fs_->flush(handle_);         // counts the stored blocks
+  // The release counts the stored blocks only if nothing is left to commit.
+  if (handle_ && !lost_) closed = co_await fs_->fsync(handle_);
   if (handle_) co_await fs_->release(std::exchange(handle_, nullptr));  // unlocks at the MDS
   auto flushed = co_await fs_->unmount();
   ended.set();
