@@ -10,8 +10,9 @@ import shutil
 import signal
 import struct
 import subprocess
+import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from harness import CAIRN, SHORT_LEASE, Cluster, check, eventually, fingerprint, need, same, say, sh, write
@@ -52,7 +53,7 @@ def patch(path: str, offset: int, data: bytes) -> None:
 
 @contextlib.contextmanager
 def second_mount(cluster: Cluster, top: str) -> Iterator[tuple[str, subprocess.Popen[bytes]]]:
-    """Yields the mount point and the process. The process is killed at the end."""
+    """Yields the mount point and the process."""
     os.makedirs(mount := f"{cluster.root}/second", exist_ok=True)
     command = [CAIRN, "mount", "-f", "--ready-fd", "1", "-o", "flush_age=600s",
                f"{cluster.status()['mds'][0]['addr']}:{top}", mount]
@@ -61,8 +62,8 @@ def second_mount(cluster: Cluster, top: str) -> Iterator[tuple[str, subprocess.P
             check(process.stdout and process.stdout.readline() == b"ready\n", "the second mount is ready")
             yield mount, process
         finally:
-            process.kill()
-    sh(["umount", "-l", mount])
+            process.send_signal(signal.SIGCONT)
+            subprocess.run(["umount", "-l", mount], capture_output=True, check=False)
 
 
 def all_kinds() -> None:
@@ -226,6 +227,24 @@ def writers_between_steps() -> None:
             check("b" not in os.listdir("far/copy/.snap") and b"another program" in told, f"the write to {path} is missed: {told}")
 
 
+def close_between_steps() -> None:
+    """The close counts the blocks of a sparse file that the rollback has renamed. That is no write."""
+    sh("cd far; mkdir -p top/dir/held; cd top; echo a | tee $(seq -f dir/held/%g 100); truncate -s 1M y; mkdir .snap/a")
+    snapshot("rollback far/top a")  # makes /.transfers, for which the paused mount would have to give up the root
+    script = "import os, sys; fd = os.open('far/top/z', os.O_WRONLY | os.O_SYNC); os.write(fd, b'x'); print(); sys.stdin.read()"
+    with second_mount(far, "/close_between_steps/top/dir/held") as (mount, holder):
+        sh(f"cd far/top; mv y z; echo b | tee dir/held/*; cd {mount}; cat $(seq 100)")
+        with subprocess.Popen([sys.executable, "-uc", script], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as writer:
+            check(writer.stdout and writer.stdout.readline(), "the file is written")
+            holder.send_signal(signal.SIGSTOP)
+            with subprocess.Popen([CAIRN, "snapshot", "rollback", "far/top", "a"]) as rollback:
+                eventually(lambda: os.path.exists("far/top/y"), "the rollback renames the file")
+                writer.communicate()
+                holder.send_signal(signal.SIGCONT)
+    check(rollback.returncode == 0, "a close counts as a write")
+    equal("far/top", "far/top/.snap/a")
+
+
 def full_quota() -> None:
     sh("cd src; touch y; mkdir .snap/a; mv y z; touch 1 2")
     sh([CAIRN, "quota", "set", "src", "--inodes", "3"])
@@ -316,28 +335,25 @@ def failed_receive_is_dropped() -> None:
 
 
 def full_pool() -> None:
+    """Leaves the cluster full."""
     def free() -> int:
         return os.statvfs("far").f_bavail * 4096
 
     sh("mkdir src/d; echo a >src/f")
-    base = send("a")
+    receive("a", send("a"))
     sh("cd src; mkdir many; echo a | tee $(seq -f many/%g 1200)")
     many = send("many", "a")
     sh("cd src; rm -r many f; touch d/1 d/2")
     few = send("few", "a")
-    with quick_cluster("send_full") as small:
-        os.unlink("far")
-        os.symlink(small.mount, "far")
-        receive("a", base)
-        limit("far/copy/d", "--inodes", "1")
-        sh(f"fallocate -l {free() - 3 * MIB} far/filler")
-        eventually(lambda: free() < 4 * MIB, "less than 1 % is free")
-        snapshot("create far/copy refused", fails="is full")
-        leaves_alone("far/copy", "receive far/copy", "of free space", many)
-        snapshot("receive far/copy", few, "partly changed")
-        sh([CAIRN, "quota", "rm", "far/copy/d"])
-        receive("few", few)  # rolls back, and takes two snapshots
-        check(sorted(os.listdir("far/copy/.snap")) == ["a", "few"], "the failed receive leaves a snapshot")
+    limit("far/copy/d", "--inodes", "1")
+    sh(f"fallocate -l {free() - 3 * MIB} far/filler")
+    eventually(lambda: free() < 4 * MIB, "less than 1 % is free")
+    snapshot("create far/copy refused", fails="is full")
+    leaves_alone("far/copy", "receive far/copy", "of free space", many)
+    snapshot("receive far/copy", few, "partly changed")
+    sh([CAIRN, "quota", "rm", "far/copy/d"])
+    receive("few", few)  # rolls back, and takes two snapshots
+    check(sorted(os.listdir("far/copy/.snap")) == ["a", "few"], "the failed receive leaves a snapshot")
 
 
 def ill_formed() -> None:
@@ -406,30 +422,37 @@ def random_history() -> None:
 def killed_writer() -> None:
     """A synced write into a hole changes neither the size nor a frozen chunk."""
     sh("truncate -s 70M src/sparse")
-    with second_mount(near, "/killed_writer/src") as (mount, _):
+    with second_mount(near, "/killed_writer/src") as (mount, writer):
         fd = os.open(f"{mount}/sparse", os.O_WRONLY | os.O_DSYNC)
         os.pwrite(fd, b"first", 0)
         receive("a", send("a"))
         os.pwrite(fd, b"second", 65 * MIB)
+        writer.kill()
     with contextlib.suppress(OSError):
         os.close(fd)
     receive("b", send("b", since="a"))
     check("sparse" in snapshot("diff src a b").decode(), "the write is listed")
 
 
-def quick_cluster(name: str) -> Cluster:
-    return Cluster(name, osds=1, replicas=1, osd_size="512MiB", settings=SHORT_LEASE)
+def quick_cluster(name: str, lease: str = "2s") -> Cluster:
+    return Cluster(name, osds=1, replicas=1, osd_size="512MiB", settings=SHORT_LEASE.replace('"2s"', f'"{lease}"'))
 
 
-need("setfacl")
-with quick_cluster("send_near") as near, quick_cluster("send_far") as far:
-    say(f"seed {SEED} (CAIRN_SEED), {ROUNDS} rounds (CAIRN_ROUNDS)")
-    for part in (all_kinds, shared_blocks, views, refusals, refused_removals, late_writers, full_quota,
-                 quota_rollback, quota_receive, failed_receive_is_dropped, full_pool, ill_formed, writers_during_receive,
-                 writers_between_steps, random_history, killed_receiver, killed_writer):
+def run_parts(parts: list[Callable[[], None]]) -> None:
+    for part in parts:
         say(part.__name__)
         os.makedirs(f"{near.mount}/{part.__name__}/src")
         os.mkdir(f"{far.mount}/{part.__name__}")
         with contextlib.chdir(f"{near.mount}/{part.__name__}"):
             os.symlink(f"{far.mount}/{part.__name__}", "far")
             part()
+
+
+need("setfacl")
+with quick_cluster("send_near") as near:
+    say(f"seed {SEED} (CAIRN_SEED), {ROUNDS} rounds (CAIRN_ROUNDS)")
+    with quick_cluster("send_far") as far:
+        run_parts([all_kinds, shared_blocks, views, refusals, refused_removals, late_writers, full_quota, quota_rollback,
+                   quota_receive, ill_formed, writers_during_receive, random_history, killed_receiver, killed_writer])
+    with quick_cluster("send_held", lease="30s") as far:  # a paused mount must keep its leases
+        run_parts([writers_between_steps, close_between_steps, failed_receive_is_dropped, full_pool])

@@ -219,16 +219,29 @@ class Applier {
       case Step::kFind:
         return find(step.node, dir.ino);
       case Step::kDetach:
-        return detach(step, dir.ino);
+        return keepingMarks(dir.ino, step.name, detach(step, dir.ino));
       case Step::kRemove:
-        return remove(dir.ino, step.name);
+        return keepingMarks(dir.ino, step.name, remove(dir.ino, step.name));
       case Step::kAttach:
-        return attach(step, dir.ino);
+        return keepingMarks(slotDir_, std::to_string(step.node), attach(step, dir.ino));
       case Step::kMake:
         return make(step, nodes_.at(step.node), dir);
       default:
         return link(step, dir.ino);
     }
+  }
+
+  // Runs `change`, which moves or removes the name, and notes the file's new ctime. Otherwise that
+  // ctime and a count of the blocks would together look like a write.
+  Task<Result<void>> keepingMarks(InodeId dir, std::string name, Task<Result<void>> change) {
+    auto old = co_await fs_.lookup(dir, name);
+    CO_TRY(old);
+    const bool unwritten = applied_.unwritten.contains(old->ino) && co_await checkUnwritten(*old);
+    CO_TRY(co_await std::move(change));
+    if (!unwritten) co_return {};
+    auto now = co_await fs_.getattr(old->ino);  // fails if the file is gone
+    if (now) applied_.unwritten.at(old->ino).ctimeNs = now->ctimeNs;
+    co_return {};
   }
 
   Task<Result<void>> find(uint64_t number, InodeId dir) {
@@ -373,7 +386,8 @@ class Applier {
       CO_TRY(file);
       node.file = file->handle;
       // kFinish would hide a write that came after kFind.
-      if (WriteMarks::of(file->attr).writtenSince(WriteMarks::of(node.attr)))
+      const auto known = applied_.unwritten.try_emplace(node.attr.ino, WriteMarks::of(node.attr));
+      if (WriteMarks::of(file->attr).writtenSince(known.first->second))
         co_return writtenMeanwhile();
       node.foreignWrites = client::foreignWrites(*node.file);
       applied_.unwritten.erase(node.attr.ino);
