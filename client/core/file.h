@@ -66,6 +66,10 @@ class File;
 // the MDS still lists it.
 inline constexpr int kMaxStale = 3;
 
+// No data depends on a count of blocks. So a count waits only this long for an OSD that is down,
+// and an unmount waits only this long for the counts.
+inline constexpr Duration kCountPatience = 2s;
+
 // The services shared by all files of a mount.
 struct Core {
   Env& env;
@@ -93,6 +97,8 @@ struct Core {
   FlushRate flushRate{options.writeBufferBytes};
   WideReaders wideReaders{options.cacheBytes / 8 * 7};
   ClientStats stats = {};
+  size_t backgroundCounts = 0;    // see File::countInBackground()
+  Event allCounted{env.reactor};  // set when the last of them ends
 };
 
 class Handle {
@@ -243,9 +249,8 @@ class File : public std::enable_shared_from_this<File> {
   // lease, it counts only if it was the file's last writer. It then counts later, in the
   // background.
   Task<void> countBlocks();
-  // Call at the release of a writable handle. Like countBlocks(), but only for the file's last
-  // writer, and it waits for the lease.
-  Task<void> countAtRelease();
+  // Starts such a count in the background, if this client was the file's last writer.
+  void countInBackground();
   // Whether any change still has to be flushed, or sent to the MDS.
   [[nodiscard]] bool pending() const {
     return !dirty_.empty() || state_.uncommitted() || chunks_.anyReplaced() || state_.holds();

@@ -322,8 +322,6 @@ namespace {
 // A larger file stays uncounted: it shows the blocks that it would have without holes.
 constexpr uint32_t kMaxCounted = 4096;
 constexpr size_t kCountedAtOnce = 32;
-// No data depends on a count, so it does not wait for an OSD that is down.
-constexpr Duration kCountPatience = 2s;
 }  // namespace
 
 bool File::uncounted() const {
@@ -337,18 +335,22 @@ Task<void> File::countBlocks() {
   // completes.
   if (auto use = tryEnter(LeaseMode::kWrite, Urgency::kCanWait))
     (void)co_await countHeld();
-  else if (state_.wroteLast())  // otherwise the request would only interrupt the file's writer
-    core_.scope.spawn(countLater(shared_from_this()));
+  else
+    countInBackground();
 }
 
-Task<void> File::countAtRelease() {
-  if (uncounted() && !learnedShared_ && state_.wroteLast() && state_.server().nlink != 0)
-    co_await countLater(shared_from_this());
+void File::countInBackground() {
+  if (!uncounted() || learnedShared_ || state_.server().nlink == 0) return;
+  if (!state_.wroteLast()) return;  // the request would only interrupt the file's writer
+  ++core_.backgroundCounts;
+  core_.allCounted.reset();
+  core_.scope.spawn(countLater(shared_from_this()));
 }
 
 Task<void> File::countLater(std::shared_ptr<File> self) {
   if (auto use = co_await self->enter(LeaseMode::kWrite); use && self->uncounted())
     (void)co_await self->countHeld();
+  if (--self->core_.backgroundCounts == 0) self->core_.allCounted.set();
 }
 
 // Requires: the write lease. If a concurrent change on this mount is committed after the count, the

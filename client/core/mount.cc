@@ -261,6 +261,7 @@ Task<Result<void>> Mount::unmount() {
   co_await gate_.drained();
   (void)co_await queue_.flush();  // a loss shows in intact() or in lost_
   auto flushed = co_await files_.flushAll();
+  if (core_.backgroundCounts != 0) (void)co_await core_.allCounted.waitFor(kCountPatience);
   if (flushed) flushed = queue_.intact();
   if (flushed) flushed = lost_;  // if abandon() came meanwhile
   co_await access_.finish();

@@ -209,8 +209,7 @@ Task<void> Mount::release(std::shared_ptr<Handle> h) {
   if (!pass.admitted()) co_return;  // the end of the session releases everything
   if (relocker_.busy(h->file->ino())) co_await relocker_.settled(h->file->ino());
   co_await locks_.released(h);
-  // Volumes end without a flush(). The unlock comes first, because a new request expects it.
-  if (writable(h->flags)) co_await h->file->countAtRelease();
+  if (writable(h->flags)) h->file->countInBackground();  // volumes end without a flush()
   files_.release(*h);
 }
 

@@ -369,3 +369,24 @@ TEST_CASE("space: what is lost is no hole to lseek: who reads there is told") {
   CHECK(*seek(0, SEEK_HOLE) == kChunkSize);
   CHECK(*seek(kChunkSize, SEEK_DATA) == 2 * kChunkSize);
 }
+
+TEST_CASE("space: a release does not wait for the count of blocks, and an unmount only briefly") {
+  FakeCluster c;
+  auto h = c.create("f");
+  REQUIRE(c.write(h, kMiB, "x"));
+  REQUIRE(c.run(c.fs->fsync(h)));
+  c.mds.recall("f", true);
+  c.world.run(100ms);
+  size_t refused = 0;
+  c.mds.fault = [&](schema::MdsRequest::Reader request) {
+    if (!request.isLease()) return Fault::kNone;
+    ++refused;
+    return Fault::kRefuse;
+  };
+  const TimePoint began = c.env.reactor.now();
+  c.run(c.fs->release(std::move(h)));
+  CHECK(c.env.reactor.now() - began < 100ms);
+  CHECK(c.run(c.fs->unmount()));
+  CHECK(c.env.reactor.now() - began < 3s);
+  CHECK(refused != 0);
+}
