@@ -240,7 +240,8 @@ class Applier {
     CO_TRY(co_await std::move(change));
     if (!unwritten) co_return {};
     auto now = co_await fs_.getattr(old->ino);  // fails if the file is gone
-    if (now) applied_.unwritten.at(old->ino).ctimeNs = now->ctimeNs;
+    if (now && now->dataVersion == old->dataVersion)
+      applied_.unwritten.at(old->ino).ctimeNs = now->ctimeNs;
     co_return {};
   }
 
