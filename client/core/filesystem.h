@@ -316,9 +316,9 @@ class Filesystem {
   virtual Task<Result<InodeId>> ownerUsage(QuotaUsage& usage, InodeId dir) = 0;
   [[nodiscard]] virtual ClientStats stats() const = 0;
   [[nodiscard]] virtual const DiskCacheStats& diskCacheStats() const = 0;
-  // True while a resumed mount opens its disk cache in the background. Reads then bypass the cache,
-  // and diskCacheStats() is incomplete.
-  [[nodiscard]] virtual bool openingDiskCache() const = 0;
+  // A resumed mount opens its disk cache in the background. Until then, reads bypass the cache, and
+  // diskCacheStats() is incomplete. Returns false if the opening has not ended within `patience`.
+  virtual Task<bool> awaitOpenDiskCache(Duration patience) = 0;
   // Waits while the disk cache is behind with its writes. A cache that falls far behind does not
   // store new data.
   virtual Task<void> awaitDiskCache() = 0;

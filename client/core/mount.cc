@@ -199,6 +199,12 @@ Task<void> Mount::reopenDiskCache() {
   if (const auto opened = co_await openDiskCache(); !opened)
     env_.log.error("the mount goes on without its disk cache", {{"reason", opened.error().text()}});
   reopening_ = false;
+  reopened_.set();
+}
+
+Task<bool> Mount::awaitOpenDiskCache(Duration patience) {
+  if (reopening_) (void)co_await reopened_.waitFor(patience);
+  co_return !reopening_;
 }
 
 Task<Result<void>> Mount::connect() {

@@ -64,7 +64,7 @@ class Mount final : public Filesystem, private Succession {
   Task<Result<InodeId>> ownerUsage(QuotaUsage& usage, InodeId dir) override;
   [[nodiscard]] ClientStats stats() const override;
   [[nodiscard]] const DiskCacheStats& diskCacheStats() const override { return diskCache_.stats(); }
-  [[nodiscard]] bool openingDiskCache() const override { return reopening_; }
+  Task<bool> awaitOpenDiskCache(Duration patience) override;
   Task<void> awaitDiskCache() override { return diskCache_.awaitRoom(); }
   Throttle& throttle() override { return throttle_; }
   Trash& trash() override { return trash_; }
@@ -191,7 +191,8 @@ class Mount final : public Filesystem, private Succession {
   std::optional<TimePoint> openedToReadAt_;
   bool ending_ = false;
   bool reopening_ = options_.resumes;  // until reopenDiskCache() has ended
-  Result<void> lost_;                  // an error if abandon() dropped unflushed changes
+  Event reopened_{env_.reactor};
+  Result<void> lost_;  // an error if abandon() dropped unflushed changes
   Event ended_;
 };
 

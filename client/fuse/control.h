@@ -31,8 +31,8 @@ struct ScopeUsage {
 constexpr unsigned kScopeUsage = _IOWR(0xCA, 12, ScopeUsage);
 
 // An ioctl(2) on any file or directory: Filesystem::diskCacheStats().
-// Errors: EAGAIN while Filesystem::openingDiskCache(). That can last minutes, and no signal could
-// end a wait in the mount. ENOTTY as above.
+// It first waits until the cache is open. That can take minutes, and no signal ends the wait.
+// Errors: EAGAIN after a second of that wait, so that the caller can be stopped; ENOTTY as above.
 constexpr unsigned kDiskCacheStats = _IOR(0xCA, 4, DiskCacheStats);
 
 // Names for setxattr(2) on a directory: Trash::restore() and Trash::purge(). The value is the

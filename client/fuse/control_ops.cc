@@ -119,12 +119,13 @@ Task<Result<void>> setLimits(fuse_req_t request, Result<RateLimits> wanted) {
   co_return Result<void>{};
 }
 
-void tellDiskCacheStats(fuse_req_t request) {
-  const Filesystem& fs = FuseEdge::of(request).fs;
-  if (fs.openingDiskCache())
-    fuse_reply_err(request, EAGAIN);
-  else
+Task<Result<void>> tellDiskCacheStats(fuse_req_t request) {
+  Filesystem& fs = FuseEdge::of(request).fs;
+  if (co_await fs.awaitOpenDiskCache(1s))
     fuse_reply_ioctl(request, 0, &fs.diskCacheStats(), sizeof(DiskCacheStats));
+  else
+    fuse_reply_err(request, EAGAIN);
+  co_return Result<void>{};
 }
 
 Task<Result<void>> awaitDiskCache(fuse_req_t request) {
@@ -181,7 +182,7 @@ void ioctl(fuse_req_t r, fuse_ino_t ino, unsigned command, void*, fuse_file_info
   if (command == kReload) return e.run(r, "reload", reload(r, e.taking()));
   if (command == kReplay)
     return e.run(r, "replay", prepareReplay(r, info->fh, argumentOf<ReplayPlan>(bytes)));
-  if (command == kDiskCacheStats) return tellDiskCacheStats(r);
+  if (command == kDiskCacheStats) return e.run(r, "cache_wait", tellDiskCacheStats(r));
   fuse_reply_err(r, ENOTTY);
 }
 

@@ -55,7 +55,9 @@ class MountedViews final : public Filesystem, private KernelCache, private Succe
   [[nodiscard]] const DiskCacheStats& diskCacheStats() const override {
     return below_->diskCacheStats();
   }
-  [[nodiscard]] bool openingDiskCache() const override { return below_->openingDiskCache(); }
+  Task<bool> awaitOpenDiskCache(Duration patience) override {
+    return below_->awaitOpenDiskCache(patience);
+  }
   Task<void> awaitDiskCache() override { return below_->awaitDiskCache(); }
   Task<Result<InodeId>> ownerUsage(QuotaUsage& usage, InodeId dir) override {
     const auto place = places_.find(dir);

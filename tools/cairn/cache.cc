@@ -8,7 +8,6 @@
 #include <cerrno>
 #include <cstdio>
 #include <iostream>
-#include <thread>
 
 #include "client/fuse/control.h"
 #include "common/base/owned_fd.h"
@@ -23,13 +22,10 @@ namespace cairn::tools {
 Result<client::DiskCacheStats> cacheStatsOf(int fd, const std::string& mount) {
   client::DiskCacheStats stats;
   const auto ask = [&] { return ::ioctl(fd, client::kDiskCacheStats, &stats) == 0 ? 0 : errno; };
-  constexpr Duration kInterval = 10ms;
   int err = ask();
-  for (Duration waited{}; err == EAGAIN; waited += kInterval, err = ask()) {
-    if (waited == 1s)
-      std::cerr << "cairn: waiting until " << quotedName(mount) << " has opened its disk cache\n";
-    std::this_thread::sleep_for(kInterval);
-  }
+  if (err == EAGAIN)
+    std::cerr << "cairn: waiting until " << quotedName(mount) << " has opened its disk cache\n";
+  while (err == EAGAIN) err = ask();  // each call waits in the mount
   if (err != 0 && err != ENOTTY) return fail(errnoError(err, quotedName(mount)));
   if (stats.sizeBytes == 0)
     return fail(Errc::kNotFound,
