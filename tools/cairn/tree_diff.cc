@@ -161,8 +161,7 @@ class TreeComparison {
 
   Task<Result<std::vector<std::string>>> differingFields(const DiffEntry& a, const DiffEntry& b) {
     std::vector<std::string> fields;
-    // A mere count of a sparse file's blocks raises the data version too, but not the ctime.
-    if (a.dataVersion != b.dataVersion && a.ctimeNs != b.ctimeNs) fields.emplace_back("data");
+    if (dataDiffers(a, b)) fields.emplace_back("data");
     if (!stored_ && a.isView && b.isView && inScope(a.ino)) {
       auto differs = co_await viewDiffers(a, b);
       CO_TRY(differs);

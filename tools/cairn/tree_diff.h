@@ -24,6 +24,12 @@ struct TreeChange {
 Task<Result<std::vector<TreeChange>>> compareTrees(MdsConnection& mds, InodeId before,
                                                    InodeId after, std::string only);
 
+// True if a file's data has changed between two of its states. A rename changes only the ctime, and
+// a count of a sparse file's blocks raises only the data version.
+bool dataDiffers(const auto& a, const auto& b) {
+  return a.dataVersion != b.dataVersion && a.ctimeNs != b.ctimeNs;
+}
+
 // One name of an inode, in one of the two states.
 struct DiffEntry {
   using Place = std::pair<InodeId, std::string>;  // the parent's inode in the live tree; the name

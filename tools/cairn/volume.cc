@@ -21,6 +21,7 @@
 #include "common/wire/cluster_key.h"
 #include "tools/cairn/cluster_view.h"
 #include "tools/cairn/iscsi/target.h"
+#include "tools/cairn/tree_diff.h"
 #include "tools/cairn/volume_holders.h"
 #include "tools/cairn/volume_map.h"
 #include "tools/nbd/owner.h"
@@ -241,9 +242,7 @@ Task<Result<void>> copyVolume(Session s, const VolumeCommand& o, const Filesyste
 
   auto after = co_await s.fs.getattr(from.attr.ino);
   CO_TRY(after);
-  // The last writer's count of the blocks raises the data version too, but not the ctime.
-  if (done != before->size ||
-      (after->dataVersion != before->dataVersion && after->ctimeNs != before->ctimeNs))
+  if (done != before->size || dataDiffers(*before, *after))
     co_return fail(Errc::kBusy, quotedName(o.source) + " was written during the copy; " + remedy);
   co_return co_await s.fs.fsync(to.handle);
 }

@@ -239,8 +239,10 @@ class Applier {
     const bool unwritten = applied_.unwritten.contains(old->ino) && co_await checkUnwritten(*old);
     CO_TRY(co_await std::move(change));
     if (!unwritten) co_return {};
-    auto now = co_await fs_.getattr(old->ino);  // fails if the file is gone
-    if (now && now->dataVersion == old->dataVersion)
+    auto now = co_await fs_.getattr(old->ino);
+    if (failedWith(now, Errc::kStale)) co_return {};  // that was its last name
+    CO_TRY(now);
+    if (now->dataVersion == old->dataVersion)
       applied_.unwritten.at(old->ino).ctimeNs = now->ctimeNs;
     co_return {};
   }

@@ -6,6 +6,7 @@
 #include <set>
 
 #include "tools/cairn/transfer/site.h"
+#include "tools/cairn/tree_diff.h"
 
 namespace cairn::tools::transfer {
 
@@ -16,10 +17,8 @@ struct WriteMarks {
     return {attr.size, attr.dataVersion, attr.mtimeNs, attr.ctimeNs};
   }
 
-  // A rename changes only the ctime. A count of the blocks raises only the data version.
   [[nodiscard]] bool writtenSince(const WriteMarks& then) const {
-    return size != then.size || mtimeNs != then.mtimeNs ||
-           (dataVersion != then.dataVersion && ctimeNs != then.ctimeNs);
+    return size != then.size || mtimeNs != then.mtimeNs || dataDiffers(*this, then);
   }
 
   uint64_t size = 0, dataVersion = 0;
