@@ -103,7 +103,8 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
     data = data.slice(0, std::min<uint64_t>(data.size(), size() - offset));
     kernel_.mendWriteBack(offset, data.bytes());
   }
-  // The MDS does not call a file sparse if its only holes are whole chunks. A write may begin one.
+  // The MDS does not mark a file as sparse if its only holes are whole chunks. A write into such a
+  // hole makes a chunk that has holes.
   const bool lacksChunks = state_.server().chunkCount * kChunkSize < state_.server().size;
   if (lacksChunks || roundDown(offset, kBlockSize) > roundUp(size(), kBlockSize)) holes_ = true;
   if (how.intoPages && offset != asked) {
