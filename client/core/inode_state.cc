@@ -31,7 +31,7 @@ bool InodeState::takeOver(const ServerAttr& a) {
   // The reply to this client's last commit may have been lost.
   const bool own =
       std::exchange(unansweredNs_, {}) == a.mtimeNs && a.dataVersion == dataVersion_ + 1;
-  // A count of blocks or a move to another pool raises the data version too, but not the ctime.
+  // An empty commit or a move to another pool can raise the data version, but not the ctime.
   if (loaded_ && !own && a.dataVersion > dataVersion_ && a.ctimeNs != dataCtimeNs_)
     ++foreignWrites_;
   dataCtimeNs_ = a.ctimeNs;

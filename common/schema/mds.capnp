@@ -521,7 +521,8 @@ struct CommitWrite {
   dropCapability @8 :Bool;  # drop security.capability alone: the writer may keep setuid and setgid
   sparse @9 :Bool;          # from now on the file may have holes inside chunks, or space past its end
   blocks @10 :UInt64;       # the number of stored 4 KiB blocks, plus one; 0: not counted. After it reports a count, the
-                            # writer must commit again before it stores more.
+                            # writer must commit again before it stores more. A commit with a count reports no
+                            # change of the data, and keeps Attr.dataVersion.
   writers @11 :List(Caller);  # processes that wrote for the first time since they opened the file; at most 64
   allocatedEnd @12 :UInt64; # fallocate(2) has reserved space up to this offset, past the end of the file; for quotas
   freed @13 :SeqRange;      # a failed fallocate(2) has freed these bytes, past the end of the file

@@ -10,6 +10,9 @@
 
 namespace cairn::mds::ops {
 
+// The first value of kCommandRules with which a count of blocks keeps the data version.
+constexpr uint32_t kCountKeepsVersionSinceRules = 32;
+
 Result<void> commitWrite(OpContext& ctx, schema::CommitWrite::Reader args) {
   if (std::max(args.getSize(), args.getAllocatedEnd()) > kMaxFileSize) return fail(Errc::kTooBig);
   auto found = ctx.regularFile(InodeId(args.getIno()));
@@ -43,7 +46,8 @@ Result<void> commitWrite(OpContext& ctx, schema::CommitWrite::Reader args) {
     ctx.changed(file);
   }
   if (args.getClearSuid() || args.getDropCapability()) TRY(dropCapability(ctx, file));
-  ++file.dataVersion;
+  if (args.getBlocks() == 0 || ctx.command().getRules() < kCountKeepsVersionSinceRules)
+    ++file.dataVersion;
   ctx.touch(file);
   // The writer has reported the time of the write as ctime. The commit must keep that value, or
   // tar(1) would see a change. Still, ctime advances with every change, and the writer's time is

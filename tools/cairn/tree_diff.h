@@ -24,8 +24,8 @@ struct TreeChange {
 Task<Result<std::vector<TreeChange>>> compareTrees(MdsConnection& mds, InodeId before,
                                                    InodeId after, std::string only);
 
-// True if a file's data has changed between two of its states. A rename changes only the ctime, and
-// a count of a sparse file's blocks raises only the data version.
+// True if a file's data has changed between two of its states. A commit that reports no write,
+// as when a writer announces itself, raises the data version but keeps the ctime.
 bool dataDiffers(const auto& a, const auto& b) {
   return a.dataVersion != b.dataVersion && a.ctimeNs != b.ctimeNs;
 }

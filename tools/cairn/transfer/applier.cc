@@ -219,32 +219,16 @@ class Applier {
       case Step::kFind:
         return find(step.node, dir.ino);
       case Step::kDetach:
-        return keepingMarks(dir.ino, step.name, detach(step, dir.ino));
+        return detach(step, dir.ino);
       case Step::kRemove:
-        return keepingMarks(dir.ino, step.name, remove(dir.ino, step.name));
+        return remove(dir.ino, step.name);
       case Step::kAttach:
-        return keepingMarks(slotDir_, std::to_string(step.node), attach(step, dir.ino));
+        return attach(step, dir.ino);
       case Step::kMake:
         return make(step, nodes_.at(step.node), dir);
       default:
         return link(step, dir.ino);
     }
-  }
-
-  // Runs `change`, which moves or removes the name, and notes the file's new ctime. Otherwise that
-  // ctime and a count of the blocks would together look like a write.
-  Task<Result<void>> keepingMarks(InodeId dir, std::string name, Task<Result<void>> change) {
-    auto old = co_await fs_.lookup(dir, name);
-    CO_TRY(old);
-    const bool unwritten = applied_.unwritten.contains(old->ino) && co_await checkUnwritten(*old);
-    CO_TRY(co_await std::move(change));
-    if (!unwritten) co_return {};
-    auto now = co_await fs_.getattr(old->ino);
-    if (failedWith(now, Errc::kStale)) co_return {};  // that was its last name
-    CO_TRY(now);
-    if (now->dataVersion == old->dataVersion)
-      applied_.unwritten.at(old->ino).ctimeNs = now->ctimeNs;
-    co_return {};
   }
 
   Task<Result<void>> find(uint64_t number, InodeId dir) {

@@ -167,3 +167,22 @@ TEST_CASE("commitWrite: a session that does not extend a file does not vouch for
     CHECK(unclean(t));
   }
 }
+
+TEST_CASE("commitWrite: a count of blocks keeps the data version, unless an older log has it") {
+  Mds mds;
+  auto f = mds.file("f");
+  mds.alloc(f, 0, 1);
+  mds.commit(f, 10 * kBlockSize);
+  const Inode before = mds.inode(f);
+  auto count = [&](auto m) {
+    auto c = m.initCommitWrite();
+    c.setIno(f.value);
+    c.setBlocks(3 + 1);
+  };
+  REQUIRE(mds.run(count).ok());
+  CHECK(mds.inode(f).blocks == 3u);
+  CHECK(mds.inode(f).changeVersion > before.changeVersion);
+  CHECK(mds.inode(f).dataVersion == before.dataVersion);
+  REQUIRE(mds.run(count, {.rules = 31}).ok());
+  CHECK(mds.inode(f).dataVersion == before.dataVersion + 1);
+}
