@@ -58,6 +58,26 @@ Task<Result<void>> Trash::list(InodeId via, TrashPage& page, Caller caller) {
   });
 }
 
+Task<Result<TrashLoss>> Trash::loss(InodeId via, Caller caller) {
+  OpGate::Pass pass(gate_);
+  CO_TRY(pass.admitted());
+  CO_TRY(session_.users().checkActsAsUser(caller));
+  auto reply = co_await session_.query([&](schema::MdsRequest::Builder r) {
+    writeCaller(caller, r.initCaller());
+    auto q = r.initTrashList();
+    q.setVia(via.value);
+    q.setDir(via.value);
+    q.setLimit(1);
+  });
+  CO_TRY(reply);
+  co_return decode(*reply, [&](const InMessage& m) -> Result<TrashLoss> {
+    const auto body = m.body<schema::MdsReply>();
+    if (!body.isTrashPage()) return fail(Errc::kBadMessage, "unexpected reply from the MDS");
+    const auto loss = body.getTrashPage().getLoss();
+    return TrashLoss{loss.getTimeNs(), loss.getSession(), loss.getPid()};
+  });
+}
+
 // The caches need no update, because the MDS recalls this mount's leases too.
 Task<Result<void>> Trash::restore(InodeId via, TrashRestore what, Caller caller,
                                   std::vector<uint32_t> groups) {

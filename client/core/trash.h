@@ -40,6 +40,13 @@ struct TrashPage {
   std::array<TrashItem, 50> items;
 };
 
+// The latest removal from a directory whose entry was purged. All zero if there is none.
+struct TrashLoss {
+  int64_t timeNs;  // these three as in TrashItem
+  uint64_t session;
+  uint64_t pid;
+};
+
 struct TrashRestore {
   uint64_t id;
   TrashName name;  // the name to create
@@ -51,8 +58,8 @@ struct TrashPurge {
   std::array<uint64_t, 256> ids;
 };
 
-static_assert(sizeof(TrashPage) == 15880 && sizeof(TrashRestore) == 264 &&
-              sizeof(TrashPurge) == 2064);
+static_assert(sizeof(TrashPage) == 15880 && sizeof(TrashLoss) == 24 &&
+              sizeof(TrashRestore) == 264 && sizeof(TrashPurge) == 2064);
 
 // `via` is the existing directory on which the calling process has issued the command. Changes are
 // durable on completion.
@@ -62,6 +69,7 @@ class Trash {
 
   // Fills in the reply. `page` must outlive the call.
   Task<Result<void>> list(InodeId via, TrashPage& page, Caller caller);
+  Task<Result<TrashLoss>> loss(InodeId via, Caller caller);
   // `groups`: the caller's supplementary groups. Errors: see mds/ops/trash_restore.cc.
   Task<Result<void>> restore(InodeId via, TrashRestore what, Caller caller,
                              std::vector<uint32_t> groups);

@@ -18,6 +18,8 @@ constexpr unsigned kSyncMount = _IO(0xCA, 1);
 
 // An ioctl(2) on a directory: Trash::list(). Errors: ENOTTY as above.
 constexpr unsigned kListTrash = _IOWR(0xCA, 2, TrashPage);
+// Likewise, Trash::loss().
+constexpr unsigned kTrashLoss = _IOR(0xCA, 13, TrashLoss);
 
 // An ioctl(2) on any file or directory: Filesystem::ownerUsage(). QuotaUsage::owner names a user or
 // a group. The caller must be that user, a member of that group, or root. Errors: EPERM for any

@@ -38,6 +38,14 @@ Task<Result<void>> listTrash(fuse_req_t request, InodeId dir, Result<TrashPage> 
   co_return Result<void>{};
 }
 
+Task<Result<void>> tellTrashLoss(fuse_req_t request, InodeId dir) {
+  auto& e = FuseEdge::of(request);
+  auto loss = co_await e.fs.trash().loss(dir, e.callerOf(request));
+  CO_TRY(loss);
+  fuse_reply_ioctl(request, 0, &*loss, sizeof *loss);
+  co_return Result<void>{};
+}
+
 Task<Result<void>> restoreFromTrash(fuse_req_t request, InodeId dir, Result<TrashRestore> what) {
   CO_TRY(what);
   auto& e = FuseEdge::of(request);
@@ -169,6 +177,7 @@ void ioctl(fuse_req_t r, fuse_ino_t ino, unsigned command, void*, fuse_file_info
   if (takeFlagIoctl(r, InodeId(ino), command, bytes)) return;
   if (command == kListTrash)
     return e.run(r, "trash_list", listTrash(r, InodeId(ino), argumentOf<TrashPage>(bytes)));
+  if (command == kTrashLoss) return e.run(r, "trash_list", tellTrashLoss(r, InodeId(ino)));
   if (command == kOwnerUsage)
     return e.run(r, "quota", tellOwnerUsage(r, argumentOf<QuotaUsage>(bytes)));
   if (command == kScopeUsage)

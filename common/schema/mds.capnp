@@ -1167,9 +1167,15 @@ struct TrashPage {
     session @5 :UInt64;
     pid @6 :UInt32;
   }
+  struct Loss {               # as in Entry
+    timeNs @0 :Int64;
+    session @1 :UInt64;
+    pid @2 :UInt32;
+  }
   entries @0 :List(Entry);    # the oldest first
   next @1 :UInt64;            # 0: this page is the last
   hidden @2 :UInt32;          # the number of other users' entries that this page leaves out
+  loss @3 :Loss;              # the latest removal from the directory whose entry was purged; absent: none
 }
 
 struct TrashRestore {

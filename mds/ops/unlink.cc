@@ -130,9 +130,12 @@ Result<void> freeContents(OpContext& ctx, Inode& inode, size_t& budget) {
   TRY(freeXattrs(ctx, inode, budget));
   if (inode.chunkCount != 0 || inode.xattrCount != 0) return {};
   ctx.dropInode(inode);
-  if (inode.isDirectory()) ctx.changeBin(inode.ino).setting = TrashBin::Setting::kUnset;
+  if (inode.isDirectory()) {
+    ctx.changeBin(inode.ino).setting = TrashBin::Setting::kUnset;
+    TRY(ctx.state().trash.eraseLoss(inode.ino));
+    TRY(ReadOnlyRecords(ctx.state()).remove(inode.ino));
+  }
   TRY(ExpiryRules(ctx.state()).drop(inode));
-  if (inode.isDirectory()) TRY(ReadOnlyRecords(ctx.state()).remove(inode.ino));
   if (inode.worm == inode.ino) WormRecords(ctx.state()).eraseRule(inode.ino);
   return dropPolicy(ctx, inode.ino);
 }

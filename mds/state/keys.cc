@@ -189,6 +189,12 @@ std::string trashEntries(InodeId dir) {
 std::string trashEntries() {
   return Key(kTrash).sub('e').take();
 }
+std::string trashLoss(InodeId dir) {
+  return Key(kTrash).sub('l').u64(dir.value).take();
+}
+std::string trashLosses() {
+  return Key(kTrash).sub('l').take();
+}
 std::string trashName(InodeId ino, uint64_t id) {
   return Key(kTrash).sub('n').u64(ino.value).u64(id).take();
 }

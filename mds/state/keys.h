@@ -75,6 +75,8 @@ std::string trashBins();  // prefix
 std::string trashEntry(InodeId dir, uint64_t id);
 std::string trashEntries(InodeId dir);  // prefix
 std::string trashEntries();             // prefix
+std::string trashLoss(InodeId dir);
+std::string trashLosses();  // prefix
 std::string trashName(InodeId ino, uint64_t id);
 std::string trashNames(InodeId ino);  // prefix
 std::string trashNames();             // prefix

@@ -88,6 +88,7 @@ Result<void> checkRecord(std::string_view key, std::string_view value) {
     case keys::kTrash:
       if (key.starts_with(keys::trashBins())) return outcome(decodeTrashBin(key, value));
       if (key.starts_with(keys::trashEntries())) return outcome(decodeTrashEntry(key, value));
+      if (key.starts_with(keys::trashLosses())) return outcome(decodeTrashLoss(key, value));
       return outcome(decodeNumber(key, value));
     case keys::kExpiry:
       if (key.starts_with(keys::expiryRules())) return outcome(decodeExpiryRule(key, value));

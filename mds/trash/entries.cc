@@ -6,6 +6,11 @@
 namespace cairn::mds::ops {
 namespace {
 
+bool recordsLosses(const OpContext& ctx) {
+  constexpr uint32_t kSinceRules = 33;
+  return ctx.command().getRules() >= kSinceRules;
+}
+
 bool lingers(const TrashEntry& entry, const Inode& inode) {
   return !entry.bin && inode.trashEntries != 0;
 }
@@ -68,7 +73,8 @@ Result<void> trashName(OpContext& ctx, Inode& dir, std::string_view name, Inode&
                          .session = ctx.session(),
                          .pid = caller.getPid(),
                          .uid = caller.getUid(),
-                         .name = std::string(name)};
+                         .name = std::string(name),
+                         .replaced = recordsLosses(ctx) && ctx.command().getMutation().isRename()};
   table.put(entry);
   if (!lingers(entry, victim)) enterBin(ctx, entry);
   ++dir.trashEntries;
@@ -119,6 +125,7 @@ Result<void> purgeFromTrash(OpContext& ctx, TrashEntry entry, Inode& inode) {
     return {};
   }
   TRY(takeFromTrash(ctx, entry, inode));
+  if (recordsLosses(ctx) && !entry.replaced) TRY(ctx.state().trash.noteLoss(entry));
   if (inode.nlink != 0 || ctx.orphan(inode.ino) != nullptr) return {};
   // A large file is freed as an orphan, and the size of an orphan counts for its owners.
   if (ctx.counters().ownerQuotas && inode.isRegular() && inode.trashNames == 0)

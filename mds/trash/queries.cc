@@ -17,6 +17,13 @@ Result<OutMessage> listTrash(StateMachine& state, schema::TrashList::Reader requ
   TRY(dir);
   OutMessage out;
   auto page = out.body<schema::MdsReply>().initTrashPage();
+  auto loss = state.trash().lossOf(ino);
+  TRY(loss);
+  if (*loss) {
+    page.initLoss().setTimeNs((*loss)->timeNs);
+    page.getLoss().setSession((*loss)->session.value);
+    page.getLoss().setPid((*loss)->pid);
+  }
   if (dir->trashEntries == 0) return out;
 
   const auto name = nameOf(request.getName());

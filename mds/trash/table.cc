@@ -9,6 +9,8 @@ namespace {
 // Any user can nest directories without limit, so walks towards the root stop after so many steps.
 constexpr int kMaxTrashDepth = 4096;
 
+constexpr uint8_t kReplacedEntryVersion = 2;
+
 std::unexpected<Error> notInTrash() {
   return fail(Errc::kNotFound, "the trash has no such entry");
 }
@@ -75,7 +77,8 @@ Result<TrashBin> decodeTrashBin(std::string_view key, std::string_view value) {
 
 void TrashTable::put(const TrashEntry& e) {
   Encoder out;
-  out.u8(kRecordVersion).varint(e.ino.value).varint(e.bin.value).varint(e.bytes).delta(e.timeNs, 0);
+  out.u8(e.replaced ? kReplacedEntryVersion : kRecordVersion);
+  out.varint(e.ino.value).varint(e.bin.value).varint(e.bytes).delta(e.timeNs, 0);
   out.varint(e.session.value).varint(e.pid).varint(e.uid).bytes(e.name);
   state_.txn.put(keys::trashEntry(e.ref.dir, e.ref.id), out.take());
   state_.txn.put(keys::trashName(e.ino, e.ref.id), encodeNumber(e.ref.dir.value));
@@ -92,8 +95,10 @@ Result<TrashEntry> decodeTrashEntry(std::string_view key, std::string_view value
                .session = SessionId(in.varint()),
                .pid = in.varint32(),
                .uid = in.varint32(),
-               .name = std::string(in.bytes())};
-  if (version != kRecordVersion || !in.done()) return fail(damaged(key, version));
+               .name = std::string(in.bytes()),
+               .replaced = version == kReplacedEntryVersion};
+  if ((version != kRecordVersion && !e.replaced) || !in.done())
+    return fail(damaged(key, version, kReplacedEntryVersion));
   return e;
 }
 
@@ -108,6 +113,32 @@ void TrashTable::enqueue(const TrashEntry& e) {
 
 void TrashTable::dequeue(const TrashEntry& e) {
   state_.txn.del(keys::trashQueue(e.bin, e.ref.id));
+}
+
+Result<void> TrashTable::noteLoss(const TrashEntry& e) {
+  auto known = lossOf(e.ref.dir);
+  TRY(known);
+  if (*known && (*known)->timeNs > e.timeNs) return {};
+  Encoder out;
+  out.u8(kRecordVersion).delta(e.timeNs, 0).varint(e.session.value).varint(e.pid);
+  state_.txn.put(keys::trashLoss(e.ref.dir), out.take());
+  return {};
+}
+
+Result<TrashLoss> decodeTrashLoss(std::string_view key, std::string_view value) {
+  uint8_t version;
+  Decoder in = open(value, version);
+  const TrashLoss loss{
+      .timeNs = in.delta(0), .session = SessionId(in.varint()), .pid = in.varint32()};
+  if (version != kRecordVersion || !in.done()) return fail(damaged(key, version));
+  return loss;
+}
+
+Result<void> TrashTable::eraseLoss(InodeId dir) {
+  auto stored = state_.txn.get(keys::trashLoss(dir));
+  TRY(stored);
+  if (*stored) state_.txn.del(keys::trashLoss(dir));  // a needless deletion leaves a tombstone
+  return {};
 }
 
 Result<void> TrashTable::load() {
@@ -150,6 +181,14 @@ Result<std::vector<TrashEntry>> TrashTable::queuedIn(InodeId bin, uint64_t after
 Result<std::vector<TrashEntry>> TrashTable::namesOf(InodeId ino, size_t limit) {
   const std::string prefix = keys::trashNames(ino);
   return scanTrash(state_.txn, prefix, prefix, limit, std::bind_front(&TrashTable::indexed, this));
+}
+
+Result<std::optional<TrashLoss>> TrashTable::lossOf(InodeId dir) {
+  const std::string key = keys::trashLoss(dir);
+  auto value = state_.txn.get(key);
+  TRY(value);
+  if (!*value) return std::nullopt;
+  return decodeTrashLoss(key, **value);
 }
 
 Result<InodeId> TrashTable::binFor(InodeId dir) {

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -42,9 +43,19 @@ struct TrashEntry {
   SessionId session;
   uint32_t pid = 0, uid = 0;
   std::string name;
+  bool replaced = false;  // by a rename
 
   // True for root, for the inode's owner, and for the user who removed the name.
   [[nodiscard]] bool visibleTo(uint32_t user, const Inode& inode) const;
+};
+
+// The latest removal from a directory whose entry was purged. A replaced name is no loss.
+struct TrashLoss {
+  int64_t timeNs = 0;
+  SessionId session;
+  uint32_t pid = 0;
+
+  bool operator==(const TrashLoss&) const = default;
 };
 
 class TrashTable {
@@ -60,6 +71,8 @@ class TrashTable {
   Result<std::vector<TrashEntry>> queuedIn(InodeId bin, uint64_t after, size_t limit);
   // Up to `limit` of the entries that refer to the inode.
   Result<std::vector<TrashEntry>> namesOf(InodeId ino, size_t limit);
+  // Empty if no entry of the directory was ever purged.
+  Result<std::optional<TrashLoss>> lossOf(InodeId dir);
   // The bin for names that are removed from `dir`. Returns 0 if the trash does not keep them.
   Result<InodeId> binFor(InodeId dir);
   // Succeeds if `dir` is `via`, or is a removed directory below `via`. In the second case, `dir`
@@ -72,6 +85,8 @@ class TrashTable {
   void erase(const TrashEntry& entry);
   void enqueue(const TrashEntry& entry);
   void dequeue(const TrashEntry& entry);
+  Result<void> noteLoss(const TrashEntry& purged);
+  Result<void> eraseLoss(InodeId dir);
   // Cannot be rolled back. Only OpContext::finish() may call it.
   void set(const TrashBin& bin);
 
@@ -88,5 +103,6 @@ uint64_t trashedBytes(const Inode& inode);
 
 Result<TrashBin> decodeTrashBin(std::string_view key, std::string_view value);
 Result<TrashEntry> decodeTrashEntry(std::string_view key, std::string_view value);
+Result<TrashLoss> decodeTrashLoss(std::string_view key, std::string_view value);
 
 }  // namespace cairn::mds

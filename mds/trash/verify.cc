@@ -50,6 +50,15 @@ Result<void> verifyTrash(State& state) {
     }));
   if (indexes != expected)
     return fail(Errc::kCorrupt, "the trash's indexes differ from its entries");
+  TRY(eachRecord(state.txn, keys::trashLosses(),
+                 [&](std::string_view key, std::string_view value) -> Result<void> {
+                   TRY(decodeTrashLoss(key, value));
+                   const InodeId dir(keys::be64(key, 2));
+                   auto inode = state.txn.get(keys::inode(dir));
+                   TRY(inode);
+                   if (!*inode) return fault(dir, "is gone, but has a loss in the trash");
+                   return {};
+                 }));
   for (const auto& [ino, i] : left)
     if (i.trashNames != 0 || i.trashEntries != 0)
       return fault(ino, "has a wrong count of entries in the trash");

@@ -133,6 +133,24 @@ def quotas_views_and_exceptions() -> None:
     check("quota exceeded. The rest stays in the trash" in told, f"a restore must fit the quota: {told}")
 
 
+def an_incomplete_tree_is_reported() -> None:
+    t = kept("gaps", "--keep", "1d", "--size", "1MiB")
+    sh("mkdir -p tree/whole tree/cut && echo a > tree/whole/a && head -c 2M /dev/urandom > tree/cut/big && "
+       "head -c 2M /dev/urandom > tree/whole/earlier && rm tree/whole/earlier && rm -r tree", cwd=t)
+    eventually(lambda: sum(line["entries"] for line in listed(t)) == 4, "the large files are purged")
+    told = trash("restore", f"{t}/tree", "--as", "back", code=1)
+    check(f"Incomplete: {t}/back/cut/" in told and "1 directory lacks" in told, f"only the gap of this removal: {told}")
+    check(sh("cat back/whole/a", cwd=t) == "a\n", "the rest comes back")
+    sh("rm -r back", cwd=t)
+    trash("restore", f"{t}/back")
+
+    sh("head -c 2M /dev/urandom > cut/big && rm whole/a cut/big", cwd=f"{t}/back")
+    eventually(lambda: names(t) == ["a"], "the large file is purged")
+    check(f"Incomplete: {t}/back/cut/" in trash("restore", f"{t}/back", code=1), "a directory that has no entry left")
+    sh("rm whole/a", cwd=f"{t}/back")
+    check("2 directories lack" in trash("restore", t, "--since", "1h", code=1), "--since counts every process")
+
+
 def old_files_make_room() -> None:
     t = kept("small", "--keep", "1d", "--size", "2MiB")
     sh("for f in a b c; do head -c 1M /dev/urandom > $f && rm $f; done", cwd=t)
@@ -183,7 +201,7 @@ with Cluster("trash", osds=2, replicas=2, osd_size="512MiB") as c, tempfile.Temp
     c.cairn("mount", c.status()["mds"][0]["addr"], other)
     try:
         for part in (a_tree_comes_back, a_held_directory_comes_back_twice, versions_and_open_files, rights,
-                     quotas_views_and_exceptions, old_files_make_room, bad_input):
+                     quotas_views_and_exceptions, an_incomplete_tree_is_reported, old_files_make_room, bad_input):
             say(part.__name__.replace("_", " "))
             part()
     finally:

@@ -4,6 +4,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <chrono>
+#include <filesystem>
 #include <iostream>
 #include <set>
 
@@ -154,7 +156,7 @@ Result<std::vector<Removed>> chooseVersion(const std::string& path, const Select
 void printRemovals(const std::vector<Removed>& found) {
   constexpr size_t kShown = 10;
   std::map<uint64_t, Line> lines, nested;
-  std::map<decltype(Entry::process), Line*> byProcess;
+  std::map<Process, Line*> byProcess;
   for (const Removed& r : found) {
     Line*& line = byProcess[r.top.process];
     if (line == nullptr && lines.size() < kShown)
@@ -256,6 +258,36 @@ class Restorer {
   std::string failure_;
 };
 
+int64_t firstRemovalNs(const Entry& e, const Selection& s) {
+  int64_t first = e.timeNs;
+  for (const Entry* child : companions(e, s)) first = std::min(first, firstRemovalNs(*child, s));
+  return first;
+}
+
+// Fails if the trash had purged a part of the removals that `restored` undoes at or below `path`.
+Result<void> checkComplete(const std::string& path, const std::vector<Removed>& restored,
+                           const Selection& s) {
+  // A server may have removed files here for weeks, and a pid is used again.
+  constexpr std::chrono::nanoseconds kLongestPause = std::chrono::hours(1);
+  constexpr size_t kShown = 10;
+  auto losses = lossesBelow(path);
+  if (!losses)
+    return fail(losses.error().code,
+                "cannot check whether all files have come back: " + losses.error().message);
+  int64_t firstNs = INT64_MAX;
+  for (const Removed& r : restored) firstNs = std::min(firstNs, firstRemovalNs(r.top, s));
+  size_t count = 0;
+  for (const auto& [dir, loss] : *losses) {
+    if (loss.timeNs < s.sinceNs.value_or(firstNs - kLongestPause.count())) continue;
+    if (!s.sinceNs && loss.process != restored.front().top.process) continue;
+    if (count++ < kShown) std::cout << "Incomplete: " << shownName(dir + "/") << "\n";
+  }
+  if (count == 0) return {};
+  return fail(Errc::kNotFound,
+              std::to_string(count) + (count == 1 ? " directory lacks" : " directories lack") +
+                  " files that the trash had purged; take those from a snapshot or a backup");
+}
+
 // ---- purge ----
 
 struct Purger {
@@ -297,12 +329,17 @@ Result<void> listFiles(const std::string& path, const Selection& s) {
 
 Result<void> restoreFiles(const std::string& path, const Selection& s) {
   auto chosen = chooseVersion(path, s);
-  if (chosen && chosen->empty() && !s.newName) chosen = chooseBelow(path, s);
+  const bool below = chosen && chosen->empty() && !s.newName;
+  if (below) chosen = chooseBelow(path, s);
   TRY(chosen);
   if (chosen->empty()) return nothingFound();
   Restorer restorer(s);
   for (const Removed& r : *chosen) restorer.restore(r);
-  return restorer.finish();
+  const auto done = restorer.finish();
+  std::filesystem::path top = below ? path : chosen->front().path();
+  if (s.newName) top.replace_filename(*s.newName);
+  const auto complete = checkComplete(top, *chosen, s);
+  return done ? complete : done;
 }
 
 Result<void> purgeFiles(const std::string& path, const Selection& s) {

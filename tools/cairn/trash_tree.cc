@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <functional>
 
 #include "client/fuse/control.h"
 #include "client/views/views.h"
@@ -66,26 +67,34 @@ Result<void> follow(const Directory& via, Removed place, Path::iterator next, Pa
   return {};
 }
 
-Result<void> collect(const Path& path, dev_t device, std::vector<Removed>& found) {
+using Visit = std::function<Result<void>(const Path&, const Directory&)>;
+
+Result<void> walk(const Path& path, dev_t device, const Visit& visit) {
   struct stat st{};
   if (::lstat(path.c_str(), &st) != 0) return skipOrFail(lastError().error());
   if (st.st_dev != device || inSnapshot(InodeId(st.st_ino)) ||
       ::getxattr(path.c_str(), client::kViewMark.data(), nullptr, 0) > 0)
     return {};
-  Entry here;
-  if (auto dir = Directory::open(path)) {
-    if (auto listed = dir->list(here); !listed) return skipOrFail(listed.error());
-    for (Entry& entry : here.inside) TRY(loadTree(*dir, entry));
-  } else {
+  if (const auto dir = Directory::open(path); !dir)
     return skipOrFail(dir.error());
-  }
-  for (Entry& entry : here.inside) found.push_back({path, {}, std::move(entry)});
+  else if (const auto visited = visit(path, *dir); !visited)
+    return skipOrFail(visited.error());
   if (st.st_nlink == 2) return {};  // no subdirectories
   std::error_code error, gone;
   for (std::filesystem::directory_iterator at(path, error), end; !error && at != end;
        at.increment(error))
-    if (!at->is_symlink(gone) && at->is_directory(gone)) TRY(collect(at->path(), device, found));
+    if (!at->is_symlink(gone) && at->is_directory(gone)) TRY(walk(at->path(), device, visit));
   return error ? skipOrFail(lastError(error.value()).error()) : Result<void>{};
+}
+
+// Visits `path` and the directories below it. Does nothing if `path` is not a directory.
+Result<void> eachDirectory(const std::string& path, const Visit& visit) {
+  struct stat st{};
+  if (::lstat(path.c_str(), &st) != 0) TRY(skipOrFail(lastError().error()));
+  if (!S_ISDIR(st.st_mode)) return {};
+  TRY(mountedPath(path));
+  TRY(Directory::open(path));
+  return walk(resolved(path), st.st_dev, visit);
 }
 
 std::vector<Removed> oldestFirst(std::vector<Removed> found) {
@@ -164,6 +173,13 @@ Result<void> Directory::restore(uint64_t id, const std::string& name) const {
                          : lastError();
 }
 
+Result<Loss> Directory::loss() const {
+  client::TrashLoss loss{};
+  // A mount of an older release cannot tell.
+  if (::ioctl(fd_, client::kTrashLoss, &loss) != 0 && errno != ENOTTY) return lastError();
+  return Loss{loss.timeNs, {loss.session, static_cast<uint32_t>(loss.pid)}};
+}
+
 // ---- Searches ----
 
 // Any directory on the path may have been removed and created again, so each one is searched.
@@ -193,13 +209,25 @@ Result<std::vector<Removed>> removedAt(const std::string& path) {
 
 Result<std::vector<Removed>> removedBelow(const std::string& path) {
   std::vector<Removed> found;
-  struct stat st{};
-  if (::lstat(path.c_str(), &st) != 0) TRY(skipOrFail(lastError().error()));
-  if (!S_ISDIR(st.st_mode)) return found;
-  TRY(mountedPath(path));
-  TRY(Directory::open(path));
-  TRY(collect(resolved(path), st.st_dev, found));
+  TRY(eachDirectory(path, [&](const Path& place, const Directory& dir) -> Result<void> {
+    Entry here;
+    TRY(dir.list(here));
+    for (Entry& entry : here.inside) TRY(loadTree(dir, entry));
+    for (Entry& entry : here.inside) found.push_back({place, {}, std::move(entry)});
+    return {};
+  }));
   return oldestFirst(std::move(found));
+}
+
+Result<std::map<std::string, Loss>> lossesBelow(const std::string& path) {
+  std::map<std::string, Loss> found;
+  TRY(eachDirectory(path, [&](const Path& place, const Directory& dir) -> Result<void> {
+    auto loss = dir.loss();
+    TRY(loss);
+    if (loss->timeNs != 0) found[place] = *loss;
+    return {};
+  }));
+  return found;
 }
 
 }  // namespace cairn::tools::trash

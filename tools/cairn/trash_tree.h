@@ -1,6 +1,7 @@
 // Reads and changes the trash through a mount (client/fuse/control.h). That needs no cluster key.
 #pragma once
 
+#include <map>
 #include <string>
 #include <utility>
 #include <vector>
@@ -9,18 +10,26 @@
 
 namespace cairn::tools::trash {
 
+using Process = std::pair<uint64_t, uint32_t>;  // a session and a pid
+
 // A removed name.
 struct Entry {
   std::string name;
   uint64_t id = 0, ino = 0, size = 0;
   uint32_t mode = 0, owner = 0, remover = 0;
   int64_t timeNs = 0;
-  std::pair<uint64_t, uint32_t> process = {};  // the session and pid that removed the name
+  Process process = {};  // that removed the name
   // For a directory: the names that were removed from it, oldest first.
   std::vector<Entry> inside = {};
   uint64_t hidden = 0;  // how many names `inside` omits because they belong to other users
 
   [[nodiscard]] bool isDirectory() const;
+};
+
+// The latest removal from a directory whose entry was purged.
+struct Loss {
+  int64_t timeNs = 0;  // 0: none
+  Process process = {};
 };
 
 // An open, existing directory. Errors do not name the directory.
@@ -41,6 +50,7 @@ class Directory {
   Result<void> list(Entry& parent, const std::string& only = {}) const;
   Result<void> purge(const Entry& parent, const std::vector<uint64_t>& ids) const;
   Result<void> restore(uint64_t id, const std::string& name) const;
+  [[nodiscard]] Result<Loss> loss() const;
 
  private:
   explicit Directory(int fd) : fd_(fd) {}
@@ -62,5 +72,8 @@ Result<std::vector<Removed>> removedAt(const std::string& path);
 // Everything that was removed from the directory `path`, or from the existing directories below it.
 // None if `path` is not a directory.
 Result<std::vector<Removed>> removedBelow(const std::string& path);
+
+// The losses of the directory `path` and of the existing directories below it, by path.
+Result<std::map<std::string, Loss>> lossesBelow(const std::string& path);
 
 }  // namespace cairn::tools::trash

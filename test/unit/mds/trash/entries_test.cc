@@ -72,6 +72,31 @@ TEST_CASE("trash: a file that grows after its removal is kept whole when its ses
   CHECK(mds.garbage().empty());
 }
 
+TEST_CASE("trash: a directory remembers its latest purged removal until it is freed") {
+  TrashMds mds;
+  mds.keep(kRootInode);
+  const auto dir = mds.make(kRootInode, "d", S_IFDIR | 0755).ino();
+  for (const char* name : {"a", "b", "c"}) {
+    REQUIRE(mds.make(dir, name, S_IFREG | 0644).ok());
+    REQUIRE(mds.remove(dir, name, false).ok());
+  }
+  const auto entries = mds.removed(dir);
+  auto loss = [&] { return mds->trash().lossOf(dir).value(); };
+  REQUIRE(entries.at(0).timeNs < entries.at(1).timeNs);
+  mds.rules = 32;
+  mds.drop({entries.at(2)});
+  CHECK_FALSE(loss());
+  mds.rules = kCommandRules;
+  mds.drop({entries.at(1), entries.at(0)});
+  mds.reopen();
+  CHECK(loss() == TrashLoss{entries[1].timeNs, entries[1].session, entries[1].pid});
+  REQUIRE(mds.remove(kRootInode, "d", true).ok());
+  CHECK(loss());
+  mds.drain();
+  CHECK_FALSE(loss());
+  mds.sound();
+}
+
 TEST_CASE("trash: an unfinished truncation frees only the chunks that it cut off") {
   TrashMds mds;
   mds.keep(kRootInode);
