@@ -136,7 +136,8 @@ struct Maker {
 
 struct Capacity {
   uint64_t bytesTotal = 0, bytesFree = 0, inodes = 0, inodesFree = 0;
-  uint64_t roomIfPurged = 0;  // see StatfsReply in mds.capnp
+  uint64_t roomIfPurged = 0;  // for these two, see StatfsReply in mds.capnp
+  bool readOnly = false;
 };
 
 struct MountInfo {

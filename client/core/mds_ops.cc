@@ -326,8 +326,8 @@ Task<Result<Capacity>> MdsOps::statfs(InodeId ino) {
     auto body = m.body<schema::MdsReply>();
     if (!body.isStatfs()) return fail(Errc::kBadMessage, "unexpected type of reply from the MDS");
     auto s = body.getStatfs();
-    return Capacity{s.getBytesTotal(), s.getBytesFree(), s.getInodes(), s.getInodesFree(),
-                    s.getRoomIfPurged()};
+    return Capacity{s.getBytesTotal(), s.getBytesFree(),    s.getInodes(),
+                    s.getInodesFree(), s.getRoomIfPurged(), s.getReadOnly()};
   });
 }
 

@@ -976,6 +976,7 @@ struct StatfsReply {
   inodes @2 :UInt64;
   inodesFree @3 :UInt64;
   roomIfPurged @4 :UInt64;    # an estimate of the bytes that the file `statfsOf` could gain if the trash were empty; 0: no estimate
+  readOnly @5 :Bool;          # `statfsOf` is a read-only directory, or lies below one
 }
 
 struct MapReply {

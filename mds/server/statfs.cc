@@ -40,6 +40,7 @@ Result<OutMessage> Server::statfs(InodeId of) {
     for (const auto& [id, pool] : map.pools) pools.push_back(id);
   }
   reply.setRoomIfPurged(trash_.roomIfPurged(map, pools));
+  reply.setReadOnly(readOnly_.covers(liveOf(of)));
   quotas_.limit(of, reply);
   return out;
 }

@@ -199,6 +199,10 @@ def replacing_loses_no_tree() -> None:
     for method in ("COPY", "MOVE"):
         expect(507, method, "/replace/new", Destination="/replace/small/old")
         check(sorted(top.rglob("*")) == before, f"a {method} into a full quota changes nothing")
+        c.cairn("readonly", "set", f"{top}/small/old")
+        expect(403, method, "/replace/new", Destination="/replace/small")
+        check(sorted(top.rglob("*")) == before, f"a {method} over a read-only directory changes nothing")
+        c.cairn("readonly", "unset", f"{top}/small/old")
         both = directory(method, "mkdir a b; seq -f a/%g 40 | xargs touch; seq -f b/%g 40 | xargs touch")
         with two.begin(method, f"/{method}/a", Destination=f"/{method}/b") as opposite:
             expect(None, method, f"/{method}/b", Destination=f"/{method}/a")

@@ -202,7 +202,7 @@ def renaming_and_deleting() -> None:
     expect(b"", "DELETESNAPSHOT", "/n", snapshotname="s")
 
 
-def sealed_files() -> None:
+def protected_files() -> None:
     top = f"{share}/worm"
     os.mkdir(top)
     c.cairn("worm", "set", top, "--keep", "1d")
@@ -210,6 +210,10 @@ def sealed_files() -> None:
     c.cairn("worm", "seal", top)
     expect(DENIED, "DELETE", "/worm/d", recursive="true")
     c.cairn("worm", "release", top)
+    c.cairn("readonly", "set", f"{top}/d")
+    expect(DENIED, "DELETE", "/worm", recursive="true")
+    expect(b"kept", "OPEN", "/worm/d/f")
+    c.cairn("readonly", "unset", f"{top}/d")
     expect(True, "DELETE", "/worm", recursive="true")
 
 
@@ -276,7 +280,7 @@ with Cluster("hdfs", osds=1, replicas=1, settings=SHORT_LEASE) as c:
     share.mkdir()
     with gateway("users") as one, gateway("users2", hdfs_trust_names="true") as two:
         expect = one.expect
-        for test in (signing_in, files, one_writer_wins, renaming_and_deleting, sealed_files, permissions_apply,
+        for test in (signing_in, files, one_writer_wins, renaming_and_deleting, protected_files, permissions_apply,
                      acknowledged_data_survives_a_kill, tokens_expire, tokens_hide_the_password, a_truncation_without_its_lock_fails):
             say(test.__name__)
             test()

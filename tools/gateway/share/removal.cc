@@ -29,6 +29,12 @@ Task<Outcome<void>> Removal::mayRemove(Resource& victim) {
 
 Task<Outcome<void>> Removal::mayRemoveAll(Resource victim) {
   CO_TRY(co_await mayRemove(victim));
+  if (victim.isDirectory()) {  // its attributes do not show that it is read-only
+    auto space = co_await tree_.fs.statfs(victim.attr->ino);
+    CO_TRY(space);
+    if (space->readOnly)
+      co_return refuse(403, shown(victim.path) + " is read-only; see `cairn readonly ls`");
+  }
   for (Tree::Page page; victim.isDirectory() && victim.attr->size != 0 && !page.last;) {
     CO_TRY(co_await tree_.list(victim, page));
     for (const Resource& entry : page.entries) {
