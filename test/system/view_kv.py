@@ -188,6 +188,10 @@ def redis_clients(cluster, path, files):
                 line = replies.readline().strip()
                 equal((request, line[:len(wanted)] if wanted[0] == "-" else line), (request, wanted))
         equal(sorted(os.listdir(files)), ["%2Ec", "a%2Fb", "from-file"])
+        cluster.cairn("readonly", "set", files)
+        peer.sendall(b"STRLEN from-file\r\nSET from-file longer\r\nSTRLEN from-file\r\n")
+        equal([replies.readline()[:4] for _ in range(3)], [":1\n", "-ERR", ":1\n"])
+        cluster.cairn("readonly", "unset", files)
         target = f"-h 127.0.0.1 -p {port} -a {token}"
         sh(f"redis-benchmark {target} -q -c 10 -n 200 -r 50 -t set,get")
         sh(f"redis-benchmark {target} -q -c 10 -n 200 incr counter")

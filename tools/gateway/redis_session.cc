@@ -55,9 +55,17 @@ Task<std::string> RedisSession::answer(std::string_view& in) {
 
 Task<void> RedisSession::runPending() {
   if (pending_.empty()) co_return;
-  if (const auto done = co_await runCalls(pending_, false); !done)
-    for (size_t i = 0; i < pending_.size(); ++i) out_.error("ERR " + textForClient(done.error()));
-  pending_.clear();
+  const auto calls = std::exchange(pending_, {});
+  const auto together = co_await runCalls(calls, false);
+  if (together) co_return;
+  // A view that refuses changes can still be read.
+  const Errc code = together.error().code;
+  const bool refused = code == Errc::kNoSpace || code == Errc::kQuota || code == Errc::kReadOnly;
+  for (const Call& call : calls) {
+    auto done = together;
+    if (refused && !call.command->writes) done = co_await runCalls({&call, 1}, false);
+    if (!done) out_.error("ERR " + textForClient(done.error()));
+  }
 }
 
 Task<Result<void>> RedisSession::runCalls(std::span<const Call> calls, bool exec) {
