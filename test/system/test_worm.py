@@ -4,6 +4,7 @@
 # mypy: allow-untyped-calls
 import contextlib
 import errno
+import io
 import json
 import os
 
@@ -97,6 +98,11 @@ def a_bucket() -> None:
             s3.put_bucket_versioning(Bucket="records", VersioningConfiguration={"Status": "Enabled"})
         c.cairn("worm", "release", "s3/records")
         s3.put_object(**one, Body=b"next")
+
+        make("s3/mixed/w")
+        large = os.urandom(9 << 20)  # two parts
+        s3.upload_fileobj(io.BytesIO(large), "mixed", "w/large")
+        check(read("s3/mixed/w/large") == large, "an upload in parts into a write-once directory inside a bucket")
 
 
 need("chattr")

@@ -101,6 +101,8 @@ Task<Outcome<File>> openSlotFile(Call& call, const Upload& upload) {
     if (!draft) co_return nullptr;
     found =
         co_await store.fs.link((*draft)->attr.ino, upload.directory.ino, kSlotFile, store.caller);
+    // A draft cannot leave a write-once directory inside the bucket.
+    if (!found && found.error().code == Errc::kCrossDevice) co_return nullptr;
     if (!found && found.error().code == Errc::kExists)
       found = co_await store.fs.lookup(upload.directory.ino, kSlotFile);
   }
