@@ -356,8 +356,9 @@ def quotas_apply() -> None:
     s3.delete_object(Bucket="quota", Key="a")
     check(keys("quota") == ["b", "c"], "a full bucket allows removals")
     c.cairn("quota", "set", top, "--inodes", "5")
-    refused("QuotaExceeded", s3.put_object, Bucket="quota", Key="1/2/3/file", Body=b"")
-    check(not os.path.exists(f"{top}/1"), "a refused upload leaves no directory")
+    for key in ("1/2/3/file", "1/2/3/4/"):
+        refused("QuotaExceeded", s3.put_object, Bucket="quota", Key=key, Body=b"")
+        check(not os.path.exists(f"{top}/1"), f"a refused upload of {key} leaves no directory")
 
     c.cairn("quota", "set", bucket("full"), "--inodes", "4")
     at = {"Bucket": "full", "Key": "k", "UploadId": s3.create_multipart_upload(Bucket="full", Key="k")["UploadId"]}

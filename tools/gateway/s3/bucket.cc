@@ -241,10 +241,15 @@ Task<Outcome<bool>> Bucket::publishIn(File draft, InodeId directory, std::string
 }
 
 Task<Outcome<void>> Bucket::publish(File draft, std::string key, Conditions conditions) {
-  auto published = co_await publishWithDirectories(std::move(draft), key, std::move(conditions));
-  if (published) co_return published;
+  return pruneIfFailed(key, publishWithDirectories(std::move(draft), key, std::move(conditions)));
+}
+
+// Runs `change`, which makes the directories of `key`.
+Task<Outcome<void>> Bucket::pruneIfFailed(std::string key, Task<Outcome<void>> change) {
+  auto done = co_await std::move(change);
+  if (done) co_return done;
   if (auto trail = co_await follow(key)) (void)co_await prune(std::move(*trail));
-  co_return published;
+  co_return done;
 }
 
 Task<Outcome<void>> Bucket::publishWithDirectories(File draft, std::string key,
@@ -265,6 +270,10 @@ Task<Outcome<void>> Bucket::publishWithDirectories(File draft, std::string key,
 Task<Outcome<void>> Bucket::markDirectory(std::string key, Record record, Conditions conditions) {
   CO_TRY(checkKey(key));
   if (!conditions.ifMatch.empty()) CO_TRY(co_await object(key, false));
+  co_return co_await pruneIfFailed(key, makeAndMark(key, std::move(record), std::move(conditions)));
+}
+
+Task<Outcome<void>> Bucket::makeAndMark(std::string key, Record record, Conditions conditions) {
   for (int attempt = 0; attempt < kMostAttempts; ++attempt) {
     auto made = co_await makeDirectories(key);
     CO_TRY(made);

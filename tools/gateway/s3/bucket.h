@@ -109,6 +109,8 @@ class Bucket {
   };
   Task<Outcome<Trail>> follow(std::string key);
   Task<Outcome<std::optional<Attr>>> makeDirectories(std::string key);
+  Task<Outcome<void>> pruneIfFailed(std::string key, Task<Outcome<void>> change);
+  Task<Outcome<void>> makeAndMark(std::string key, Record record, Conditions conditions);
   Task<Outcome<void>> publishWithDirectories(File draft, std::string key, Conditions conditions);
   Task<Outcome<void>> freeSpareName(NameLock held);
   Task<Outcome<NameLock>> lockByte(uint64_t byte);
