@@ -233,6 +233,10 @@ def a_full_bucket_can_be_emptied() -> None:
     versions = [b.put("k", body) for body in (b"1", b"2", b"3")]
     c.cairn("quota", "set", b.top, "--inodes", "2")
     refused("QuotaExceeded", b.put, key="k")
+    b.set("Suspended")
+    b.delete("k", b.delete("k"))
+    check(b.get("k") == b"3", "the reply names the marker, also with suspended versioning")
+    b.set("Enabled")
     marker = b.delete("k")
     check(b.listed("DeleteMarkers") == [("k", marker, True)] and len(b.listed()) == 3, "a marker needs no room")
     for version in versions:
