@@ -22,6 +22,7 @@ FileInfo FileInfo::read(schema::TierEntry::Reader entry) {
   file.ino = InodeId(entry.getIno());
   file.nlink = entry.getNlink();
   file.size = entry.getSize();
+  file.uncounted = entry.getUncounted();
   file.atimeNs = entry.getAtimeNs();
   file.mtimeNs = entry.getMtimeNs();
   file.ctimeNs = entry.getCtimeNs();

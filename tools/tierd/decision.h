@@ -28,6 +28,7 @@ struct FileInfo {
   uint64_t size = 0;
   WallNs atimeNs = 0, mtimeNs = 0, ctimeNs = 0;
   std::vector<FileChunk> chunks;  // empty if the file is empty
+  bool uncounted = false;         // if true, bytes() may include holes
 
   // Does not set `path` and `chunks`.
   static FileInfo read(schema::TierEntry::Reader entry);

@@ -86,7 +86,8 @@ std::string Planner::noRoomText(const Move& move) {
   if (text.empty())
     text = "pool " + pool.name + " lacks room for large files, such as " +
            quotedName(move.file.path) + " (" + formatBytes(move.file.bytes()) +
-           "); add OSDs or delete files";
+           (move.file.uncounted ? " with its holes); if it is sparse, see cairn-tierd(8)"
+                                : "); add OSDs or delete files");
   return text;
 }
 

@@ -137,6 +137,8 @@ TEST_CASE_FIXTURE(Site, "an empty pool that is too small for a file is not calle
   CHECK(plan.waiting == 2);
   REQUIRE(plan.problems.size() == 1);
   CHECK(plan.problems.begin()->contains("lacks room for large files, such as /large0 (128 MiB)"));
+  files[0].uncounted = true;
+  CHECK(pass().problems.begin()->contains("(128 MiB with its holes)"));
 }
 
 TEST_CASE_FIXTURE(Site, "marks, heat and age do not move files in circles") {
