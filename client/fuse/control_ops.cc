@@ -51,9 +51,16 @@ Task<Result<void>> restoreFromTrash(fuse_req_t request, InodeId dir, Result<Tras
   auto& e = FuseEdge::of(request);
   const Caller caller = e.callerOf(request);
   auto groups = caller.uid == 0 ? std::vector<uint32_t>() : supplementaryGroups(caller);
-  if (!groups && e.squashesRootTo && caller.uid == e.squashesRootTo->uid) groups.emplace();
+  const bool squashed = e.squashesRootTo && caller.uid == e.squashesRootTo->uid;
+  if (!groups && squashed) groups.emplace();
   if (!groups) co_return fail(Errc::kAccess);  // a group can also take rights away
-  co_return co_await replyDone(request, e.fs.trash().restore(dir, *what, caller, *groups));
+  const auto restored = co_await e.fs.trash().restore(dir, *what, caller, *groups);
+  // Root has listed the entry, but the MDS hides it from the user that root is mapped to.
+  if (!restored && squashed && restored.error().code == Errc::kNotFound)
+    co_return fail(Errc::kAccess);
+  CO_TRY(restored);
+  fuse_reply_err(request, 0);
+  co_return Result<void>{};
 }
 
 Task<Result<void>> purgeFromTrash(fuse_req_t request, InodeId dir, Result<TrashPurge> what) {

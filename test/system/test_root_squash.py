@@ -126,6 +126,7 @@ with Cluster("root-squash", osds=1, replicas=1, osd_size="512MiB") as c, another
     c.cairn("trash", "restore", f"{a}/root0/own")
     equal(read(f"{b}/root0/own"), b"removed")
     refused("not permitted", CAIRN, "trash", "purge", f"{a}/home/thesis")
+    refused("root_squash", CAIRN, "trash", "restore", f"{a}/home/thesis")
     c.cairn("trash", "restore", f"{b}/home/thesis")
 
     say("views")

@@ -24,7 +24,10 @@ std::unexpected<Error> lastError(int error = errno) {
     return fail(Errc::kNotSupported,
                 "there is no trash in a view, or with a mount or cairn-mds of an older release");
   if (error == ESTALE) return fail(Errc::kNotFound, "the directory was removed meanwhile");
-  return fail(errnoError(error, "").code, std::generic_category().message(error));
+  std::string text = std::generic_category().message(error);
+  if ((error == EACCES || error == EPERM) && ::geteuid() == 0)
+    text += " (if this mount has root_squash, use another one)";
+  return fail(errnoError(error, "").code, text);
 }
 
 // A search skips a directory that is unreadable or gone. Any other error must end the search, or
