@@ -8,7 +8,7 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from harness import Cluster, check, say, sh
+from harness import CAIRN, Cluster, check, fails, say, sh
 
 
 def spellings() -> None:
@@ -83,6 +83,16 @@ def one_directory_in_many_spellings() -> None:
     check(len(os.listdir(exact / "Top/Sub")) == 300, "files are missing")
 
 
+def trash_and_snapshots() -> None:
+    top = loose / "kept"
+    top.mkdir()
+    c.cairn("trash", "set", top, "--keep", "1d")
+    sh("echo old > File && rm File && echo new > file", cwd=top)
+    fails(f"{CAIRN} trash restore {top}/.", "nothing was restored")
+    check(os.listdir(top) == ["file"], "a restore has made a second spelling")
+    fails(f"{CAIRN} snapshot create {top}/FILE", "as ls shows it")
+
+
 def views_and_reload() -> None:
     c.cairn("view", "create", "kv", loose / "Keys")
     for key in ("key", "KEY"):
@@ -97,7 +107,7 @@ with Cluster("nocase", osds=1, replicas=1) as c:
     loose.mkdir()
     c.cairn("mount", "-o", "nocase", c.status()["mds"][0]["addr"], loose)
     for part in (stale_kernel_names, spellings, names_of_other_mounts, against_a_model, one_directory_in_many_spellings,
-                 views_and_reload):
+                 trash_and_snapshots, views_and_reload):
         say(part.__name__)
         part()
     sh(["umount", loose])

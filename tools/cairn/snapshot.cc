@@ -89,6 +89,9 @@ Task<Result<void>> createSnapshot(Env&, MdsConnection& mds, const SnapshotOption
         if (!o.names.empty()) s.setName(nameData(o.names.front()));
       },
       kRecallPatience);
+  if (!reply && reply.error().code == Errc::kNotFound && !o.file.empty())
+    co_return fail(Errc::kNotFound,
+                   quotedName(o.path) + ": no such file; spell its name exactly as ls shows it");
   if (!reply) co_return fail(explainedForSnapshots(std::move(reply).error()));
   auto list = reply->body<schema::MdsReply>().getSnapshots();
   for (uint32_t i = list.size(); i-- > 0;) {

@@ -188,21 +188,26 @@ Result<std::vector<Removed>> chooseBelow(const std::string& path, const Selectio
               "to undo the removals of one, or --since TIME for all");
 }
 
+std::string destinationOf(const Removed& r, const Selection& s) {
+  return std::filesystem::path(r.path()).replace_filename(s.newName.value_or(r.top.name));
+}
+
 class Restorer {
  public:
   explicit Restorer(const Selection& selection) : s_(selection) {}
 
   // A failure does not stop the other entries. finish() reports it.
-  void restore(const Removed& r) {
-    auto dir = Directory::open(r.directory);
-    std::string path = top_ = r.directory;
-    for (const Entry& parent : r.parents) {
-      path += "/" + parent.name;
-      if (!succeeded(dir, path) || !succeeded(dir->restore(parent.id, parent.name), path)) return;
-      done_.add(parent);
-      dir = dir->enter(parent.name);
+  void restore(const std::vector<Removed>& all) {
+    // The MDS refuses only the exact name, but a mount may ignore case. Such a mount lists the
+    // directory again after each restore, so all lookups come first.
+    std::vector<const Removed*> free;
+    for (const Removed& r : all) {
+      if (pathExists(destinationOf(r, s_)))
+        taken_ += amountOf(r.top).entries;
+      else
+        free.push_back(&r);
     }
-    if (succeeded(dir, path)) restoreTree(*dir, path, r.top, s_.newName.value_or(r.top.name));
+    for (const Removed* r : free) restoreWithParents(*r);
   }
 
   Result<void> finish() const {
@@ -221,6 +226,18 @@ class Restorer {
   }
 
  private:
+  void restoreWithParents(const Removed& r) {
+    auto dir = Directory::open(r.directory);
+    std::string path = top_ = r.directory;
+    for (const Entry& parent : r.parents) {
+      path += "/" + parent.name;
+      if (!succeeded(dir, path) || !succeeded(dir->restore(parent.id, parent.name), path)) return;
+      done_.add(parent);
+      dir = dir->enter(parent.name);
+    }
+    if (succeeded(dir, path)) restoreTree(*dir, path, r.top, s_.newName.value_or(r.top.name));
+  }
+
   void restoreTree(const Directory& dir, std::string path, const Entry& e,
                    const std::string& name) {
     path += "/" + name;
@@ -254,7 +271,7 @@ class Restorer {
   const Selection& s_;
   Amount done_;
   uint64_t earlier_ = 0, taken_ = 0, hidden_ = 0, failed_ = 0;
-  std::string top_;  // the existing directory of the present restore()
+  std::string top_;  // the existing directory of the present restoreWithParents()
   std::string failure_;
 };
 
@@ -333,12 +350,12 @@ Result<void> restoreFiles(const std::string& path, const Selection& s) {
   if (below) chosen = chooseBelow(path, s);
   TRY(chosen);
   if (chosen->empty()) return nothingFound();
+  if (s.newName && pathExists(destinationOf(chosen->front(), s)))
+    return fail(Errc::kExists, quotedName(*s.newName) + " exists; give another name with --as");
   Restorer restorer(s);
-  for (const Removed& r : *chosen) restorer.restore(r);
+  restorer.restore(*chosen);
   const auto done = restorer.finish();
-  std::filesystem::path top = below ? path : chosen->front().path();
-  if (s.newName) top.replace_filename(*s.newName);
-  const auto complete = checkComplete(top, *chosen, s);
+  const auto complete = checkComplete(below ? path : destinationOf(chosen->front(), s), *chosen, s);
   return done ? complete : done;
 }
 
