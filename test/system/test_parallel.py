@@ -82,5 +82,15 @@ with Cluster("parallel", osds=1, replicas=1, osd_size="512MiB") as c:
         check(mapped[:4096] == expected[:4096], "the page of the first write was kept")
     for descriptor in descriptors:
         os.close(descriptor)
+
+    say("a truncation to the same size counts the holes")
+    sparse = [os.open(f"{mount}/sparse", os.O_WRONLY | os.O_CREAT) for mount in mounts]
+    for i in range(8):
+        os.pwrite(sparse[i % 2], b"x" * 4096, i << 20)
+    for descriptor in sparse:
+        os.close(descriptor)
+    os.stat(f"{mounts[0]}/sparse")
+    sh("truncate -r sparse sparse", cwd=c.mount)
+    check(os.stat(f"{mounts[1]}/sparse").st_blocks == 8 * 8, "the holes count as data")
     sh(["umount", *mounts])
     c.admin("fsck")

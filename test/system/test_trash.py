@@ -139,16 +139,26 @@ def an_incomplete_tree_is_reported() -> None:
        "head -c 2M /dev/urandom > tree/whole/earlier && rm tree/whole/earlier && rm -r tree", cwd=t)
     eventually(lambda: sum(line["entries"] for line in listed(t)) == 4, "the large files are purged")
     told = trash("restore", f"{t}/tree", "--as", "back", code=1)
-    check(f"Incomplete: {t}/back/cut/" in told and "1 directory lacks" in told, f"only the gap of this removal: {told}")
+    check(f"Purged from: {t}/back/cut/" in told and "1 directory may" in told, f"only the gap of this removal: {told}")
     check(sh("cat back/whole/a", cwd=t) == "a\n", "the rest comes back")
     sh("rm -r back", cwd=t)
     trash("restore", f"{t}/back")
 
     sh("head -c 2M /dev/urandom > cut/big && rm whole/a cut/big", cwd=f"{t}/back")
     eventually(lambda: names(t) == ["a"], "the large file is purged")
-    check(f"Incomplete: {t}/back/cut/" in trash("restore", f"{t}/back", code=1), "a directory that has no entry left")
+    check(f"Purged from: {t}/back/cut/" in trash("restore", f"{t}/back", code=1), "a directory that has no entry left")
     sh("rm whole/a", cwd=f"{t}/back")
-    check("2 directories lack" in trash("restore", t, "--since", "1h", code=1), "--since counts every process")
+    check("2 directories may" in trash("restore", t, "--since", "1h", code=1), "--since counts every process")
+
+    for code, sizes in enumerate(((2 * MIB, 1), (1, 2 * MIB))):  # only the purge of the newest version is a gap
+        saved = f"{t}/saved{code}"
+        os.mkdir(saved)
+        for size in sizes:
+            write(f"{saved}/new", bytes(size))
+            os.rename(f"{saved}/new", f"{saved}/f")
+        shutil.rmtree(saved)
+        eventually(lambda at=saved: [line["bytes"] for line in listed(at)] == [1], "the large version is purged")
+        trash("restore", saved, code=code)
 
 
 def old_files_make_room() -> None:

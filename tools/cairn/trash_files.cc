@@ -285,24 +285,26 @@ int64_t firstRemovalNs(const Entry& e, const Selection& s) {
 Result<void> checkComplete(const std::string& path, const std::vector<Removed>& restored,
                            const Selection& s) {
   // A server may have removed files here for weeks, and a pid is used again.
-  constexpr std::chrono::nanoseconds kLongestPause = std::chrono::hours(1);
+  constexpr std::chrono::nanoseconds kLongestPause = std::chrono::minutes(1);
   constexpr size_t kShown = 10;
   auto losses = lossesBelow(path);
-  if (!losses)
-    return fail(losses.error().code,
-                "cannot check whether all files have come back: " + losses.error().message);
+  if (!losses) {
+    std::cerr << "cairn: cannot check for purged files: " << losses.error().message << "\n";
+    return {};
+  }
   int64_t firstNs = INT64_MAX;
   for (const Removed& r : restored) firstNs = std::min(firstNs, firstRemovalNs(r.top, s));
   size_t count = 0;
   for (const auto& [dir, loss] : *losses) {
     if (loss.timeNs < s.sinceNs.value_or(firstNs - kLongestPause.count())) continue;
-    if (!s.sinceNs && loss.process != restored.front().top.process) continue;
-    if (count++ < kShown) std::cout << "Incomplete: " << shownName(dir + "/") << "\n";
+    if ((s.id || !s.sinceNs) && loss.process != restored.front().top.process) continue;
+    if (count++ < kShown) std::cout << "Purged from: " << shownName(dir + "/") << "\n";
   }
   if (count == 0) return {};
-  return fail(Errc::kNotFound,
-              std::to_string(count) + (count == 1 ? " directory lacks" : " directories lack") +
-                  " files that the trash had purged; take those from a snapshot or a backup");
+  return fail(
+      Errc::kNotFound,
+      std::to_string(count) + (count == 1 ? " directory" : " directories") +
+          " may lack files that the trash had purged; take those from a snapshot or a backup");
 }
 
 // ---- purge ----

@@ -24,10 +24,16 @@ std::unexpected<Error> lastError(int error = errno) {
     return fail(Errc::kNotSupported,
                 "there is no trash in a view, or with a mount or cairn-mds of an older release");
   if (error == ESTALE) return fail(Errc::kNotFound, "the directory was removed meanwhile");
-  std::string text = std::generic_category().message(error);
-  if ((error == EACCES || error == EPERM) && ::geteuid() == 0)
-    text += " (if this mount has root_squash, use another one)";
-  return fail(errnoError(error, "").code, text);
+  return fail(errnoError(error, "").code, std::generic_category().message(error));
+}
+
+// The last error of a change. The mount returns `ifSquashed` if the user lacks the right to it.
+std::unexpected<Error> lastRefusal(int ifSquashed) {
+  const int error = errno;
+  auto refusal = lastError(error);
+  if (error == ifSquashed && ::geteuid() == 0)
+    refusal.error().message += " (if this mount has root_squash, use another one)";
+  return refusal;
 }
 
 // A search skips a directory that is unreadable or gone. Any other error must end the search, or
@@ -163,7 +169,7 @@ Result<void> Directory::purge(const Entry& parent, const std::vector<uint64_t>& 
     batch.count = std::min(ids.size() - at, batch.ids.size());
     std::copy_n(&ids[at], batch.count, batch.ids.begin());
     if (::fsetxattr(fd_, client::kPurgeFromTrash, &batch, sizeof batch, 0) != 0 && errno != ENOENT)
-      return lastError();
+      return lastRefusal(EPERM);
   }
   return {};
 }
@@ -173,7 +179,7 @@ Result<void> Directory::restore(uint64_t id, const std::string& name) const {
   TRY(copyName(name, request.name));
   if (::fsetxattr(fd_, client::kRestoreFromTrash, &request, sizeof request, 0) == 0) return {};
   return errno == ENOENT ? fail(Errc::kNotFound, "it was restored or purged meanwhile")
-                         : lastError();
+                         : lastRefusal(EACCES);
 }
 
 Result<Loss> Directory::loss() const {
