@@ -167,13 +167,27 @@ def future_protections_keep_a_volume_whole() -> None:
         c.cairn("snapshot", "unlock", top, name)
 
 
+def a_deep_realm_is_explained() -> None:
+    volume = d.create("a")
+    c.admin("key", "create", "tenant", f"{c.root}/tenant.key", "--dir", data(volume).removeprefix(c.mount))
+    os.makedirs(data(volume) + "/d" * 20)
+    fails("FAILED_PRECONDITION: " + repr(data(volume)) + " is partly deleted", lambda: d.DeleteVolume(m.Id(volume)))
+    sh(["rm", "-r", data(volume) + "/d"])
+    d.DeleteVolume(m.Id(volume))
+
+
 def a_protected_volume_stays_whole() -> None:
     volume = d.create("a")
     top, deep = data(volume), "/d" * 20
     os.makedirs(top + deep)
     sh(f"mkdir a z; touch f a/f z/f .{deep}/log; mkfifo pipe; ln -s {outside}/precious link; chattr +i {outside}/precious", cwd=top)
+    sh(f"{CAIRN} view create documents v; echo [] > v/one.json; touch v/README", cwd=top)
     before = fingerprint(top)
-    for name, flag, word in ((deep + "/log", "a", "append-only"), ("/z", "i", "immutable"), ("", "i", "immutable")):
+    sh(["chattr", "+a", home + "/trees"])
+    refuses_deletion(volume, f"'{home}/trees' is append-only")
+    sh(["chattr", "-a", home + "/trees"])
+    for name, flag, word in ((deep + "/log", "a", "append-only"), ("/z", "i", "immutable"), ("", "i", "immutable"),
+                             ("/v/README", "i", "immutable")):
         sh(["chattr", "+" + flag, top + name])
         refuses_deletion(volume, f"'{top}{name}' is {word}")
         d.DeleteVolume(m.Id(d.create("clone", source=m.Source(volume=m.Id(volume)))))
@@ -182,6 +196,9 @@ def a_protected_volume_stays_whole() -> None:
         c.cairn("readonly", "set", path)
         refuses_deletion(volume, f"'{path}' is read-only")
         c.cairn("readonly", "unset", path)
+    c.cairn("readonly", "set", os.path.dirname(top))
+    d.DeleteVolume(m.Id(d.create("clone", source=m.Source(volume=m.Id(volume)))))
+    c.cairn("readonly", "unset", os.path.dirname(top))
     snapshot = d.snapshot(volume, "locked")
     c.cairn("snapshot", "lock", os.path.dirname(top), snapshot)
     c.cairn("snapshot", "create", top + "/z", "inner", "--lock", "1d")
@@ -349,7 +366,7 @@ with c:
     d = Driver(c.mount)
     for case in (volumes_are_limited_and_grow, bad_requests_change_nothing, snapshots_outlive_their_volume,
                  static_volumes_are_only_mounted, deletion_stays_in_the_volume, interrupted_calls_can_be_repeated,
-                 a_protected_volume_stays_whole, a_snapshot_is_deleted_without_a_list_of_all,
+                 a_deep_realm_is_explained, a_protected_volume_stays_whole, a_snapshot_is_deleted_without_a_list_of_all,
                  nomksnap_leaves_snapshots_to_the_driver, a_controller_without_its_lock_changes_no_record,
                  pods_survive_the_driver, a_driver_starts_while_the_mount_waits, a_lost_mount_is_reported,
                  future_protections_keep_a_volume_whole, a_class_gives_rules, options_are_documented):

@@ -13,6 +13,7 @@ from .removal import is_view
 
 _FS_IOC_GETFLAGS = 0x80006601 | struct.calcsize("l") << 16
 _NAMES = {0x10: "immutable", 0x20: "append-only"}  # FS_IMMUTABLE_FL and FS_APPEND_FL
+_DERIVED = 1 << 63  # kDerivedBit of client/views/mounted_views.h
 
 
 def check_unprotected(tree: int, path: str) -> None:
@@ -23,6 +24,13 @@ def check_unprotected(tree: int, path: str) -> None:
                 raise Failure(Code.FAILED_PRECONDITION,
                               f"{'/'.join([path, *names])!r} is {protection}, so the volume cannot be deleted; "
                               f"list such files with `lsattr -Ra {path}`, and lift their flags with `chattr -i -a`")
+
+
+def check_directory(fd: int, path: str) -> None:
+    """Fails if a flag would stop the removal of an entry of this directory."""
+    if protection := _protection(fd):
+        raise Failure(Code.FAILED_PRECONDITION,
+                      f"{path!r} is {protection}, so the volume cannot be deleted; lift that with `chattr -i -a`")
 
 
 def _protection(fd: int) -> str:
@@ -36,7 +44,7 @@ def _protection(fd: int) -> str:
 
 
 def _walk(tree: int) -> Generator[tuple[list[str], int], None, None]:
-    """Yields each directory and regular file, open. Skips views and other mounts, which a removal does not enter.
+    """Yields each directory and regular file, open. Skips other mounts, and the entries that a view derives.
 
     The walk returns through `..`, so that any depth needs the same few descriptors.
     """
@@ -48,11 +56,13 @@ def _walk(tree: int) -> Generator[tuple[list[str], int], None, None]:
             if len(levels) == len(names):
                 yield names, here
                 levels.append((os.fstat(here).st_ino, []))
-                for entry in [] if is_view(here) else list(os.scandir(here)):
-                    if entry.is_dir(follow_symlinks=False):
-                        levels[-1][1].append(entry.name)
-                    elif entry.is_file(follow_symlinks=False):
-                        yield from (([*names, entry.name], fd) for fd in _open_file(here, entry.name))
+                # A view that is too damaged to be read can still be deleted.
+                with contextlib.suppress(OSError) if is_view(here) else contextlib.nullcontext():
+                    for entry in [each for each in os.scandir(here) if not each.inode() & _DERIVED]:
+                        if entry.is_dir(follow_symlinks=False):
+                            levels[-1][1].append(entry.name)
+                        elif entry.is_file(follow_symlinks=False):
+                            yield from (([*names, entry.name], fd) for fd in _open_file(here, entry.name))
             if levels[-1][1]:
                 name = levels[-1][1].pop()
                 with contextlib.suppress(FileNotFoundError, Failure), open_below(here, name) as child:

@@ -20,7 +20,7 @@ from .errors import Code, Failure
 from .locks import set_lock
 from .mounts import closing, open_below, open_filesystem
 from .obstacles import Obstacles, check_unlocked, exact
-from .protection import check_unprotected
+from .protection import check_directory, check_unprotected
 from .records import Record, Records
 from .removal import empty_tree
 from .rules import rule_commands, trash_commands
@@ -123,6 +123,10 @@ class Store:
         except OSError as error:
             if error.errno in (errno.EPERM, errno.EROFS, errno.EXDEV):
                 self._check_removable(volume)  # names a protection that was set meanwhile
+            if error.errno == errno.EXDEV:
+                raise Failure(Code.FAILED_PRECONDITION,
+                              f"{data!r} is partly deleted, but a key's directory in it has snapshots or deep trees; "
+                              "remove those with `cairn snapshot rm` and `rm -r`, and repeat the call") from error
             raise
 
     def make_snapshot(self, snapshot: Record) -> None:
@@ -155,6 +159,9 @@ class Store:
             tree = f"/{self._site.directory}/trees/{volume.id}"
             scheduled = Obstacles(self._ask_cluster, self._root, self._site.mount, tree).check()
         with contextlib.suppress(FileNotFoundError), open_below(self._trees, volume.id) as top:
+            for name in ("trees", "volumes"):
+                with open_below(self._home, name) as above:
+                    check_directory(above, f"{os.path.dirname(self._path)}/{name}")
             check_unprotected(top, f"{self._path}/{volume.id}")
         return scheduled
 
@@ -208,7 +215,8 @@ class Store:
     def _drop_snapshot(self, tree: str, name: str) -> None:
         with contextlib.suppress(FileNotFoundError):
             self._remove_snapshots(tree, lambda each: each == name)
-        self._remove_if_unused(tree)
+        if not os.access(tree + "/data", os.F_OK, dir_fd=self._trees):  # a tree in use may be read-only
+            self._remove_if_unused(tree)
 
     def _remove_snapshots(self, directory: str, wanted: Callable[[str], bool]) -> None:
         """Falls back on the driver's key, because the mount's key may lack the right."""
