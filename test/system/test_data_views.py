@@ -10,7 +10,7 @@ import view_quotas
 from harness import CAIRN, Cluster, check, need, say, sh
 from view_tools import another_mount, equal, fails, load, read, save
 
-need("jq", "pgrep", "vim", "rsync", "setfacl", "setfattr", "redis-cli", "redis-benchmark")
+need("jq", "pgrep", "vim", "rsync", "setfacl", "setfattr", "chattr", "redis-cli", "redis-benchmark")
 with Cluster("data_views", osds=1, replicas=1) as c:
     a = c.mount
     for kind, name in (("documents", "docs"), ("kv", "kv"), ("kv", "redis")):
@@ -51,6 +51,16 @@ with Cluster("data_views", osds=1, replicas=1) as c:
             check(not lists_first or key in os.listdir(f"{b}/again"), "the first listing shows the new view")
             equal(read(f"{b}/again/{key}"), b"new")
         c.cairn("view", "rm", "--delete", f"{a}/again")
+
+        say("a refused removal deletes nothing")
+        kept = f"{a}/kept/v"
+        sh(f"mkdir {a}/kept; {CAIRN} view create documents {kept}; cd {kept}; mkdir a b c; for d in . *; do echo [] >$d/1.json; done")
+        for on, off in ((f"chattr +i {a}/kept", f"chattr -i {a}/kept"),
+                        *((f"{CAIRN} readonly set {kept}/{d}", f"{CAIRN} readonly unset {kept}/{d}") for d in "ac")):
+            sh(f"{on} && ! {CAIRN} view rm --delete {kept} && {off}")
+            equal([load(f"{kept}/{d}/1.json") for d in ".abc"], [[]] * 4)
+        sh(f"ln -s v ../link && ! {CAIRN} view rm --delete ../link && ! {CAIRN} view rm --delete . && rm ../link 1.json", cwd=kept)
+        sh(f"{CAIRN} view rm --delete {kept} && rmdir {a}/kept")
 
         say("a mount without views refuses to remove a view")
         mark = os.getxattr(f"{raw}/kv", "user.cairn.kind")

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <cerrno>
 #include <charconv>
 #include <filesystem>
@@ -35,17 +36,45 @@ bool isView(const std::string& directory) {
   return ::getxattr(directory.c_str(), kMark, nullptr, 0) > 0;
 }
 
+std::vector<std::string> collectionsOf(const std::string& directory) {
+  std::vector<std::string> found;
+  std::error_code error, gone;
+  for (std::filesystem::directory_iterator at(directory, error), end; !error && at != end;
+       at.increment(error))
+    if (!at->is_symlink(gone) && at->is_directory(gone) && isView(at->path()))
+      found.push_back(at->path());
+  return found;
+}
+
+// Removes the view if it is empty, and then returns true. rmdir(2) checks rights and protections
+// first, so a view that only holds data can be removed after that data.
+Result<bool> removeIfEmpty(const std::string& directory) {
+  if (::rmdir(directory.c_str()) == 0) return true;
+  if (errno == ENOTEMPTY) return false;
+  return fail(errnoError(errno, quotedName(directory)));
+}
+
+// A damaged view cannot tell whether it is empty, but can be deleted. So only these errors count.
+bool isRefusal(const Error& error) {
+  constexpr Errc kRefusals[] = {Errc::kPermission,   Errc::kAccess,  Errc::kReadOnly,
+                                Errc::kNotDirectory, Errc::kInvalid, Errc::kBusy};
+  return std::ranges::count(kRefusals, error.code) != 0;
+}
+
+// Changes nothing: removing an attribute that does not exist needs the same rights as the deletion.
+Result<void> checkMayDelete(const std::string& directory) {
+  if (::removexattr(directory.c_str(), "user.cairn-probe") != 0)
+    if (const Error error = errnoError(errno, quotedName(directory)); isRefusal(error))
+      return fail(error);
+  for (const std::string& path : collectionsOf(directory)) TRY(checkMayDelete(path));
+  return {};
+}
+
 // Each collection is a view of its own, so the kernel checks the right to delete each.
 Result<void> deleteData(const std::string& directory) {
-  std::error_code error;
-  for (std::filesystem::directory_iterator at(directory, error), end; !error && at != end;
-       at.increment(error)) {
-    const std::string path = at->path();
-    std::error_code gone;
-    if (at->is_symlink(gone) || !at->is_directory(gone) || !isView(path)) continue;
+  for (const std::string& path : collectionsOf(directory)) {
     TRY(deleteData(path));
-    if (::rmdir(path.c_str()) != 0 && errno != ENOTEMPTY)
-      return fail(errnoError(errno, quotedName(path)));
+    TRY(removeIfEmpty(path));
   }
   // A view that is too damaged for a listing can still be deleted.
   const auto mark = [&directory](std::string_view value) {
@@ -103,14 +132,19 @@ Result<void> remove(const ViewOptions& o) {
     return fail(Errc::kNotSupported, dir +
                                          ": this mount does not show views; remove the view on a "
                                          "mount of the current release without -o noviews");
-  if (o.deleteData) TRY(deleteData(dir));
-  if (::rmdir(dir.c_str()) == 0) return {};
-  const int err = errno;
-  if (err != ENOTEMPTY) return fail(errnoError(err, quotedName(dir)));
-  if (o.deleteData)
-    return fail(Errc::kNotEmpty,
-                dir + ": the view and its data are gone; other files are left in the directory");
-  return fail(Errc::kNotEmpty, dir + ": the view holds data; --delete removes it too");
+  auto removed = removeIfEmpty(dir);
+  if (!removed && (!o.deleteData || isRefusal(removed.error()))) return fail(removed.error());
+  if (removed.value_or(false)) return {};
+  if (!o.deleteData)
+    return fail(Errc::kNotEmpty, dir + ": the view holds data; --delete removes it too");
+  TRY(checkMayDelete(dir));
+  TRY(deleteData(dir));
+  removed = removeIfEmpty(dir);
+  TRY(removed);
+  if (*removed) return {};
+  return fail(
+      Errc::kNotEmpty,
+      dir + ": the view and its data are gone; other files or snapshots keep the directory");
 }
 
 int report(const Result<void>& done) {
