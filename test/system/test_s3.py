@@ -364,6 +364,11 @@ def quotas_apply() -> None:
     at = {"Bucket": "full", "Key": "k", "UploadId": s3.create_multipart_upload(Bucket="full", Key="k")["UploadId"]}
     s3.upload_part(**at, PartNumber=1, Body=b"x")
     refused("QuotaExceeded", s3.upload_part, **at, PartNumber=2, Body=b"x")
+    for directory in (f"{c.mount}/s3", f"{c.mount}/s3/full"):
+        sh(["chattr", "+a", directory])
+        refused("AccessDenied", s3.delete_bucket, Bucket="full")
+        sh(["chattr", "-a", directory])
+    check(len(s3.list_parts(**at)["Parts"]) == 1, "a refused removal of the bucket keeps its uploads")
     s3.abort_multipart_upload(**at)
 
 

@@ -26,6 +26,15 @@ std::string withoutLastName(std::string_view key) {
   return std::string(key.substr(0, key.size() - lastName(key).size()));
 }
 
+Task<Result<void>> checkUnprotected(client::Filesystem& fs, InodeId directory) {
+  auto attr = co_await fs.getattr(directory);
+  CO_TRY(attr);
+  auto space = co_await fs.statfs(directory);
+  CO_TRY(space);
+  if (space->readOnly) attr->protection.flags |= Protection::kReadOnly;
+  co_return attr->protection.allowsChanging();
+}
+
 // Making or removing a directory in .snap would create or delete a snapshot.
 Outcome<void> checkNotReserved(std::string_view key) {
   for (const std::string& name : split(key, '/'))
@@ -397,6 +406,18 @@ Task<Outcome<void>> Bucket::clear() {
       if (*record) co_return holds(at.path + entry.name + "/");
       all.push_back({at.ino, (*directory)->ino, entry.name, at.path + entry.name + "/"});
     }
+  }
+  for (const Directory& at : all) {
+    auto allowed = co_await checkUnprotected(store_.fs, at.ino);
+    if (!allowed) allowed.error().message.insert(0, quotedName("/" + at.path) + ": ");
+    CO_TRY(allowed);
+  }
+  if (*work) {
+    auto snapshots = co_await client::hasOwnSnapshots(store_.fs, (*work)->ino);
+    CO_TRY(snapshots);
+    if (*snapshots)
+      co_return refuse(kBucketNotEmpty,
+                       std::string(kWorkDirectory) + " has snapshots; remove them");
   }
   for (size_t i = all.size() - 1; i > 0; --i) {
     auto removed = co_await store_.fs.rmdir(all[i].parent, all[i].name, store_.caller);

@@ -47,6 +47,7 @@ std::string fixedSetting(const Request& request) {
 Task<Result<void>> makeBucketDirectory(Call& call, bool locked) {
   Store& store = call.store;
   const InodeId root = call.root.ino;
+  if (locked) CO_TRY(call.root.protection.allowsChanging());  // the rename would fail
   const std::string first = locked ? ".new-" + randomHex(16) : call.request.bucket;
   auto made =
       co_await store.fs.mkdir(root, first, call.root.mode & 01777, store.makerIn(call.root));
@@ -130,6 +131,7 @@ Task<Outcome<void>> headBucket(Call& call) {
 }
 
 Task<Outcome<void>> deleteBucket(Call& call) {
+  CO_TRY(call.root.protection.allowsChanging());
   CO_TRY(co_await call.bucket->clear());
   auto removed =
       co_await call.store.fs.rmdir(call.root.ino, call.request.bucket, call.store.caller);
