@@ -363,6 +363,8 @@ Task<Result<void>> remove(Session s, const VolumeCommand& o) {
   CO_TRY(alone);
   auto done = co_await s.fs.unlink(found->directory, o.name, client::ownCaller());
   co_await s.fs.release(*alone);
+  if (!done && done.error().code == Errc::kPermission)
+    done.error().message.insert(0, "/.volumes/" + shownName(o.name) + " or its directory: ");
   co_return done;
 }
 

@@ -259,7 +259,8 @@ class Applier {
     for (auto s : snapshots->entries)
       if (!s.getRemoved())
         co_return fail(Errc::kBusy,
-                       "the directory must be removed, but has snapshots; move it out of the tree");
+                       "the directory must be removed, but has snapshots; remove them, or move it "
+                       "out of the tree");
     co_return attr;
   }
 

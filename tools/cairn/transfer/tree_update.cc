@@ -129,8 +129,9 @@ bool isOwnChange(const EntryPair& pair, const Applied& applied) {
   return pair.before && pair.before->place != now.place && statOf(*pair.before) == statOf(now);
 }
 
-// Call when a receive has run out of space. If the directory has only the receive's own changes,
-// the next rollback need not keep them. Otherwise each new attempt would add a snapshot.
+// Call when a receive has run out of space, or has met the border of a realm. If the directory has
+// only the receive's own changes, the next rollback need not keep them. Otherwise each new attempt
+// would add a snapshot.
 Task<Result<void>> notePartial(Ledger& ledger, const Snapshot& base, const Applied& applied) {
   auto drift = co_await driftOf(ledger.site, base, ledger.dir.ino);
   CO_TRY(drift);
@@ -277,7 +278,8 @@ Task<Result<void>> applySaved(Ledger& ledger, const Snapshot& base, const Spool&
     CO_TRY(co_await ledger.markFinished());
     co_return done;
   }
-  if (!done && done.error().outOfSpace()) (void)co_await notePartial(ledger, base, applied);
+  if (!done && (done.error().outOfSpace() || done.error().code == Errc::kCrossDevice))
+    (void)co_await notePartial(ledger, base, applied);
   if (done) done = co_await checkResult(ledger, base, ledger.dir.ino, applied);
   if (!done) co_return fail(halfDone(ledger.dir, done.error()));
   auto taken = co_await ledger.takeReceived(input.snapshot);
