@@ -9,6 +9,7 @@
 #include "common/base/text.h"
 #include "common/config/config.h"
 #include "tools/cairn/transfer/applier.h"
+#include "tools/cairn/transfer/expiry_warning.h"
 #include "tools/cairn/transfer/spool.h"
 #include "tools/cairn/transfer/tree_changes.h"
 
@@ -339,7 +340,9 @@ Task<Result<void>> rollBackTree(Ledger& ledger, Snapshot snapshot) {
       co_return fail(Errc::kBusy, quotedName(ledger.dir.path + "/" + pair.after->path) +
                                       " got a confined key after this snapshot, so its earlier "
                                       "files cannot return in place; use: cairn snapshot clone");
-  CO_TRY(co_await restoreTree(ledger, snapshot));
+  auto touched = co_await restoreTree(ledger, snapshot);
+  CO_TRY(touched);
+  (void)co_await warnOfExpiry(ledger.site, ledger.dir, *touched);  // the rollback itself is done
   co_return {};
 }
 
