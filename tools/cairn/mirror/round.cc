@@ -90,6 +90,7 @@ class SourceRound {
       offer.via = *via + *own + " ";
     }
     for (const Snapshot& snapshot : *snapshots) {
+      if (snapshot.revived()) continue;
       auto id = co_await Ledger::identify(site_, snapshot);
       if (failedWith(id, Errc::kStale)) continue;  // it was removed meanwhile
       CO_TRY(id);

@@ -250,6 +250,7 @@ class TargetRound {
     auto all = co_await snapshotsOf(ledger);
     CO_TRY(all);
     for (; !all->empty(); all->pop_back()) {
+      if (all->back().revived()) continue;
       auto id = co_await Ledger::identify(ledger.site, all->back());
       if (failedWith(id, Errc::kStale)) continue;  // it was removed meanwhile
       CO_TRY(id);

@@ -54,6 +54,11 @@ struct Snapshot {
   int64_t timeNs = 0;
   bool inherited = false;  // the snapshot belongs to a directory above DIR
   bool locked = false;     // it cannot be removed at present
+
+  // True if a restore of the metadata has brought it back. Its data may have changed.
+  [[nodiscard]] bool revived() const {
+    return name.starts_with("removed." + std::to_string(number) + ".");
+  }
 };
 
 // Finds DIR/.snap/NAME. Errors: kNotFound.
