@@ -4,6 +4,7 @@
 //   - OSDs and the member lists of groups come from the newer map.
 //   - Pools are the union of both maps. A pool created since is added, because its chunks are on
 //     the OSDs. A pool removed since stays, because restored files use it; reading them fails.
+//     If a newer pool has its name, it gets another one.
 //   - Chunk ids and session ids pass those of a start or restore that the newer map reveals.
 //   - Sessions that this metadata does not know are fenced: their mounts may still write.
 //   - Client keys are the union of both maps. A key that either map has revoked is revoked.
@@ -35,6 +36,17 @@ void dropUnknown(const ClusterMap& map, Pool& pool) {
     group.complete.clear();
     group.shards.clear();
   }
+}
+
+// The first value of kCommandRules that renames a removed pool.
+constexpr uint32_t kRenamesPoolsSinceRules = 34;
+
+void giveUniqueName(const ClusterMap& map, Pool& removed) {
+  const auto clashes = [&removed](const auto& other) {
+    return other.first != removed.id && other.second.name == removed.name;
+  };
+  for (uint32_t n = removed.id.value; std::ranges::any_of(map.pools, clashes); ++n)
+    removed.name = "removed-" + std::to_string(n);
 }
 
 }  // namespace
@@ -69,8 +81,11 @@ Result<void> mapFound(OpContext& ctx, schema::ClusterMap::Reader args) {
     if (before == nullptr || before->pgs.size() != pool.pgs.size()) cluster.targets.erase(id);
     map.pools[id] = std::move(pool);
   }
-  for (auto& [id, pool] : map.pools)
-    if (!found.pools.contains(id)) dropUnknown(map, pool);
+  for (auto& [id, pool] : map.pools) {
+    if (found.pools.contains(id)) continue;
+    dropUnknown(map, pool);
+    if (ctx.command().getRules() >= kRenamesPoolsSinceRules) giveUniqueName(map, pool);
+  }
   uint32_t& nextOsd = ctx.counters().nextOsd;
   if (!map.osds.empty()) nextOsd = std::max(nextOsd, map.osds.rbegin()->first.value + 1);
   uint32_t& nextPool = ctx.counters().nextPool;

@@ -56,6 +56,21 @@ TEST_CASE("mapFound: groups are as in the newest map, whatever the old copy said
   CHECK(copy.addOsd(78).id() == 5);
 }
 
+TEST_CASE("mapFound: a removed pool gives way to a newer one of its name") {
+  Mds mds;
+  REQUIRE(mds.createPool("fast", 2).ok());
+  ClusterMap newest = mds->map();
+  const PoolId old = newest.poolByName("fast")->id, later(old.value + 1);
+  newest.pools[later] = newest.pools.extract(old).mapped();
+  newest.pools[later].id = later;
+  newest.poolsEnd = PoolId(later.value + 1);
+  REQUIRE(lose(mds).ok());
+  REQUIRE(find(mds, newest).ok());
+  mds.reopen();
+  CHECK(mds->map().poolByName("fast")->id == later);
+  CHECK(mds->map().pool(old)->name == "removed-" + std::to_string(old.value));
+}
+
 TEST_CASE("mapFound: the progress of an earlier run is forgotten") {
   Mds mds;
   const auto start = [](auto o) {
