@@ -47,7 +47,11 @@ Task<void> GarbageCollector::pass() {
     auto batch = state_.garbage(after, kBatch);
     if (!batch || batch->empty()) break;
     after = batch->back().id;
-    const bool progress = co_await collect(group(std::move(*batch)));
+    // A restore can leave chunks in a pool that has come and gone since the dump. No OSD has them.
+    std::vector<uint64_t> gone;
+    for (const Garbage& g : *batch)
+      if (state_.map().pool(g.pool) == nullptr && !state_.mapLost()) gone.push_back(g.id);
+    const bool progress = co_await collect(group(std::move(*batch)), std::move(gone));
     // A long queue that waits for an OSD must not keep others from running.
     if (!progress && co_await stopped_.waitFor(kPause)) break;
   }
@@ -74,8 +78,7 @@ std::vector<GarbageCollector::Group> GarbageCollector::group(std::vector<Garbage
   return out;
 }
 
-Task<bool> GarbageCollector::collect(std::vector<Group> groups) {
-  std::vector<uint64_t> done;
+Task<bool> GarbageCollector::collect(std::vector<Group> groups, std::vector<uint64_t> done) {
   std::vector<Task<void>> tasks;
   tasks.reserve(groups.size());
   for (Group& g : groups) tasks.push_back(removeGroup(std::move(g), done));

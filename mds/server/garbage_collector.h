@@ -37,7 +37,8 @@ class GarbageCollector {
   };
   // Goes through the queue once.
   Task<void> pass();
-  Task<bool> collect(std::vector<Group> groups);  // true if any chunk left the queue
+  // `done`: the positions that need no removal. Returns true if any chunk left the queue.
+  Task<bool> collect(std::vector<Group> groups, std::vector<uint64_t> done);
   Task<void> removeGroup(Group group, std::vector<uint64_t>& done);
   Task<Result<void>> removeAt(OsdId osd, PoolId pool, PgIndex pg, MapEpoch epoch,
                               std::vector<ChunkId> chunks);

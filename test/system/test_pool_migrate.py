@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
-from harness import CAIRN, CAIRN_MDS, Cluster, check, eventually, fingerprint, same, say, sh, write
+from harness import CAIRN, CAIRN_MDS, Cluster, check, eventually, fails, fingerprint, same, say, sh, write
 
 BLOCK = 4096
 DATA = os.urandom(75 * BLOCK)
@@ -190,6 +190,28 @@ def shortened_list() -> None:
     check(not left()["snapshots_complete"], "the list is not marked as shortened")
 
 
+def restore_across_a_removed_pool() -> None:
+    dump, file = f"{c.root}/dump", top / "passing/file"
+    file.parent.mkdir()
+    c.cairn("layout", "set", file.parent, "--pool", "spare")
+    c.cairn("trash", "set", file.parent, "--keep", "none")
+    write(file, DATA)
+    c.cairn("sync", top)
+    c.admin("mds", "dump", dump)
+    c.admin("pool", "create", "brief", "--replicas", "2", "--groups", "2")
+    eventually(c.whole, "the pool is ready")
+    c.admin("pool", "migrate", "spare", "brief", "--share", "100")
+    file.unlink()
+    c.admin("pool", "migrate", "brief", "spare", "--share", "100")
+    c.admin("pool", "rm", "brief")
+    c.down()
+    c.admin("mds", "restore", dump)
+    c.up()
+    fails(f"{CAIRN} fsck --data {c.data} >&2", "lost")
+    file.unlink()
+    eventually(lambda: "being freed" not in c.admin("status"), "the chunk of the removed pool is forgotten")
+
+
 with Cluster("pool_migrate") as c:
     top = Path(c.mount)
     tree = top / "tree"
@@ -209,3 +231,5 @@ with Cluster("pool_migrate") as c:
     check((top / "busy").read_bytes() == written, "a write was lost")
     say("more snapshots than the report names")
     shortened_list()
+    say("a restore across a pool that has come and gone")
+    restore_across_a_removed_pool()

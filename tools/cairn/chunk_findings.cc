@@ -125,7 +125,7 @@ std::vector<Finding> judgeChunk(const ClusterMap& map, const std::set<OsdId>& as
                    std::move(text)});
   };
   if (pool == nullptr || pool->pgs.empty()) {
-    add(Trouble::kWrongGroup, {},
+    add(stored.empty() ? Trouble::kLost : Trouble::kWrongGroup, {},
         "pool " + std::to_string(poolId.value) + " does not exist; stored by " +
             (stored.empty() ? "no OSD" : osdList(holders(stored))));
     return out;
