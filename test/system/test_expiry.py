@@ -76,14 +76,14 @@ def ways_back() -> None:
 
 
 def a_rollback_warns_of_a_lost_exemption() -> None:
-    bash(c.mount, "mkdir -p rolled/{kept/sub,free} && mkdir rolled/.snap/s")
+    bash(c.mount, "mkdir -p rolled/{kept,free}/sub && mkdir rolled/.snap/s")
     rolled = Path(c.mount, "rolled")
     c.cairn("expire", "set", str(rolled), "--after", "30d")
     c.cairn("expire", "set", str(rolled / "kept"), "--after", "never")
     for removed, warns in (("kept/sub", False), ("free", True)):
-        (rolled / removed).rmdir()
+        bash(c.mount, f"rm -r rolled/{removed}")
         told = bash(c.mount, f"{CAIRN} snapshot rollback rolled s 2>&1")
-        check(("will expire" in told) == warns and ("rolled/free;" in told) == warns, told)
+        check(("anew: rolled/free\n" in told) == warns and "/sub" not in told, told)
 
 
 def a_restore_starts_a_new_period() -> None:

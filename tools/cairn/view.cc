@@ -61,7 +61,8 @@ bool isRefusal(const Error& error) {
   return std::ranges::count(kRefusals, error.code) != 0;
 }
 
-// Changes nothing: removing an attribute that does not exist needs the same rights as the deletion.
+// Removing an attribute that does not exist needs the same rights as the deletion. Its only trace
+// is a failure in the audit trail.
 Result<void> checkMayDelete(const std::string& directory) {
   if (::removexattr(directory.c_str(), "user.cairn-probe") != 0)
     if (const Error error = errnoError(errno, quotedName(directory)); isRefusal(error))

@@ -7,7 +7,9 @@
 namespace cairn::tools::transfer {
 namespace {
 
-using Expiring = std::map<InodeId, bool>;  // by directory: whether its files expire
+constexpr size_t kNamedDirectories = 10;
+
+using Expiring = std::map<InodeId, bool>;  // by directory: whether the nearest rule removes files
 
 Task<Result<Expiring>> expiryRulesOf(MdsConnection& mds) {
   Expiring rules;
@@ -44,16 +46,23 @@ Task<Result<void>> warnOfExpiry(Site& site, Directory top, const std::vector<Ent
   CO_TRY(known);
   if (known->empty()) co_return {};
   known->try_emplace(kRootInode, false);
-  for (const EntryPair& pair : pairs) {
-    if (pair.before || !S_ISDIR(pair.after->mode)) continue;
-    auto expires = co_await expiresIn(site, pair.after->ino, *known);
+  std::map<InodeId, const DiffEntry*> made;
+  for (const EntryPair& pair : pairs)
+    if (!pair.before && S_ISDIR(pair.after->mode) && !pair.after->isView && !pair.after->belowView)
+      made[pair.after->ino] = &*pair.after;
+  size_t count = 0;
+  for (const auto& [ino, dir] : made) {
+    if (made.contains(dir->place.first)) continue;
+    auto expires = co_await expiresIn(site, ino, *known);
     CO_TRY(expires);
-    if (!*expires) continue;
-    std::cerr << "cairn: files will expire in the directories that were made anew, such as "
-              << quotedName(top.path + "/" + pair.after->path)
-              << "; if one was exempt, exempt it again with: cairn expire set DIR --after never\n";
-    break;
+    if (*expires && count++ < kNamedDirectories)
+      std::cerr << "cairn: made anew: " << quotedName(top.path + "/" + dir->path) << "\n";
   }
+  if (count > kNamedDirectories)
+    std::cerr << "cairn: and " << count - kNamedDirectories << " more\n";
+  if (count != 0)
+    std::cerr << "cairn: a rule of expiry lies above these trees; if a directory in them was "
+                 "exempt, exempt it again with: cairn expire set DIR --after never\n";
   co_return {};
 }
 
