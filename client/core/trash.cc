@@ -9,6 +9,8 @@
 namespace cairn::client {
 namespace {
 
+constexpr uint32_t kTrashPageItems = std::tuple_size_v<decltype(TrashPage::items)>;
+
 capnp::Data::Reader trashNameData(const TrashName& name) {
   return kj::arrayPtr(name.data(), ::strnlen(name.data(), name.size())).asBytes();
 }
@@ -29,53 +31,58 @@ TrashItem readTrashItem(schema::TrashPage::Entry::Reader e, const UserMap& users
   return item;
 }
 
-}  // namespace
-
-Task<Result<void>> Trash::list(InodeId via, TrashPage& page, Caller caller) {
-  OpGate::Pass pass(gate_);
+// Sends a TrashList that `ask` fills in, and passes the reply to `read`.
+template <class Ask, class Read>
+Task<Result<void>> askForPage(Session& session, OpGate& gate, Caller caller, Ask ask, Read read) {
+  OpGate::Pass pass(gate);
   CO_TRY(pass.admitted());
-  CO_TRY(session_.users().checkActsAsUser(caller));
-  auto reply = co_await session_.query([&](schema::MdsRequest::Builder r) {
+  CO_TRY(session.users().checkActsAsUser(caller));
+  auto reply = co_await session.query([&](schema::MdsRequest::Builder r) {
     writeCaller(caller, r.initCaller());
-    auto q = r.initTrashList();
-    q.setVia(via.value);
-    q.setDir(page.dir != 0 ? page.dir : via.value);
-    q.setAfter(page.after);
-    q.setName(trashNameData(page.name));
-    q.setLimit(static_cast<uint32_t>(page.items.size()));
+    ask(r.initTrashList());
   });
   CO_TRY(reply);
   co_return decode(*reply, [&](const InMessage& m) -> Result<void> {
     const auto body = m.body<schema::MdsReply>();
-    if (!body.isTrashPage() || body.getTrashPage().getEntries().size() > page.items.size())
+    if (!body.isTrashPage() || body.getTrashPage().getEntries().size() > kTrashPageItems)
       return fail(Errc::kBadMessage, "unexpected reply from the MDS");
-    page.after = body.getTrashPage().getNext();
-    page.hidden = body.getTrashPage().getHidden();
-    page.count = 0;
-    for (auto e : body.getTrashPage().getEntries())
-      page.items[page.count++] = readTrashItem(e, session_.users());
+    read(body.getTrashPage());
     return {};
   });
 }
 
+}  // namespace
+
+Task<Result<void>> Trash::list(InodeId via, TrashPage& page, Caller caller) {
+  const auto ask = [via, &page](schema::TrashList::Builder q) {
+    q.setVia(via.value);
+    q.setDir(page.dir != 0 ? page.dir : via.value);
+    q.setAfter(page.after);
+    q.setName(trashNameData(page.name));
+    q.setLimit(kTrashPageItems);
+  };
+  const auto read = [this, &page](schema::TrashPage::Reader reply) {
+    page.after = reply.getNext();
+    page.hidden = reply.getHidden();
+    page.count = 0;
+    for (auto e : reply.getEntries()) page.items[page.count++] = readTrashItem(e, session_.users());
+  };
+  return askForPage(session_, gate_, std::move(caller), ask, read);
+}
+
 Task<Result<TrashLoss>> Trash::loss(InodeId via, Caller caller) {
-  OpGate::Pass pass(gate_);
-  CO_TRY(pass.admitted());
-  CO_TRY(session_.users().checkActsAsUser(caller));
-  auto reply = co_await session_.query([&](schema::MdsRequest::Builder r) {
-    writeCaller(caller, r.initCaller());
-    auto q = r.initTrashList();
+  const auto ask = [via](schema::TrashList::Builder q) {
     q.setVia(via.value);
     q.setDir(via.value);
     q.setLimit(1);
-  });
-  CO_TRY(reply);
-  co_return decode(*reply, [&](const InMessage& m) -> Result<TrashLoss> {
-    const auto body = m.body<schema::MdsReply>();
-    if (!body.isTrashPage()) return fail(Errc::kBadMessage, "unexpected reply from the MDS");
-    const auto loss = body.getTrashPage().getLoss();
-    return TrashLoss{loss.getTimeNs(), loss.getSession(), loss.getPid()};
-  });
+  };
+  TrashLoss found{};
+  const auto read = [&found](schema::TrashPage::Reader reply) {
+    const auto loss = reply.getLoss();
+    found = {loss.getTimeNs(), loss.getSession(), loss.getPid()};
+  };
+  CO_TRY(co_await askForPage(session_, gate_, std::move(caller), ask, read));
+  co_return found;
 }
 
 // The caches need no update, because the MDS recalls this mount's leases too.
