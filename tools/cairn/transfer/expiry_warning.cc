@@ -61,7 +61,7 @@ Task<Result<void>> warnOfExpiry(Site& site, Directory top, const std::vector<Ent
   if (count > kNamedDirectories)
     std::cerr << "cairn: and " << count - kNamedDirectories << " more\n";
   if (count != 0)
-    std::cerr << "cairn: a rule of expiry lies above these trees; if a directory in them was "
+    std::cerr << "cairn: an expiry rule lies above these trees; if a directory in them was "
                  "exempt, exempt it again with: cairn expire set DIR --after never\n";
   co_return {};
 }

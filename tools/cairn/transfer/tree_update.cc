@@ -342,7 +342,9 @@ Task<Result<void>> rollBackTree(Ledger& ledger, Snapshot snapshot) {
                                       "files cannot return in place; use: cairn snapshot clone");
   auto touched = co_await restoreTree(ledger, snapshot);
   CO_TRY(touched);
-  (void)co_await warnOfExpiry(ledger.site, ledger.dir, *touched);  // the rollback itself is done
+  if (auto checked = co_await warnOfExpiry(ledger.site, ledger.dir, *touched); !checked)
+    std::cerr << "cairn: the rollback is done, but the check for expiry rules failed: "
+              << checked.error().message << "; see: cairn expire status\n";
   co_return {};
 }
 
