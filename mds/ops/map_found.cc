@@ -4,7 +4,7 @@
 //   - OSDs and the member lists of groups come from the newer map.
 //   - Pools are the union of both maps. A pool created since is added, because its chunks are on
 //     the OSDs. A pool removed since stays, because restored files use it; reading them fails.
-//     If a newer pool has its name, it gets another one.
+//     If a newer pool has taken its name, the removed pool is renamed.
 //   - Chunk ids and session ids pass those of a start or restore that the newer map reveals.
 //   - Sessions that this metadata does not know are fenced: their mounts may still write.
 //   - Client keys are the union of both maps. A key that either map has revoked is revoked.

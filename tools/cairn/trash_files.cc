@@ -284,7 +284,7 @@ int64_t firstRemovalNs(const Entry& e, const Selection& s) {
 // Fails if the trash had purged a part of the removals that `restored` undoes at or below `path`.
 Result<void> checkComplete(const std::string& path, const std::vector<Removed>& restored,
                            const Selection& s) {
-  // A server may have removed files here for weeks, and a pid is used again.
+  // Older losses belong to another removal: a gateway is one process for weeks, and pids repeat.
   constexpr std::chrono::nanoseconds kLongestPause = std::chrono::minutes(1);
   constexpr size_t kShown = 10;
   auto losses = lossesBelow(path);

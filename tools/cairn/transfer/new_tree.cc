@@ -64,7 +64,7 @@ Task<Result<void>> makeTree(Site& site, Destination to, FillTree fill, Duration 
     co_return fail(Errc::kExists, name + " beside " + quotedName(to.path) +
                                       " is not private to this user; remove it");
   auto lock = co_await lockFile(site, stage->ino, kStageLock, to.path, patience);
-  if (!lock && lock.error().outOfSpace())  // only an empty stage goes
+  if (!lock && lock.error().outOfSpace())  // rmdir keeps a stage that holds data
     (void)co_await site.fs.rmdir(to.parent, name, client::ownCaller());
   CO_TRY(lock);
   const Stage locked{site, {to.path, stage->ino}};

@@ -56,6 +56,7 @@ struct Snapshot {
   bool locked = false;     // it cannot be removed at present
 
   // True if a restore of the metadata has brought it back. Its data may have changed.
+  // mds/ops/snapshot_revived.cc gives it this name.
   [[nodiscard]] bool revived() const {
     return name.starts_with("removed." + std::to_string(number) + ".");
   }

@@ -271,7 +271,8 @@ Task<Outcome<std::string>> History::pushMarker(Conditions conditions) {
   Version marker = retired.impliedMarker();
   if (!versioning_.enabled()) marker.id = kNullVersion;
   CO_TRY(co_await finish(hide(marker, retired)));
-  // In a full bucket the marker stays implied, and an implied marker's id is never "null".
+  // In a full bucket the marker stays implied, and an implied marker's id is never "null". The
+  // deletion is durable, so a failed load() must not fail it.
   if (!versioning_.enabled() && co_await load() && !versions_.empty() &&
       versions_.front().implied())
     co_return versions_.front().id;
