@@ -380,9 +380,10 @@ with Cluster("quota", replicas=2) as c:
     as_others = (users_within_one_directory, a_rollback_names_the_quota, a_confined_key_sees_only_its_own_directory,
                  a_user_is_limited_on_all_mounts, a_group_and_a_default,
                  users_see_only_their_own_usage) if os.geteuid() == 0 else ()
+    # The last part fills the pool for a moment. The MDS would then purge the trash that other parts need.
     for part in (writers_share_the_limit, every_way_to_grow, open_files_learn_of_a_quota, grace_period,
-                 preallocated_space_is_kept, slack_returns_after_a_recall, recount_survives_a_kill,
-                 each_subdirectory, *as_others, bad_input):
+                 slack_returns_after_a_recall, recount_survives_a_kill, each_subdirectory, *as_others, bad_input,
+                 preallocated_space_is_kept):
         say(part.__name__.replace("_", " "))
         part()
     sh(["umount", other])
