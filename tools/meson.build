@@ -36,7 +36,7 @@ cairn_sources += files('cairn/snapshot_schedule.cc', 'cairn/snapshot_transfer.cc
 work_sources += files('cairn/transfer/applier.cc', 'cairn/transfer/commands.cc', 'cairn/transfer/file_changes.cc',
   'cairn/transfer/checkpoints.cc', 'cairn/transfer/flag_changes.cc', 'cairn/transfer/resume_point.cc',
   'cairn/transfer/quota_plan.cc', 'cairn/transfer/spool.cc', 'cairn/transfer/stage.cc',
-  'cairn/transfer/expiry_warning.cc',
+  'cairn/transfer/dir_settings.cc',
   'cairn/transfer/ledger.cc', 'cairn/transfer/new_tree.cc', 'cairn/transfer/site.cc', 'cairn/transfer/stream.cc',
   'cairn/transfer/stream_io.cc', 'cairn/transfer/tree_changes.cc', 'cairn/transfer/tree_update.cc')
 cairn_sources += files('cairn/volume_transfer.cc')

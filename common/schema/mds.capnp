@@ -71,6 +71,7 @@ struct MdsRequest {
     load @66 :AnyPointer;           # from administrators: LoadRequest (load.capnp) -> load
     readOnlyDirs @67 :UInt64;       # from administrators: one page of those with a higher inode number -> readOnlyDirs
     wormDirs @68 :UInt64;           # likewise -> wormDirs
+    settingsOf @69 :SettingsOf;     # from administrators -> dirSettings
   }
   caller @39 :Caller;       # of a change, for the audit trail
   snapshotsFrom @41 :UInt64;  # snapshots: asks for one page, starting at this snapshot number; 0: all in one reply
@@ -609,6 +610,23 @@ struct SnapshotSchedule {
   setLock @5 :Bool;         # false: the stored `lockSec` stays
 }
 
+struct SettingsOf {
+  dir @0 :UInt64;           # a live inode number. A removed directory has its last settings while a snapshot sees it.
+  skip @1 :UInt32;          # the number of settings in the previous pages
+}
+
+struct DirSetting {
+  # The arguments of the request that gives this setting to a directory, without the directory's number.
+  union {
+    quota @0 :QuotaSet;
+    trash @1 :TrashSet;
+    expiry @2 :ExpirySet;
+    tier @3 :AnyPointer;    # TierSet (tiering.capnp): a rule or a pin
+    auditWatch @4 :Void;
+    readOnly @5 :Void;
+  }
+}
+
 struct SnapshotLock {
   dir @0 :UInt64;           # these three as in SnapshotCreate
   name @1 :Data;
@@ -848,6 +866,7 @@ struct MdsReply {
     load @55 :AnyPointer;         # LoadPage (load.capnp)
     readOnlyDirs @56 :List(ReadOnlyDir);  # ascending; empty after the last page
     wormDirs @57 :List(WormDir);          # likewise
+    dirSettings @58 :List(DirSetting);    # empty after the last page
   }
   takesOpens @45 :Bool;       # reclaim: on this connection, the MDS accepts MdsRequest.opened
   shared @47 :Bool;           # lease: the reply grants a shared lease, and Attr.lease is `none`

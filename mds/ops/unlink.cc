@@ -8,6 +8,7 @@
 #include "mds/ops/parents.h"
 #include "mds/ops/xattrs.h"
 #include "mds/readonly/records.h"
+#include "mds/state/dir_settings.h"
 #include "mds/tiering/ops.h"
 #include "mds/trash/entries.h"
 #include "mds/worm/records.h"
@@ -40,6 +41,13 @@ Result<void> freeXattrs(OpContext& ctx, Inode& inode, size_t& budget) {
   budget -= names->size();
   ctx.touch(inode);
   return {};
+}
+
+Result<void> preserveSettings(OpContext& ctx, const Inode& dir) {
+  constexpr uint32_t kSinceRules = 35;
+  const uint64_t newest = ctx.snapshotOf(dir.ino);
+  if (newest == 0 || ctx.command().getRules() < kSinceRules) return {};
+  return keepLastSettings(ctx.state(), ctx.versions(), dir.ino, newest);
 }
 
 }  // namespace
@@ -83,6 +91,7 @@ Result<void> dropName(OpContext& ctx, Inode& dir, std::string_view name, Inode& 
   if (victim.nlink == 1 && !victim.linkDirs.empty())
     return setOnlyParent(ctx, victim, victim.linkDirs.front());
   if (victim.nlink != 0) return {};
+  if (victim.isDirectory()) TRY(preserveSettings(ctx, victim));
   if (ctx.quotas().isScope(victim.ino)) ctx.owners().removeAll(victim.ino);
   if (ctx.quotas().hasQuota(victim.ino)) ctx.quotas().remove(victim);
   const bool kept = keep && !victim.isRegular() && ctx.state().sessions.contains(ctx.session());

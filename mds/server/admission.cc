@@ -507,6 +507,7 @@ Result<void> admit(MdsRequest::Reader request, Role role) {
     case MdsRequest::EXPIRY_LIST:
     case MdsRequest::READ_ONLY_DIRS:
     case MdsRequest::WORM_DIRS:
+    case MdsRequest::SETTINGS_OF:
     case MdsRequest::TRASH_BINS:
     case MdsRequest::SNAPSHOTS:
     case MdsRequest::SNAPSHOT_SCHEDULES:

@@ -227,6 +227,8 @@ std::string_view operationName(MdsRequest::Reader request) {
       return "quota_return";
     case MdsRequest::TRASH_LIST:
       return "trash_list";
+    case MdsRequest::SETTINGS_OF:
+      return "settings_of";
     case MdsRequest::WORM_DIRS:
       return "worm_dirs";
     case MdsRequest::READ_ONLY_DIRS:

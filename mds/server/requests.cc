@@ -136,6 +136,11 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
       co_return listTrashBins(state_, InodeId{request.getTrashBins()});
     case MdsRequest::READ_ONLY_DIRS:
       co_return readOnly_.page(InodeId{request.getReadOnlyDirs()});
+    case MdsRequest::SETTINGS_OF: {
+      OutMessage out;
+      CO_TRY(state_.settingsOf(request.getSettingsOf(), out.body<schema::MdsReply>()));
+      co_return out;
+    }
     case MdsRequest::CONFIG:
       co_return settings_.report(OsdId(request.getConfig()), options_.id, log_->group());
     case MdsRequest::DISKS:

@@ -217,6 +217,7 @@ KeyRole roleNeeded(schema::MdsRequest::Reader request) {
       return KeyRole::MOUNT;
     case Kind::LOAD:
     case Kind::PLAN:
+    case Kind::SETTINGS_OF:
     case Kind::CHUNK_LIST:
     case Kind::FILES_IN_USE:
     case Kind::REMOVE_LEAKED:

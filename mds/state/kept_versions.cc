@@ -32,6 +32,16 @@ void KeptVersions::keepChunk(InodeId ino, uint32_t index, const ChunkRecord& rec
   keep(keys::chunk(ino, index), last, encodeChunk(record));
 }
 
+Result<void> KeptVersions::keepOrReplace(std::string_view key, uint64_t last, std::string value) {
+  auto existing = state_.txn.get(keys::version(key, last));
+  TRY(existing);
+  if (*existing)  // it is listed already
+    state_.txn.put(keys::version(key, last), std::move(value));
+  else
+    keep(key, last, std::move(value));
+  return {};
+}
+
 void KeptVersions::finish() {
   const LogIndex index(state_.counters.applied.value + 1);
   for (const auto& [last, versions] : kept_)
@@ -67,6 +77,8 @@ Result<void> KeptVersions::giveUp(const std::string& version, uint64_t number, P
       since = xattr->since;
       break;
     }
+    case keys::kLastSettings:
+      return *older != 0 ? keepOrReplace(key, *older, std::move(**value)) : Result<void>{};
     default: {
       auto chunk = decodeChunk(key, **value);
       TRY(chunk);

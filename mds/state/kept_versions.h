@@ -21,6 +21,8 @@ class KeptVersions {
   void keepXattr(InodeId ino, std::string_view name, uint64_t last);
   // Saves `record` as a version that is kept for snapshot `last`. Requires: `record` has no spare.
   void keepChunk(InodeId ino, uint32_t index, const ChunkRecord& record, uint64_t last);
+  // Saves `value` as the version of `key` for snapshot `last`. That version may exist already.
+  Result<void> keepOrReplace(std::string_view key, uint64_t last, std::string value);
 
   struct Purged {
     std::vector<ChunkRecord> freed;  // chunks that no snapshot sees any more

@@ -261,6 +261,9 @@ std::string schedule(InodeId dir) {
 std::string snapshot(uint64_t number) {
   return Key(kVersion).sub('s').u64(number).take();
 }
+std::string lastSettings(InodeId dir) {
+  return Key(kLastSettings).u64(dir.value).take();
+}
 // A zero byte ends the name, so that the versions of two names never interleave.
 std::string versions(std::string_view key) {
   const char kind = key[0];

@@ -22,7 +22,8 @@ namespace keys {
 inline constexpr char kInode = 'I', kDentry = 'D', kChunk = 'C', kXattr = 'X', kOrphan = 'O',
                       kGarbage = 'G', kSession = 'S', kReply = 'R', kMap = 'M', kPoolUse = 'U',
                       kCounters = 'N', kVersion = 'V', kDentriesEnd = 'E', kQuota = 'Q',
-                      kTrash = 'T', kExpiry = 'Y', kHistory = 'H', kReadOnly = 'W', kWorm = 'K';
+                      kTrash = 'T', kExpiry = 'Y', kHistory = 'H', kReadOnly = 'W', kWorm = 'K',
+                      kLastSettings = 'Z';
 
 std::string inode(InodeId ino);
 std::string dentry(InodeId parent, uint64_t cookie, std::string_view name);
@@ -104,8 +105,10 @@ std::string parentsFilled();
 std::string snapshot(uint64_t number);
 std::string snapshots();  // prefix
 std::string schedule(InodeId dir);
-std::string schedules();                     // prefix
-std::string versions(std::string_view key);  // prefix; for inode, dentry, xattr and chunk keys
+std::string schedules();                // prefix
+std::string lastSettings(InodeId dir);  // no such record exists, only versions (dir_settings.h)
+// A prefix. `key` is that of an inode, a dentry, an xattr or a chunk, or lastSettings().
+std::string versions(std::string_view key);
 std::string version(std::string_view key, uint64_t last);
 std::string versionsKept(uint64_t last);  // prefix
 std::string versionsKept(uint64_t last, LogIndex by);

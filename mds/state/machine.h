@@ -65,6 +65,8 @@ class Machine final : public StateMachine {
   ExpiryRules expiry() override;
   WormRecords worm() override;
   ReadOnlyRecords readOnly() override;
+  Result<void> settingsOf(schema::SettingsOf::Reader request,
+                          schema::MdsReply::Builder reply) override;
   Result<StoredSettings> settings() override { return loadSettings(state_.txn); }
   AuditTrail& trail() override { return state_.trail; }
   QuotaTable& quotas() override { return state_.quotas; }

@@ -3,6 +3,7 @@
 
 #include "mds/expiry/rules.h"
 #include "mds/readonly/records.h"
+#include "mds/state/dir_settings.h"
 #include "mds/state/keys.h"
 #include "mds/state/machine.h"
 #include "mds/state/versions.h"
@@ -218,6 +219,11 @@ Result<std::vector<Orphan>> Machine::orphans(InodeId after, size_t limit) {
     out.push_back({it->first, it->second, state_.condemned.contains(it->first)});
   }
   return out;
+}
+
+Result<void> Machine::settingsOf(schema::SettingsOf::Reader request,
+                                 schema::MdsReply::Builder reply) {
+  return listSettings(state_, request, reply);
 }
 
 ReadOnlyRecords Machine::readOnly() {

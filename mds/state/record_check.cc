@@ -6,6 +6,7 @@
 #include "mds/quota/owner_table.h"
 #include "mds/quota/table.h"
 #include "mds/settings/stored.h"
+#include "mds/state/dir_settings.h"
 #include "mds/state/keys.h"
 #include "mds/state/records.h"
 #include "mds/tiering/records.h"
@@ -98,6 +99,8 @@ Result<void> checkRecord(std::string_view key, std::string_view value) {
       return outcome(decodeNumber(key, value));
     case keys::kReadOnly:
       return outcome(decodeNumber(key, value));
+    case keys::kLastSettings:
+      return checkLastSettings(key, value);
     case keys::kHistory:
       return outcome(decodeHistoryEvent(key, value));
     case keys::kTiering:

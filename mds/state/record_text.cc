@@ -128,9 +128,9 @@ Result<std::string> lineOf(std::string_view key, const Result<Record>& record) {
   return out.str();
 }
 
-// Vi, Vd, Vx or Vc, an inode, and the number of a snapshot.
+// Vi, Vd, Vx, Vc or Vz, an inode, and the number of a snapshot.
 bool isOldVersion(std::string_view key) {
-  return key.size() >= 18 && key[0] == keys::kVersion && std::string_view("idxc").contains(key[1]);
+  return key.size() >= 18 && key[0] == keys::kVersion && std::string_view("idxcz").contains(key[1]);
 }
 
 }  // namespace

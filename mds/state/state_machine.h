@@ -55,7 +55,7 @@ class AuditTrail;
 // of an MDS group refuse each other if their versions differ, and apply() refuses a command of a
 // higher version. A new release must not change the result of an existing command, because it
 // replays older releases' commands: after a crash, to catch up with a group, and in a restore.
-inline constexpr uint32_t kCommandRules = 34;
+inline constexpr uint32_t kCommandRules = 35;
 
 struct Dentry {
   std::string name;
@@ -305,6 +305,9 @@ class StateMachine {
   virtual WormRecords worm() = 0;
   // For queries only (mds/readonly/records.h).
   virtual ReadOnlyRecords readOnly() = 0;
+  // See mds/state/dir_settings.h.
+  virtual Result<void> settingsOf(schema::SettingsOf::Reader request,
+                                  schema::MdsReply::Builder reply) = 0;
   // The values of `cairn config set`, sorted by name.
   virtual Result<StoredSettings> settings() = 0;
 

@@ -11,6 +11,7 @@
 #include "mds/expiry/rules.h"
 #include "mds/history/records.h"
 #include "mds/quota/verify.h"
+#include "mds/state/dir_settings.h"
 #include "mds/state/keys.h"
 #include "mds/state/machine.h"
 #include "mds/tiering/records.h"
@@ -231,6 +232,9 @@ class Verifier {
         break;
       case 'x':
         with(decodeXattr(keys::versioned(key), value), [](XattrRecord&) {});
+        break;
+      case 'z':
+        if (auto valid = checkLastSettings(key, value); !valid) say(valid.error().message);
         break;
       case 'c':
         with(decodeChunk(keys::versioned(key), value), [&](ChunkRecord c) {

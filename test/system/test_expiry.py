@@ -75,17 +75,6 @@ def ways_back() -> None:
         equal((far / name).read_bytes(), b"data")
 
 
-def a_rollback_warns_of_a_lost_exemption() -> None:
-    bash(c.mount, "mkdir -p rolled/{kept,free}/sub && mkdir rolled/.snap/s")
-    rolled = Path(c.mount, "rolled")
-    c.cairn("expire", "set", str(rolled), "--after", "30d")
-    c.cairn("expire", "set", str(rolled / "kept"), "--after", "never")
-    for removed, warns in (("kept/sub", False), ("free", True)):
-        bash(c.mount, f"rm -r rolled/{removed}")
-        told = bash(c.mount, f"{CAIRN} snapshot rollback rolled s 2>&1")
-        check(("anew: rolled/free\n" in told) == warns and "/sub" not in told, told)
-
-
 def a_restore_starts_a_new_period() -> None:
     check("From now on" in c.cairn("expire", "set", str(top), "--after", "30d", "--now"), "the rule applies at once")
     c.admin("mds", "dump", f"{c.root}/dump")
@@ -101,7 +90,6 @@ if os.geteuid() != 0:
 need("chattr")
 with Cluster("expiry", osds=2, replicas=2, osd_size="512MiB") as c, another_mount(c, "other") as other:
     top, far = Path(c.mount, "scratch"), Path(other, "scratch")
-    for part in (prepare, refusals, previews, removal, ways_back, a_rollback_warns_of_a_lost_exemption,
-                 a_restore_starts_a_new_period):
+    for part in (prepare, refusals, previews, removal, ways_back, a_restore_starts_a_new_period):
         say(part.__name__)
         part()

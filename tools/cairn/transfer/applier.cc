@@ -10,6 +10,7 @@
 #include "common/base/snapshot_inodes.h"
 #include "tools/cairn/cluster_view.h"
 #include "tools/cairn/snapshot_list.h"
+#include "tools/cairn/transfer/dir_settings.h"
 #include "tools/cairn/transfer/flag_changes.h"
 #include "tools/cairn/transfer/quota_plan.h"
 
@@ -25,11 +26,13 @@ std::unexpected<Error> writtenMeanwhile() {
 
 class Applier {
  public:
-  Applier(Site& site, Directory top, Applied& applied, FlagRules rules, InodeId before)
+  Applier(Site& site, Directory top, Applied& applied, FlagRules rules, InodeId before,
+          SettingsRestorer* settings)
       : site_(site),
         top_(std::move(top)),
         before_(before),
         applied_(applied),
+        settings_(settings),
         flags_(site, std::move(rules), applied) {}
 
   Task<Result<void>> run(StepSource source) {
@@ -221,7 +224,7 @@ class Applier {
       case Step::kDetach:
         return detach(step, dir.ino);
       case Step::kRemove:
-        return remove(dir.ino, step.name);
+        return remove(step, dir.ino);
       case Step::kAttach:
         return attach(step, dir.ino);
       case Step::kMake:
@@ -297,11 +300,12 @@ class Applier {
                    "the machine");
   }
 
-  Task<Result<void>> remove(InodeId dir, std::string name) {
-    auto attr = co_await checkRemovable(dir, name);  // the check in put() may be minutes old
+  Task<Result<void>> remove(const Step& step, InodeId dir) {
+    auto attr = co_await checkRemovable(dir, step.name);  // the check in put() may be minutes old
     CO_TRY(attr);
     if (S_ISDIR(attr->mode) || attr->nlink == 1) applied_.flags.erase(attr->ino);
-    co_return co_await removeEntry(site_, dir, name);
+    if (settings_ && S_ISDIR(attr->mode)) settings_->noteRemoved({pathOf(step), attr->ino});
+    co_return co_await removeEntry(site_, dir, step.name);
   }
 
   Task<Result<void>> detach(const Step& step, InodeId dir) {
@@ -359,9 +363,16 @@ class Applier {
     CO_TRY(made);
     node.attr = *made;
     node.unfinished = true;
-    if (!otherPool) co_return {};
-    node.attr.pool = step.pool;
-    co_return co_await choosePool(site_, made->ino, step.pool);
+    if (otherPool) {
+      node.attr.pool = step.pool;
+      CO_TRY(co_await choosePool(site_, made->ino, step.pool));
+    }
+    if (!settings_ || !S_ISDIR(node.type)) co_return {};
+    CO_TRY(co_await settings_->restore({pathOf(step), made->ino}, InodeId(step.node)));
+    made = co_await fs_.getattr(made->ino);  // a tiering rule sets the pool
+    CO_TRY(made);
+    node.attr = *made;
+    co_return {};
   }
 
   Task<Result<void>> changeInode(const Step& step, Node& node) {
@@ -492,6 +503,7 @@ class Applier {
   const Directory top_;
   const InodeId before_;
   Applied& applied_;
+  SettingsRestorer* const settings_;  // may be null
   FlagChanges flags_;
   std::optional<QuotaPlan> plan_;  // from the first kExpect until makeRoom()
   bool topAdmitted_ = false;
@@ -514,8 +526,8 @@ class Applier {
 }  // namespace
 
 Task<Result<void>> applySteps(Site& site, Directory top, StepSource source, Applied& applied,
-                              FlagRules rules, InodeId before) {
-  co_return co_await Applier(site, std::move(top), applied, std::move(rules), before)
+                              FlagRules rules, InodeId before, SettingsRestorer* settings) {
+  co_return co_await Applier(site, std::move(top), applied, std::move(rules), before, settings)
       .run(std::move(source));
 }
 

@@ -10,6 +10,8 @@
 
 namespace cairn::tools::transfer {
 
+class SettingsRestorer;
+
 // The attributes that reveal a write to a file, even if the writer has restored the mtime.
 struct WriteMarks {
   // `attr` is a client::Attr or a DiffEntry.
@@ -59,11 +61,13 @@ struct FlagRules {
 // Applies the steps of `source` to `top`. The changes are durable when the call returns. After an
 // error, the tree may be partly changed.
 // `before` is a snapshot that shows `top` before the first step. Leave it unset for a new tree.
+// A rollback passes `settings`; the nodes of its steps are the snapshot's live inode numbers.
 // Errors: kBusy if a step affects a file that another program has locked or changed;
 // kPermission if it affects a protected file, and `rules` do not allow lifting the flag;
 // kQuota before the first change, if kExpect steps announce a result that does not fit.
 Task<Result<void>> applySteps(Site& site, Directory top, StepSource source, Applied& applied,
-                              FlagRules rules = {}, InodeId before = {});
+                              FlagRules rules = {}, InodeId before = {},
+                              SettingsRestorer* settings = nullptr);
 
 // Fails with kBusy if `live` has another mode, owner or extended attribute than `original`.
 // A missing extended attribute is accepted, because a write drops capabilities.

@@ -9,7 +9,7 @@
 #include "common/base/text.h"
 #include "common/config/config.h"
 #include "tools/cairn/transfer/applier.h"
-#include "tools/cairn/transfer/expiry_warning.h"
+#include "tools/cairn/transfer/dir_settings.h"
 #include "tools/cairn/transfer/spool.h"
 #include "tools/cairn/transfer/tree_changes.h"
 
@@ -199,9 +199,11 @@ Task<Result<Touched>> restoreTree(Ledger& ledger, const Snapshot& snapshot) {
   auto present = co_await keepPresent(ledger);
   CO_TRY(present);
   Applied applied;
+  SettingsRestorer settings(site);
   auto done = co_await applySteps(
       site, ledger.dir, treeChanges(site, present->top, snapshot.top, Reach::kSameCluster), applied,
-      std::move(rules), present->top);
+      std::move(rules), present->top, &settings);
+  if (done) done = co_await settings.finish();
   if (!done && !applied.began) {
     if (co_await dropSnapshot(site, ledger.dir.ino, present->name))
       std::cerr << "cairn: nothing was rolled back, so that snapshot is removed again\n";
@@ -210,6 +212,7 @@ Task<Result<Touched>> restoreTree(Ledger& ledger, const Snapshot& snapshot) {
   if (!done) co_return fail(halfDone(ledger.dir, done.error()));
   auto touched = co_await touchedSince(site, snapshot, ledger.dir.ino);
   CO_TRY(touched);
+  settings.report(ledger.dir, *touched);
   done = co_await checkResult(ledger, *present, ledger.dir.ino, applied);
   if (!done) co_return fail(halfDone(ledger.dir, done.error()));
   CO_TRY(co_await ledger.set(Ledger::kRestored, digestOf(snapshot, driftIn(*touched))));
@@ -340,11 +343,7 @@ Task<Result<void>> rollBackTree(Ledger& ledger, Snapshot snapshot) {
       co_return fail(Errc::kBusy, quotedName(ledger.dir.path + "/" + pair.after->path) +
                                       " got a confined key after this snapshot, so its earlier "
                                       "files cannot return in place; use: cairn snapshot clone");
-  auto touched = co_await restoreTree(ledger, snapshot);
-  CO_TRY(touched);
-  if (auto checked = co_await warnOfExpiry(ledger.site, ledger.dir, *touched); !checked)
-    std::cerr << "cairn: the rollback is done, but the check for expiry rules failed: "
-              << checked.error().message << "; see: cairn expire status\n";
+  CO_TRY(co_await restoreTree(ledger, snapshot));
   co_return {};
 }
 

@@ -346,6 +346,17 @@ Answer Mds::releaseOrphan(InodeId ino, uint64_t session) {
   });
 }
 
+Answer Mds::settingsOf(InodeId dir, uint32_t skip) {
+  constexpr unsigned kWordsOfOneSegment = 32768;
+  capnp::MallocMessageBuilder request, reply(kWordsOfOneSegment);
+  auto args = request.initRoot<schema::SettingsOf>();
+  args.setDir(dir.value);
+  args.setSkip(skip);
+  REQUIRE(machine_->settingsOf(args, reply.initRoot<schema::MdsReply>()).has_value());
+  const auto bytes = reply.getSegmentsForOutput()[0].asChars();
+  return Answer({.detail = {}, .reply = {bytes.begin(), bytes.end()}});
+}
+
 Answer Mds::createPool(std::string_view name, uint16_t replicas,
                        const std::function<void(schema::PoolCreate::Builder)>& more) {
   return run([&](auto m) {

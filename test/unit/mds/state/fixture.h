@@ -146,6 +146,7 @@ class Mds {
   std::vector<Chunk> chunks(InodeId ino);
   std::vector<Garbage> garbage();
   std::vector<Orphan> orphans();
+  Answer settingsOf(InodeId dir, uint32_t skip = 0);
   // All stored records as text, except the counters, which even a failed command changes.
   std::string records();
 

@@ -44,7 +44,8 @@ class World {
     if (what < 22) return make();
     if (what < 45) return write();
     if (what < 52) return cut();
-    if (what < 60) return attributes();
+    if (what < 57) return attributes();
+    if (what < 60) return setRule();
     if (what < 70) return remove();
     if (what < 79) return rename();
     if (what < 86) return link();
@@ -65,6 +66,7 @@ class World {
       REQUIRE(named.value().ino == root);
     }
     if (exact_) checkNothingElseIsFrozen();
+    if (exact_) checkRules();
   }
 
   // Reads the changes since one snapshot in tiny pages, and purges between the pages.
@@ -171,6 +173,16 @@ class World {
         return contained_.contains({s.number, file});
       };
       if (std::ranges::none_of(snapshots, contains)) REQUIRE_FALSE(mds_->holdsFrozen(file).value());
+    }
+  }
+
+  // A directory that a snapshot sees has its last rule, even if it is removed.
+  void checkRules() {
+    for (const auto& [number, ino] : contained_) {
+      if (!copies_.contains(number) || !rules_.contains(ino)) continue;
+      const Answer settings = mds_.settingsOf(ino);
+      REQUIRE(settings.reply().getDirSettings().size() == 1);
+      REQUIRE(settings.reply().getDirSettings()[0].getExpiry().getAfterSec() == rules_.at(ino));
     }
   }
 
@@ -311,6 +323,17 @@ class World {
           c.setSize((index + 1) * kChunkSize - random_.below(100));
         },
         by);
+  }
+
+  void setRule() {
+    collect();
+    const InodeId dir = any(dirs_);
+    if (dir == kRootInode) return;
+    rules_[dir] = static_cast<uint32_t>(random_.below(1000));
+    run([&](auto m) {
+      m.initExpirySet().setDir(dir.value);
+      m.getExpirySet().setAfterSec(rules_[dir]);
+    });
   }
 
   void cut() {
@@ -475,6 +498,7 @@ class World {
   std::map<uint64_t, std::string> copies_;            // the expected contents of each snapshot
   std::map<uint64_t, uint64_t> content_;              // of chunks
   std::set<std::pair<uint64_t, InodeId>> contained_;  // the inodes of each snapshot
+  std::map<InodeId, uint32_t> rules_;                 // the period of each directory's last rule
   bool exact_ = true;                                 // all files have always known their parents
   std::vector<InodeId> dirs_, files_;
   std::vector<std::pair<InodeId, Dentry>> entries_;

@@ -1,0 +1,148 @@
+#include "tools/cairn/transfer/dir_settings.h"
+
+#include <iostream>
+
+#include "common/base/text.h"
+#include "common/tiering/rule.h"
+
+namespace cairn::tools::transfer {
+namespace {
+
+using schema::DirSetting;
+
+constexpr size_t kNamedDirectories = 10;
+
+std::string kindOf(DirSetting::Reader setting) {
+  switch (setting.which()) {
+    case DirSetting::QUOTA:
+      return "quota";
+    case DirSetting::TRASH:
+      return "trash setting";
+    case DirSetting::EXPIRY:
+      return "expiry rule";
+    case DirSetting::TIER:
+      return setting.getTier().getAs<schema::TierSet>().isPin() ? "pin" : "tiering rule";
+    case DirSetting::AUDIT_WATCH:
+      return "audit watch";
+    case DirSetting::READ_ONLY:
+      return "read-only";
+  }
+  return "unknown setting";
+}
+
+void writeRequest(DirSetting::Reader setting, InodeId dir, schema::MdsRequest::Builder out) {
+  if (setting.isTier()) {
+    auto request = out.initTier().initAs<schema::TierRequest>();
+    request.setSet(setting.getTier().getAs<schema::TierSet>());
+    return request.getSet().setIno(dir.value);
+  }
+  auto m = out.initMutate();
+  switch (setting.which()) {
+    case DirSetting::QUOTA:
+      m.setQuotaSet(setting.getQuota());
+      return m.getQuotaSet().setDir(dir.value);
+    case DirSetting::TRASH:
+      m.setTrashSet(setting.getTrash());
+      return m.getTrashSet().setDir(dir.value);
+    case DirSetting::EXPIRY:
+      m.setExpirySet(setting.getExpiry());
+      return m.getExpirySet().setDir(dir.value);
+    default:
+      m.initAudit().setWatch(true);
+      return m.getAudit().setIno(dir.value);
+  }
+}
+
+bool isEndedPin(DirSetting::Reader setting, WallNs now) {
+  if (!setting.isTier()) return false;
+  const auto set = setting.getTier().getAs<schema::TierSet>();
+  return set.isPin() && !tiering::Pin::read(set.getPin()).holdsAt(now);
+}
+
+// True if a repeated rollback would fail in the same way, for example because a pool is gone.
+bool isRefusal(const Error& error) {
+  return error.code == Errc::kInvalid || error.code == Errc::kNotFound ||
+         error.code == Errc::kNoSpace || error.code == Errc::kTooManyLinks ||
+         error.code == Errc::kCorrupt || error.code == Errc::kNotSupported;
+}
+
+}  // namespace
+
+Task<Result<void>> SettingsRestorer::restore(Directory made, InodeId original) {
+  CO_TRY(co_await copy(original, made.ino));
+  const auto replaced = removed_.find(made.path);
+  if (replaced == removed_.end()) co_return {};
+  co_return co_await copy(replaced->second, made.ino);
+}
+
+Task<Result<void>> SettingsRestorer::copy(InodeId from, InodeId to) {
+  for (uint32_t skip = 0; !mdsTooOld_;) {
+    auto reply = co_await site_.mds.ask([&](schema::MdsRequest::Builder b) {
+      b.initSettingsOf().setDir(from.value);
+      b.getSettingsOf().setSkip(skip);
+    });
+    if (!reply) {
+      if (!isRefusal(reply.error())) CO_TRY(reply);
+      mdsTooOld_ = reply.error().code == Errc::kNotSupported;
+      if (!mdsTooOld_) outcomes_[to].refusals.emplace("settings", reply.error());
+      break;
+    }
+    const auto page = reply->body<schema::MdsReply>().getDirSettings();
+    if (page.size() == 0) break;
+    skip += page.size();
+    for (auto setting : page) CO_TRY(co_await apply(setting, to));
+  }
+  co_return {};
+}
+
+Task<Result<void>> SettingsRestorer::apply(DirSetting::Reader setting, InodeId to) {
+  if (isEndedPin(setting, site_.env.reactor.wallNow())) co_return {};
+  Result<void> done;
+  if (setting.which() > DirSetting::READ_ONLY) {
+    done = fail(Errc::kNotSupported, "this cairn is older than the metadata server");
+  } else if (setting.isReadOnly()) {
+    readOnly_.insert(to);
+  } else {
+    auto reply =
+        co_await site_.mds.ask([&](auto b) { writeRequest(setting, to, b); }, kRecallPatience);
+    if (!reply) done = fail(reply.error());
+  }
+  if (!done && !isRefusal(done.error())) co_return done;
+  Outcome& outcome = outcomes_[to];
+  if (done)
+    outcome.restored.insert(kindOf(setting));
+  else
+    outcome.refusals.emplace(kindOf(setting), done.error());
+  co_return {};
+}
+
+Task<Result<void>> SettingsRestorer::finish() {
+  for (InodeId dir : readOnly_)
+    CO_TRY(co_await site_.mds.ask(
+        [&](auto b) { b.initMutate().initReadonlySet().setDir(dir.value); }, kRecallPatience));
+  co_return {};
+}
+
+void SettingsRestorer::report(const Directory& top, const std::vector<EntryPair>& pairs) const {
+  std::map<std::string, const Outcome*> byPath;
+  for (const EntryPair& pair : pairs)
+    if (const auto found = outcomes_.find(pair.after->ino); found != outcomes_.end())
+      byPath[top.path + "/" + pair.after->path] = &found->second;
+  size_t restored = 0;
+  for (const auto& [path, outcome] : byPath) {
+    std::string kinds;
+    for (const std::string& kind : outcome->restored) kinds += (kinds.empty() ? "" : ", ") + kind;
+    if (!kinds.empty() && restored++ < kNamedDirectories)
+      std::cerr << "cairn: " << quotedName(path) << " has its settings again: " << kinds << "\n";
+    for (const auto& [kind, error] : outcome->refusals)
+      std::cerr << "cairn: " << quotedName(path) << " is back without its earlier " << kind << ": "
+                << (error.message.empty() ? error.text() : error.message) << "\n";
+  }
+  if (restored > kNamedDirectories)
+    std::cerr << "cairn: " << restored << " directories in all have their settings again\n";
+  if (mdsTooOld_)
+    std::cerr << "cairn: the metadata server is too old to keep the settings of removed "
+                 "directories; set their quotas and rules again\n";
+}
+
+}  // namespace cairn::tools::transfer

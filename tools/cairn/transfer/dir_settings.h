@@ -1,0 +1,42 @@
+// A rollback brings a removed directory back as a new inode. This class gives that inode the
+// settings of the old one: quotas, rules and so on (README.md).
+#pragma once
+
+#include <set>
+
+#include "tools/cairn/transfer/site.h"
+#include "tools/cairn/tree_diff.h"
+
+namespace cairn::tools::transfer {
+
+class SettingsRestorer {
+ public:
+  explicit SettingsRestorer(Site& site) : site_(site) {}
+
+  // Call for each directory that the rollback removes, before it makes the first one.
+  void noteRemoved(const Directory& dir) { removed_[dir.path] = dir.ino; }
+  // Call while `made` is still empty. `original` is the directory that it stands for, as a live
+  // inode number. A setting that the MDS refuses is no error; report() names it.
+  Task<Result<void>> restore(Directory made, InodeId original);
+  // Call after the last step.
+  Task<Result<void>> finish();
+  // Prints what was restored, and what was not. `pairs` has the new directories below `top`.
+  void report(const Directory& top, const std::vector<EntryPair>& pairs) const;
+
+ private:
+  struct Outcome {
+    std::set<std::string> restored;         // kinds of settings
+    std::map<std::string, Error> refusals;  // by kind
+  };
+
+  Task<Result<void>> copy(InodeId from, InodeId to);
+  Task<Result<void>> apply(schema::DirSetting::Reader setting, InodeId to);
+
+  Site& site_;
+  std::map<std::string, InodeId> removed_;  // by path
+  std::map<InodeId, Outcome> outcomes_;
+  std::set<InodeId> readOnly_;  // set last, because a read-only tree takes no expiry rule
+  bool mdsTooOld_ = false;
+};
+
+}  // namespace cairn::tools::transfer
