@@ -5,8 +5,10 @@
 #include "common/base/text.h"
 #include "common/cluster/capacity.h"
 #include "common/logging/log.h"
+#include "common/mirror/ledger_names.h"
 #include "common/reactor/pulse.h"
 #include "mds/ops/context.h"
+#include "mds/ops/limits.h"
 #include "mds/ops/snapshot_create.h"
 #include "mds/server/admission.h"
 #include "mds/server/parent_fill.h"
@@ -105,6 +107,21 @@ Task<Result<void>> Server::stopWriters(Leases::Freeze& freeze, std::string outco
   co_return {};
 }
 
+// True if a receive has partly changed `dir`, or a directory above it. Any mount can write a ledger.
+// So only a read-only directory counts: a note cannot stop the snapshots of a tree that mounts change.
+bool Server::isHalfReceived(InodeId dir) {
+  const auto ledgers = state_.lookup(kRootInode, kLedgers);
+  if (!ledgers || !readOnly_.covers(dir)) return false;
+  for (uint32_t depth = 0; depth < ops::kMaxDepth && dir != kRootInode; ++depth) {
+    const auto ledger = state_.lookup(ledgers->ino, ledgerName(dir));
+    if (ledger && state_.getxattr(ledger->ino, xattrOfNote(kUnfinishedNote))) return true;
+    const auto inode = state_.inode(dir);
+    if (!inode) break;
+    dir = inode->parent;
+  }
+  return false;
+}
+
 // The snapshot contains every write made before the request arrived. Before the command is ordered,
 // clients have written back and returned their write leases, and expired clients are fenced at
 // every OSD. If write B began after write A completed and B is in the snapshot, so is A. Returns
@@ -124,6 +141,7 @@ Task<Result<uint64_t>> Server::takeSnapshot(Wanted wanted, Caller& caller,
     return ino == dir || state_.maybeBelow(ino, *source).value_or(true);
   });
   CO_TRY(co_await stopWriters(freeze, "no snapshot was taken"));
+  if (wanted.scheduled && isHalfReceived(dir)) co_return fail(Errc::kWouldBlock);
 
   if (name.empty()) name = nameAt(env_.reactor.wallNow());
   Draft draft(64 + (name.size() + wanted.file.size()) / 8 + 2 * request.getAnswered().size() +
@@ -378,6 +396,7 @@ Task<void> Server::keepSchedules() {
         if (!run.problem.empty()) ++failing;
         continue;
       }
+      if (isHalfReceived(dir)) continue;  // takeSnapshot() checks again, but stops the receiver
       scheduleAttempt_.emplace(dir, env_.reactor.now());
       auto done = co_await keepSchedule(dir);
       scheduleAttempt_.reset();
@@ -386,6 +405,7 @@ Task<void> Server::keepSchedules() {
         run = {.takenNs = now, .notBefore = {}, .problem = {}};
         continue;
       }
+      if (done.error().code == Errc::kWouldBlock) continue;
       run.notBefore = env_.reactor.now() + kAfterFailure;
       const std::string path =
           failing++ < kPathsFound ? PathFinder(state_).of(dir).value_or("") : "";

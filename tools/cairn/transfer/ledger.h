@@ -2,6 +2,7 @@
 // is stored outside of the directory, so that the directory stays an exact copy.
 #pragma once
 
+#include "common/mirror/ledger_names.h"
 #include "tools/cairn/transfer/site.h"
 
 namespace cairn::tools::transfer {
@@ -9,7 +10,7 @@ namespace cairn::tools::transfer {
 class Ledger {
  public:
   using Work = std::function<Task<Result<void>>(Ledger&)>;
-  static constexpr const char* kUnfinished = "unfinished";
+  static constexpr const char* kUnfinished = kUnfinishedNote;
   static constexpr const char* kRestored = "restored";
   static constexpr const char* kPartial = "partial";
 
