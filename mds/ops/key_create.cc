@@ -37,7 +37,7 @@ Result<void> makeRealm(OpContext& ctx, InodeId ino) {
   if (dir.size != 0 || dir.trashEntries != 0 || ctx.state().snapshots.shownOf(ino))
     return fail(Errc::kNotEmpty,
                 "the directory has files, snapshots or entries in the trash; name a new directory, "
-                "and move the files there afterwards");
+                "and then fill it with mv, or with `cairn snapshot clone` if it has views");
   // A restore keeps later keys, and can give the number of their directory to another one.
   for (const auto& [id, key] : ctx.cluster().map.keys.all)
     if (key.realm == ino && !isRevokedForGood(key) && !key.isOfUser())

@@ -82,9 +82,17 @@ def a_refused_setting_is_named() -> None:
     check("lab/run/data has its settings again: quota\n" in told, told)
 
 
+def a_key_that_lost_its_directory_is_named() -> None:
+    shell("mkdir -p teams/red")
+    c.admin("key", "create", "red", f"{c.root}/red.key", "--dir", "/teams/red")
+    told = shell("touch teams/red/f; mkdir teams/.snap/s; rm -r teams/red; cairn snapshot rollback teams s")
+    check("teams/red is a new directory, so the key red does not reach it" in told, told)
+
+
 with Cluster("rollback_settings", osds=1, replicas=1, osd_size="512MiB") as c:
     c.admin("pool", "create", "slow", "--replicas", "1", "--groups", "2")
     for part in (each_kind_returns, later_changes_outlast_a_second_rollback,
-                 undoing_a_rollback_protects_a_directory_again, a_refused_setting_is_named):
+                 undoing_a_rollback_protects_a_directory_again, a_refused_setting_is_named,
+                 a_key_that_lost_its_directory_is_named):
         say(part.__name__)
         part()

@@ -3,7 +3,9 @@
 #include <iostream>
 
 #include "common/base/text.h"
+#include "common/cluster/key_terms.h"
 #include "common/tiering/rule.h"
+#include "tools/cairn/cluster_view.h"
 
 namespace cairn::tools::transfer {
 namespace {
@@ -69,9 +71,11 @@ bool isRefusal(const Error& error) {
 }  // namespace
 
 Task<Result<void>> SettingsRestorer::restore(Directory made, InodeId original) {
+  made_[original] = made.ino;
   CO_TRY(co_await copy(original, made.ino));
   const auto replaced = removed_.find(made.path);
   if (replaced == removed_.end()) co_return {};
+  made_[replaced->second] = made.ino;
   co_return co_await copy(replaced->second, made.ino);
 }
 
@@ -120,6 +124,13 @@ Task<Result<void>> SettingsRestorer::finish() {
   for (InodeId dir : readOnly_)
     CO_TRY(co_await site_.mds.ask(
         [&](auto b) { b.initMutate().initReadonlySet().setDir(dir.value); }, kRecallPatience));
+  if (made_.empty()) co_return {};
+  auto status = co_await site_.mds.ask([](auto b) { b.setStatus(); });
+  CO_TRY(status);
+  const ClusterView view = ClusterView::read(status->body<schema::MdsReply>().getStatus());
+  for (const auto& [id, key] : view.map.keys.all)
+    if (made_.contains(key.realm) && !isRevokedForGood(key))
+      outcomes_[made_.at(key.realm)].lostKeys.push_back(key.name);
   co_return {};
 }
 
@@ -137,6 +148,9 @@ void SettingsRestorer::report(const Directory& top, const std::vector<EntryPair>
     for (const auto& [kind, error] : outcome->refusals)
       std::cerr << "cairn: " << quotedName(path) << " is back without its earlier " << kind << ": "
                 << (error.message.empty() ? error.text() : error.message) << "\n";
+    for (const std::string& key : outcome->lostKeys)
+      std::cerr << "cairn: " << quotedName(path) << " is a new directory, so the key " << key
+                << " does not reach it; see ROLLBACK in cairn-send(7)\n";
   }
   if (restored > kNamedDirectories)
     std::cerr << "cairn: " << restored << " directories in all have their settings again\n";

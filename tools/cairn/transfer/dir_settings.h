@@ -18,7 +18,7 @@ class SettingsRestorer {
   // Call while `made` is still empty. `original` is the directory that it stands for, as a live
   // inode number. A setting that the MDS refuses is no error; report() names it.
   Task<Result<void>> restore(Directory made, InodeId original);
-  // Call after the last step.
+  // Call after the last step. Also finds the keys that were confined to an original directory.
   Task<Result<void>> finish();
   // Prints what was restored, and what was not. `pairs` has the new directories below `top`.
   void report(const Directory& top, const std::vector<EntryPair>& pairs) const;
@@ -27,6 +27,7 @@ class SettingsRestorer {
   struct Outcome {
     std::set<std::string> restored;         // kinds of settings
     std::map<std::string, Error> refusals;  // by kind
+    std::vector<std::string> lostKeys;
   };
 
   Task<Result<void>> copy(InodeId from, InodeId to);
@@ -34,6 +35,7 @@ class SettingsRestorer {
 
   Site& site_;
   std::map<std::string, InodeId> removed_;  // by path
+  std::map<InodeId, InodeId> made_;         // by their originals
   std::map<InodeId, Outcome> outcomes_;
   std::set<InodeId> readOnly_;  // set last, because a read-only tree takes no expiry rule
   bool mdsTooOld_ = false;
