@@ -107,10 +107,13 @@ def views() -> None:
         check(sh(f"cat far/copy/.snap/{name}/keys/k") == name, "the key differs")
     check("copy/keys" in far.admin("view", "ls"), "the view is not listed")
     snapshot("clone src@a src/keys/clone", fails="lies in a view")
-    snapshot("rollback src a", fails="move the view out")
-    os.rename("src/keys", "keys")
-    snapshot("rollback src a")
-    check(sh("cat src/keys/k keys/k") == "ab", "the view is not rolled back")
+    for top in ("src/keys", "src"):  # the mount has the later state in its cache
+        write("src/keys/later", b"x")
+        snapshot(f"rollback {top} a")
+        write("src/keys/new", b"c")
+        os.mkdir("src/.snap/c")
+        check(sh("cat src/keys/* src/.snap/c/keys/*") == "acac", "the view is not rolled back")
+        os.rmdir("src/.snap/c")
 
 
 def refusals() -> None:

@@ -47,8 +47,8 @@ class TreeComparison {
 
   // If `stored` is given, the comparison enters views and fills it as pairEntries() describes.
   TreeComparison(MdsConnection& mds, const DiffScope& scope,
-                 std::vector<EntryPair>* stored = nullptr)
-      : mds_(mds), scope_(scope), stored_(stored) {}
+                 std::vector<EntryPair>* stored = nullptr, std::set<InodeId> emptied = {})
+      : mds_(mds), scope_(scope), stored_(stored), emptied_(std::move(emptied)) {}
 
   Task<Result<void>> addTops(InodeId before, InodeId after, std::string name) {
     for (auto [side, dir] : {std::pair(kBefore, before), {kAfter, after}}) {
@@ -63,7 +63,7 @@ class TreeComparison {
 
   void add(Side side, DiffEntry entry) {
     // A directory has only one name, so its number identifies it.
-    const Key key{liveOf(entry.ino), S_ISDIR(entry.mode) ? DiffEntry::Place() : entry.place};
+    const Key key{identityOf(entry), S_ISDIR(entry.mode) ? DiffEntry::Place() : entry.place};
     if (auto other = waiting_[side == kBefore ? kAfter : kBefore].extract(key)) {
       auto& pair = pairs_.emplace_back(std::move(entry), std::move(other.mapped()));
       if (side == kAfter) std::swap(pair.first, pair.second);
@@ -99,6 +99,12 @@ class TreeComparison {
   using Kind = TreeChange::Kind;
   using Xattrs = std::map<std::string, std::string>;
 
+  // A replaced entry gets a number that no inode has, so that it finds no counterpart.
+  static InodeId identityOf(const DiffEntry& entry) {
+    constexpr uint64_t kReplacedBit = uint64_t{1} << (kViewShift - 1);
+    return InodeId(liveOf(entry.ino).value | (entry.replaced ? kReplacedBit : 0));
+  }
+
   // The live tree may change during the comparison.
   static bool vanished(const DiffEntry& entry, const Result<InMessage>& reply) {
     if (reply || inSnapshot(entry.ino)) return false;
@@ -129,8 +135,9 @@ class TreeComparison {
         cookie = e.getCookie();
         const std::string name = nameText(e.getName());
         if (name == "." || name == "..") continue;
-        DiffEntry entry({liveOf(dir.ino), name}, prefix + name, e.getAttr());
-        entry.belowView = dir.isView || dir.belowView;
+        DiffEntry entry({identityOf(dir), name}, prefix + name, e.getAttr());
+        entry.outerView = dir.outerView || !dir.isView ? dir.outerView : liveOf(dir.ino);
+        entry.replaced = side == kBefore && (dir.replaced || emptied_.contains(liveOf(dir.ino)));
         add(side, std::move(entry));
       }
       if (page.getEnd()) co_return {};
@@ -231,12 +238,16 @@ class TreeComparison {
 
   void store(EntryPair pair) {
     const DiffEntry &a = *pair.before, &b = *pair.after;
-    pair.differs |= a.place != b.place || a.mtimeNs != b.mtimeNs || a.size != b.size;
+    pair.differs |= a.place != b.place || a.mtimeNs != b.mtimeNs || a.size != b.size ||
+                    emptied_.contains(liveOf(a.ino));
     if (pair.touched() || S_ISDIR(b.mode) || b.nlink > 1) stored_->push_back(std::move(pair));
   }
 
   void storeUnpaired() {
-    for (auto& [key, entry] : waiting_[kBefore]) stored_->push_back({std::move(entry), {}});
+    for (auto& [key, entry] : waiting_[kBefore]) {
+      if (entry.replaced) entry.ino = key.first;
+      stored_->push_back({std::move(entry), {}});
+    }
     for (auto& [key, entry] : waiting_[kAfter]) stored_->push_back({{}, std::move(entry)});
   }
 
@@ -260,6 +271,7 @@ class TreeComparison {
   MdsConnection& mds_;
   const DiffScope& scope_;
   std::vector<EntryPair>* const stored_;
+  const std::set<InodeId> emptied_;
   std::array<std::map<Key, DiffEntry>, 2> waiting_;
   std::set<std::tuple<int, Side, InodeId>> singleDirs_;  // waiting directories, in listing order
   std::array<std::set<InodeId>, 2> listed_;
@@ -297,16 +309,17 @@ DiffEntry::DiffEntry(Place at, std::string shown, schema::Attr::Reader attr)
       protection{attr.getProtection()},
       hasXattrs(!attr.getBare()),
       isView(attr.getView()),
-      isRealmTop(attr.getRealmTop()) {}
+      isRealmTop(attr.getRealmTop()),
+      writeOnce(attr.getWriteOnce()) {}
 
-Task<Result<std::vector<EntryPair>>> pairEntries(MdsConnection& mds, InodeId before,
-                                                 InodeId after) {
+Task<Result<std::vector<EntryPair>>> pairEntries(MdsConnection& mds, InodeId before, InodeId after,
+                                                 std::set<InodeId> emptied) {
   Result<DiffScope> scope;
   if (before) scope = co_await askDiffScope(mds, before, after);
   CO_TRY(scope);
   for (;; scope->reset()) {
     std::vector<EntryPair> pairs;
-    TreeComparison comparison(mds, *scope, &pairs);
+    TreeComparison comparison(mds, *scope, &pairs, emptied);
     CO_TRY(co_await comparison.addTops(before, after, "."));
     CO_TRY(co_await comparison.run());
     if (!*scope || !mayLackLinks(pairs)) co_return pairs;

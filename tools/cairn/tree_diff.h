@@ -3,6 +3,8 @@
 // identify a file across renames.
 #pragma once
 
+#include <set>
+
 #include "common/base/protection.h"
 #include "tools/cairn/command.h"
 
@@ -46,7 +48,8 @@ struct DiffEntry {
   uint64_t size;  // of a directory: its number of entries
   uint64_t rdev, dataVersion;
   Protection protection;
-  bool hasXattrs, isView, isRealmTop, belowView = false;
+  InodeId outerView;  // the outermost view above the entry, as a live inode; unset: none
+  bool hasXattrs, isView, isRealmTop, writeOnce, replaced = false;
 };
 
 // A name of one inode in both states. An added name has no `before`. A removed name has no `after`.
@@ -60,12 +63,20 @@ struct EntryPair {
     return differs || before->ctimeNs != after->ctimeNs ||
            before->dataVersion != after->dataVersion;
   }
+  // True if the flags of chattr(1) differ. The seal of a write-once file does not count: the MDS
+  // sets it by itself, and no transfer can lift it. Requires: the pair has both states.
+  [[nodiscard]] bool flagsDiffer() const {
+    return before->protection.flags != after->protection.flags && !after->writeOnce;
+  }
 };
 
 // Like compareTrees(), but for copying: it compares the files in which a view is stored, and treats
 // an unset `before` as an empty tree. The result has each name for which touched() is true, and the
 // directories above that name. It also has all names (hard links) of each added file. The result
 // may have further names, and is not sorted.
-Task<Result<std::vector<EntryPair>>> pairEntries(MdsConnection& mds, InodeId before, InodeId after);
+// All entries below the directories in `emptied` are *replaced*: they appear as removed and as
+// added. The inode number of such a removed entry is only a label.
+Task<Result<std::vector<EntryPair>>> pairEntries(MdsConnection& mds, InodeId before, InodeId after,
+                                                 std::set<InodeId> emptied = {});
 
 }  // namespace cairn::tools

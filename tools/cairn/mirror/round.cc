@@ -195,7 +195,7 @@ class SourceRound {
     CO_TRY(base);
     auto change = co_await transfer::findChange(ledger_, *base);
     CO_TRY(change);
-    co_return change->path.empty();
+    co_return change->path.empty() && !change->seals;
   }
 
   // True if another target has a newer snapshot. A failover needs it even if no file differs.

@@ -75,9 +75,11 @@ class TreeEmitter {
   // differs. A stream includes such an inode, because the copy may lack the flags.
   void spareProtected(const std::vector<EntryPair>& pairs) {
     for (const EntryPair& pair : pairs)
-      if (pair.before && pair.before->protection.any()) spared_.insert(liveOf(pair.before->ino));
-    for (const auto& [before, after, differs] : pairs) {
-      if (!differs && before->protection.flags == after->protection.flags) continue;
+      if (pair.before && (pair.before->protection.any() || pair.before->writeOnce))
+        spared_.insert(liveOf(pair.before->ino));
+    for (const EntryPair& pair : pairs) {
+      if (!pair.differs && !pair.flagsDiffer()) continue;
+      const auto &before = pair.before, &after = pair.after;
       const bool sameName = before && after && before->place == after->place;
       for (const auto* entry : {&before, &after}) {
         if (*entry) spared_.erase(liveOf((*entry)->ino));
@@ -315,11 +317,26 @@ class TreeEmitter {
   std::optional<Error> fileError_;  // the first one
 };
 
+// Mounts cache the state of a view, and rely on its log never going back. So a rollback does not
+// change the files of a view in place: it removes all of them, and makes them anew.
+Task<Result<std::vector<EntryPair>>> rollbackEntries(MdsConnection& mds, InodeId before,
+                                                     InodeId after) {
+  auto pairs = co_await pairEntries(mds, before, after);
+  CO_TRY(pairs);
+  std::set<InodeId> views;
+  for (const EntryPair& pair : *pairs)
+    if (pair.differs && pair.before && pair.before->outerView) views.insert(pair.before->outerView);
+  if (views.empty()) co_return pairs;
+  pairs->clear();
+  co_return co_await pairEntries(mds, before, after, std::move(views));
+}
+
 Task<Result<void>> emitTreeChanges(Site& site, InodeId before, InodeId after, Reach reach,
                                    std::optional<ResumePoint> resume, Coverage* coverage,
                                    StepSink sink) {
   Coverage unused;
-  auto pairs = co_await copiedEntries(site.mds, before, after);
+  const bool rollsBack = before && reach == Reach::kSameCluster;
+  auto pairs = co_await (rollsBack ? rollbackEntries : copiedEntries)(site.mds, before, after);
   Result<void> done;
   if (pairs)
     done = co_await TreeEmitter(site, after, reach, std::move(sink), coverage ? *coverage : unused)

@@ -30,9 +30,7 @@ Task<Result<Touched>> touchedSince(Site& site, const Snapshot& since, InodeId st
 }
 
 Drift driftIn(Touched pairs) {
-  std::erase_if(pairs, [](const EntryPair& p) {
-    return !p.differs && p.before->protection.flags == p.after->protection.flags;
-  });
+  std::erase_if(pairs, [](const EntryPair& p) { return !p.differs && !p.flagsDiffer(); });
   return pairs;
 }
 
@@ -130,33 +128,61 @@ bool isOwnChange(const EntryPair& pair, const Applied& applied) {
   return pair.before && pair.before->place != now.place && statOf(*pair.before) == statOf(now);
 }
 
-// Call when a receive has run out of space, or has met the border of a realm. If the directory has
-// only the receive's own changes, the next rollback need not keep them. Otherwise each new attempt
-// would add a snapshot.
-Task<Result<void>> notePartial(Ledger& ledger, const Snapshot& base, const Applied& applied) {
+// True if each further attempt stops in the same way, until an administrator acts.
+bool persists(const Error& error) {
+  return error.outOfSpace() || error.code == Errc::kCrossDevice;
+}
+
+// Call when steps have stopped halfway; `start` shows the directory before them. Returns the digest
+// of the drift from `base`, or an empty string if another program has changed the directory too.
+Task<Result<std::string>> digestOfOwnChanges(Ledger& ledger, const Snapshot& base,
+                                             const Snapshot& start, const Applied& applied) {
+  // This comes first, so that a change between the two comparisons is not in the digest.
   auto drift = co_await driftOf(ledger.site, base, ledger.dir.ino);
   CO_TRY(drift);
+  const std::string digest = digestOf(base, *drift);
+  if (start.number != base.number) drift = co_await driftOf(ledger.site, start, ledger.dir.ino);
+  CO_TRY(drift);
   for (const EntryPair& pair : *drift) {
-    if (!isOwnChange(pair, applied)) co_return {};
+    if (!isOwnChange(pair, applied)) co_return "";
     // Only kFinish changes attributes.
     if (pair.before && !applied.ctimesNs.contains(pair.after->ino))
       CO_TRY(co_await checkSameAttributes(ledger.site, pair.before->ino, pair.after->ino));
   }
-  co_return co_await ledger.set(Ledger::kPartial, digestOf(base, *drift));
+  co_return digest;
 }
 
-// Removes the snapshot `kept` if it holds exactly the state that notePartial() has seen.
-Task<Result<void>> dropIfPartial(Ledger& ledger, const Snapshot& base, const Snapshot& kept) {
+// Call when a receive has stopped with an error that persists. If the directory has only the
+// receive's own changes, the next rollback need not keep them. Otherwise each new attempt would add
+// a snapshot.
+Task<void> notePartial(Ledger& ledger, const Snapshot& base, const Applied& applied) {
+  auto digest = co_await digestOfOwnChanges(ledger, base, base, applied);
+  if (digest && !digest->empty()) (void)co_await ledger.set(Ledger::kPartial, *digest);
+}
+
+// Removes the snapshot `kept` if it holds exactly the state that notePartial() has seen. Returns
+// true if it did.
+Task<Result<bool>> dropIfPartial(Ledger& ledger, const Snapshot& base, const Snapshot& kept) {
   auto partial = co_await ledger.get(Ledger::kPartial);
   CO_TRY(partial);
-  if (partial->empty()) co_return {};
+  if (partial->empty()) co_return false;
   auto drift = co_await driftOf(ledger.site, base, kept.top);
   CO_TRY(drift);
-  if (*partial == digestOf(base, *drift)) {
+  const bool drops = *partial == digestOf(base, *drift);
+  if (drops) {
     CO_TRY(co_await dropSnapshot(ledger.site, ledger.dir.ino, kept.name));
     std::cerr << "cairn: that snapshot held only the failed receive, so it is removed again\n";
   }
-  co_return co_await ledger.set(Ledger::kPartial, "");
+  CO_TRY(co_await ledger.set(Ledger::kPartial, ""));
+  co_return drops;
+}
+
+// Like notePartial(), if the rollback of that receive has stopped too.
+Task<void> notePartialUndo(Ledger& ledger, const Snapshot& base, const Snapshot& kept,
+                           const Applied& applied) {
+  auto digest = co_await digestOfOwnChanges(ledger, base, kept, applied);
+  if (digest && !digest->empty() && (co_await dropIfPartial(ledger, base, kept)).value_or(false))
+    (void)co_await ledger.set(Ledger::kPartial, *digest);
 }
 
 // The root holds the ledgers, the stored streams and the list of views.
@@ -209,6 +235,8 @@ Task<Result<Touched>> restoreTree(Ledger& ledger, const Snapshot& snapshot) {
       std::cerr << "cairn: nothing was rolled back, so that snapshot is removed again\n";
     co_return fail(done.error());
   }
+  if (!done && persists(done.error()))
+    co_await notePartialUndo(ledger, snapshot, *present, applied);
   if (!done) co_return fail(halfDone(ledger.dir, done.error()));
   auto touched = co_await touchedSince(site, snapshot, ledger.dir.ino);
   CO_TRY(touched);
@@ -282,12 +310,11 @@ Task<Result<void>> applySaved(Ledger& ledger, const Snapshot& base, const Spool&
     CO_TRY(co_await ledger.markFinished());
     co_return done;
   }
-  if (!done && (done.error().outOfSpace() || done.error().code == Errc::kCrossDevice))
-    (void)co_await notePartial(ledger, base, applied);
+  if (!done && persists(done.error())) co_await notePartial(ledger, base, applied);
   if (done) done = co_await checkResult(ledger, base, ledger.dir.ino, applied);
   if (!done) co_return fail(halfDone(ledger.dir, done.error()));
   auto taken = co_await ledger.takeReceived(input.snapshot);
-  if (!taken && taken.error().outOfSpace()) (void)co_await notePartial(ledger, base, applied);
+  if (!taken && taken.error().outOfSpace()) co_await notePartial(ledger, base, applied);
   CO_TRY(taken);
   // A change may have come between the first check and the snapshot.
   done = co_await checkResult(ledger, base, taken->top, applied);
@@ -301,9 +328,15 @@ Task<Result<void>> applySaved(Ledger& ledger, const Snapshot& base, const Spool&
 }  // namespace
 
 Task<Result<Change>> findChange(Ledger& ledger, Snapshot snapshot) {
-  auto drift = co_await driftOf(ledger.site, snapshot, ledger.dir.ino);
-  CO_TRY(drift);
-  co_return co_await changeIn(ledger, snapshot, std::move(*drift));
+  auto touched = co_await touchedSince(ledger.site, snapshot, ledger.dir.ino);
+  CO_TRY(touched);
+  const bool seals = std::ranges::any_of(*touched, [](const EntryPair& p) {
+    return p.before && p.after->writeOnce &&
+           p.before->protection.flags != p.after->protection.flags;
+  });
+  auto change = co_await changeIn(ledger, snapshot, driftIn(std::move(*touched)));
+  if (change) change->seals = seals;
+  co_return change;
 }
 
 Task<Result<void>> restoreFlags(Ledger& ledger, Snapshot snapshot) {
@@ -329,14 +362,6 @@ Task<Result<void>> rollBackTree(Ledger& ledger, Snapshot snapshot) {
   auto unchanged = co_await isUnchanged(ledger, snapshot, *drift);
   CO_TRY(unchanged);
   if (*unchanged) co_return co_await ledger.markFinished();
-  // Mounts cache the state of a view, and rely on its log never going back.
-  for (const EntryPair& pair : *drift)
-    if (pair.before && pair.after->belowView)
-      co_return fail(Errc::kBusy,
-                     quotedName(ledger.dir.path + "/" + pair.after->path) +
-                         " has changed inside a view, which cannot go back in place; move the view "
-                         "out of the directory first (with its gateways stopped), or use: cairn "
-                         "snapshot clone");
   // The former files cannot move back into the realm, and its keys are not meant to see them.
   for (const EntryPair& pair : *drift)
     if (pair.after->isRealmTop && pair.before && !pair.before->isRealmTop && pair.before->size != 0)

@@ -15,6 +15,7 @@ inline constexpr const char* kKeptPrefix = "before-rollback-";
 struct Change {
   std::string path = {};        // of one changed entry; empty if there is none
   bool onlyLifted = false;      // protection flags were cleared, and nothing else has changed
+  bool seals = false;           // the seal of a write-once file differs; that is no change
   Result<void> noNewFlag = {};  // fails if an entry has a flag that it lacks in the snapshot
 
   [[nodiscard]] bool allowsReceive() const { return path.empty() || onlyLifted; }

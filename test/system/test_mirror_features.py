@@ -1,0 +1,92 @@
+#!/usr/bin/env python3
+"""A mirror together with views, write-once files, quotas and schedules. A quota stops a round halfway."""
+# The harness has no annotations.
+# mypy: allow-untyped-calls
+import contextlib
+import os
+
+from harness import CAIRN, check, eventually, need, say, sh
+from mirrors import mirror, quick_cluster, snapshots
+from view_tools import equal
+
+
+def begin(name: str, script: str) -> tuple[str, str]:
+    """Returns a source in which `script` has run, and its target."""
+    sides = name, name + "-copy"
+    os.mkdir(name)
+    sh(script, cwd=name)
+    mirror("set", *sides)
+    mirror("run", "--once", *sides)
+    return sides
+
+
+def stop_halfway(source: str, target: str) -> None:
+    c.cairn("quota", "set", f"{target}/z", "--size", "1MiB")
+    sh(f"head -c 2M /dev/urandom >{source}/z/big")
+    mirror("run", "--once", source, target, fails="partly changed")
+
+
+def a_view_that_was_read_survives_a_promotion() -> None:
+    source, target = begin("viewed", f"{CAIRN} view create kv keys; echo old >keys/k; mkdir z")
+    sh(f"echo new >{source}/keys/k")
+    stop_halfway(source, target)
+    equal(sh(f"cat {target}/keys/k"), "new\n")
+    mirror("promote", target)
+    sh(f"echo later >{target}/keys/l; mkdir {target}/.snap/s")
+    for top in (target, f"{target}/.snap/s"):
+        equal(sh("cat keys/k keys/l", cwd=top), "old\nlater\n")
+    mirror("demote", source)
+    mirror("resync", source)
+    mirror("set", target, source)
+    mirror("run", "--once", target, source)
+    equal(sh("cat keys/k keys/l", cwd=source), "old\nlater\n")
+
+
+def a_seal_is_sent_and_stops_no_failback() -> None:
+    source, target = begin("sealed", f"mkdir w; {CAIRN} worm set w --keep 1d; touch w/early w/late")
+    c.cairn("worm", "seal", f"{source}/w/early")
+    mirror("run", "--once", source, target)
+    check("Immutable" in sh(f"lsattr -l {target}/w/early"), "the copy has the flag")
+    mirror("promote", target)
+    c.cairn("worm", "seal", f"{source}/w/late")
+    sh(f"touch {source}/unsent {target}/new")
+    mirror("demote", source)
+    mirror("resync", source)
+    mirror("set", target, source)
+    mirror("run", "--once", target, source)
+    equal(sorted(os.listdir(source)), ["new", "w"])
+    check("Immutable" in sh(f"lsattr -l {source}/w/late"), "the seal stays")
+
+
+def a_schedule_waits_for_the_whole_round() -> None:
+    source, target = begin("scheduled", "mkdir z")
+    stop_halfway(source, target)
+    os.mkdir("witness")  # the MDS visits the schedules in the order of their inode numbers
+    for top in (target, f"{target}/z", "witness"):
+        c.cairn("snapshot", "schedule", top, "--every", "1d")
+    eventually(lambda: snapshots("witness"), "a scheduled snapshot")
+    equal(snapshots(f"{target}/z", "@"), [])
+    c.cairn("quota", "rm", f"{target}/z")
+    mirror("run", "--once", source, target)
+    eventually(lambda: snapshots(target, "@"), "the snapshot that has waited")
+    sh(f"cmp {source}/z/big {target}/.snap/{snapshots(target, '@')[0]}/z/big")
+
+
+def failing_rollbacks_leave_no_snapshots() -> None:
+    source, target = begin("stuck", "mkdir z; head -c 3M /dev/urandom >z/old")
+    os.remove(f"{source}/z/old")
+    stop_halfway(source, target)
+    for _ in range(2):
+        mirror("run", "--once", source, target, fails="z/old")
+    equal(snapshots(target, "before-rollback"), [])
+    sh(f"{CAIRN} readonly unset {target}; touch {target}/by-hand")
+    mirror("run", "--once", source, target, fails="z/old")
+    sh(f"test -e {target}/.snap/before-rollback-*/by-hand")
+
+
+need("lsattr")
+with quick_cluster("mirror_features") as c, contextlib.chdir(c.mount):
+    for part in (a_view_that_was_read_survives_a_promotion, a_seal_is_sent_and_stops_no_failback,
+                 a_schedule_waits_for_the_whole_round, failing_rollbacks_leave_no_snapshots):
+        say(part.__name__)
+        part()
