@@ -112,6 +112,8 @@ class Handle {
   WideWindow wide;
   bool followsRange = false;  // a read began at File::lastStop_
   Caller opener;
+  // The end of the last write with Writing::maybePart; see File::earlierError.
+  std::optional<uint64_t> partEnd;
   bool wrote = false;        // see File::noteWriter
   bool filledPages = false;  // the kernel has read into its page cache through this handle
   bool released = false;
@@ -366,6 +368,9 @@ class File : public std::enable_shared_from_this<File> {
   // Fails if the session in which the bytes were accepted has ended. The bytes must not be stored
   // in another session.
   [[nodiscard]] Result<void> stillIn(SessionId accepted) const;
+  // Fails a write with an error of the background flushes (ErrorSeq::atWrite). If the write
+  // `continues` the previous one, the handle's next write gets that error too.
+  Result<void> earlierError(Handle& handle, bool continues);
   // Records for the next commit that data was changed on the OSDs without being buffered. A failed
   // change is recorded too, because part of it may be stored.
   void changedThrough(const Result<void>& outcome, uint64_t end);

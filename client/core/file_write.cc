@@ -21,10 +21,11 @@ Result<void> checkEnd(uint64_t offset, uint64_t length) {
 }  // namespace
 
 Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Writing how) {
+  const bool continues =
+      how.maybePart && std::exchange(handle.partEnd, offset + data.size()) == offset;
   // Do not fail the write-back of a mapping with an earlier error: no application would see it, and
   // data stored after the loss would be lost too. msync(2) and close(2) also take this path.
-  if (!how.fromMapping)
-    if (auto e = errors_.atWrite(handle.seen)) co_return fail(std::move(*e));
+  if (!how.fromMapping) CO_TRY(earlierError(handle, continues));
   if (data.empty()) co_return Result<void>{};
   // The kernel may write back mapped pages through any open file, so ignore its flags.
   const int flags = how.fromMapping ? 0 : how.flags.value_or(handle.flags);
@@ -94,6 +95,8 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
   if (how.timeline && how.timeline != core_.timeline)
     co_return fail(Errc::kStale, "the metadata was restored; try again");
   CO_TRY(stillIn(accepted));
+  // Earlier writes may have been lost during the waits. This one would then follow a hole.
+  if (!how.fromMapping) CO_TRY(earlierError(handle, continues));
   // If the caller was killed during a wait, the write must not overwrite newer data.
   if (!how.fromMapping && co_await unwanted())
     co_return fail(Errc::kCanceled, "the calling process was killed");
@@ -120,7 +123,7 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
     // Flush data that was buffered while there was space, before newer writes use that space up.
     core_.onScarceRoom(target);
     co_await drain(0, UINT64_MAX);
-    if (auto e = errors_.atWrite(handle.seen)) co_return fail(std::move(*e));
+    CO_TRY(earlierError(handle, continues));
   }
   noteWriter(handle);
   if (through || scarce) {
@@ -153,6 +156,17 @@ void File::protectAppend(const Handle& handle, uint64_t offset, Bytes data) {
 void File::noteWriter(Handle& handle) {
   if (!std::exchange(handle.wrote, true) && handle.opener != Caller())
     writers_.push_back(handle.opener);
+}
+
+// If a later part of a write(2) fails, the program gets a short count, and writes the rest again.
+// That second attempt must fail too, or the program never sees the error.
+Result<void> File::earlierError(Handle& handle, bool continues) {
+  ErrorSeq::Seen seen = handle.seen;
+  auto error = errors_.atWrite(seen);
+  if (!error) return {};
+  handle.partEnd.reset();
+  if (!continues) handle.seen = seen;
+  return fail(std::move(*error));
 }
 
 Result<void> File::stillIn(SessionId accepted) const {

@@ -233,6 +233,7 @@ struct Reading {
 struct Writing {
   bool fromMapping = false;     // write-back of mapped pages: ignores O_APPEND
   bool intoPages = false;       // the bytes are also in kernel pages, locked until the reply
+  bool maybePart = false;       // the kernel may have split a write(2) into this request and others
   bool clearSuid = false;       // clear S_ISUID and S_ISGID if set
   bool dropCapability = false;  // remove security.capability if present
   // The open(2) flags for this write. They can differ from the handle's flags: fcntl(2) may have

@@ -169,6 +169,7 @@ void write(fuse_req_t r, fuse_ino_t ino, const char* data, size_t size, off_t of
                                             !Asker(r).mayHave(CAP_FSETID));
   const Writing how{.fromMapping = fromMapping,
                     .intoPages = intoPages,
+                    .maybePart = !fromMapping,
                     .clearSuid = clearSuid,
                     .dropCapability = !fromMapping,
                     .flags = info->flags};

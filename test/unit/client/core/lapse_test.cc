@@ -191,6 +191,27 @@ TEST_CASE("lapse: what comes from a mapping and is held up while its session is 
   CHECK(c.read(h, 0, 10) == "NEXT");
 }
 
+TEST_CASE("lapse: a write that waits while earlier ones are lost fails, and so does its retry") {
+  FakeCluster c(1, {.mds = {}, .flushAge = 1h});
+  auto h = c.create("f");
+  const auto write = [&](uint64_t offset) {
+    return c.fs->write(h, offset, c.bytes("text"), {.maybePart = true});
+  };
+  Silence silence(c);
+  REQUIRE(c.run(write(0)));
+  silence.cut();
+  auto waiting = started(c, write(4));
+  REQUIRE_FALSE(waiting->has_value());
+  c.mds.expire(c.mds.lastSession);
+  silence.heal();
+  REQUIRE(waiting->has_value());
+  CHECK_FALSE((*waiting)->has_value());
+  CHECK_FALSE(c.run(write(4)));  // the program may have seen only a short count
+  CHECK(c.run(c.fs->fsync(h)).error().code == Errc::kIo);
+  CHECK(c.mds.file("f").size == 0);
+  CHECK(c.run(write(0)));
+}
+
 TEST_CASE("lapse: a truncation does not begin, so what comes from mappings is not behind it") {
   FakeCluster c(1, {.mds = {}, .flushAge = 1h});
   auto h = c.create("f");
