@@ -20,8 +20,10 @@ Result<void> syncMount(const std::string& directory) {
                 directory +
                     " is served by an older release, which does not support cairn sync: mount it "
                     "again, or use fsync(2) on its files");
-  return fail(
-      errnoError(err, quotedName(directory) + ": not everything that was written is durable"));
+  Error error =
+      errnoError(err, quotedName(directory) + ": not everything that was written is durable");
+  if (err == EIO) error.message += "; the mount's log has the cause, and what to do";
+  return fail(std::move(error));
 }
 
 }  // namespace

@@ -104,7 +104,7 @@ Result<void> create(const ViewOptions& o) {
         return fail(Errc::kPermission,
                     dir +
                         ": not permitted; choose a directory that is not protected, write-once, "
-                        "or sticky and owned by another user");
+                        "or sticky and owned by another user, on a mount without a user key");
       if (err == EOPNOTSUPP)
         return fail(Errc::kNotSupported,
                     dir + ": this mount has no views of the kind " + o.kind +
@@ -126,6 +126,10 @@ Result<void> remove(const ViewOptions& o) {
   const std::string& dir = o.directory;
   struct stat st{};
   if (::stat(dir.c_str(), &st) != 0) return fail(errnoError(errno, quotedName(dir)));
+  if (::getxattr(dir.c_str(), kMark, nullptr, 0) < 0 && errno == EACCES)
+    return fail(Errc::kAccess, quotedName(dir) +
+                                   ": permission denied; run this as its owner, on a mount "
+                                   "without a user key");
   if (!isView(dir))
     return fail(Errc::kInvalid, dir + ": not a view; `cairn view ls` lists the views");
   // Such a mount would store kDeleteView as the view's kind.
