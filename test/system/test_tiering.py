@@ -80,7 +80,8 @@ def daemon_and_snapshot():
         before = fingerprint(top)
         c.admin("tier", "resume")
         eventually(lambda: used("ssd") == 0, "the daemon empties the fast pool")
-        check(4 * len(data) < used("hdd") < 5 * len(data), "the slow pool does not hold three files as 2+1")
+        # Each OSD reports its usage in its own heartbeat.
+        eventually(lambda: 4 * len(data) < used("hdd") < 5 * len(data), "the slow pool holds three files as 2+1")
         check(read_direct(old) == data, "a reader of the snapshot does not follow the move")
     same(before, fingerprint(top), "after the move")
     with open(f"{top}/young", "r+b") as f:
