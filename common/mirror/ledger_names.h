@@ -12,8 +12,8 @@ namespace cairn {
 inline constexpr const char* kLedgers = ".transfers";  // in the root of the filesystem
 // The notes about a named target of a mirror are in the file ledgerName() + kRouteInfix + NAME.
 inline constexpr const char* kRouteInfix = ".to.";
-// This note exists while a receive has changed the directory only in part.
-inline constexpr const char* kUnfinishedNote = "unfinished";
+// These notes exist while a receive, or a rollback, has changed the directory only in part.
+inline constexpr const char *kUnfinishedNote = "unfinished", *kRollingBackNote = "rolling-back";
 
 inline std::string ledgerName(InodeId dir) {
   return std::to_string(dir.value);

@@ -247,7 +247,7 @@ class Server final : public RpcHandler {
   Task<void> keepSchedules();
   Task<void> fillParents();
   Task<Result<void>> keepSchedule(InodeId dir);
-  bool isHalfReceived(InodeId dir);
+  bool isHalfChanged(InodeId dir);
   Task<Result<void>> pruneSnapshots(InodeId dir);
   std::vector<Snapshot> snapshotsOfSource(InodeId dir);  // if `dir` is zero, returns all snapshots
   // If `pageFrom` is not 0, the reply is one page that starts at this snapshot number
@@ -396,6 +396,7 @@ class Server final : public RpcHandler {
     WallNs takenNs = 0;   // the clock at the last success
     TimePoint notBefore;  // earliest retry after a failure
     std::string problem;  // for `cairn status`; empty unless the last attempt failed
+    std::optional<TimePoint> waitsSince;  // for a receive or a rollback
   };
   std::map<InodeId, ScheduleRun> scheduleRuns_;
   // The directory whose scheduled snapshot is being taken, and since when.

@@ -107,14 +107,16 @@ Task<Result<void>> Server::stopWriters(Leases::Freeze& freeze, std::string outco
   co_return {};
 }
 
-// True if a receive has partly changed `dir`, or a directory above it. Any mount can write a ledger.
-// So only a read-only directory counts: a note cannot stop the snapshots of a tree that mounts change.
-bool Server::isHalfReceived(InodeId dir) {
+// True if a receive or a rollback has partly changed `dir`, or a directory above it. Any mount can
+// write a ledger, and must not stop the snapshots of a tree that it changes. So only a read-only
+// directory counts.
+bool Server::isHalfChanged(InodeId dir) {
   const auto ledgers = state_.lookup(kRootInode, kLedgers);
   if (!ledgers || !readOnly_.covers(dir)) return false;
   for (uint32_t depth = 0; depth < ops::kMaxDepth && dir != kRootInode; ++depth) {
     const auto ledger = state_.lookup(ledgers->ino, ledgerName(dir));
-    if (ledger && state_.getxattr(ledger->ino, xattrOfNote(kUnfinishedNote))) return true;
+    for (const char* note : {kUnfinishedNote, kRollingBackNote})
+      if (ledger && state_.getxattr(ledger->ino, xattrOfNote(note))) return true;
     const auto inode = state_.inode(dir);
     if (!inode) break;
     dir = inode->parent;
@@ -141,7 +143,7 @@ Task<Result<uint64_t>> Server::takeSnapshot(Wanted wanted, Caller& caller,
     return ino == dir || state_.maybeBelow(ino, *source).value_or(true);
   });
   CO_TRY(co_await stopWriters(freeze, "no snapshot was taken"));
-  if (wanted.scheduled && isHalfReceived(dir)) co_return fail(Errc::kWouldBlock);
+  if (wanted.scheduled && isHalfChanged(dir)) co_return fail(Errc::kWouldBlock);
 
   if (name.empty()) name = nameAt(env_.reactor.wallNow());
   Draft draft(64 + (name.size() + wanted.file.size()) / 8 + 2 * request.getAnswered().size() +
@@ -374,13 +376,19 @@ Task<void> Server::fillParents() {
 // A snapshot is due at each multiple of its interval, in UTC: hourly ones on the hour. After an
 // outage only one is taken.
 Task<void> Server::keepSchedules() {
-  constexpr Duration kLook = 1s, kAfterFailure = 1min;
+  constexpr Duration kLook = 1s, kAfterFailure = 1min, kLongWait = 1h;
   // Finding a path lists directories, and status() shows only the first few failures.
   constexpr size_t kPathsFound = 5;
   while (!co_await stopped_.waitFor(kLook)) {
     const auto all = state_.schedules();
     std::erase_if(scheduleRuns_, [&](const auto& entry) { return !all.contains(entry.first); });
     size_t failing = 0;
+    const auto nameOfSchedule = [&](InodeId dir) {
+      const std::string path =
+          failing++ < kPathsFound ? PathFinder(state_).of(dir).value_or("") : "";
+      return "the snapshot schedule of " +
+             (path.empty() ? "inode " + std::to_string(dir.value) : quotedName(path));
+    };
     for (const auto& [dir, schedule] : all) {
       const int64_t every = int64_t{schedule.everySec} * 1'000'000'000;
       ScheduleRun& run = scheduleRuns_[dir];
@@ -396,22 +404,28 @@ Task<void> Server::keepSchedules() {
         if (!run.problem.empty()) ++failing;
         continue;
       }
-      if (isHalfReceived(dir)) continue;  // takeSnapshot() checks again, but stops the receiver
+      // takeSnapshot() checks this too, but only after it has paused the receiver.
+      if (isHalfChanged(dir)) {
+        if (!run.waitsSince) run.waitsSince = env_.reactor.now();
+        if (env_.reactor.now() - *run.waitsSince < kLongWait) continue;
+        run.notBefore = env_.reactor.now() + kAfterFailure;
+        run.problem = nameOfSchedule(dir) +
+                      " has waited over an hour for a receive or a rollback; if that was "
+                      "interrupted, repeat it";
+        continue;
+      }
       scheduleAttempt_.emplace(dir, env_.reactor.now());
       auto done = co_await keepSchedule(dir);
       scheduleAttempt_.reset();
       if (stopped_.isSet()) co_return;
       if (done) {
-        run = {.takenNs = now, .notBefore = {}, .problem = {}};
+        run = {.takenNs = now, .notBefore = {}, .problem = {}, .waitsSince = {}};
         continue;
       }
       if (done.error().code == Errc::kWouldBlock) continue;
       run.notBefore = env_.reactor.now() + kAfterFailure;
-      const std::string path =
-          failing++ < kPathsFound ? PathFinder(state_).of(dir).value_or("") : "";
-      run.problem = "the snapshot schedule of " +
-                    (path.empty() ? "inode " + std::to_string(dir.value) : quotedName(path)) +
-                    " fails, and tries again each minute: " + done.error().text();
+      run.problem =
+          nameOfSchedule(dir) + " fails, and tries again each minute: " + done.error().text();
       env_.log.warning("a scheduled snapshot was not taken",
                        {{"inode", dir.value}, {"reason", done.error().text()}});
       co_await yield(env_.reactor);  // an attempt can fail without suspending

@@ -42,6 +42,17 @@ def a_view_that_was_read_survives_a_promotion() -> None:
     equal(sh("cat keys/k keys/l", cwd=source), "old\nlater\n")
 
 
+def unchanged_documents_are_not_rolled_back() -> None:
+    source, target = begin("documents", f"{CAIRN} view create documents d; mkdir d/sub z; echo 1 >d/a.json")
+    sh(f"mkdir {target}/d/sub/.snap/s; echo 2 >{source}/d/b.json")
+    inode = os.stat(f"{target}/d/a.json").st_ino
+    stop_halfway(source, target)
+    equal(sh(f"cat {target}/d/*.json"), "1\n2\n")
+    mirror("promote", target)
+    equal(sh(f"echo 3 >{target}/d/c.json; cat {target}/d/*.json"), "1\n3\n")
+    equal(os.stat(f"{target}/d/a.json").st_ino, inode)
+
+
 def a_seal_is_sent_and_stops_no_failback() -> None:
     source, target = begin("sealed", f"mkdir w; {CAIRN} worm set w --keep 1d; touch w/early w/late")
     c.cairn("worm", "seal", f"{source}/w/early")
@@ -72,6 +83,17 @@ def a_schedule_waits_for_the_whole_round() -> None:
     sh(f"cmp {source}/z/big {target}/.snap/{snapshots(target, '@')[0]}/z/big")
 
 
+def a_schedule_waits_for_the_whole_rollback() -> None:
+    sh(f"mkdir -p rolled/z later && head -c 2M /dev/urandom >rolled/z/big && mkdir rolled/.snap/s && rm rolled/z/big &&"
+       f"{CAIRN} quota set rolled/z --size 1MiB && {CAIRN} readonly set rolled && ! {CAIRN} snapshot rollback rolled s")
+    for top in ("rolled", "later"):
+        c.cairn("snapshot", "schedule", top, "--every", "1d")
+    eventually(lambda: snapshots("later"), "a scheduled snapshot")
+    equal(snapshots("rolled", "@"), [])
+    sh(f"{CAIRN} quota rm rolled/z && {CAIRN} snapshot rollback rolled s")
+    eventually(lambda: snapshots("rolled", "@"), "the snapshot that has waited")
+
+
 def failing_rollbacks_leave_no_snapshots() -> None:
     source, target = begin("stuck", "mkdir z; head -c 3M /dev/urandom >z/old")
     os.remove(f"{source}/z/old")
@@ -86,7 +108,8 @@ def failing_rollbacks_leave_no_snapshots() -> None:
 
 need("lsattr")
 with quick_cluster("mirror_features") as c, contextlib.chdir(c.mount):
-    for part in (a_view_that_was_read_survives_a_promotion, a_seal_is_sent_and_stops_no_failback,
-                 a_schedule_waits_for_the_whole_round, failing_rollbacks_leave_no_snapshots):
+    for part in (a_view_that_was_read_survives_a_promotion, unchanged_documents_are_not_rolled_back,
+                 a_seal_is_sent_and_stops_no_failback, a_schedule_waits_for_the_whole_round,
+                 a_schedule_waits_for_the_whole_rollback, failing_rollbacks_leave_no_snapshots):
         say(part.__name__)
         part()

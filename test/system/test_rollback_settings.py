@@ -54,7 +54,8 @@ def each_kind_returns() -> None:
 def later_changes_outlast_a_second_rollback() -> None:
     shell("cairn quota set home/big --size 30MiB; cairn expire set home/plain --after never")
     before = settings()
-    shell("touch home/new; cairn snapshot rollback home s; test ! -e home/new")
+    told = shell("touch home/new; cairn snapshot rollback home s; test ! -e home/new")
+    check("home/plain has its settings again: expiry rule (of the directory that it replaces)\n" in told, told)
     equal(settings() ^ before, set())
 
 

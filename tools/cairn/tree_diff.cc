@@ -8,6 +8,7 @@
 #include <set>
 #include <sstream>
 
+#include "common/base/reserved_names.h"
 #include "common/base/snapshot_inodes.h"
 
 namespace cairn::tools {
@@ -47,8 +48,8 @@ class TreeComparison {
 
   // If `stored` is given, the comparison enters views and fills it as pairEntries() describes.
   TreeComparison(MdsConnection& mds, const DiffScope& scope,
-                 std::vector<EntryPair>* stored = nullptr, std::set<InodeId> emptied = {})
-      : mds_(mds), scope_(scope), stored_(stored), emptied_(std::move(emptied)) {}
+                 std::vector<EntryPair>* stored = nullptr, std::set<InodeId> renewed = {})
+      : mds_(mds), scope_(scope), stored_(stored), renewed_(std::move(renewed)) {}
 
   Task<Result<void>> addTops(InodeId before, InodeId after, std::string name) {
     for (auto [side, dir] : {std::pair(kBefore, before), {kAfter, after}}) {
@@ -136,8 +137,10 @@ class TreeComparison {
         const std::string name = nameText(e.getName());
         if (name == "." || name == "..") continue;
         DiffEntry entry({identityOf(dir), name}, prefix + name, e.getAttr());
-        entry.outerView = dir.outerView || !dir.isView ? dir.outerView : liveOf(dir.ino);
-        entry.replaced = side == kBefore && (dir.replaced || emptied_.contains(liveOf(dir.ino)));
+        entry.view = dir.isView ? liveOf(dir.ino) : dir.view;
+        entry.replaced =
+            side == kBefore &&
+            (dir.replaced || (name == kViewStateName && renewed_.contains(liveOf(dir.ino))));
         add(side, std::move(entry));
       }
       if (page.getEnd()) co_return {};
@@ -239,7 +242,7 @@ class TreeComparison {
   void store(EntryPair pair) {
     const DiffEntry &a = *pair.before, &b = *pair.after;
     pair.differs |= a.place != b.place || a.mtimeNs != b.mtimeNs || a.size != b.size ||
-                    emptied_.contains(liveOf(a.ino));
+                    renewed_.contains(liveOf(a.ino));
     if (pair.touched() || S_ISDIR(b.mode) || b.nlink > 1) stored_->push_back(std::move(pair));
   }
 
@@ -271,7 +274,7 @@ class TreeComparison {
   MdsConnection& mds_;
   const DiffScope& scope_;
   std::vector<EntryPair>* const stored_;
-  const std::set<InodeId> emptied_;
+  const std::set<InodeId> renewed_;
   std::array<std::map<Key, DiffEntry>, 2> waiting_;
   std::set<std::tuple<int, Side, InodeId>> singleDirs_;  // waiting directories, in listing order
   std::array<std::set<InodeId>, 2> listed_;
@@ -313,13 +316,13 @@ DiffEntry::DiffEntry(Place at, std::string shown, schema::Attr::Reader attr)
       writeOnce(attr.getWriteOnce()) {}
 
 Task<Result<std::vector<EntryPair>>> pairEntries(MdsConnection& mds, InodeId before, InodeId after,
-                                                 std::set<InodeId> emptied) {
+                                                 std::set<InodeId> renewed) {
   Result<DiffScope> scope;
   if (before) scope = co_await askDiffScope(mds, before, after);
   CO_TRY(scope);
   for (;; scope->reset()) {
     std::vector<EntryPair> pairs;
-    TreeComparison comparison(mds, *scope, &pairs, emptied);
+    TreeComparison comparison(mds, *scope, &pairs, renewed);
     CO_TRY(co_await comparison.addTops(before, after, "."));
     CO_TRY(co_await comparison.run());
     if (!*scope || !mayLackLinks(pairs)) co_return pairs;

@@ -48,8 +48,9 @@ struct DiffEntry {
   uint64_t size;  // of a directory: its number of entries
   uint64_t rdev, dataVersion;
   Protection protection;
-  InodeId outerView;  // the outermost view above the entry, as a live inode; unset: none
-  bool hasXattrs, isView, isRealmTop, writeOnce, replaced = false;
+  InodeId view;  // the nearest view above the entry, as a live inode; unset: none
+  bool hasXattrs, isView, isRealmTop, writeOnce;
+  bool replaced = false;  // see pairEntries()
 };
 
 // A name of one inode in both states. An added name has no `before`. A removed name has no `after`.
@@ -63,8 +64,8 @@ struct EntryPair {
     return differs || before->ctimeNs != after->ctimeNs ||
            before->dataVersion != after->dataVersion;
   }
-  // True if the flags of chattr(1) differ. The seal of a write-once file does not count: the MDS
-  // sets it by itself, and no transfer can lift it. Requires: the pair has both states.
+  // True if the flags of chattr(1) differ. Those of a write-once inode do not count: the MDS seals
+  // files by itself, and no transfer can change their flags. Requires: the pair has both states.
   [[nodiscard]] bool flagsDiffer() const {
     return before->protection.flags != after->protection.flags && !after->writeOnce;
   }
@@ -74,9 +75,9 @@ struct EntryPair {
 // an unset `before` as an empty tree. The result has each name for which touched() is true, and the
 // directories above that name. It also has all names (hard links) of each added file. The result
 // may have further names, and is not sorted.
-// All entries below the directories in `emptied` are *replaced*: they appear as removed and as
-// added. The inode number of such a removed entry is only a label.
+// The state directories of the views in `renewed` are *replaced*: they and their entries appear as
+// removed and as added. The inode number of such a removed entry is only a label.
 Task<Result<std::vector<EntryPair>>> pairEntries(MdsConnection& mds, InodeId before, InodeId after,
-                                                 std::set<InodeId> emptied = {});
+                                                 std::set<InodeId> renewed = {});
 
 }  // namespace cairn::tools

@@ -72,14 +72,14 @@ bool isRefusal(const Error& error) {
 
 Task<Result<void>> SettingsRestorer::restore(Directory made, InodeId original) {
   made_[original] = made.ino;
-  CO_TRY(co_await copy(original, made.ino));
+  CO_TRY(co_await copy(original, made.ino, Origin::kOriginal));
   const auto replaced = removed_.find(made.path);
   if (replaced == removed_.end()) co_return {};
   made_[replaced->second] = made.ino;
-  co_return co_await copy(replaced->second, made.ino);
+  co_return co_await copy(replaced->second, made.ino, Origin::kReplaced);
 }
 
-Task<Result<void>> SettingsRestorer::copy(InodeId from, InodeId to) {
+Task<Result<void>> SettingsRestorer::copy(InodeId from, InodeId to, Origin origin) {
   for (uint32_t skip = 0; !mdsTooOld_;) {
     auto reply = co_await site_.mds.ask([&](schema::MdsRequest::Builder b) {
       b.initSettingsOf().setDir(from.value);
@@ -94,12 +94,12 @@ Task<Result<void>> SettingsRestorer::copy(InodeId from, InodeId to) {
     const auto page = reply->body<schema::MdsReply>().getDirSettings();
     if (page.size() == 0) break;
     skip += page.size();
-    for (auto setting : page) CO_TRY(co_await apply(setting, to));
+    for (auto setting : page) CO_TRY(co_await apply(setting, to, origin));
   }
   co_return {};
 }
 
-Task<Result<void>> SettingsRestorer::apply(DirSetting::Reader setting, InodeId to) {
+Task<Result<void>> SettingsRestorer::apply(DirSetting::Reader setting, InodeId to, Origin origin) {
   if (isEndedPin(setting, site_.env.reactor.wallNow())) co_return {};
   Result<void> done;
   if (setting.which() > DirSetting::READ_ONLY) {
@@ -114,7 +114,7 @@ Task<Result<void>> SettingsRestorer::apply(DirSetting::Reader setting, InodeId t
   if (!done && !isRefusal(done.error())) co_return done;
   Outcome& outcome = outcomes_[to];
   if (done)
-    outcome.restored.insert(kindOf(setting));
+    outcome.origins[kindOf(setting)] = origin;
   else
     outcome.refusals.emplace(kindOf(setting), done.error());
   co_return {};
@@ -142,7 +142,9 @@ void SettingsRestorer::report(const Directory& top, const std::vector<EntryPair>
   size_t restored = 0;
   for (const auto& [path, outcome] : byPath) {
     std::string kinds;
-    for (const std::string& kind : outcome->restored) kinds += (kinds.empty() ? "" : ", ") + kind;
+    for (const auto& [kind, origin] : outcome->origins)
+      kinds += (kinds.empty() ? "" : ", ") + kind +
+               (origin == Origin::kReplaced ? " (of the directory that it replaces)" : "");
     if (!kinds.empty() && restored++ < kNamedDirectories)
       std::cerr << "cairn: " << quotedName(path) << " has its settings again: " << kinds << "\n";
     for (const auto& [kind, error] : outcome->refusals)

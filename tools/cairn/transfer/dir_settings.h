@@ -24,14 +24,15 @@ class SettingsRestorer {
   void report(const Directory& top, const std::vector<EntryPair>& pairs) const;
 
  private:
+  enum class Origin : uint8_t { kOriginal, kReplaced };
   struct Outcome {
-    std::set<std::string> restored;         // kinds of settings
+    std::map<std::string, Origin> origins;  // of each kind of setting that was set
     std::map<std::string, Error> refusals;  // by kind
     std::vector<std::string> lostKeys;
   };
 
-  Task<Result<void>> copy(InodeId from, InodeId to);
-  Task<Result<void>> apply(schema::DirSetting::Reader setting, InodeId to);
+  Task<Result<void>> copy(InodeId from, InodeId to, Origin origin);
+  Task<Result<void>> apply(schema::DirSetting::Reader setting, InodeId to, Origin origin);
 
   Site& site_;
   std::map<std::string, InodeId> removed_;  // by path

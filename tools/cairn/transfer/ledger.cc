@@ -154,6 +154,7 @@ Task<Result<FlagMap>> Ledger::notedFlags(uint64_t snapshot) {
 
 Task<Result<void>> Ledger::markFinished() {
   CO_TRY(co_await set(kUnfinished, ""));
+  CO_TRY(co_await set(kRollingBackNote, ""));
   co_return co_await set(kProtecting, "");
 }
 

@@ -38,7 +38,7 @@ class Ledger {
   // that snapshot. Durable when it returns.
   Task<Result<void>> noteFlags(uint64_t snapshot, FlagMap flags);
   Task<Result<FlagMap>> notedFlags(uint64_t snapshot);
-  // Removes kUnfinished and the noted flags.
+  // Removes kUnfinished, kRollingBackNote and the noted flags.
   Task<Result<void>> markFinished();
 
   // Takes a snapshot of the directory. The snapshot's name and id come from `sent`, a kSnapshot

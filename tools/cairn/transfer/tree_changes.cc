@@ -318,14 +318,14 @@ class TreeEmitter {
 };
 
 // Mounts cache the state of a view, and rely on its log never going back. So a rollback does not
-// change the files of a view in place: it removes all of them, and makes them anew.
+// change that state in place: it removes the state directory, and makes it anew.
 Task<Result<std::vector<EntryPair>>> rollbackEntries(MdsConnection& mds, InodeId before,
                                                      InodeId after) {
   auto pairs = co_await pairEntries(mds, before, after);
   CO_TRY(pairs);
   std::set<InodeId> views;
   for (const EntryPair& pair : *pairs)
-    if (pair.differs && pair.before && pair.before->outerView) views.insert(pair.before->outerView);
+    if (pair.differs && pair.before && pair.before->view) views.insert(pair.before->view);
   if (views.empty()) co_return pairs;
   pairs->clear();
   co_return co_await pairEntries(mds, before, after, std::move(views));

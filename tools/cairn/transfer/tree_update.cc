@@ -224,6 +224,9 @@ Task<Result<Touched>> restoreTree(Ledger& ledger, const Snapshot& snapshot) {
                   .note = std::bind_front(&Ledger::noteFlags, &ledger, snapshot.number)};
   auto present = co_await keepPresent(ledger);
   CO_TRY(present);
+  auto interrupted = co_await ledger.get(kRollingBackNote);
+  CO_TRY(interrupted);
+  CO_TRY(co_await ledger.set(kRollingBackNote, std::to_string(snapshot.number)));
   Applied applied;
   SettingsRestorer settings(site);
   auto done = co_await applySteps(
@@ -231,6 +234,7 @@ Task<Result<Touched>> restoreTree(Ledger& ledger, const Snapshot& snapshot) {
       std::move(rules), present->top, &settings);
   if (done) done = co_await settings.finish();
   if (!done && !applied.began) {
+    (void)co_await ledger.set(kRollingBackNote, *interrupted);
     if (co_await dropSnapshot(site, ledger.dir.ino, present->name))
       std::cerr << "cairn: nothing was rolled back, so that snapshot is removed again\n";
     co_return fail(done.error());
