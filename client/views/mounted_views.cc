@@ -72,6 +72,10 @@ Task<Result<std::optional<MountedViews::Place>>> MountedViews::find(InodeId pare
   if (!view.engine)
     co_return fail(Errc::kNotSupported,
                    "a view of the kind '" + view.kind + "' needs a later release of Cairn");
+  // An engine finds some names without its state, and would fail only the write or the close.
+  co_await reloadIfReplaced(place->view);
+  if (const auto renewed = pathAt(parent, name); renewed && renewed->view != place->view)
+    co_return co_await find(parent, std::move(name));
   co_await view.releasing.lock();
   auto item = co_await view.engine->find(place->path);
   if (!item && item.error().code == Errc::kStale) co_await reloadIfReplaced(place->view);
@@ -97,10 +101,10 @@ Task<Result<Attr>> MountedViews::remember(Place place) {
   }
   auto directory = co_await directoryOf(*place.view);
   CO_TRY(directory);
-  // Versions repeat after a restore, while a file of the lost version may still be open.
+  // Versions repeat after a restore or a rollback, while a file of the lost version may be open.
   const bool versioned = !place.item.directory && place.item.version != 0;
-  const InodeId ino = numberOf(*place.view, place.path,
-                               place.item.version + (versioned ? place.view->timeline : 0));
+  const uint64_t era = place.view->timeline + (place.view->state.value << 32);
+  const InodeId ino = numberOf(*place.view, place.path, place.item.version + (versioned ? era : 0));
   Place& known = places_[ino];
   if (known.view && place.item.version != 0 && open_.contains(ino)) place.item = known.item;
   known = std::move(place);
@@ -198,8 +202,8 @@ Task<Result<std::vector<DirEntry>>> MountedViews::listing(Place place, InodeId d
   if (!derived && derived.error().code == Errc::kStale) {
     co_await reloadIfReplaced(place.view);
     // The kernel repeats a lookup after ESTALE, but not a listing.
-    if (ViewPtr view = viewAt(dir); view && view != place.view && view->engine)
-      co_return co_await listing({std::move(view), ""}, dir);
+    if (ViewPtr view = viewAt(place.view->directory); view && view != place.view && view->engine)
+      co_return co_await listing({std::move(view), place.path}, dir);
   }
   CO_TRY(derived);
   std::vector<DirEntry> out;
