@@ -247,7 +247,7 @@ class Server final : public RpcHandler {
   Task<void> keepSchedules();
   Task<void> fillParents();
   Task<Result<void>> keepSchedule(InodeId dir);
-  bool isHalfChanged(InodeId dir);
+  InodeId halfChangedAbove(InodeId dir);
   Task<Result<void>> pruneSnapshots(InodeId dir);
   std::vector<Snapshot> snapshotsOfSource(InodeId dir);  // if `dir` is zero, returns all snapshots
   // If `pageFrom` is not 0, the reply is one page that starts at this snapshot number

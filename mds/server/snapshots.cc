@@ -8,7 +8,6 @@
 #include "common/mirror/ledger_names.h"
 #include "common/reactor/pulse.h"
 #include "mds/ops/context.h"
-#include "mds/ops/limits.h"
 #include "mds/ops/snapshot_create.h"
 #include "mds/server/admission.h"
 #include "mds/server/parent_fill.h"
@@ -107,21 +106,20 @@ Task<Result<void>> Server::stopWriters(Leases::Freeze& freeze, std::string outco
   co_return {};
 }
 
-// True if a receive or a rollback has partly changed `dir`, or a directory above it. Any mount can
-// write a ledger, and must not stop the snapshots of a tree that it changes. So only a read-only
-// directory counts.
-bool Server::isHalfChanged(InodeId dir) {
+// Returns the directory at or above `dir` that a receive or a rollback has changed in part, or 0.
+// Any mount can write a ledger, and must not stop the snapshots of a tree that it changes. So only
+// read-only directories count.
+InodeId Server::halfChangedAbove(InodeId dir) {
   const auto ledgers = state_.lookup(kRootInode, kLedgers);
-  if (!ledgers || !readOnly_.covers(dir)) return false;
-  for (uint32_t depth = 0; depth < ops::kMaxDepth && dir != kRootInode; ++depth) {
+  while (ledgers && dir != kRootInode && readOnly_.covers(dir)) {
     const auto ledger = state_.lookup(ledgers->ino, ledgerName(dir));
     for (const char* note : {kUnfinishedNote, kRollingBackNote})
-      if (ledger && state_.getxattr(ledger->ino, xattrOfNote(note))) return true;
+      if (ledger && state_.getxattr(ledger->ino, xattrOfNote(note))) return dir;
     const auto inode = state_.inode(dir);
     if (!inode) break;
     dir = inode->parent;
   }
-  return false;
+  return {};
 }
 
 // The snapshot contains every write made before the request arrived. Before the command is ordered,
@@ -143,7 +141,7 @@ Task<Result<uint64_t>> Server::takeSnapshot(Wanted wanted, Caller& caller,
     return ino == dir || state_.maybeBelow(ino, *source).value_or(true);
   });
   CO_TRY(co_await stopWriters(freeze, "no snapshot was taken"));
-  if (wanted.scheduled && isHalfChanged(dir)) co_return fail(Errc::kWouldBlock);
+  if (wanted.scheduled && halfChangedAbove(dir)) co_return fail(Errc::kWouldBlock);
 
   if (name.empty()) name = nameAt(env_.reactor.wallNow());
   Draft draft(64 + (name.size() + wanted.file.size()) / 8 + 2 * request.getAnswered().size() +
@@ -383,11 +381,10 @@ Task<void> Server::keepSchedules() {
     const auto all = state_.schedules();
     std::erase_if(scheduleRuns_, [&](const auto& entry) { return !all.contains(entry.first); });
     size_t failing = 0;
-    const auto nameOfSchedule = [&](InodeId dir) {
+    const auto nameOfDir = [&](InodeId dir) {
       const std::string path =
           failing++ < kPathsFound ? PathFinder(state_).of(dir).value_or("") : "";
-      return "the snapshot schedule of " +
-             (path.empty() ? "inode " + std::to_string(dir.value) : quotedName(path));
+      return path.empty() ? "inode " + std::to_string(dir.value) : quotedName(path);
     };
     for (const auto& [dir, schedule] : all) {
       const int64_t every = int64_t{schedule.everySec} * 1'000'000'000;
@@ -405,13 +402,12 @@ Task<void> Server::keepSchedules() {
         continue;
       }
       // takeSnapshot() checks this too, but only after it has paused the receiver.
-      if (isHalfChanged(dir)) {
+      if (const InodeId changed = halfChangedAbove(dir)) {
         if (!run.waitsSince) run.waitsSince = env_.reactor.now();
         if (env_.reactor.now() - *run.waitsSince < kLongWait) continue;
         run.notBefore = env_.reactor.now() + kAfterFailure;
-        run.problem = nameOfSchedule(dir) +
-                      " has waited over an hour for a receive or a rollback; if that was "
-                      "interrupted, repeat it";
+        run.problem = "a snapshot schedule has waited over an hour, because " + nameOfDir(changed) +
+                      " is partly changed; see WAITING SCHEDULES in cairn-send(7)";
         continue;
       }
       scheduleAttempt_.emplace(dir, env_.reactor.now());
@@ -424,8 +420,8 @@ Task<void> Server::keepSchedules() {
       }
       if (done.error().code == Errc::kWouldBlock) continue;
       run.notBefore = env_.reactor.now() + kAfterFailure;
-      run.problem =
-          nameOfSchedule(dir) + " fails, and tries again each minute: " + done.error().text();
+      run.problem = "the snapshot schedule of " + nameOfDir(dir) +
+                    " fails, and tries again each minute: " + done.error().text();
       env_.log.warning("a scheduled snapshot was not taken",
                        {{"inode", dir.value}, {"reason", done.error().text()}});
       co_await yield(env_.reactor);  // an attempt can fail without suspending

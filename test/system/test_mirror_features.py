@@ -3,6 +3,7 @@
 # The harness has no annotations.
 # mypy: allow-untyped-calls
 import contextlib
+import json
 import os
 
 from harness import CAIRN, check, eventually, need, say, sh
@@ -53,6 +54,16 @@ def unchanged_documents_are_not_rolled_back() -> None:
     equal(os.stat(f"{target}/d/a.json").st_ino, inode)
 
 
+def writers_find_a_view_that_was_rolled_back() -> None:
+    sh(f"mkdir fed && cd fed && {CAIRN} view create timeseries t && {CAIRN} view create documents d &&"
+       "echo 'm 1' >>t/input.prom && echo {} >d/a.json && mkdir .snap/s &&"
+       "echo 'lost 1' >>t/input.prom && echo '{\"lost\":1}' >d/.merge/a.json")
+    c.cairn("snapshot", "rollback", "fed", "s")
+    sh("echo 'new 1' >>t/input.prom && echo '{\"new\":1}' >d/.merge/a.json", cwd="fed")
+    equal(json.loads(sh("cat fed/d/a.json")), {"new": 1})
+    equal({"m", "lost", "new"} & set(os.listdir("fed/t")), {"m", "new"})
+
+
 def a_seal_is_sent_and_stops_no_failback() -> None:
     source, target = begin("sealed", f"mkdir w; {CAIRN} worm set w --keep 1d; touch w/early w/late")
     c.cairn("worm", "seal", f"{source}/w/early")
@@ -90,7 +101,7 @@ def a_schedule_waits_for_the_whole_rollback() -> None:
         c.cairn("snapshot", "schedule", top, "--every", "1d")
     eventually(lambda: snapshots("later"), "a scheduled snapshot")
     equal(snapshots("rolled", "@"), [])
-    sh(f"{CAIRN} quota rm rolled/z && {CAIRN} snapshot rollback rolled s")
+    sh(f"mkdir rolled/.snap/accepted && {CAIRN} snapshot rollback rolled accepted")
     eventually(lambda: snapshots("rolled", "@"), "the snapshot that has waited")
 
 
@@ -109,7 +120,8 @@ def failing_rollbacks_leave_no_snapshots() -> None:
 need("lsattr")
 with quick_cluster("mirror_features") as c, contextlib.chdir(c.mount):
     for part in (a_view_that_was_read_survives_a_promotion, unchanged_documents_are_not_rolled_back,
-                 a_seal_is_sent_and_stops_no_failback, a_schedule_waits_for_the_whole_round,
-                 a_schedule_waits_for_the_whole_rollback, failing_rollbacks_leave_no_snapshots):
+                 writers_find_a_view_that_was_rolled_back, a_seal_is_sent_and_stops_no_failback,
+                 a_schedule_waits_for_the_whole_round, a_schedule_waits_for_the_whole_rollback,
+                 failing_rollbacks_leave_no_snapshots):
         say(part.__name__)
         part()

@@ -226,7 +226,11 @@ Task<Result<Touched>> restoreTree(Ledger& ledger, const Snapshot& snapshot) {
   CO_TRY(present);
   auto interrupted = co_await ledger.get(kRollingBackNote);
   CO_TRY(interrupted);
-  CO_TRY(co_await ledger.set(kRollingBackNote, std::to_string(snapshot.number)));
+  auto room = co_await site.fs.statfs(ledger.dir.ino);
+  CO_TRY(room);
+  // In a writable tree, work can go on after an interruption, and the note would become untrue.
+  if (room->readOnly)
+    CO_TRY(co_await ledger.set(kRollingBackNote, std::to_string(snapshot.number)));
   Applied applied;
   SettingsRestorer settings(site);
   auto done = co_await applySteps(
