@@ -63,6 +63,14 @@ std::unexpected<Fault> remember(Outcome<void>& field, const Error& error) {
   return fail(field.error());
 }
 
+Answer syncHandle(Call& call, Handle& handle) {
+  if (!handle.written) co_return fail(handle.written.error());
+  if (handle.file)
+    if (const auto synced = co_await call.tree.fs.fsync(handle.file->handle); !synced)
+      co_return remember(handle.written, synced.error());
+  co_return Reply();
+}
+
 }  // namespace
 
 Answer openFile(Call& call) {
@@ -110,15 +118,11 @@ Answer writeFile(Call& call) {
 }
 
 Answer syncFile(Call& call) {
-  Handle& handle = *call.open[0];
-  if (!handle.written) co_return fail(handle.written.error());
-  if (handle.file)
-    if (const auto synced = co_await call.tree.fs.fsync(handle.file->handle); !synced)
-      co_return remember(handle.written, synced.error());
-  co_return Reply();
+  return syncHandle(call, *call.open[0]);
 }
 
-// The length 0 stands for the rest of the source.
+// The length 0 stands for the rest of the source. The copy is durable before the reply, because the
+// cp of OpenSSH ignores an error of the close.
 Answer copyData(Call& call) {
   Handle &from = *call.open[0], &to = *call.open[1];
   CO_TRY(checkReadable(from));
@@ -127,16 +131,18 @@ Answer copyData(Call& call) {
     co_return refuse(409, "a file cannot be copied into itself");
   const uint64_t source = call.numbers[0], asked = call.numbers[1], target = call.numbers[2];
   const uint64_t length = asked != 0 ? asked : kMaxFileSize;
-  for (uint64_t done = 0; done < length;) {
+  uint64_t done = 0;
+  while (done < length) {
     if (call.session.channel.isCut()) co_return refuse(400, "the connection has ended");
     const auto copied = co_await call.tree.fs.copyRange(
         from.file->handle, source + done, to.file->handle, target + done,
         std::min<uint64_t>(length - done, kGiB), /*clearSuid=*/true);
     if (!copied) co_return remember(to.written, copied.error());
-    if (*copied == 0) co_return asked == 0 ? Reply() : Reply(Status::kEnd, "End of file");
+    if (*copied == 0) break;
     done += *copied;
   }
-  co_return Reply();
+  CO_TRY(co_await syncHandle(call, to));
+  co_return done < asked ? Reply(Status::kEnd, "End of file") : Reply();
 }
 
 Answer closeHandle(Call& call) {
