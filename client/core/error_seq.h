@@ -52,6 +52,12 @@ class ErrorSeq {
     unseen_ = false;
     return error_;
   }
+  // For an ftruncate or fallocate that extends the file: fails like a close, unless the file was
+  // emptied since. Otherwise the lost data would become zeros in a file of the expected size.
+  [[nodiscard]] Result<void> allowsExtending(const Seen& seen) const {
+    if (seen.bySync == count_ || !unsynced_) return {};
+    return fail(error_);
+  }
   // For a sync: returns the latest error, once for each handle.
   std::optional<Error> atSync(Seen& seen) {
     auto error = atClose(seen);

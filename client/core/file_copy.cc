@@ -90,7 +90,7 @@ Task<Result<bool>> File::cloneFrom(Handle& handle, uint64_t offset, uint64_t len
                                    std::span<const std::optional<ChunkAddr>> sources,
                                    bool clearSuid) {
   const uint64_t end = offset + length;
-  if (auto e = errors_.atWrite(handle.seen)) co_return fail(std::move(*e));
+  CO_TRY(earlierError(handle, false));
   if (end > kMaxFileSize) co_return fail(Errc::kTooBig, "a file holds at most 2^50 bytes");
   auto use = co_await enter(LeaseMode::kWrite);
   CO_TRY(use);
@@ -117,6 +117,7 @@ Task<Result<bool>> File::cloneFrom(Handle& handle, uint64_t offset, uint64_t len
   CO_TRY(co_await announceChange(session));
   if (dirty_.touches(offset, end)) co_await drain(offset, end);  // older bytes go first
   if (co_await unwanted()) co_return fail(Errc::kCanceled, "the calling process was killed");
+  CO_TRY(earlierError(handle, false));  // again, after the waits
   Result<void> done;
   {
     auto lock = co_await onDisk_.lock(offset, end, true);
@@ -222,6 +223,7 @@ Task<Result<uint64_t>> copyRange(std::shared_ptr<Handle> in, uint64_t inOffset,
   length = std::min(length, kMaxCopied);
   const bool alike = inOffset % kChunkSize == outOffset % kChunkSize;
   Cloner cloner(*in, *out, clearSuid);
+  const uint64_t toldBefore = out->seen.byWrite;
   uint64_t copied = 0, moved = 0;
   uint64_t moveTo = 0;  // cloning is not tried again below this source offset
   while (copied < length && moved < kMaxMoved) {
@@ -247,6 +249,8 @@ Task<Result<uint64_t>> copyRange(std::shared_ptr<Handle> in, uint64_t inOffset,
     moved += *step;
     if (*step < n) break;
   }
+  // A short count hides the error of a background flush, so the next call must report it.
+  out->seen.byWrite = std::max(toldBefore, out->seen.bySync);
   co_return copied;
 }
 

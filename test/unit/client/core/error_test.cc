@@ -52,6 +52,14 @@ TEST_CASE("errors: a failed background flush is told by fsync and close, whoever
     auto source = c.open("source", O_RDONLY);
     CHECK(c.run(c.fs->copyRange(source, 0, a, 0, 1)).error().code == Errc::kNoSpace);
   }
+  SUBCASE("an extension, which would turn the lost data into zeros") {
+    CHECK_FALSE(c.write(a, 0, "x"));
+    AttrChange longer;
+    longer.size = 2 * kMiB;
+    longer.through = a;
+    CHECK(c.run(c.fs->setattr(inoOf(c, "f"), longer)).error().code == Errc::kNoSpace);
+    CHECK(c.run(c.fs->fallocate(a, 0, 0, 2 * kMiB)).error().code == Errc::kNoSpace);
+  }
   SUBCASE("a process that was forked, and has closed its copy of the descriptor") {
     CHECK(c.run(c.fs->flush(a)).error().code == Errc::kNoSpace);
   }
@@ -339,4 +347,22 @@ TEST_CASE("an error does not stop a rename after the file was truncated and writ
   // The rename reaches the fake MDS, which does not implement it.
   CHECK(c.run(c.fs->rename(kRootInode, "new", kRootInode, "good", 0)).error().code ==
         Errc::kNotSupported);
+}
+
+TEST_CASE("errors: after a copy that a failed flush has cut short, the next copy fails") {
+  FakeCluster c(1, {.mds = {}, .writeBufferBytes = 4 * kMiB});
+  constexpr uint64_t kLength = 24 * kMiB;
+  auto source = c.create("source"), target = c.create("target");
+  REQUIRE(c.write(source, 0, pattern(kLength, 1)));
+  REQUIRE(c.run(c.fs->fsync(source)));
+  int refusals = 1;
+  c.eachOsd([&](FakeOsd& o) {
+    o.refuse = [&](schema::OsdRequest::Reader r) {
+      return r.isWrite() && refusals-- > 0 ? Errc::kIo : Errc::kOk;
+    };
+  });
+  const auto copied = c.run(c.fs->copyRange(source, 0, target, 1, kLength));  // too odd to clone
+  REQUIRE(copied);
+  REQUIRE(*copied < kLength);
+  CHECK_FALSE(c.run(c.fs->copyRange(source, *copied, target, 1 + *copied, 1)));
 }
