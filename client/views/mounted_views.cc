@@ -7,6 +7,7 @@
 #include <unordered_set>
 
 #include "client/views/state_directory.h"
+#include "common/base/snapshot_inodes.h"
 
 namespace cairn::client {
 
@@ -72,8 +73,9 @@ Task<Result<std::optional<MountedViews::Place>>> MountedViews::find(InodeId pare
   if (!view.engine)
     co_return fail(Errc::kNotSupported,
                    "a view of the kind '" + view.kind + "' needs a later release of Cairn");
-  // An engine finds some names without its state, and would fail only the write or the close.
-  co_await reloadIfReplaced(place->view);
+  // A rollback may have replaced the state. An engine finds names like input.prom without reading
+  // it, and so would not notice.
+  if (!inSnapshot(view.directory)) co_await reloadIfReplaced(place->view);
   if (const auto renewed = pathAt(parent, name); renewed && renewed->view != place->view)
     co_return co_await find(parent, std::move(name));
   co_await view.releasing.lock();
