@@ -22,6 +22,7 @@ class ErrorSeq {
   struct Seen {
     uint64_t byWrite = 0;
     uint64_t bySync = 0;
+    uint64_t wentOn = 0;  // see goOn(); a reload forgets it
   };
 
   void record(Error error) {
@@ -52,12 +53,14 @@ class ErrorSeq {
     unseen_ = false;
     return error_;
   }
-  // For an ftruncate or fallocate that extends the file: fails like a close, unless the file was
-  // emptied since. Otherwise the lost data would become zeros in a file of the expected size.
+  // For an ftruncate that extends the file. The lost data would become zeros in a file of the
+  // expected size. So this fails until a sync has reported the error, or goOn() was called.
   [[nodiscard]] Result<void> allowsExtending(const Seen& seen) const {
-    if (seen.bySync == count_ || !unsynced_) return {};
+    if (seen.bySync == count_ || seen.wentOn == count_) return {};
     return fail(error_);
   }
+  // Call when the program goes on despite the errors: it writes again, or empties the file.
+  void goOn(Seen& seen) const { seen.wentOn = count_; }
   // For a sync: returns the latest error, once for each handle.
   std::optional<Error> atSync(Seen& seen) {
     auto error = atClose(seen);

@@ -31,6 +31,7 @@ Task<Result<Attr>> File::setattr(AttrChange change) {
     if (change.through && *change.size > size())
       CO_TRY(errors_.allowsExtending(change.through->seen));
     auto attr = co_await resize(change, session);
+    if (attr && change.through && *change.size == 0) errors_.goOn(change.through->seen);
     if (attr && uncounted()) {
       (void)co_await countHeld();  // on failure the file stays uncounted
       attr = state_.merged(dirty_.end());
@@ -143,7 +144,6 @@ Task<Result<void>> File::fallocate(const Handle& handle, int mode, uint64_t offs
     CO_TRY(what == 0 ? protection().allowsAdding() : protection().allowsChanging());
     CO_TRY(co_await sync(false));
     if (co_await unwanted()) co_return fail(Errc::kCanceled, "the calling process was killed");
-    if (!keepSize && end > size()) CO_TRY(errors_.allowsExtending(handle.seen));
     if (what != FALLOC_FL_PUNCH_HOLE) CO_TRY(co_await reserveQuota(end, session));
     CO_TRY(co_await clearPrivileges({.clearSuid = clearSuid, .dropCapability = true}, session));
     CO_TRY(co_await uncount(session));

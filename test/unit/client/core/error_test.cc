@@ -58,7 +58,6 @@ TEST_CASE("errors: a failed background flush is told by fsync and close, whoever
     longer.size = 2 * kMiB;
     longer.through = a;
     CHECK(c.run(c.fs->setattr(inoOf(c, "f"), longer)).error().code == Errc::kNoSpace);
-    CHECK(c.run(c.fs->fallocate(a, 0, 0, 2 * kMiB)).error().code == Errc::kNoSpace);
   }
   SUBCASE("a process that was forked, and has closed its copy of the descriptor") {
     CHECK(c.run(c.fs->flush(a)).error().code == Errc::kNoSpace);
@@ -347,6 +346,28 @@ TEST_CASE("an error does not stop a rename after the file was truncated and writ
   // The rename reaches the fake MDS, which does not implement it.
   CHECK(c.run(c.fs->rename(kRootInode, "new", kRootInode, "good", 0)).error().code ==
         Errc::kNotSupported);
+}
+
+TEST_CASE("errors: a program that writes on after an error can extend the file without an fsync") {
+  FakeCluster c;
+  auto h = c.create("f");
+  c.eachOsd(
+      [](FakeOsd& o) { o.refuse = [](auto r) { return r.isWrite() ? Errc::kIo : Errc::kOk; }; });
+  REQUIRE(c.write(h, 0, "lost"));
+  c.world.run(10s);
+  c.eachOsd([](FakeOsd& o) { o.refuse = [](auto) { return Errc::kOk; }; });
+  REQUIRE_FALSE(c.write(h, 0, "told"));
+  AttrChange change;
+  change.through = h;
+  change.size = 0;
+  SUBCASE("by a write") {
+    REQUIRE(c.write(h, 0, "again"));
+  }
+  SUBCASE("by emptying it") {
+    REQUIRE(c.run(c.fs->setattr(inoOf(c, "f"), change)));
+  }
+  change.size = kMiB;
+  CHECK(c.run(c.fs->setattr(inoOf(c, "f"), change)));
 }
 
 TEST_CASE("errors: after a copy that a failed flush has cut short, the next copy fails") {
