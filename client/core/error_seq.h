@@ -5,6 +5,7 @@
 // atWrite() and atClose()). One reactor thread.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <utility>
@@ -22,7 +23,8 @@ class ErrorSeq {
   struct Seen {
     uint64_t byWrite = 0;
     uint64_t bySync = 0;
-    uint64_t wentOn = 0;  // see goOn(); a reload forgets it
+    // The last error after which the program wrote again or emptied the file. A reload forgets it.
+    uint64_t accepted = 0;
   };
 
   void record(Error error) {
@@ -54,13 +56,15 @@ class ErrorSeq {
     return error_;
   }
   // For an ftruncate that extends the file. The lost data would become zeros in a file of the
-  // expected size. So this fails until a sync has reported the error, or goOn() was called.
+  // expected size. So this fails until a sync has reported the error, or the program accepts it.
   [[nodiscard]] Result<void> allowsExtending(const Seen& seen) const {
-    if (seen.bySync == count_ || seen.wentOn == count_) return {};
+    if (seen.bySync == count_ || seen.accepted == count_) return {};
     return fail(error_);
   }
-  // Call when the program goes on despite the errors: it writes again, or empties the file.
-  void goOn(Seen& seen) const { seen.wentOn = count_; }
+  // Call for each write that succeeds. It accepts only the errors that writes have reported.
+  static void wroteAgain(Seen& seen) { seen.accepted = std::max(seen.accepted, seen.byWrite); }
+  // Call when the handle has truncated the file to 0.
+  void emptiedBy(Seen& seen) const { seen.accepted = count_; }
   // For a sync: returns the latest error, once for each handle.
   std::optional<Error> atSync(Seen& seen) {
     auto error = atClose(seen);

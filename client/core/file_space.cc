@@ -31,7 +31,7 @@ Task<Result<Attr>> File::setattr(AttrChange change) {
     if (change.through && *change.size > size())
       CO_TRY(errors_.allowsExtending(change.through->seen));
     auto attr = co_await resize(change, session);
-    if (attr && change.through && *change.size == 0) errors_.goOn(change.through->seen);
+    if (attr && change.through && *change.size == 0) errors_.emptiedBy(change.through->seen);
     if (attr && uncounted()) {
       (void)co_await countHeld();  // on failure the file stays uncounted
       attr = state_.merged(dirty_.end());

@@ -126,7 +126,7 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
     CO_TRY(earlierError(handle, continues));
   }
   noteWriter(handle);
-  if (!how.fromMapping) errors_.goOn(handle.seen);
+  if (!how.fromMapping) ErrorSeq::wroteAgain(handle.seen);
   if (through || scarce) {
     CO_TRY(co_await writeThrough(offset, data, accepted));
     if (append && !how.intoPages) protectAppend(handle, offset, data.bytes());
