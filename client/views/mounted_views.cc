@@ -80,7 +80,6 @@ Task<Result<std::optional<MountedViews::Place>>> MountedViews::find(InodeId pare
     co_return co_await find(parent, std::move(name));
   co_await view.releasing.lock();
   auto item = co_await view.engine->find(place->path);
-  if (!item && item.error().code == Errc::kStale) co_await reloadIfReplaced(place->view);
   if (!item && item.error().code == Errc::kNotFound && !isDerived(parent) &&
       !view.engine->manages(name))
     co_return std::nullopt;
