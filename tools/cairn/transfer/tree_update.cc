@@ -222,14 +222,15 @@ Task<Result<Touched>> restoreTree(Ledger& ledger, const Snapshot& snapshot) {
   CO_TRY(own);
   FlagRules rules{.own = std::move(*own),
                   .note = std::bind_front(&Ledger::noteFlags, &ledger, snapshot.number)};
+  auto earlierNote = co_await ledger.get(kRollingBackNote);
+  CO_TRY(earlierNote);
+  auto tree = co_await site.fs.statfs(ledger.dir.ino);
+  CO_TRY(tree);
   auto present = co_await keepPresent(ledger);
   CO_TRY(present);
-  auto interrupted = co_await ledger.get(kRollingBackNote);
-  CO_TRY(interrupted);
-  auto room = co_await site.fs.statfs(ledger.dir.ino);
-  CO_TRY(room);
-  // In a writable tree, work can go on after an interruption, and the note would become untrue.
-  if (room->readOnly)
+  // The note makes snapshot schedules wait. A writable tree gets none, because work can go on there
+  // after an interruption.
+  if (tree->readOnly)
     CO_TRY(co_await ledger.set(kRollingBackNote, std::to_string(snapshot.number)));
   Applied applied;
   SettingsRestorer settings(site);
@@ -238,7 +239,7 @@ Task<Result<Touched>> restoreTree(Ledger& ledger, const Snapshot& snapshot) {
       std::move(rules), present->top, &settings);
   if (done) done = co_await settings.finish();
   if (!done && !applied.began) {
-    (void)co_await ledger.set(kRollingBackNote, *interrupted);
+    (void)co_await ledger.set(kRollingBackNote, *earlierNote);
     if (co_await dropSnapshot(site, ledger.dir.ino, present->name))
       std::cerr << "cairn: nothing was rolled back, so that snapshot is removed again\n";
     co_return fail(done.error());
