@@ -246,7 +246,7 @@ Task<Result<void>> File::storeRun(const DirtyMap::Run& run, SessionId session) {
 Task<Result<void>> File::store(uint64_t offset, std::vector<Buffer> parts, SessionId session) {
   // A queued create brings the first chunk. A queued chmod may be meant to protect these bytes.
   if (core_.mds.queue().affects(ino_)) CO_TRY(co_await core_.mds.queue().flush(ino_));
-  CO_TRY(co_await announceChange(session));
+  CO_TRY(co_await announceChange(offset, session));
   const auto index = chunkOf(offset);
   for (int tries = 0;;) {
     auto chunk = co_await ownChunk(index, session);

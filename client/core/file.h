@@ -377,8 +377,10 @@ class File : public std::enable_shared_from_this<File> {
   Result<void> checkMapping(uint64_t lossesBefore);
   Task<Result<void>> clearPrivileges(const Writing& how, SessionId session);
   Task<Result<void>> uncount(SessionId session);
-  // Call before each change of data on the OSDs.
-  Task<Result<void>> announceChange(SessionId session);
+  // Sets the mtime. Call for each change of data that a program has asked for, before it is stored.
+  void dateChange();
+  // Call before each change of data on the OSDs. `from` is the offset of its first byte.
+  Task<Result<void>> announceChange(uint64_t from, SessionId session);
   Task<Result<void>> commitOnly(CommitRequest request, SessionId session);
   [[nodiscard]] bool tailInTheWay(uint64_t end) const;
   Task<Result<void>> cleanTail(SessionId session);

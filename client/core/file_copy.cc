@@ -114,8 +114,9 @@ Task<Result<bool>> File::cloneFrom(Handle& handle, uint64_t offset, uint64_t len
     if (!*found) co_return false;
     target = *found;
   }
-  CO_TRY(co_await announceChange(session));
   if (dirty_.touches(offset, end)) co_await drain(offset, end);  // older bytes go first
+  changedThrough({}, 0);  // unlike dateChange(), gets the mtime committed even if the clone stops
+  CO_TRY(co_await announceChange(offset, session));
   if (co_await unwanted()) co_return fail(Errc::kCanceled, "the calling process was killed");
   CO_TRY(earlierError(handle, false));  // again, after the waits
   Result<void> done;

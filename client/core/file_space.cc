@@ -173,6 +173,7 @@ Task<Result<void>> File::fallocate(const Handle& handle, int mode, uint64_t offs
 // afterwards.
 Task<Result<void>> File::punch(uint64_t from, uint64_t to, SessionId session) {
   if (from >= state_.server().size) co_return Result<void>{};
+  dateChange();
   auto done = co_await punchStored(from, to, session);
   CO_TRY(stillIn(session));
   changedThrough(done, 0);
@@ -206,7 +207,7 @@ Task<Result<void>> File::zeroStored(uint64_t from, uint64_t to, SessionId sessio
 
 // The same. Requires: the range is locked in onDisk_.
 Task<Result<void>> File::zeroLocked(uint64_t from, uint64_t to, SessionId session) {
-  CO_TRY(co_await announceChange(session));
+  CO_TRY(co_await announceChange(from, session));
   for (int tries = 0;;) {
     auto chunk = co_await chunks_.find(chunkOf(from));
     CO_TRY(chunk);

@@ -9,6 +9,10 @@
 namespace cairn::client {
 
 namespace {
+// After a pause this long, a writer commits the mtime first again. Reads can keep a write lease for
+// hours, and a backup through this mount may have read the file meanwhile.
+constexpr Duration kWritePause = 10s;
+
 bool goesThrough(int flags) {
   return (flags & (O_DIRECT | O_SYNC | O_DSYNC)) != 0;
 }
@@ -138,7 +142,7 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
   countUnsynced();
   dirty_.write(offset, data.bytes());
   if (append && !how.intoPages) protectAppend(handle, offset, data.bytes());
-  state_.wrote(core_.env.reactor.wallNow());
+  dateChange();
   notePending();
   kick();
   co_return Result<void>{};
@@ -175,9 +179,15 @@ Result<void> File::stillIn(SessionId accepted) const {
   return fail(Errc::kIo, "the session expired: unflushed data is lost");
 }
 
+void File::dateChange() {
+  const TimePoint now = core_.env.reactor.now();
+  if (now - std::exchange(writtenAt_, now) >= kWritePause) datedUnder_ = 0;
+  state_.wrote(core_.env.reactor.wallNow());
+}
+
 void File::changedThrough(const Result<void>& outcome, uint64_t end) {
   state_.stored(outcome ? end : 0);
-  state_.wrote(core_.env.reactor.wallNow());
+  dateChange();
   notePending();
 }
 
@@ -220,24 +230,34 @@ Task<Result<void>> File::uncount(SessionId session) {
   co_return co_await commitOnly({.ino = ino_}, session);
 }
 
-// Other mounts keep their cached data until the file's data version changes. A mount with a request
-// timeout may give up the commit that follows a change. So such a mount raises the version first,
-// once for each write lease. An empty file has no data that others could have cached.
-//
-// Under a shared lease, this commit makes the tail unclean for all sessions. That must be durable
-// before this mount stores data there.
-Task<Result<void>> File::announceChange(SessionId session) {
+// Commits before the data changes, once for each write lease, in three cases:
+//   - The change overwrites committed bytes. If this client died before the next commit, the file
+//     would have new bytes and its old mtime, and backups would skip it.
+//   - The mount has a request timeout, so it may give up the next commit. Other mounts keep their
+//     cached data until a commit raises the data version. They have none of an empty file.
+//   - The lease is shared. The commit makes the tail unclean for all sessions, which must be
+//     durable before this mount stores data there.
+Task<Result<void>> File::announceChange(uint64_t from, SessionId session) {
   const bool timed = core_.options.requestTimeout != Duration::zero();
-  if (!timed && !shared()) co_return Result<void>{};
   const uint64_t since = core_.leases.since(ino_);
-  if (announcedUnder_ == since) co_return Result<void>{};
+  const auto needsDate = [&] {
+    return datedUnder_ != since && from < state_.server().size && state_.hasNewMtime();
+  };
+  const auto needsVersion = [&] { return announcedUnder_ != since && (timed || shared()); };
+  if (!needsDate() && !needsVersion()) co_return Result<void>{};
   const TimePoint deadline = core_.env.reactor.now() + core_.options.requestTimeout;
   auto lock = co_await announcing_.lock();
   CO_TRY(stillIn(session));
-  if (announcedUnder_ != since && (state_.server().size != 0 || shared())) {
+  if (needsDate() || (needsVersion() && (state_.server().size != 0 || shared()))) {
     if (timed && core_.env.reactor.now() >= deadline)
       co_return fail(Errc::kIo, "the metadata server did not answer in time");
-    CO_TRY(co_await commitOnly({.ino = ino_}, session));
+    if (needsDate()) {
+      state_.stored(0);
+      CO_TRY(co_await commit(false, 0));
+      CO_TRY(stillIn(session));
+    } else {
+      CO_TRY(co_await commitOnly({.ino = ino_}, session));
+    }
   }
   announcedUnder_ = since;
   co_return Result<void>{};
@@ -286,6 +306,7 @@ Task<Result<void>> File::writeThrough(uint64_t offset, Buffer data, SessionId se
   if (dirty_.touches(offset, end)) co_await drain(offset, end);  // older bytes go first
   {
     auto lock = co_await onDisk_.lock(offset, end, true);
+    dateChange();
     std::vector<Task<Result<void>>> pieces;
     for (uint64_t at = offset; at < end;) {
       uint64_t next = std::min(end, roundDown(at, kPieceSize) + kPieceSize);

@@ -57,6 +57,8 @@ class InodeState {
 
   // Call when a write was accepted. `nowNs` becomes the file's mtime.
   void wrote(int64_t nowNs);
+  // Whether a write has set an mtime that is not yet committed.
+  [[nodiscard]] bool hasNewMtime() const { return mtimeNs_.has_value(); }
   // Call when written bytes are durable on the OSDs. `end` is the file offset just past them. Pass
   // 0 if the bytes must not extend the file, for example after a write that failed partway.
   void stored(uint64_t end);

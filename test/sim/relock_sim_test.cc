@@ -133,12 +133,12 @@ TEST_CASE("relock: a guest stops if its disk was not left alone") {
     other = run.open(1, O_RDWR);
     REQUIRE(run.result(1, run.write(1, other, 0, fill = 7)));
   }
-  SUBCASE("another mount has written, and died before its commit") {
+  SUBCASE("another mount has appended, and died before its commit") {
     run.cutOff();
     {
       run.cluster.fs(2).onSessionLost = nullptr;
       const auto doomed = run.open(2, O_WRONLY);
-      REQUIRE(run.result(2, run.write(2, doomed, 0, fill = 7)));
+      REQUIRE(run.result(2, run.write(2, doomed, 1, 7)));
       run.cluster.world.network().cut(SimCluster::clientHost(2), SimCluster::mdsHost());
       run.cluster.world.run(10s);
     }

@@ -346,7 +346,10 @@ FakeMds::Answer FakeMds::mutate(schema::Mutation::Reader m) {
         written.insert(w.getChunk());
       }
       if (c.getFreed().getTo() != 0) freedFrom = c.getFreed().getFrom();
-      if (c.getSetMtime()) f->second.mtimeNs = c.getMtimeNs();
+      if (c.getSetMtime()) {
+        f->second.mtimeNs = c.getMtimeNs();
+        events_.emplace_back("mds mtime");
+      }
       if (c.getClearSuid()) f->second.mode &= ~uint32_t{S_ISUID};
       ++f->second.dataVersion;
       ++f->second.changeVersion;

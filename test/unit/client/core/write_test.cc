@@ -1,4 +1,5 @@
 #include <fcntl.h>
+#include <linux/falloc.h>
 
 #include <doctest/doctest.h>
 
@@ -13,6 +14,22 @@ namespace {
 Task<void> writeInto(Filesystem& fs, std::shared_ptr<Handle> h, uint64_t offset, Buffer data,
                      std::vector<Result<void>>& out) {
   out.push_back(co_await fs.write(h, offset, data));
+}
+
+enum class Overwrite { kBuffered, kDirect, kPunch, kZero, kClone };
+
+// Changes the first MiB of "f", and syncs it.
+void overwrite(FakeCluster& c, Overwrite how) {
+  auto h = c.open("f", how == Overwrite::kDirect ? O_RDWR | O_DIRECT : O_RDWR);
+  if (how == Overwrite::kPunch)
+    REQUIRE(c.run(c.fs->fallocate(h, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, kMiB)));
+  else if (how == Overwrite::kZero)
+    REQUIRE(c.run(c.fs->zeroRange(h, 0, kMiB, false)));
+  else if (how == Overwrite::kClone)
+    REQUIRE(c.run(c.fs->copyRange(c.open("source"), 0, h, 0, kMiB)) == kMiB);
+  else
+    REQUIRE(c.write(h, 0, pattern(kMiB, 2)));
+  REQUIRE(c.run(c.fs->fsync(h)));
 }
 
 }  // namespace
@@ -120,6 +137,50 @@ TEST_CASE("write: a direct write is durable when it returns, and its size is kno
   // The mtime is committed later.
   c.world.run(10s);
   CHECK(c.mds.executed["commit"] == commits + 1);
+}
+
+TEST_CASE("write: the mtime is committed before an overwrite reaches an OSD") {
+  for (const Overwrite how : {Overwrite::kBuffered, Overwrite::kDirect, Overwrite::kPunch,
+                              Overwrite::kZero, Overwrite::kClone}) {
+    CAPTURE(how);
+    FakeCluster c;
+    auto source = c.create("source");
+    REQUIRE(c.write(source, 0, pattern(2 * kMiB, 1)));
+    REQUIRE(c.run(c.fs->copyRange(source, 0, c.create("f"), 0, 2 * kMiB)) == 2 * kMiB);
+    source.reset();
+    c.remount();
+    const auto datesFirst = [&] {
+      c.events.clear();
+      overwrite(c, how);
+      const auto first = std::ranges::find_if(c.events, [](const std::string& event) {
+        return event.starts_with("osd ") || event.starts_with("mds mtime");
+      });
+      return first != c.events.end() && first->starts_with("mds mtime");
+    };
+    CHECK(datesFirst());
+    CHECK_FALSE(datesFirst());  // once for each lease is enough
+    // Reads keep the lease, but after a pause the mtime goes first again.
+    auto reader = c.open("f");
+    for (int second = 0; second < 12; ++second) {
+      c.world.run(1s);
+      CHECK(c.read(reader, 0, 10).size() == 10);
+    }
+    CHECK(c.count("mds leases back") <= 1);  // that of "source"
+    CHECK(datesFirst());
+  }
+}
+
+TEST_CASE("write: an append needs no commit before its data") {
+  FakeCluster c;
+  REQUIRE(c.write(c.create("f"), 0, "one"));
+  c.remount();
+  auto h = c.open("f", O_WRONLY | O_APPEND);
+  c.events.clear();
+  REQUIRE(c.write(h, 0, "two"));
+  REQUIRE(c.run(c.fs->fsync(h)));
+  CHECK(c.stored("f") == "onetwo");
+  CHECK(c.count("mds mtime") == 1);
+  CHECK(c.indexOf("mds mtime") > c.indexOf("osd write"));
 }
 
 TEST_CASE("write: direct writes to different places run at the same time") {
