@@ -7,7 +7,7 @@ import glob
 import os
 import subprocess
 
-from harness import CAIRN, check, eventually, fingerprint, same, say, write
+from harness import CAIRN, check, eventually, fingerprint, same, say, sh, write
 from mirrors import mirror, quick_cluster, running, snapshots, status
 
 KIB = 1 << 10
@@ -219,14 +219,38 @@ def undone_relay() -> None:
         mirror(command, "c")
     sync("b", "c")
     mirror("demote", "d")
-    mirror("run", "--once", *route("c", "d"), fails="has undone")
+    mirror("run", "--once", *route("c", "d"), fails="newer than the last round")
     sync("a", "b")
     for source, target in ("bc", "cd"):
         passed_on(source, target)
 
 
+def seeded_from_relay() -> None:
+    """The source is idle, and the seed is newer than the relay's last round."""
+    sh(f"{CAIRN} snapshot create b seed && {CAIRN} snapshot send b@seed | {CAIRN} snapshot receive e")
+    mirror("demote", "e")
+    mirror("set", *route("b", "e"))
+    mirror("run", "--once", *route("b", "e"), fails="newer than the last round")
+    sync("a", "b")
+    passed_on("b", "e")
+
+
+def new_address() -> None:
+    """The address changes during a round, which must not count for the new target."""
+    write("a/large", os.urandom(256 * KIB))
+    before = set(snapshots("a"))
+    mirror("set", "a", "--bwlimit=1KiB")
+    with running("a", "b"):
+        eventually(lambda: set(snapshots("a")) - before, "the slow round takes its snapshot")
+        change = subprocess.Popen([CAIRN, "mirror", "set", "a", "far"], stderr=subprocess.PIPE, text=True)
+        check(change.stderr and "waiting" in change.stderr.readline(), "the change does not wait")
+    check(change.wait(60) == 0 and not status("a")["healthy"], "the new target counts as current")
+    mirror("demote", "a")
+    mirror("set", "a", "far", "--name=far", fails="rm a --name default")
+
+
 with quick_cluster("mirror_targets") as cluster, contextlib.chdir(cluster.mount):
     for part in (second_target, slow_target, failover, failback, removal, moved_target, third_target, busy_demotion,
-                 chain, slow_relay, chain_failback, lost_relay, undone_relay):
+                 chain, slow_relay, chain_failback, lost_relay, undone_relay, seeded_from_relay, new_address):
         say(part.__name__)
         part()

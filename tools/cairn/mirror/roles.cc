@@ -13,29 +13,6 @@ namespace cairn::tools::mirror {
 
 namespace {
 
-Task<Result<void>> afterRound(Site& site, Directory dir, Ledger::Work work,
-                              LockPiece piece = transfer::kWholeFileLock) {
-  bool began = false;
-  auto done = co_await Ledger::hold(
-      site, dir,
-      [&](Ledger& ledger) {
-        began = true;
-        return work(ledger);
-      },
-      0s, piece);
-  if (began || !failedWith(done, Errc::kBusy)) co_return done;
-  auto ledger = co_await Ledger::open(site, dir);
-  CO_TRY(ledger);
-  auto file = co_await site.fs.open(ledger->file(), O_RDWR, false, client::ownCaller());
-  CO_TRY(file);
-  // If another command has this lock, that one keeps new rounds out.
-  if (piece.start == 0) (void)co_await site.fs.lock(file->handle, kWaiterLock, nullptr);
-  std::cerr << "cairn: waiting for the end of a round\n";
-  done = co_await Ledger::hold(site, dir, work, 1h, piece);
-  co_await site.fs.release(file->handle);
-  co_return done;
-}
-
 Task<Result<void>> clearNotes(Ledger& ledger, std::vector<const char*> notes) {
   for (const char* note : notes) CO_TRY(co_await ledger.set(note, ""));
   co_return {};

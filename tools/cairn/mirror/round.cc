@@ -175,11 +175,13 @@ class SourceRound {
     startNs_ = received.syncedNs;
     if (newest->name == progress_.snapshot) co_return {};
     // A stream cannot go back, because the target has a snapshot of that name already.
-    if (std::ranges::find(newest, all->end(), progress_.snapshot, &Snapshot::name) != all->end())
+    if (std::ranges::find(newest, all->end(), progress_.snapshot, &Snapshot::name) != all->end()) {
+      CO_TRY(co_await ledger_.set(kOutdatedNote, newest->name));  // even if the source is idle
       co_return fail(Errc::kBusy, "the target has the snapshot " + quotedName(progress_.snapshot) +
-                                      ", which " + quotedName(ledger_.dir.path) +
-                                      " has undone or not completed; the next rounds from the "
-                                      "source bring a new snapshot that replaces it");
+                                      ", which is newer than the last round that " +
+                                      quotedName(ledger_.dir.path) +
+                                      " has received; wait for the next round from its source");
+    }
     name_ = newest->name;
     CO_TRY(co_await notes_.set(kPassingNote, std::to_string(startNs_) + " " + name_));
     co_return co_await notes_.set(kSendingNote, name_);

@@ -1,6 +1,9 @@
 #include "tools/cairn/mirror/routes.h"
 
+#include <fcntl.h>
+
 #include <algorithm>
+#include <iostream>
 
 #include "common/base/text.h"
 #include "common/mirror/ledger_names.h"
@@ -137,6 +140,28 @@ Task<Result<void>> withRoutes(Ledger& ledger, RoutesWork work) {
   if (routes) done = co_await work(*routes);
   co_await site.fs.release(file->handle);
   CO_TRY(routes);
+  co_return done;
+}
+
+Task<Result<void>> afterRound(Site& site, Directory dir, Ledger::Work work, LockPiece piece) {
+  bool began = false;
+  auto done = co_await Ledger::hold(
+      site, dir,
+      [&](Ledger& ledger) {
+        began = true;
+        return work(ledger);
+      },
+      0s, piece);
+  if (began || !failedWith(done, Errc::kBusy)) co_return done;
+  auto ledger = co_await Ledger::open(site, dir);
+  CO_TRY(ledger);
+  auto file = co_await site.fs.open(ledger->file(), O_RDWR, false, client::ownCaller());
+  CO_TRY(file);
+  // If another command has this lock, that one keeps new rounds out.
+  if (piece.start == 0) (void)co_await site.fs.lock(file->handle, kWaiterLock, nullptr);
+  std::cerr << "cairn: waiting for the end of a round\n";
+  done = co_await Ledger::hold(site, dir, work, 1h, piece);
+  co_await site.fs.release(file->handle);
   co_return done;
 }
 

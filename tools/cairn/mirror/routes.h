@@ -54,6 +54,9 @@ using RoutesWork = std::function<Task<Result<void>>(Routes&)>;
 // All runners (`cairn mirror run`) wait until `work` ends, so `work` must not use a Link (link.h).
 // Lock order: the ledger's lock is first.
 Task<Result<void>> withRoutes(Ledger& ledger, RoutesWork work);
+// Runs `work` under the lock `piece` of the ledger. If a round has that lock, says so and waits.
+Task<Result<void>> afterRound(Site& site, Directory dir, Ledger::Work work,
+                              LockPiece piece = transfer::kWholeFileLock);
 
 // Prunes the source after a target has confirmed `base`, and ends holds that are no longer needed.
 // Requires: the call is inside withRoutes().

@@ -265,8 +265,8 @@ class Runner {
     auto progress = co_await load<Progress>(*notes_);
     CO_TRY(progress);
     if (std::exchange(kept_, progress->kept) != progress->kept && !kept_.empty())
-      std::cerr << "cairn: the target was rolled back; its snapshot " << quotedName(kept_)
-                << " keeps the earlier state\n";
+      std::cerr << "cairn: the target's snapshot " << quotedName(kept_)
+                << " keeps its state from before a rollback\n";
     if (!sent.empty())
       std::cout << (attempt_.resumed ? "sent the rest of " : "sent ") << printable(sent) << " ("
                 << formatBytes(progress->bytes) << ")" << std::endl;

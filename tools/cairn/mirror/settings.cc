@@ -11,10 +11,14 @@ namespace cairn::tools::mirror {
 
 namespace {
 
+bool changesAddress(const Arguments& args, const Settings& stored) {
+  return !args.path.empty() && (args.host != stored.host || args.path != stored.path);
+}
+
 Task<Result<void>> storeSettings(const Arguments& args, Ledger& ledger) {
   auto s = co_await load<Settings>(ledger);
   CO_TRY(s);
-  if (!args.path.empty() && (args.host != s->host || args.path != s->path)) {
+  if (changesAddress(args, *s)) {
     CO_TRY(co_await ledger.set(Progress::kNote, ""));  // it describes the old target
     s->host = args.host;
     s->path = args.path;
@@ -28,11 +32,18 @@ Task<Result<void>> storeSettings(const Arguments& args, Ledger& ledger) {
 
 Result<void> checkRoute(const Arguments& args, const Directory& dir, const Routes& routes) {
   const std::string name = args.name.value_or(kDefaultTarget);
-  for (const Route& other : routes.all)
-    if (other.name != name && other.settings.host == args.host && other.settings.path == args.path)
-      return fail(Errc::kExists, quotedName(other.settings.target()) +
-                                     " is a target already; to change its settings, use --name " +
-                                     quotedName(other.name));
+  for (const Route& other : routes.all) {
+    if (other.name == name || other.settings.host != args.host || other.settings.path != args.path)
+      continue;
+    const std::string target = quotedName(other.settings.target());
+    if (other.name == kDefaultTarget && routes.receives())
+      return fail(Errc::kExists, target + " was the target of " + quotedName(dir.path) +
+                                     " when that was a source; first run: cairn mirror rm " +
+                                     quotedName(dir.path) + " --name " + other.name);
+    return fail(Errc::kExists, target +
+                                   " is a target already; to change its settings, use --name " +
+                                   quotedName(other.name));
+  }
   if (routes.find(name)) return {};
   if (args.path.empty() && (args.name || !routes.all.empty())) return noSuchRoute(dir, name);
   if (routes.all.size() < cairn::mirror::kMaxTargets) return {};
@@ -124,7 +135,14 @@ Task<Result<void>> setAt(const Arguments& args, Site& site, Directory dir) {
     co_return co_await Ledger::hold(site, dir, std::bind_front(createSource, std::cref(args)));
   auto ledger = co_await openMirror(site, dir);
   CO_TRY(ledger);
-  co_return co_await setRoute(args, *ledger, member->id);
+  auto routes = co_await loadRoutes(*ledger);
+  CO_TRY(routes);
+  const Route* route = routes->find(args.name.value_or(kDefaultTarget));
+  if (!route || !routes->isActive(*route) || !changesAddress(args, route->settings))
+    co_return co_await setRoute(args, *ledger, member->id);
+  // A round in progress would report its success as that of the new target.
+  const auto work = [&](Ledger& held) { return setRoute(args, held, member->id); };
+  co_return co_await afterRound(site, dir, work, route->notes.ownByte());
 }
 
 }  // namespace
