@@ -7,6 +7,7 @@
 #include "client/views/views.h"
 #include "common/base/text.h"
 #include "common/logging/log.h"
+#include "common/wire/cluster_key.h"
 #include "tools/gateway/client_text.h"
 #include "tools/gateway/remote_read.h"
 #include "tools/gateway/token.h"
@@ -181,6 +182,8 @@ Task<HttpAnswer> Service::answer(HttpHead head, std::string body) {
                                       : "the body must be a protobuf message in a Snappy block");
   if (path == kWrite && namesOtherMessage(head.field("content-type")))
     co_return says(415, kOnlyRemoteWrite1);
+  if (path != kRead && hasReadOnlyKey(env_))
+    co_return says(403, "the gateway's key is read-only; give it a key with the role mount");
   auto database = co_await databaseOf(view->second);
   if (!database) co_return says(503, textForClient(database.error()));
   Result<HttpAnswer> done;
