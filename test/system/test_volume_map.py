@@ -152,6 +152,24 @@ with Cluster("volume_map", osds=3, replicas=2, settings=SHORT_LEASE) as c, conte
     with open(f"{directory}/db", "rb") as volume:
         check(volume.read(4096) == b"0" * 4096, "the volume has the write")
 
+    say("a name stands for the volume of the given key")
+    tenants = {}
+    for team in ("red", "blue"):
+        key, point = f"{c.root}/{team}.key", f"{c.root}/{team}"
+        os.mkdir(f"{c.mount}/{team}")
+        os.mkdir(point)
+        c.admin("key", "create", team, key, "--dir", f"/{team}")
+        c.cairn("mount", "--log", "/dev/null", "-o", f"key={key}", c.status()["mds"][0]["addr"], point)
+        unmount_later(point)
+        c.admin("volume", "create", "db", "1MiB", "--key", key)
+        tenants[team] = mapped("db", "--key", key)
+    check(not listed()["lost_devices"], "the tenants' devices are not those of the administrator's volume")
+    check("not mapped through" in refused(CAIRN, "volume", "unmap", "db", *here), "nor does it unmap them")
+    for team in ("blue", "red"):
+        check(about(tenants[team], "loop/backing_file") == f"{os.path.realpath(c.root)}/{team}/.volumes/db", "it is mapped")
+        c.admin("volume", "unmap", "db", "--key", f"{c.root}/{team}.key")
+        unmount(f"{c.root}/{team}")
+
     say("several hosts map it read-only")
     readers = [mapped("db", "--read-only"), mapped("db", "--read-only", target=there)]
     check(directly(os.pwritev, readers[0]) == errno.EPERM, "the device refuses writes")

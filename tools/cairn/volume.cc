@@ -444,7 +444,7 @@ Task<Result<void>> list(Session s, const VolumeCommand& o) {
     }
     auto lost = nlohmann::json::array();
     for (const Mapping& m : here) {
-      if (m.volume != e.name || !mapped->isLost(m.device, e.ino)) continue;
+      if (m.confined || m.volume != e.name || !mapped->isLost(m.device, e.ino)) continue;
       attached += (attached.empty() ? "" : ", ") + m.device + " (lost its lock; unmap it)";
       lost.push_back(m.device);
     }
@@ -469,6 +469,22 @@ std::shared_ptr<VolumeCommand> addCommand(CLI::App& volume, int& exitCode, const
   addTargetOptions(*c, o->target);
   c->callback([o, body, &exitCode] { exitCode = runInSession(*o, body); });
   return o;
+}
+
+// Opens a session only if it must, so that it also works while the cluster is down.
+int unmapVolume(const VolumeCommand& o) {
+  std::optional<InodeId> ino;
+  const auto identify = [&ino](Session s, const VolumeCommand& named) -> Task<Result<void>> {
+    auto found = co_await find(s.fs, named.name);
+    CO_TRY(found);
+    ino = found->file.ino;
+    co_return {};
+  };
+  if (isAmbiguous(o.target, o.name) && runInSession(o, identify) != 0)
+    return exitCodeOf(fail(Errc::kNotFound,
+                           o.name + ": a volume of this name is mapped, but maybe that of another "
+                                    "key; give its --key, or name its device (see: losetup)"));
+  return exitCodeOf(unmap(o.target, o.name, ino));
 }
 
 void addMappingCommands(CLI::App& volume, int& exitCode) {
@@ -503,6 +519,11 @@ void addMappingCommands(CLI::App& volume, int& exitCode) {
 }
 
 }  // namespace
+
+KeyId confinedKeyIn(const std::string& file) {
+  ClusterKeys keys(ClusterKeys::ofProcess(file));
+  return keys.load() && keys.own().confined() ? keys.own().id : KeyId{};
+}
 
 Result<void> checkName(const std::string& name) {
   constexpr size_t kMaxName = 64;
@@ -550,14 +571,11 @@ void addVolumeCommand(CLI::App& app, int& exitCode) {
   volume::addTransferCommands(*v, exitCode);
   volume::addExportCommands(*v, exitCode);
   volume::addMappingCommands(*v, exitCode);
-  // Opens no session, so that it also works while the cluster is down.
   auto unmapped = std::make_shared<volume::VolumeCommand>();
   auto* unmap = v->add_subcommand("unmap", "Remove the block device of a mapped volume");
   addTargetOptions(*unmap, unmapped->target);
   unmap->add_option("NAME", unmapped->name, "The volume, or its device")->required();
-  unmap->callback([unmapped, &exitCode] {
-    exitCode = exitCodeOf(volume::unmap(unmapped->target, unmapped->name));
-  });
+  unmap->callback([unmapped, &exitCode] { exitCode = volume::unmapVolume(*unmapped); });
 }
 
 }  // namespace cairn::tools

@@ -7,6 +7,7 @@
 #include "client/core/filesystem.h"
 #include "common/base/reserved_names.h"
 #include "common/config/config.h"
+#include "common/wire/credential.h"
 #include "tools/cairn/command.h"
 #include "tools/cairn/embedded.h"
 
@@ -17,6 +18,8 @@ inline constexpr std::string_view kDirectory = kVolumesName;
 // Checks that `name` is valid as a file name, as an NBD export name and as a service name.
 // Errors: kInvalid.
 Result<void> checkName(const std::string& name);
+// The id of the key in `file` if that key is confined; otherwise 0.
+KeyId confinedKeyIn(const std::string& file);
 
 void addTransferCommands(CLI::App& volume, int& exitCode);
 void addExportCommands(CLI::App& volume, int& exitCode);

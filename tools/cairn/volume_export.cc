@@ -92,24 +92,19 @@ std::string nameFor(std::string file) {
   return file.empty() ? "file" : file;
 }
 
-// The id of the key in `file` if that key is confined; otherwise 0.
-KeyId confinedKeyIn(const std::string& file) {
-  ClusterKeys keys(ClusterKeys::ofProcess(file));
-  return keys.load() && keys.own().confined() ? keys.own().id : KeyId{};
-}
-
 // Accepts a volume's name, or the path of any other file on a mount or in the named cluster.
 Result<Exported> locate(const ExportCommand& o) {
   Exported e;
   const bool named = !o.target.data.empty() || !o.target.cluster.empty();
   if (o.what.contains('/')) {
     auto on = onMount(o.what);
-    if (!on && (!named || on.error().code == Errc::kCrossDevice)) return fail(on.error());
-    if (on && confinedKeyIn(o.target.keyFile()))
+    const bool onCairn = on || on.error().code == Errc::kCrossDevice;
+    if (onCairn && confinedKeyIn(o.target.keyFile()))
       return fail(
           Errc::kInvalid,
           quotedName(o.what) +
               ": with a confined key, give the path from the key's directory, and --cluster");
+    if (!on && (!named || onCairn)) return fail(on.error());
     e.file = on ? on->file : o.what;
     if (on) e.mds = on->servers;
     e.name = nameFor(e.file);

@@ -20,15 +20,15 @@ std::string fileOnMount(const std::string& mount, const std::string& name) {
   return mount + "/" + std::string(kDirectory) + "/" + name;
 }
 
-// The mount points that show the top of the cluster, or of a confined key's directory.
-std::vector<std::string> mountsOf(const std::vector<Endpoint>& mds) {
-  std::vector<std::string> points;
+// The mounts that show the top of the cluster, or of a confined key's directory.
+std::vector<client::MountLine> mountsOf(const std::vector<Endpoint>& mds) {
+  std::vector<client::MountLine> found;
   for (const client::MountLine& m : client::mountTable()) {
-    std::erase(points, m.directory);  // a later mount hides the earlier one
-    if (m.root == "/" && m.subdirectory.size() <= 1 && isMountOf(m, mds))
-      points.push_back(m.directory);
+    // A later mount hides the earlier one.
+    std::erase_if(found, [&](const auto& earlier) { return earlier.directory == m.directory; });
+    if (m.root == "/" && m.subdirectory.size() <= 1 && isMountOf(m, mds)) found.push_back(m);
   }
-  return points;
+  return found;
 }
 
 // An open file description lock, which stays when this process closes the file. If the mount loses
@@ -66,7 +66,13 @@ std::optional<uint64_t> inodeOnMount(const std::string& mount, const std::string
   return st.st_ino;
 }
 
-Result<std::string> deviceNamed(const Target& target, const std::string& what) {
+// True if the mount of `m` gives the mapped volume this name.
+bool isNamed(const Mapping& m, const std::string& name) {
+  return isMappingOf(m, name, inodeOnMount(m.mount, name));
+}
+
+Result<std::string> deviceNamed(const Target& target, const std::string& what,
+                                std::optional<InodeId> ino) {
   if (what.contains('/')) {
     const std::string device = resolved(what);
     const auto all = mappings();
@@ -79,12 +85,12 @@ Result<std::string> deviceNamed(const Target& target, const std::string& what) {
   const auto mds = target.endpoints();
   if (mds)
     for (const Mapping& m : mappingsOf(*mds))
-      if (isMappingOf(m, what, inodeOnMount(m.mount, what))) return m.device;
+      if (ino ? loopInode(m.device) == ino->value : isNamed(m, what)) return m.device;
   for (const Mapping& m : mappings())
     if (m.volume == what)
       return fail(
           Errc::kNotFound,
-          what + ": not mapped through a present mount of this cluster, but " + m.device +
+          what + ": not mapped through a present mount of this cluster and key, but " + m.device +
               " maps a volume that has or had that name; to remove it: cairn volume unmap " +
               m.device);
   return fail(
@@ -112,9 +118,14 @@ std::vector<Mapping> mappings() {
 }
 
 std::vector<Mapping> mappingsOf(const std::vector<Endpoint>& mds) {
-  const auto points = mountsOf(mds);
-  auto found = mappings();
-  std::erase_if(found, [&](const Mapping& m) { return std::ranges::count(points, m.mount) == 0; });
+  const auto mounts = mountsOf(mds);
+  std::vector<Mapping> found;
+  for (Mapping& m : mappings()) {
+    const auto mount = std::ranges::find(mounts, m.mount, &client::MountLine::directory);
+    if (mount == mounts.end()) continue;
+    m.confined = !mount->subdirectory.empty();
+    found.push_back(std::move(m));
+  }
   return found;
 }
 
@@ -142,8 +153,8 @@ Result<std::unique_ptr<OwnedFd>> lockForMapping(const std::vector<Endpoint>& mds
   const std::string servers = endpointsText(mds);
   Error problem(Errc::kNotFound, "a mapping needs a mount of the whole cluster at " + servers +
                                      "; run: cairn mount " + servers + " DIR");
-  for (const std::string& mount : mountsOf(mds)) {
-    const std::string path = fileOnMount(mount, name);
+  for (const client::MountLine& mount : mountsOf(mds)) {
+    const std::string path = fileOnMount(mount.directory, name);
     auto file = std::make_unique<OwnedFd>(
         ::open(path.c_str(), (readOnly ? O_RDONLY : O_RDWR) | O_DIRECT | O_NOFOLLOW | O_CLOEXEC));
     struct stat st{};
@@ -182,8 +193,17 @@ Result<std::string> growMapping(const std::vector<Endpoint>& mds, const std::str
   return "";
 }
 
-Result<void> unmap(const Target& target, const std::string& what) {
-  const auto device = deviceNamed(target, what);
+bool isAmbiguous(const Target& target, const std::string& name) {
+  const auto mds = target.endpoints();
+  if (!mds || !checkName(name)) return false;
+  const bool confined = !!confinedKeyIn(target.keyFile());
+  return std::ranges::any_of(mappingsOf(*mds), [&](const Mapping& m) {
+    return (confined || m.confined) && isNamed(m, name);
+  });
+}
+
+Result<void> unmap(const Target& target, const std::string& what, std::optional<InodeId> ino) {
+  const auto device = deviceNamed(target, what, ino);
   TRY(device);
   const auto flushed = detachLoop(*device);
   TRY(flushed);

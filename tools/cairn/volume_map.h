@@ -14,7 +14,8 @@ namespace cairn::tools::volume {
 
 struct Mapping {
   std::string device, volume;
-  std::string mount;  // the mount point; empty if that mount was detached
+  std::string mount;      // the mount point; empty if that mount was detached
+  bool confined = false;  // the mount's key is confined to a directory; set by mappingsOf()
 };
 
 struct LockedVolume {
@@ -48,8 +49,11 @@ Result<std::string> startMapping(const OwnedFd& file, bool readOnly,
 Result<std::string> growMapping(const std::vector<Endpoint>& mds, const std::string& name,
                                 InodeId ino);
 
+// Each confined key has its own volumes. True if `name` may thus stand for another volume than that
+// of `target`, so that unmap() needs the inode.
+bool isAmbiguous(const Target& target, const std::string& name);
 // `what` is a device, or the name of a volume of `target`. Errors: kBusy if the device is in use;
 // kIo if the device is removed, but its last flush has failed.
-Result<void> unmap(const Target& target, const std::string& what);
+Result<void> unmap(const Target& target, const std::string& what, std::optional<InodeId> ino);
 
 }  // namespace cairn::tools::volume
