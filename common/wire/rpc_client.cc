@@ -204,9 +204,9 @@ Task<Result<InMessage>> RpcClient::greet(std::shared_ptr<Connection> conn,
   const std::string file(named.begin(), named.size());
   if (auto found = keys->adopt(file); !found) {
     const std::string why = found.error().message +
-                            ". Run this as a user that may read it, or name a copy of it: "
-                            "--key FILE at the end of a command, mount -o key=FILE or client.key "
-                            "for a mount, osd.key for an OSD";
+                            ". Run this as a user that may read it, or name your key: --key FILE "
+                            "at the end of a command, mount -o key=FILE or client.key for a mount, "
+                            "osd.key for an OSD. `cairn key create` makes a key for a client";
     if (challenge.getKeyRequired() || keys->required() || keys->hasMet())
       co_return distrust("the cluster requires its key. " + why);
     if (!std::exchange(keys->warnedOfNoKey, true))

@@ -152,8 +152,7 @@ class RealmGuard {
     auto inode = state_.inode(InodeId{ino});
     TRY(inode);
     if (inode->realm == realm_) return {};
-    return fail(Errc::kAccess,
-                "inode " + std::to_string(ino) + " lies outside the directory of this key");
+    return fail(Errc::kAccess, refused().error().message);
   }
 
   // A repeated change must get its stored reply, even if its inode is gone by now. But an inode

@@ -127,6 +127,8 @@ def other_clients(red: Path) -> None:
     check("vm" in c.admin("volume", "ls", "--key", key("red")), "the volume is listed")
     refused("that name exports", "volume", "export", "vm", "--key", key("blue"), "--data", c.data)
     c.admin("volume", "unexport", "vm", "--key", key("red"))
+    refused("from the key's directory", "volume", "export", str(red / "default/copy"), "--key", key("red"))
+    refused("confined", "view", "ls", "--cluster", mds, "--key", key("red"))
     equal((red / ".volumes/vm").read_bytes()[:len(DATA)], DATA)
 
 

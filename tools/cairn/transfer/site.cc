@@ -88,7 +88,7 @@ Result<void> checkSnapshotRight(const Site& site, const std::string& path) {
   if (keys == nullptr || keys->own().checkRole(KeyRole::ADMIN)) return {};
   return fail(Errc::kPermission,
               quotedName(path) + ": this command takes snapshots, but its key has the role " +
-                  roleName(keys->own().role) + "; use a key with the role admin");
+                  roleName(baseRole(keys->own().role)) + "; use a key with the role admin");
 }
 
 Task<Result<Snapshot>> takeSnapshot(Site& site, Directory dir, std::string name, IfFull ifFull) {
