@@ -64,6 +64,11 @@ Result<void> ReadOnlyGuard::check(schema::Mutation::Reader m, InodeId victim) {
       // A file may lose a hard link that lies outside of the read-only directory.
       return isTop(victim) ? check(victim) : Result<void>{};
     }
+    case Kind::WORM_SET: {
+      // In the target of a mirror, a new rule would stop all further rounds.
+      const auto dir = state_.inode(changedBy(m).inode);
+      return dir && dir->worm != dir->ino ? check(dir->ino) : Result<void>{};
+    }
     default:
       return {};
   }

@@ -67,6 +67,10 @@ def bad_requests() -> None:
                         ("worm set outer/inner --keep 1d", "lies in"), ("worm set outer --keep 6m", "min"),
                         ("worm seal full", "not in a write-once"), ("snapshot clone full@one outer/c", "write-once")):
         fails(f"{CAIRN} {words}", says)
+    c.cairn("readonly", "set", ".")
+    fails(f"{CAIRN} worm set full/empty --keep 1d", "read-only")
+    c.cairn("worm", "set", "outer", "--keep", "1d")  # its times can still change
+    c.cairn("readonly", "unset", ".")
 
 
 def rollback_and_expiry() -> None:
