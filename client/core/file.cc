@@ -52,7 +52,6 @@ File::File(Core& core, InodeId ino)
       appending_(core.env.reactor),
       dropping_(core.env.reactor),
       owning_(core.env.reactor),
-      announcing_(core.env.reactor),
       reserving_(core.env.reactor),
       flushed_(core.env.reactor) {}
 
@@ -346,7 +345,7 @@ Task<Result<void>> File::commit(bool sizeOnly, uint64_t maxSize) {
     }
     state_.learnOwn(*attr);
     state_.committed(what);
-    if (what.mtimeNs) datedUnder_ = since;
+    if (what.mtimeNs) datedUnder_ = freshUnder_ = since;
     // More chunks or writers are pending than fit into one commit.
     if (chunks_.untold() || named == kMaxWritersPerCommit) state_.commitFailed();
     const bool full = std::max(replaced.size(), written.size()) == kMaxChunksPerCall ||
@@ -400,7 +399,7 @@ Task<void> File::writeBack() {
       kernel_.attrsUntrue();
     }
   } while (pending() && !core_.stop.isSet());
-  announcedUnder_ = datedUnder_ = 0;
+  announcedUnder_ = datedUnder_ = freshUnder_ = 0;
 }
 
 // Under our write lease no other mount has pages of the file. Without it, our pages may have been

@@ -497,7 +497,6 @@ class File : public std::enable_shared_from_this<File> {
   AsyncMutex appending_;
   AsyncMutex dropping_;
   AsyncMutex owning_;
-  AsyncMutex announcing_;
   AsyncMutex reserving_;
   Pulse flushed_;  // fires when a flush ends, or dirty data is lost with the session
   size_t flushesInFlight_ = 0;
@@ -515,6 +514,7 @@ class File : public std::enable_shared_from_this<File> {
   uint64_t synced_ = 0;          // how many of them a sync has covered
   uint64_t excused_ = 0;  // LeaseTable::session() after the loss that excuseLoss() was called for
   uint64_t datedUnder_ = 0;     // LeaseTable::since() at an mtime's commit; 0 after writeBack()
+  uint64_t freshUnder_ = 0;     // the same, but also set by announceChange(); see dateChange()
   uint64_t reservedSize_ = 0;   // the quota lets the file grow to this size under this write lease
   uint64_t grantedSize_ = 0;    // the last reservation, under any lease; 0 after returnQuota()
   bool learnedShared_ = false;  // the lease `learnedUnder_` is or was shared

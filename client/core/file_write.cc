@@ -9,9 +9,9 @@
 namespace cairn::client {
 
 namespace {
-// After a pause this long, a writer commits the mtime first again. Reads can keep a write lease for
-// hours, and a backup through this mount may have read the file meanwhile.
-constexpr Duration kWritePause = 10s;
+// If the file's mtime differs from the present by this much, an overwrite commits a new one first,
+// even under the same lease. Reads can keep a lease for hours, and programs can set the mtime back.
+constexpr int64_t kFreshNs = 10'000'000'000;
 
 bool goesThrough(int flags) {
   return (flags & (O_DIRECT | O_SYNC | O_DSYNC)) != 0;
@@ -180,9 +180,9 @@ Result<void> File::stillIn(SessionId accepted) const {
 }
 
 void File::dateChange() {
-  const TimePoint now = core_.env.reactor.now();
-  if (now - std::exchange(writtenAt_, now) >= kWritePause) datedUnder_ = 0;
-  state_.wrote(core_.env.reactor.wallNow());
+  const int64_t nowNs = core_.env.reactor.wallNow();
+  if (state_.mtimeNs() <= nowNs - kFreshNs || state_.mtimeNs() >= nowNs + kFreshNs) freshUnder_ = 0;
+  state_.wrote(nowNs);
 }
 
 void File::changedThrough(const Result<void>& outcome, uint64_t end) {
@@ -241,22 +241,23 @@ Task<Result<void>> File::announceChange(uint64_t from, SessionId session) {
   const bool timed = core_.options.requestTimeout != Duration::zero();
   const uint64_t since = core_.leases.since(ino_);
   const auto needsDate = [&] {
-    return datedUnder_ != since && from < state_.server().size && state_.hasNewMtime();
+    return freshUnder_ != since && from < state_.server().size && state_.hasNewMtime();
   };
   const auto needsVersion = [&] { return announcedUnder_ != since && (timed || shared()); };
   if (!needsDate() && !needsVersion()) co_return Result<void>{};
   const TimePoint deadline = core_.env.reactor.now() + core_.options.requestTimeout;
-  auto lock = co_await announcing_.lock();
+  auto lock = co_await committing_.lock();
   CO_TRY(stillIn(session));
-  if (needsDate() || (needsVersion() && (state_.server().size != 0 || shared()))) {
+  const bool dates = needsDate();
+  if (dates || (needsVersion() && (state_.server().size != 0 || shared()))) {
     if (timed && core_.env.reactor.now() >= deadline)
       co_return fail(Errc::kIo, "the metadata server did not answer in time");
-    if (needsDate()) {
-      state_.stored(0);
-      CO_TRY(co_await commit(false, 0));
-      CO_TRY(stillIn(session));
-    } else {
-      CO_TRY(co_await commitOnly({.ino = ino_}, session));
+    // Unlike in commit(), a failure loses nothing: the mtime is left to the next commit.
+    const InodeState::Commit what = dates ? state_.beginDate() : InodeState::Commit{};
+    CO_TRY(co_await commitOnly({.ino = ino_, .mtimeNs = what.mtimeNs}, session));
+    if (dates) {
+      state_.committed(what);
+      freshUnder_ = since;
     }
   }
   announcedUnder_ = since;

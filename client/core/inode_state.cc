@@ -62,10 +62,16 @@ void InodeState::resized() {
   uncommitted_ = false;
 }
 
-InodeState::Commit InodeState::beginCommit(uint64_t maxSize) {
+InodeState::Commit InodeState::beginDate() {
   if (mtimeNs_ && *mtimeNs_ != server_.mtimeNs) unansweredNs_ = mtimeNs_;
+  return {0, mtimeNs_, writes_};
+}
+
+InodeState::Commit InodeState::beginCommit(uint64_t maxSize) {
+  Commit commit = beginDate();
+  if (grown(maxSize)) commit.size = std::min(storedEnd_, maxSize);
   uncommitted_ = false;
-  return {grown(maxSize) ? std::min(storedEnd_, maxSize) : 0, mtimeNs_, writes_};
+  return commit;
 }
 
 void InodeState::committed(const Commit& commit) {

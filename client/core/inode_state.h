@@ -59,6 +59,7 @@ class InodeState {
   void wrote(int64_t nowNs);
   // Whether a write has set an mtime that is not yet committed.
   [[nodiscard]] bool hasNewMtime() const { return mtimeNs_.has_value(); }
+  [[nodiscard]] int64_t mtimeNs() const { return mtimeNs_.value_or(server_.mtimeNs); }
   // Call when written bytes are durable on the OSDs. `end` is the file offset just past them. Pass
   // 0 if the bytes must not extend the file, for example after a write that failed partway.
   void stored(uint64_t end);
@@ -84,6 +85,8 @@ class InodeState {
     return std::min(storedEnd_, maxSize) > server_.size;
   }
   Commit beginCommit(uint64_t maxSize = UINT64_MAX);
+  // Begins a commit of only the mtime. Its failure needs no call.
+  Commit beginDate();
   void committed(const Commit& commit);
   void commitFailed() { uncommitted_ = true; }
   // Discards the changes that could not be committed.

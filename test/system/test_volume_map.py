@@ -182,7 +182,6 @@ with Cluster("volume_map", osds=3, replicas=2, settings=SHORT_LEASE) as c, conte
     say("a host that stood still does not go on after another one")
     old = mapped("db")
     directly(os.pwritev, old, b"1" * 4096)
-    sh(["sync", old])
     c.kill("mount", signal.SIGSTOP)
     outcome = []
     late = threading.Thread(target=lambda: outcome.append(directly(os.pwritev, old, b"2" * 4096)), daemon=True)

@@ -167,7 +167,28 @@ TEST_CASE("write: the mtime is committed before an overwrite reaches an OSD") {
     }
     CHECK(c.count("mds leases back") <= 1);  // that of "source"
     CHECK(datesFirst());
+    AttrChange back;
+    back.mtime = AttrChange::Time{false, 12345};
+    REQUIRE(c.run(c.fs->setattr(inoOf(c, "f"), back)));
+    CHECK(datesFirst());
   }
+}
+
+TEST_CASE("write: if the commit before an overwrite times out, other bytes keep their mtime") {
+  FakeCluster c(1, {.mds = {}, .flushAge = 1h, .requestTimeout = 1s});
+  REQUIRE(c.write(c.create("f"), 0, pattern(kMiB, 1)));
+  c.remount();
+  const int64_t before = c.mds.file("f").mtimeNs;
+  auto buffered = c.open("f"), direct = c.open("f", O_RDWR | O_DIRECT);
+  REQUIRE(c.write(buffered, 0, "new"));
+  c.mds.fault = [](schema::MdsRequest::Reader r) {
+    return r.isMutate() ? Fault::kRefuse : Fault::kNone;
+  };
+  CHECK_FALSE(c.write(direct, 4096, pattern(4096, 2)));
+  c.mds.fault = nullptr;
+  CHECK(c.run(c.fs->fsync(buffered)));  // nothing that was acknowledged is lost
+  CHECK(c.stored("f") == "new" + pattern(kMiB, 1).substr(3));
+  CHECK(c.mds.file("f").mtimeNs > before);
 }
 
 TEST_CASE("write: an append needs no commit before its data") {
