@@ -176,13 +176,21 @@ class Runner {
     CO_TRY(co_await checkSender(ledger));
     auto done = co_await checkPath(ledger.dir);
     if (done) done = co_await checkNoWaiter(ledger);
-    if (done)
-      done = co_await Ledger::hold(ledger.site, ledger.dir,
-                                   std::bind_front(&Runner::connectAndSend, this, mayShare), 0s,
-                                   notes_->ownByte());
-    // The caller prints the round's error, also if it cannot be stored.
-    if (!done && !stop_.isSet()) (void)co_await noteFailure(*notes_, done.error());
+    bool noted = false;
+    // After the lock, the note could bring back the progress that `mirror set` has just cleared.
+    const auto send = [&](Ledger& held) -> Task<Result<void>> {
+      auto sent = co_await connectAndSend(mayShare, held);
+      noted = !sent && co_await note(sent.error());
+      co_return sent;
+    };
+    if (done) done = co_await Ledger::hold(ledger.site, ledger.dir, send, 0s, notes_->ownByte());
+    if (!done && !noted) co_await note(done.error());
     co_return done;
+  }
+
+  // Returns false if the error is not stored. The caller prints it in any case.
+  Task<bool> note(Error error) {
+    co_return !stop_.isSet() && co_await noteFailure(*notes_, std::move(error));
   }
 
   // A path that cannot be resolved does not set `replaced_`: its mount or cluster may come back.
