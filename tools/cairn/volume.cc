@@ -21,6 +21,7 @@
 #include "common/wire/cluster_key.h"
 #include "tools/cairn/cluster_view.h"
 #include "tools/cairn/iscsi/target.h"
+#include "tools/cairn/loop_device.h"
 #include "tools/cairn/tree_diff.h"
 #include "tools/cairn/volume_holders.h"
 #include "tools/cairn/volume_map.h"
@@ -444,7 +445,8 @@ Task<Result<void>> list(Session s, const VolumeCommand& o) {
     }
     auto lost = nlohmann::json::array();
     for (const Mapping& m : here) {
-      if (m.confined || m.volume != e.name || !mapped->isLost(m.device, e.ino)) continue;
+      if (m.volume != e.name || !mapped->isLost(m.device, e.ino)) continue;
+      if (m.mayBeConfined && loopInode(m.device) != e.ino.value) continue;  // a tenant's volume
       attached += (attached.empty() ? "" : ", ") + m.device + " (lost its lock; unmap it)";
       lost.push_back(m.device);
     }
@@ -481,9 +483,9 @@ int unmapVolume(const VolumeCommand& o) {
     co_return {};
   };
   if (isAmbiguous(o.target, o.name) && runInSession(o, identify) != 0)
-    return exitCodeOf(fail(Errc::kNotFound,
-                           o.name + ": a volume of this name is mapped, but maybe that of another "
-                                    "key; give its --key, or name its device (see: losetup)"));
+    return exitCodeOf(fail(
+        Errc::kNotFound,
+        o.name + ": cannot tell which device maps it; give the device instead (see: losetup)"));
   return exitCodeOf(unmap(o.target, o.name, ino));
 }
 

@@ -123,7 +123,7 @@ std::vector<Mapping> mappingsOf(const std::vector<Endpoint>& mds) {
   for (Mapping& m : mappings()) {
     const auto mount = std::ranges::find(mounts, m.mount, &client::MountLine::directory);
     if (mount == mounts.end()) continue;
-    m.confined = !mount->subdirectory.empty();
+    m.mayBeConfined = !mount->subdirectory.empty();
     found.push_back(std::move(m));
   }
   return found;
@@ -198,7 +198,7 @@ bool isAmbiguous(const Target& target, const std::string& name) {
   if (!mds || !checkName(name)) return false;
   const bool confined = !!confinedKeyIn(target.keyFile());
   return std::ranges::any_of(mappingsOf(*mds), [&](const Mapping& m) {
-    return (confined || m.confined) && isNamed(m, name);
+    return (confined || m.mayBeConfined) && isNamed(m, name);
   });
 }
 

@@ -14,8 +14,9 @@ namespace cairn::tools::volume {
 
 struct Mapping {
   std::string device, volume;
-  std::string mount;      // the mount point; empty if that mount was detached
-  bool confined = false;  // the mount's key is confined to a directory; set by mappingsOf()
+  std::string mount;  // the mount point; empty if that mount was detached
+  // Set by mappingsOf() if the source ends in ":/", as it does for all mounts with a confined key.
+  bool mayBeConfined = false;
 };
 
 struct LockedVolume {
