@@ -8,6 +8,7 @@
 #include <cerrno>
 
 #include "client/fuse/edge.h"
+#include "client/fuse/seek.h"
 #include "common/logging/log.h"
 #include "common/reactor/system_clock.h"
 
@@ -55,7 +56,7 @@ struct stat FuseEdge::statOf(const Attr& a) {
   st.st_size = static_cast<off_t>(S_ISDIR(a.mode) ? kBlockSize : a.size);
   // readdir(3) uses a buffer of this size, and Linux allocates as much for each request to fill it.
   // With 1 MiB, listing a small directory took twice as long.
-  st.st_blksize = static_cast<blksize_t>(S_ISDIR(a.mode) ? kBlockSize : kMiB);
+  st.st_blksize = static_cast<blksize_t>(S_ISDIR(a.mode) ? kBlockSize : kPreferredIoBytes);
   st.st_blocks = static_cast<blkcnt_t>(a.blocks512);
   st.st_atim = timeOf(a.atimeNs);
   st.st_mtim = timeOf(a.mtimeNs);

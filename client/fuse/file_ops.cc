@@ -1,6 +1,7 @@
 // open, read, write, flush, fsync, release, fallocate, lseek, copy_file_range.
 #include "client/fuse/asker.h"
 #include "client/fuse/edge.h"
+#include "client/fuse/seek.h"
 
 namespace cairn::client {
 
@@ -216,8 +217,9 @@ void fallocate(fuse_req_t r, fuse_ino_t, int mode, off_t offset, off_t length,
 
 void lseek(fuse_req_t r, fuse_ino_t, off_t offset, int whence, fuse_file_info* info) {
   auto& e = FuseEdge::of(r);
-  e.run(r, "lseek",
-        replySeek(r, e.fs.seek(handleOf(r, info), static_cast<uint64_t>(offset), whence)));
+  e.run(
+      r, "lseek",
+      replySeek(r, seekForKernel(e.fs, handleOf(r, info), static_cast<uint64_t>(offset), whence)));
 }
 
 void copyFileRange(fuse_req_t r, fuse_ino_t, off_t inOffset, fuse_file_info* in, fuse_ino_t target,

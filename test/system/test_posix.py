@@ -11,7 +11,7 @@ import struct
 import subprocess
 import sys
 
-from harness import CAIRN, Cluster, check, eventually, need, say, sh, skip
+from harness import CAIRN, Cluster, check, checksum, eventually, need, say, sh, skip
 
 libc = ctypes.CDLL(None, use_errno=True)
 AT_FDCWD = -100
@@ -96,6 +96,19 @@ def sizes(d):
     os.ftruncate(fd, 0)
     os.close(fd)
     check(os.stat(d).st_size == 4096, "a directory's size")
+
+
+def dug_holes(d):
+    """util-linux punches st_blksize bytes past stored zeros that a hole follows."""
+    path, block = f"{d}/dug", 4096
+    with open(path, "wb", buffering=0) as f:
+        for at, byte in ((0, 1), (2, 0), (4, 0), (128, 2), (129, 0), (1000, 3), (1001, 0), (1256, 4), (1258, 0)):
+            os.pwrite(f.fileno(), bytes([byte]) * block, at * block)
+        check(f.seek(0, os.SEEK_HOLE) == block, "a short hole after other bytes is shown")
+        check(f.seek(128 * block, os.SEEK_HOLE) <= 130 * block, "and a long one after zeros")
+    before = checksum(path)
+    sh(["fallocate", "--dig-holes", path])
+    check(checksum(path) == before, "digging holes keeps the data")
 
 
 def xattrs(d):
@@ -504,7 +517,8 @@ def main():
         try:
             d = f"{c.mount}/posix"
             os.mkdir(d)
-            for part in (refused, names, sizes, xattrs, renames, born, removed, counts, times, capabilities, overlay):
+            for part in (refused, names, sizes, dug_holes, xattrs, renames, born, removed, counts, times, capabilities,
+                         overlay):
                 say(part.__name__)
                 part(d)
             say("holes")

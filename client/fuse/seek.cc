@@ -1,0 +1,39 @@
+#include "client/fuse/seek.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+
+namespace cairn::client {
+
+namespace {
+
+// Also true if the bytes cannot be read: reporting a hole as data is always safe.
+Task<bool> mayBeZeros(Filesystem& fs, std::shared_ptr<Handle> file, uint64_t from, uint64_t to) {
+  const auto parts = co_await fs.read(std::move(file), from, static_cast<uint32_t>(to - from),
+                                      {.quiet = true, .stopsAt = to});
+  co_return !parts || std::ranges::all_of(*parts, [](const Buffer& part) {
+    return std::ranges::all_of(part.bytes(), [](uint8_t byte) { return byte == 0; });
+  });
+}
+
+}  // namespace
+
+Task<Result<uint64_t>> seekForKernel(Filesystem& fs, std::shared_ptr<Handle> file, uint64_t offset,
+                                     int whence) {
+  auto hole = co_await fs.seek(file, offset, whence);
+  if (whence != SEEK_HOLE) co_return hole;
+  while (hole && *hole > offset) {
+    const auto data = co_await fs.seek(file, *hole, SEEK_DATA);
+    if (!data && data.error().code == Errc::kNoAttribute) break;
+    CO_TRY(data);
+    if (*data - *hole >= kPreferredIoBytes) break;
+    const uint64_t lastBlock = std::max(offset, roundDown(*hole - 1, kBlockSize));
+    if (!co_await mayBeZeros(fs, file, lastBlock, *hole)) break;
+    offset = *data;
+    hole = co_await fs.seek(file, offset, SEEK_HOLE);
+  }
+  co_return hole;
+}
+
+}  // namespace cairn::client
