@@ -246,8 +246,7 @@ Result<void> ChunkMaps::apply(const Record& record, Renamed& renamed) {
       for (ChunkId id : record.chunks) TRY(applyDrop(id, renamed.lost));
       return {};
     case RecordKind::kForget:
-      history_.forget(record.stamp.group);
-      return {};
+      return applyForget(record.stamp.group);
     case RecordKind::kNote:
       history_.note(record.stamp);
       return {};
@@ -391,6 +390,19 @@ Result<void> ChunkMaps::applyDrop(ChunkId id, std::vector<PhysRun>& lost) {
   return {};
 }
 
+// Trimming writes no log record. So in a replay, the group can have removals again that its drop
+// did not see.
+Result<void> ChunkMaps::applyForget(GroupId group) {
+  std::vector<Changed> removals;
+  TRY(history_.scan(group, {}, [&](const Changed& change) {
+    if (change.removed) removals.push_back(change);
+    return true;
+  }));
+  TRY(forgetRemovals(group, removals));
+  history_.forget(group);
+  return {};
+}
+
 // ---- ChunkMaps: history ----
 
 Result<void> ChunkMaps::trimRemovals(GroupId group, ChunkVersion upTo) {
@@ -415,6 +427,10 @@ Result<void> ChunkMaps::trimRemovals(GroupId group, ChunkVersion upTo) {
     return true;
   }));
   history_.trimmed(group, upTo);  // first, so that `trimmed` covers every forgotten removal
+  return forgetRemovals(group, removals);
+}
+
+Result<void> ChunkMaps::forgetRemovals(GroupId group, std::span<const Changed> removals) {
   for (const Changed& change : removals) {
     auto opened = openHeader(change.chunk);
     TRY(opened);

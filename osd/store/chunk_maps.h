@@ -146,6 +146,8 @@ class ChunkMaps {
   Result<void> applyPieces(const Record& record, Renamed& renamed);
   Result<void> applyRemove(ChunkId id, const Stamp& stamp, std::vector<PhysRun>& lost);
   Result<void> applyDrop(ChunkId id, std::vector<PhysRun>& lost);
+  Result<void> applyForget(GroupId group);
+  Result<void> forgetRemovals(GroupId group, std::span<const Changed> removals);
   Result<void> applyClone(const Record& record, Renamed& renamed);
   void clearBlocks(ChunkMap& chunk, uint32_t first, uint32_t end, std::vector<PhysRun>& lost);
   void clearAll(ChunkMap& chunk, std::vector<PhysRun>& lost);

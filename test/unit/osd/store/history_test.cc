@@ -273,6 +273,19 @@ TEST_CASE("history: trimming much goes on where it stopped, over removals and ch
 
 // ---- Dropping ----
 
+TEST_CASE("history: a crash does not bring back the trimmed removals of a dropped group") {
+  StoreHost host(8);
+  host.createAndOpen();
+  CHECK(host.write(1, 0, 1, 1, 1) == Errc::kOk);
+  CHECK(host.remove({1, 2}, 2) == Errc::kOk);
+  CHECK(host.store->trimRemovals(kGroup, ChunkVersion(3)));
+  CHECK(drop(host, kGroup) == Errc::kOk);
+  host.crash(sim::Crash::kPower);
+  host.mustOpen();
+  CHECK(historyOf(host).empty());
+  checkClean(host);
+}
+
 TEST_CASE("history: a dropped group leaves nothing, and the others as they were") {
   StoreHost host(8);
   host.createAndOpen();
