@@ -114,7 +114,9 @@ Result<Secret> DiskKeys::unwrap(const DiskKeys* keys, const KeyHeader& header,
                                     keyDigits(header.keyId) + remedy + "; see cairn-encryption(7)");
   };
   if (keys == nullptr)
-    return missing("; name its key file with the setting disk_key or the option --disk-key");
+    return missing(
+        "; name its key file: a daemon has the setting disk_key (--set osd.disk_key=FILE), and "
+        "cairn has the option --disk-key");
   const auto key = std::ranges::find(keys->keys_, header.keyId, &Key::id);
   if (key == keys->keys_.end())
     return missing(", which is not in " + keys->source_ + "; add the line of that key there");
