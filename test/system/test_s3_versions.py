@@ -67,6 +67,17 @@ class Bucket:
         s3.put_bucket_lifecycle_configuration(Bucket=self.name, LifecycleConfiguration={"Rules": whole})
 
 
+def pages_continue_after_names_that_are_not_utf8() -> None:
+    for b in (Bucket("latin", ""), Bucket("latin-versions")):
+        # The replacement character sorts after two of these, and before two.
+        for name in (b"a\xe9", b"a\xea", b"a\xfc", b"a\xfd", b"z"):
+            write(b.top.encode() + b"/" + name, b"x")
+        for form, kind in (("list_objects", "Contents"), ("list_object_versions", "Versions")):
+            pages = s3.get_paginator(form).paginate(Bucket=b.name, PaginationConfig={"PageSize": 1, "MaxItems": 9})
+            keys = [row["Key"] for page in pages for row in page.get(kind, [])]
+            check(keys == ["a\ufffd"] * 4 + ["z"], f"{form} of {b.name}: {keys}")
+
+
 def versions_agree_with_a_model() -> None:
     b, dice, status = Bucket("model", ""), random.Random(3), "Enabled"
     # For each key: the id and the body of each version, newest first. A marker has no body.
@@ -371,7 +382,7 @@ with Cluster("s3_versions", osds=1, replicas=1) as c:
     with gateway(c) as one, gateway(c) as two:
         s3 = one.s3
         for test in (versions_agree_with_a_model, copies_and_tags, mounts_change_only_the_current_version,
-                     a_moved_file_leaves_null_to_the_older_version,
+                     a_moved_file_leaves_null_to_the_older_version, pages_continue_after_names_that_are_not_utf8,
                      interrupted_changes_lose_nothing, a_waiting_upload_obeys_new_versioning, races_and_a_kill_lose_nothing,
                      a_full_bucket_can_be_emptied, object_lock, lifecycle_rules, rules_spare_the_target_of_a_mirror,
                      expiry_spares_a_file_that_changed_during_its_wait, expiry_reloads_the_file_after_the_older_versions):

@@ -13,6 +13,20 @@ namespace {
 // lets any gateway continue.
 constexpr size_t kListingIdDigits = 16;
 
+// Clients change a marker that is not UTF-8 before they send it back, and would then skip or repeat
+// keys. So such a marker is sent as this prefix, with which no key begins, and the key in hex.
+constexpr std::string_view kHexMarker = "//";
+
+std::string markerOf(const std::string& key) {
+  return closestUtf8(key) == key ? key : std::string(kHexMarker) + toHex(key);
+}
+
+std::string keyOfMarker(std::string_view marker) {
+  const auto key =
+      marker.starts_with(kHexMarker) ? fromHex(marker.substr(kHexMarker.size())) : std::nullopt;
+  return key && markerOf(*key) == marker ? *key : std::string(marker);
+}
+
 enum class ListForm : uint8_t { kV1, kV2, kVersions };
 
 class ListReply {
@@ -37,7 +51,7 @@ class ListReply {
   void addPage(const VersionPage& page) {
     xml.add("IsTruncated", page.nextMarker.empty() ? "false" : "true");
     if (!page.nextMarker.empty()) {
-      addKey("NextKeyMarker", page.rows.back().key);
+      addKey("NextKeyMarker", markerOf(page.rows.back().key));
       xml.add("NextVersionIdMarker", page.nextMarker);
     }
     for (const auto& [key, version, latest, object] : page.rows) {
@@ -101,13 +115,14 @@ Task<Outcome<void>> listObjects(Call& call) {
   CO_TRY(most);
   Listing::Query query{call.bucket->attr().ino, std::string(request.parameter("prefix")),
                        std::string(request.parameter("delimiter")),
-                       std::string(request.parameter(markerParameter))};
+                       keyOfMarker(request.parameter(markerParameter))};
 
   ListReply reply(request, form);
   Xml& xml = reply.xml;
   xml.add("Name", request.bucket).add("MaxKeys", *most);
   reply.addKey("Prefix", query.prefix);
-  if (form != ListForm::kV2 || !query.after.empty()) reply.addKey(markerElement, query.after);
+  if (form != ListForm::kV2 || !query.after.empty())
+    reply.addKey(markerElement, request.parameter(markerParameter));
   if (!query.delimiter.empty()) reply.addKey("Delimiter", query.delimiter);
   if (request.parameter("encoding-type") == "url") xml.add("EncodingType", "url");
 
@@ -152,7 +167,8 @@ Task<Outcome<void>> listObjects(Call& call) {
     xml.add("NextContinuationToken", toBase64(id + items->back().key));
     call.listings.keep(id, std::move(*listing), reactor.now());
   } else if (truncated) {
-    reply.addKey(form == ListForm::kV1 ? "NextMarker" : "NextKeyMarker", items->back().key);
+    reply.addKey(form == ListForm::kV1 ? "NextMarker" : "NextKeyMarker",
+                 markerOf(items->back().key));
     if (form == ListForm::kVersions) xml.add("NextVersionIdMarker", "null");
   }
   reply.addItems(*items);
