@@ -190,6 +190,17 @@ def old_files_make_room() -> None:
         check(f.read() == piece, "the newest file")
 
 
+def paths_beyond_path_max() -> None:
+    top = kept("deep")
+    step = "d" * 255
+    at_the_bottom = f"for i in $(seq 33); do mkdir -p {step} && cd -P {step} || exit; done; "
+    sh(["bash", "-c", at_the_bottom + "touch low && rm low"], cwd=top)
+    sh("touch high && rm high", cwd=top)
+    check(names(top) == ["low", "high"], "both removals are listed")
+    trash("restore", f"{top}/.", "--since", "1h")
+    check(sh("find . -type f -printf '%f\\n' | sort", cwd=top).split() == ["high", "low"], "and restored")
+
+
 def bad_input() -> None:
     m = c.mount
     for words, code, text in [
@@ -211,7 +222,8 @@ with Cluster("trash", osds=2, replicas=2, osd_size="512MiB") as c, tempfile.Temp
     c.cairn("mount", c.status()["mds"][0]["addr"], other)
     try:
         for part in (a_tree_comes_back, a_held_directory_comes_back_twice, versions_and_open_files, rights,
-                     quotas_views_and_exceptions, an_incomplete_tree_is_reported, old_files_make_room, bad_input):
+                     quotas_views_and_exceptions, an_incomplete_tree_is_reported, paths_beyond_path_max,
+                     old_files_make_room, bad_input):
             say(part.__name__.replace("_", " "))
             part()
     finally:

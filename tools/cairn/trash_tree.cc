@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <climits>
 #include <filesystem>
 #include <functional>
 
@@ -76,24 +77,18 @@ Result<void> follow(const Directory& via, Removed place, Path::iterator next, Pa
   return {};
 }
 
-using Visit = std::function<Result<void>(const Path&, const Directory&)>;
+using Visit = std::function<Result<void>(const std::string&, const Directory&)>;
 
-Result<void> walk(const Path& path, dev_t device, const Visit& visit) {
-  struct stat st{};
-  if (::lstat(path.c_str(), &st) != 0) return skipOrFail(lastError().error());
-  if (st.st_dev != device || inSnapshot(InodeId(st.st_ino)) ||
-      ::getxattr(path.c_str(), client::kViewMark.data(), nullptr, 0) > 0)
-    return {};
-  if (const auto dir = Directory::open(path); !dir)
-    return skipOrFail(dir.error());
-  else if (const auto visited = visit(path, *dir); !visited)
-    return skipOrFail(visited.error());
-  if (st.st_nlink == 2) return {};  // no subdirectories
-  std::error_code error, gone;
-  for (std::filesystem::directory_iterator at(path, error), end; !error && at != end;
-       at.increment(error))
-    if (!at->is_symlink(gone) && at->is_directory(gone)) TRY(walk(at->path(), device, visit));
-  return error ? skipOrFail(lastError(error.value()).error()) : Result<void>{};
+// Visits one directory, and adds the paths of its subdirectories to `next`.
+Result<void> visitOne(const std::string& path, const Visit& visit, std::vector<std::string>& next) {
+  const auto dir = Directory::open(path);
+  TRY(dir);
+  if (dir->hasNoTrash()) return {};
+  TRY(visit(path, *dir));
+  const auto names = dir->subdirectories();
+  TRY(names);
+  for (const std::string& name : *names) next.push_back(path + (path == "/" ? "" : "/") + name);
+  return {};
 }
 
 // Visits `path` and the directories below it. Does nothing if `path` is not a directory.
@@ -103,7 +98,13 @@ Result<void> eachDirectory(const std::string& path, const Visit& visit) {
   if (!S_ISDIR(st.st_mode)) return {};
   TRY(mountedPath(path));
   TRY(Directory::open(path));
-  return walk(resolved(path), st.st_dev, visit);
+  for (std::vector<std::string> next{resolved(path)}; !next.empty();) {
+    const std::string place = std::move(next.back());
+    next.pop_back();
+    if (const auto visited = visitOne(place, visit, next); !visited)
+      TRY(skipOrFail(visited.error()));
+  }
+  return {};
 }
 
 std::vector<Removed> oldestFirst(std::vector<Removed> found) {
@@ -126,7 +127,17 @@ std::string Removed::path() const {
 // ---- Directory ----
 
 Result<Directory> Directory::open(const std::string& path) {
-  return Directory(AT_FDCWD).enter(path);
+  // One call takes only PATH_MAX bytes, and a tree can be deeper.
+  Directory above(AT_FDCWD);
+  size_t at = 0;
+  for (size_t end; path.size() - at >= PATH_MAX; at = end + 1) {
+    end = path.rfind('/', at + PATH_MAX - 1);
+    if (end == path.npos || end <= at) return lastError(ENAMETOOLONG);
+    const int fd = ::openat(above.fd_, path.substr(at, end - at).c_str(), O_PATH | O_CLOEXEC);
+    if (fd < 0) return lastError();
+    above = Directory(fd);
+  }
+  return above.enter(path.substr(at));
 }
 
 Result<Directory> Directory::enter(const std::string& name) const {
@@ -137,6 +148,31 @@ Result<Directory> Directory::enter(const std::string& name) const {
 
 Directory::~Directory() {
   if (fd_ >= 0) ::close(fd_);
+}
+
+bool Directory::hasNoTrash() const {
+  struct stat st{};
+  return (::fstat(fd_, &st) == 0 && inSnapshot(InodeId(st.st_ino))) ||
+         ::fgetxattr(fd_, client::kViewMark.data(), nullptr, 0) > 0;
+}
+
+Result<std::vector<std::string>> Directory::subdirectories() const {
+  std::vector<std::string> names;
+  struct stat own{}, st{};
+  if (::fstat(fd_, &own) != 0) return lastError();
+  if (own.st_nlink == 2) return names;
+  const std::string self = "/proc/self/fd/" + std::to_string(fd_);
+  std::error_code error, gone;
+  for (std::filesystem::directory_iterator at(self, error), end; !error && at != end;
+       at.increment(error)) {
+    if (at->is_symlink(gone) || !at->is_directory(gone)) continue;
+    if (::lstat(at->path().c_str(), &st) != 0)
+      TRY(skipOrFail(lastError().error()));
+    else if (st.st_dev == own.st_dev)
+      names.push_back(at->path().filename());
+  }
+  if (error) TRY(skipOrFail(lastError(error.value()).error()));
+  return names;
 }
 
 Result<void> Directory::list(Entry& parent, const std::string& only) const {
@@ -218,7 +254,7 @@ Result<std::vector<Removed>> removedAt(const std::string& path) {
 
 Result<std::vector<Removed>> removedBelow(const std::string& path) {
   std::vector<Removed> found;
-  TRY(eachDirectory(path, [&](const Path& place, const Directory& dir) -> Result<void> {
+  TRY(eachDirectory(path, [&](const std::string& place, const Directory& dir) -> Result<void> {
     Entry here;
     TRY(dir.list(here));
     for (Entry& entry : here.inside) TRY(loadTree(dir, entry));
@@ -230,7 +266,7 @@ Result<std::vector<Removed>> removedBelow(const std::string& path) {
 
 Result<std::map<std::string, Loss>> lossesBelow(const std::string& path) {
   std::map<std::string, Loss> found;
-  TRY(eachDirectory(path, [&](const Path& place, const Directory& dir) -> Result<void> {
+  TRY(eachDirectory(path, [&](const std::string& place, const Directory& dir) -> Result<void> {
     auto loss = dir.loss();
     TRY(loss);
     if (loss->timeNs != 0) found[place] = *loss;

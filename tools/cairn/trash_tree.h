@@ -35,7 +35,7 @@ struct Loss {
 // An open, existing directory. Errors do not name the directory.
 class Directory {
  public:
-  static Result<Directory> open(const std::string& path);
+  static Result<Directory> open(const std::string& path);  // of any length
   [[nodiscard]] Result<Directory> enter(const std::string& name) const;
   Directory(Directory&& other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
   Directory& operator=(Directory&& other) noexcept {
@@ -43,6 +43,11 @@ class Directory {
     return *this;
   }
   ~Directory();
+
+  // True for a view, and in a snapshot.
+  [[nodiscard]] bool hasNoTrash() const;
+  // Leaves out mount points of other filesystems.
+  [[nodiscard]] Result<std::vector<std::string>> subdirectories() const;
 
   // In list() and purge(), `parent` is a removed directory below this one. To act on this directory
   // itself, pass a default Entry. list() adds the names that were removed from `parent` to
