@@ -181,7 +181,9 @@ Result<void> File::stillIn(SessionId accepted) const {
 
 void File::dateChange() {
   const int64_t nowNs = core_.env.reactor.wallNow();
-  if (state_.mtimeNs() <= nowNs - kFreshNs || state_.mtimeNs() >= nowNs + kFreshNs) freshUnder_ = 0;
+  // Under a shared lease, the MDS keeps the mtime of the writer whose clock is ahead.
+  const bool future = !shared() && state_.mtimeNs() >= nowNs + kFreshNs;
+  if (future || state_.mtimeNs() <= nowNs - kFreshNs) freshUnder_ = 0;
   state_.wrote(nowNs);
 }
 
