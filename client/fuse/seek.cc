@@ -30,6 +30,7 @@ Task<Result<uint64_t>> seekForKernel(Filesystem& fs, std::shared_ptr<Handle> fil
     if (*data - *hole >= kPreferredIoBytes) break;
     const uint64_t lastBlock = std::max(offset, roundDown(*hole - 1, kBlockSize));
     if (!co_await mayBeZeros(fs, file, lastBlock, *hole)) break;
+    if (co_await unwanted()) co_return fail(Errc::kCanceled, "the calling process was killed");
     offset = *data;
     hole = co_await fs.seek(file, offset, SEEK_HOLE);
   }
