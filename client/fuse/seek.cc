@@ -23,16 +23,21 @@ Task<Result<uint64_t>> seekForKernel(Filesystem& fs, std::shared_ptr<Handle> fil
                                      int whence) {
   auto hole = co_await fs.seek(file, offset, whence);
   if (whence != SEEK_HOLE) co_return hole;
-  while (hole && *hole > offset) {
+  for (uint64_t start = offset; hole && *hole > start;) {  // the data before the hole begins there
     const auto data = co_await fs.seek(file, *hole, SEEK_DATA);
     if (!data && data.error().code == Errc::kNoAttribute) break;
     CO_TRY(data);
     if (*data - *hole >= kPreferredIoBytes) break;
-    const uint64_t lastBlock = std::max(offset, roundDown(*hole - 1, kBlockSize));
-    if (!co_await mayBeZeros(fs, file, lastBlock, *hole)) break;
+    // If the last buffer begins before `start`, earlier rounds have found that part to be zeros.
+    const uint64_t from =
+        std::max(start, offset + roundDown(*hole - 1 - offset, kPreferredIoBytes));
+    // Mostly the first block decides.
+    const uint64_t rest = std::min(*hole, from + kBlockSize);
+    if (!co_await mayBeZeros(fs, file, from, rest)) break;
+    if (rest < *hole && !co_await mayBeZeros(fs, file, rest, *hole)) break;
     if (co_await unwanted()) co_return fail(Errc::kCanceled, "the calling process was killed");
-    offset = *data;
-    hole = co_await fs.seek(file, offset, SEEK_HOLE);
+    start = *data;
+    hole = co_await fs.seek(file, start, SEEK_HOLE);
   }
   co_return hole;
 }
