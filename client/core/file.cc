@@ -57,6 +57,13 @@ File::File(Core& core, InodeId ino)
 
 // ---- Cached state ----
 
+Attr File::attr() const {
+  Attr a = state_.merged(dirty_.end());
+  // `tar --sparse` takes a file without blocks for one hole, and does not read it.
+  if (a.blocks512 == 0 && mayHideStores()) a.blocks512 = kBlockSize / 512;
+  return a;
+}
+
 void File::foreignChange() {
   core_.cache.drop(ino_);
   chunks_.forget();
@@ -411,6 +418,7 @@ Task<void> File::readyToMap() {
   if (readyToMap_) co_return;
   if (!currentUnder(LeaseMode::kWrite)) co_await core_.dropPages(ino_);
   readyToMap_ = mapped();
+  if (mayHideStores() && state_.server().blocks512 == 0) kernel_.attrsUntrue();  // see attr()
 }
 
 Task<Result<void>> File::holdToMap() {

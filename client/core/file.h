@@ -145,7 +145,7 @@ class File : public std::enable_shared_from_this<File> {
   [[nodiscard]] bool loaded() const { return state_.loaded(); }
   [[nodiscard]] uint64_t size() const { return state_.size(dirty_.end()); }
   // The attributes, including this client's unflushed size and times.
-  [[nodiscard]] Attr attr() const { return state_.merged(dirty_.end()); }
+  [[nodiscard]] Attr attr() const;
   // The values of Core::nameChanges and ChunkMap::version() when a request was sent. learn() uses
   // them to detect that this client made a change while the request was in flight.
   struct Asked {
@@ -285,6 +285,9 @@ class File : public std::enable_shared_from_this<File> {
   // Acquires the write lease. While mapped() is true, the kernel's pages may be filled only under
   // that lease.
   Task<Result<void>> holdToMap();
+  // True if a mapping may have stores that the kernel has not written back. Ignores pages that only
+  // write(2) has filled, or it would be true for most new files.
+  [[nodiscard]] bool mayHideStores() const { return mapped() && filledPages_ && size() != 0; }
   // Call before handing out the first handle that allows writable mappings. Ensures that all cached
   // pages were filled under the write lease.
   Task<void> readyToMap();
@@ -523,6 +526,7 @@ class File : public std::enable_shared_from_this<File> {
   bool wasPending_ = false;
   bool settling_ = false;
   bool readyToMap_ = false;
+  bool filledPages_ = false;  // Handle::filledPages may have been set for some handle
   // True if the file may have holes, or space reserved past its end. The MDS may not know that yet.
   bool holes_ = false;
   bool counting_ = false;

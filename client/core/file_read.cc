@@ -30,8 +30,9 @@ Task<Result<std::vector<Buffer>>> File::read(Handle& handle, uint64_t offset, ui
     CO_TRY(use);
     if (how.intoPages && mapped() && !mayBeChanged) continue;
     CO_TRY(handle.usable());
+    if (mayBeChanged && attr().blocks512 == 0) kernel_.attrsUntrue();  // see attr()
     kernel_.show(length);
-    if (how.intoPages) handle.filledPages = true;
+    if (how.intoPages) handle.filledPages = filledPages_ = true;
     if (how.intoPages && offset + length > size()) kernel_.showEnd(size());
     request.beginAnew();
     const SessionId session = core_.io.session();

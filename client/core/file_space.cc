@@ -34,7 +34,7 @@ Task<Result<Attr>> File::setattr(AttrChange change) {
     if (attr && change.through && *change.size == 0) errors_.emptiedBy(change.through->seen);
     if (attr && uncounted()) {
       (void)co_await countHeld();  // on failure the file stays uncounted
-      attr = state_.merged(dirty_.end());
+      attr = this->attr();
     }
     // If the session was lost before the size changed, retry in the next session.
     if (attr || !leaseWent(attr.error())) co_return attr;
@@ -52,7 +52,7 @@ Task<Result<Attr>> File::mutateAttr(AttrChange change, SessionId session) {
     learn(*attr);
     if (change.uid || change.gid) reservedSize_ = 0;  // other quotas apply now
   }
-  co_return state_.merged(dirty_.end());
+  co_return this->attr();
 }
 
 // Requires: gate_ is held exclusively and nothing is pending, so the MDS knows the current size.
@@ -80,7 +80,7 @@ Task<Result<Attr>> File::resize(AttrChange change, SessionId session) {
     auto cleaned = co_await cleanTail(session);
     if (!cleaned && cleaned.error().code == Errc::kCanceled) co_return fail(cleaned.error());
   }
-  co_return state_.merged(dirty_.end());
+  co_return this->attr();
 }
 
 Task<Result<void>> File::extendTo(uint64_t size, SessionId session, Caller caller) {

@@ -92,6 +92,7 @@ Handles FileTable::recover(std::span<const CrashFact> facts) {
 
 // No lease covers these attributes, so each operation first fetches the true ones.
 void File::recover(bool unstored) {
+  filledPages_ = true;
   ServerAttr unknown;
   unknown.ino = ino_;
   unknown.mode = S_IFREG;

@@ -102,13 +102,28 @@ def dug_holes(d):
     """util-linux punches st_blksize bytes past stored zeros that a hole follows."""
     path, block = f"{d}/dug", 4096
     with open(path, "wb", buffering=0) as f:
-        for at, byte in ((0, 1), (2, 0), (4, 0), (128, 2), (129, 0), (1000, 3), (1001, 0), (1256, 4), (1258, 0)):
+        for at, byte in ((0, 1), (1, 0), (4, 0), (6, 0), (128, 2), (400, 0), (657, 3), (1000, 0), (1255, 4)):
             os.pwrite(f.fileno(), bytes([byte]) * block, at * block)
-        check(f.seek(0, os.SEEK_HOLE) == block, "a short hole after other bytes is shown")
-        check(f.seek(128 * block, os.SEEK_HOLE) <= 130 * block, "and a long one after zeros")
+        os.pwrite(f.fileno(), b"5" * ((1 << 20) + 100), 2000 * block)
+        os.pwrite(f.fileno(), b"6", 2260 * block)
+        check(f.seek(0, os.SEEK_HOLE) <= 2 * block, "a short hole after other bytes is shown")
     before = checksum(path)
-    sh(["fallocate", "--dig-holes", path])
-    check(checksum(path) == before, "digging holes keeps the data")
+    for offset in (2000 * block + 512, 0):
+        sh(["fallocate", "--dig-holes", f"--offset={offset}", path])
+        check(checksum(path) == before, f"digging holes from {offset} keeps the data")
+
+
+def unwritten_stores(d):
+    """The mount does not see a store into a mapping until the kernel writes the page back."""
+    path = f"{d}/stores"
+    with open(path, "w+b") as f:
+        f.truncate(1 << 20)
+        check(os.stat(path).st_blocks == 0, "a hole has no blocks")
+        with mmap.mmap(f.fileno(), 0) as memory:
+            memory[:3] = b"new"
+            check(os.stat(path).st_blocks != 0, "tar --sparse would not read the file")
+            os.utime(path, (1000, 1000))
+    check(os.stat(path).st_mtime == 1000, "the write-back keeps an mtime that was set after the store")
 
 
 def xattrs(d):
@@ -517,8 +532,8 @@ def main():
         try:
             d = f"{c.mount}/posix"
             os.mkdir(d)
-            for part in (refused, names, sizes, dug_holes, xattrs, renames, born, removed, counts, times, capabilities,
-                         overlay):
+            for part in (refused, names, sizes, dug_holes, unwritten_stores, xattrs, renames, born, removed, counts, times,
+                         capabilities, overlay):
                 say(part.__name__)
                 part(d)
             say("holes")
