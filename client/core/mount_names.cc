@@ -152,7 +152,8 @@ Task<Result<Attr>> Mount::setattr(InodeId ino, AttrChange change) {
   }
   // A later write-back of mapped pages would replace the new mtime. During a truncation the kernel
   // writes no page back.
-  if (change.mtime && !change.size && file && file->mayHideStores()) co_await core_.dropPages(ino);
+  const bool dates = change.mtime && !change.mtime->now && !change.size;
+  if (dates && file && file->mayHideStores()) co_await core_.dropPages(ino);
   if (file && file->hold(local_.withTimes(ino, change), maps_.mdsTimeNs()))
     co_return access_.shown(file->attr());
   if (const auto changed = local_.setattr(ino, change)) co_return see(*changed);

@@ -256,6 +256,7 @@ void File::save(Saved::File::Builder out) const {
 // The attributes must be usable without a request, because a recall can begin before the first
 // operation, and then lets the kernel write back mapped pages.
 void File::restore(Saved::File::Reader in) {
+  filledPages_ = true;
   const ServerAttr attr = readAttr(in.getAttr());
   state_.learn(attr);
   if (in.getDataStale()) state_.doubtData();
