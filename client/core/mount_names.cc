@@ -145,7 +145,8 @@ Task<Result<Attr>> Mount::setattr(InodeId ino, AttrChange change) {
   Changing changing(leases_, ino);
   if (change.atime) co_await access_.supersede(ino);
   auto file = files_.find(ino);
-  if (change.size) {
+  // A query could wait at the MDS for a recall of this mount, and that for this truncation.
+  if (change.size && !(file && file->loaded())) {
     auto known = co_await files_.fetch(ino);
     CO_TRY(known);
     file = *known;
