@@ -154,9 +154,15 @@ Task<Result<LeaseTable::Use>> File::enter(LeaseMode mode, Urgency urgency, PageR
       co_await core_.leases.settled(ino_, urgency, mode);
       continue;
     }
+    // A lease request could queue behind another client's, which recalls this lease. The recall
+    // must be able to admit this operation, or the kernel cannot write back its mapped pages.
+    if (core_.leases.needsRenewal(ino_)) {
+      CO_TRY(co_await core_.mds.renewLeases());
+      continue;
+    }
     auto lock = co_await acquiring_.lock();
     if (auto use = tryEnter(mode, urgency)) co_return use;
-    if (core_.leases.givingUp(ino_)) continue;
+    if (core_.leases.givingUp(ino_) || core_.leases.needsRenewal(ino_)) continue;
     const Asked asked = asking();
     auto entry = co_await core_.mds.lease(ino_, mode);
     CO_TRY(entry);

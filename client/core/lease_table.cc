@@ -165,6 +165,11 @@ LeaseMode LeaseTable::held(InodeId ino) const {
   return it == entries_.end() || !valid() ? LeaseMode::kNone : it->second.mode;
 }
 
+bool LeaseTable::needsRenewal(InodeId ino) const {
+  auto it = entries_.find(ino);
+  return it != entries_.end() && it->second.mode == LeaseMode::kWrite && !valid();
+}
+
 bool LeaseTable::shared(InodeId ino) const {
   auto it = entries_.find(ino);
   return it != entries_.end() && it->second.mode == LeaseMode::kShared;
@@ -218,6 +223,10 @@ bool LeaseTable::admits(const Entry& entry, LeaseMode mode, Urgency urgency) con
 void LeaseTable::pageShown(InodeId ino) {
   if (auto it = entries_.find(ino); it != entries_.end())
     it->second.keptUntil = env_.reactor.now() + kTouchTime;
+}
+
+void LeaseTable::pagesLeft(InodeId ino) {
+  if (auto it = entries_.find(ino); it != entries_.end()) it->second.pagesLeft = true;
 }
 
 void LeaseTable::leave(InodeId ino) {
@@ -318,7 +327,10 @@ Task<void> LeaseTable::giveUp(InodeId ino) {
   const uint64_t session = session_;
   co_await unused(e);
   const bool mapped = allowsWrites(e.mode) && hooks_.mapped(ino);
-  if (mapped) co_await dropMapped(ino, e);
+  for (bool again = mapped; again && !stop_.isSet(); again = e.pagesLeft) {
+    e.pagesLeft = false;
+    co_await dropMapped(ino, e);
+  }
   if (allowsWrites(e.mode) && !stop_.isSet()) co_await hooks_.writeBack(ino);
   LeaseReturn back{ino, 0, e.toRead && e.mode == LeaseMode::kWrite};
   // The lease is ours until the kernel's cache is invalidated: a reclaim meanwhile lists it.

@@ -172,6 +172,8 @@ class LeaseTable {
   [[nodiscard]] uint64_t lapses() const { return lapses_; }
   // Whether leases are valid: the session is alive and was renewed in time.
   [[nodiscard]] bool standing() const { return valid(); }
+  // Whether the mount has the inode's write lease, but the leases have lapsed.
+  [[nodiscard]] bool needsRenewal(InodeId ino) const;
   // Begins a Use, or returns an empty Use if that is not allowed. The mount must hold a lease that
   // includes `mode`. In addition, one of these must be true:
   //   - The lease is valid, and is not being given up.
@@ -191,6 +193,9 @@ class LeaseTable {
   // each other forever: each mount would lose the page before its process has woken up and touched
   // it.
   void pageShown(InodeId ino);
+  // Call when a write ends whose pages were skipped by drops (page_request.h). Those drops may have
+  // left dirty mapped pages, so a recall in progress drops the pages again.
+  void pagesLeft(InodeId ino);
   // Call when replying to the kernel about the inode. Returns how long the kernel may cache that
   // reply. Zero without a lease.
   [[nodiscard]] Duration handOut(InodeId ino);
@@ -229,6 +234,7 @@ class LeaseTable {
     bool dropping = false;            // mapped pages are being dropped to give up the lease
     Urgency admits{};                 // the lowest urgency admitted while dropping
     bool locked = false;              // a kLocksPages write began in this round of dropping
+    bool pagesLeft = false;           // see pagesLeft()
     uint32_t users = 0;               // the number of live Use objects
     uint64_t serial = 0;              // the highest lease serial seen for this inode
     uint64_t since = 0;               // see since()

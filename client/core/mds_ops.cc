@@ -362,6 +362,11 @@ Task<Result<ServerEntry>> MdsOps::lease(InodeId ino, LeaseMode mode) {
   co_return entry;
 }
 
+Task<Result<void>> MdsOps::renewLeases() {
+  CO_TRY(co_await session_.query([](Request r) { r.setMap(UINT64_MAX); }));  // no map is newer
+  co_return Result<void>{};
+}
+
 Task<Result<void>> MdsOps::returnLeases(std::vector<LeaseReturn> leases) {
   if (std::ranges::any_of(leases, [this](const auto& l) { return reports_.unreported(l.ino); }))
     co_await reports_.flush();

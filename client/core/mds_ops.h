@@ -164,6 +164,8 @@ class MdsOps {
   // Waits until no other session has a conflicting lease. The reply grants a lease that includes
   // `mode`.
   Task<Result<ServerEntry>> lease(InodeId ino, LeaseMode mode);
+  // Sends a request that waits for no other session. Like any reply, its reply renews the leases.
+  Task<Result<void>> renewLeases();
   Task<Result<void>> returnLeases(std::vector<LeaseReturn> leases);
   // Locks or unlocks.
   //  - `gone`: set it for an unlock if the lock's owner has exited or closed the file. The MDS then

@@ -136,7 +136,7 @@ TEST_CASE("lapse: what was written into mapped pages is taken without the MDS, a
     CHECK(plain->has_value());
     CHECK(c.run(c.fs->fsync(h)));
     CHECK(c.stored("f") == pattern(4096, 3) + pattern(4096, 4));
-    CHECK(c.mds.leaseRequests == 1);  // for the plain write
+    CHECK(c.mds.leaseRequests == 0);
   }
 }
 
@@ -230,6 +230,63 @@ TEST_CASE("lapse: a truncation does not begin, so what comes from mappings is no
   REQUIRE(**cut);
   CHECK((**cut)->size == 2);
   CHECK(c.read(h, 0, 10) == "TE");
+}
+
+TEST_CASE("lapse: a recall that follows it admits the writes and truncations that have waited") {
+  FakeCluster c(1, {.mds = {}, .flushAge = 1h});
+  auto h = c.create("f");
+  REQUIRE(c.write(h, 0, "text"));
+  REQUIRE(c.run(c.fs->fsync(h)));
+  Silence silence(c);
+  silence.cut();
+  AttrChange change;
+  change.size = 2;
+  auto cut = started(c, c.fs->setattr(inoOf(c, "f"), change));
+  auto write = started(c, c.fs->write(h, 0, c.bytes("T"), {.intoPages = true}));
+  // Another client is first in the queue for the lease. The kernel drops no page before the two
+  // operations have ended.
+  c.mds.fault = [](auto request) { return request.isLease() ? Fault::kRefuse : Fault::kNone; };
+  c.kernelCache().onForget = [&](InodeId, KernelCache::Cached) -> Task<void> {
+    while (c.mds.fault && !(cut->has_value() && write->has_value()))
+      co_await sleepFor(c.env.reactor, 10ms);
+  };
+  c.mds.recall("f");
+  CHECK(returned(c, inoOf(c, "f")));
+  CHECK(c.stored("f") == "Te");
+  c.mds.fault = nullptr;
+  c.world.run(3s);
+}
+
+TEST_CASE("lapse: a recall drops again the pages that it has skipped for a lapsed write") {
+  FakeCluster c(1, {.mds = {}, .flushAge = 1h});
+  auto h = c.create("f"), synced = c.open("f", O_WRONLY | O_SYNC);
+  REQUIRE(c.write(h, 0, "text"));
+  REQUIRE(c.run(c.fs->fsync(h)));
+  Silence silence(c);
+  std::optional<Result<void>> write;
+  bool began = false, dirty = true;
+  const auto writePage = [&]() -> Task<void> {
+    write = co_await c.fs->write(synced, 0, c.bytes("T"), {.intoPages = true});
+  };
+  // The write begins in the first drop. The dirty page stays cached until the write has ended.
+  c.kernelCache().onForget = [&](InodeId, KernelCache::Cached what) -> Task<void> {
+    if (!std::exchange(began, true)) {
+      c.spawn(writePage());
+      co_await sleepFor(c.env.reactor, 5s);
+    } else if (write && what == KernelCache::Cached::kPages && std::exchange(dirty, false)) {
+      CHECK(co_await c.fs->write(h, 1, c.bytes("EXT"), {.fromMapping = true}));
+    }
+  };
+  c.holdWrites();
+  c.mds.recall("f");
+  c.world.run(100ms);
+  silence.cut();
+  silence.heal();
+  c.letWrites();
+  REQUIRE(returned(c, inoOf(c, "f")));
+  CHECK(c.stored("f") == "TEXT");
+  CHECK(c.mds.leaseRequests == 0);
+  c.kernelCache().onForget = nullptr;
 }
 
 TEST_CASE("lapse: a read that is under way looks again before it fills pages") {
