@@ -197,8 +197,14 @@ class File : public std::enable_shared_from_this<File> {
   [[nodiscard]] bool shared() const {
     return core_.options.parallelWrites && core_.leases.shared(ino_);
   }
-  // Call after a write of [from, to) into the kernel's pages, if shared() is true.
+  // Whether the kernel may keep the pages that a write(2) has just filled. If not, call
+  // dropWritten() right after write() returns, with the write's range [from, to).
+  [[nodiscard]] bool keepsWritten() const { return !shared() && !core_.leases.dropping(ino_); }
   Task<void> dropWritten(uint64_t from, uint64_t to);
+  // See LeaseTable::Hooks::writeInTheWay.
+  [[nodiscard]] bool writeInTheWay() const {
+    return !acquiring_.locked() && kernel_.writeInTheWay();
+  }
   // Makes all earlier writes durable. With `sizeOnly` (fdatasync), commits at the MDS only in these
   // cases:
   //   - The file has grown.

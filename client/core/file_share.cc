@@ -35,11 +35,4 @@ Task<Result<LeaseTable::Use>> File::enterShared(uint64_t from, uint64_t to, Urge
   co_return co_await enter(LeaseMode::kWrite, urgency, request);
 }
 
-// The kernel serves no data from a page that the write has filled only in part.
-Task<void> File::dropWritten(uint64_t from, uint64_t to) {
-  from = roundUp(from, pageBytes());
-  to = roundDown(to, pageBytes());
-  if (from < to && core_.kernel.onSharedWrite) co_await core_.kernel.onSharedWrite(ino_, from, to);
-}
-
 }  // namespace cairn::client

@@ -360,6 +360,11 @@ bool FileTable::mapped(InodeId ino) const {
   return file && file->mapped();
 }
 
+bool FileTable::writeInTheWay(InodeId ino) const {
+  auto file = find(ino);
+  return file && file->writeInTheWay();
+}
+
 size_t FileTable::pendingFiles() const {
   return static_cast<size_t>(
       std::ranges::count_if(pending_, [](const auto& entry) { return entry.second->pending(); }));

@@ -64,10 +64,11 @@ class FileTable {
   // An upper bound on how many bytes of the open files are in the kernel's page cache.
   [[nodiscard]] uint64_t shownBytes() const;
 
-  // The next three functions implement hooks of LeaseTable::Hooks.
+  // The next four functions implement hooks of LeaseTable::Hooks.
   Task<void> writeBack(InodeId ino);
   [[nodiscard]] bool keepsLease(InodeId ino) const;
   [[nodiscard]] bool mapped(InodeId ino) const;
+  [[nodiscard]] bool writeInTheWay(InodeId ino) const;
   // The number of files with changes to flush or commit.
   [[nodiscard]] size_t pendingFiles() const;
   // Marks all cached atimes as stale. The MDS notifies this mount of reads by other clients; call

@@ -148,6 +148,18 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
   co_return Result<void>{};
 }
 
+// The kernel serves no data from a page that the write has filled only in part.
+Task<void> File::dropWritten(uint64_t from, uint64_t to) {
+  from = roundUp(from, pageBytes());
+  to = roundDown(to, pageBytes());
+  if (from >= to || !core_.kernel.onUnkeptWrite) co_return;
+  // A mapping can store into the pages until they are gone, so the recall must wait.
+  LeaseTable::Use use;
+  if (core_.leases.dropping(ino_))
+    use = core_.leases.tryUse(ino_, LeaseMode::kShared, Urgency::kFromMapping);
+  co_await core_.kernel.onUnkeptWrite(ino_, from, to);
+}
+
 // Keeps the write-back of a mapped page from zeroing the bytes (KernelFiles::guardedAppend).
 // A guard is costly, so a log that is merely opened with "a+" gets none.
 void File::protectAppend(const Handle& handle, uint64_t offset, Bytes data) {

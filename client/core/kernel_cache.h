@@ -113,9 +113,11 @@ class KernelFiles {
   // Also called if the kernel has cached the write's data at a wrong offset
   // (PageRequest::misplaced).
   std::function<void(InodeId, PageWait)> onLateWrite;
-  // Called before the reply to a write under a shared lease. Other mounts may overwrite its bytes,
-  // so the hook must drop the pages in [from, to). The write has filled and unlocked them.
-  std::function<Task<void>(InodeId, uint64_t from, uint64_t to)> onSharedWrite;
+  // Called before the reply to a write under a shared lease, or during the recall of a mapped file.
+  // Other mounts may overwrite its bytes, so the hook must drop the pages in [from, to). The write
+  // has filled and unlocked them. The hook must not wait for other drops: those may be waiting for
+  // the write's last page.
+  std::function<Task<void>(InodeId, uint64_t from, uint64_t to)> onUnkeptWrite;
 
   // Called when the file's cached pages have become stale. That happens in two cases:
   //   - While serving a request for the inode, the mount finds that another client has changed it.

@@ -95,6 +95,11 @@ bool KernelState::writeWaits() const {
   return std::ranges::any_of(pageRequests_, [](const auto* r) { return r->isWaitingWrite(); });
 }
 
+bool KernelState::writeInTheWay() const {
+  return std::ranges::any_of(pageRequests_,
+                             [](const auto* r) { return r->pages().write && r->inTheWay(); });
+}
+
 Task<void> KernelState::writesAdmitted() {
   while (writeWaits() && !core_.stop.isSet()) co_await admitted_.wait();
 }

@@ -120,6 +120,7 @@ class KernelState {
   // ---- Requests that keep pages locked: see KernelFiles and page_request.h ----
   [[nodiscard]] std::vector<KernelFiles::PageWait> pageWaits() const;
   [[nodiscard]] bool writeWaits() const;
+  [[nodiscard]] bool writeInTheWay() const;  // pageWaits() includes a write
   Task<void> writesAdmitted();
 
   // For a reload; see succession.h.

@@ -10,7 +10,6 @@ namespace {
 // Covers the time from the reply to a page fault until the faulting instruction runs again. Waking
 // the process takes some tens of microseconds if a CPU is free.
 constexpr Duration kTouchTime = 1ms;
-constexpr int kDropsWithWrites = 4;
 // The kernel may forget a hundred thousand inodes at once. In one message: 100 KiB, a millisecond
 // of the MDS's time.
 constexpr size_t kMaxReturns = 4096;
@@ -200,12 +199,8 @@ LeaseTable::Use LeaseTable::tryUse(InodeId ino, LeaseMode mode, Urgency urgency)
   auto it = entries_.find(ino);
   if (it == entries_.end()) return {};
   Entry& e = it->second;
-  if (e.givingUp) {
-    if (!admits(e, mode, urgency)) return {};
-    if (urgency == Urgency::kLocksPages) e.locked = true;
-  } else if (!(includes(e.mode, mode) && valid()) && !admits(e, mode, urgency)) {
-    return {};
-  }
+  const bool usable = !e.givingUp && includes(e.mode, mode) && valid();
+  if (!usable && !admits(e, mode, urgency)) return {};
   ++e.users;
   touch(e);
   return {this, ino, e.since};
@@ -225,8 +220,13 @@ void LeaseTable::pageShown(InodeId ino) {
     it->second.keptUntil = env_.reactor.now() + kTouchTime;
 }
 
-void LeaseTable::pagesLeft(InodeId ino) {
-  if (auto it = entries_.find(ino); it != entries_.end()) it->second.pagesLeft = true;
+bool LeaseTable::dropping(InodeId ino) const {
+  auto it = entries_.find(ino);
+  return it != entries_.end() && it->second.dropping;
+}
+
+void LeaseTable::writeCleared(InodeId ino) {
+  if (dropping(ino)) changed_.fire();
 }
 
 void LeaseTable::leave(InodeId ino) {
@@ -302,23 +302,26 @@ Task<void> LeaseTable::unused(const Entry& entry) {
   while (entry.users != 0 && !stop_.isSet()) co_await changed_.wait();
 }
 
-// Drops mapped pages; their dirty data is written under the lease. Writes that lock pages are
-// admitted meanwhile, but may leave pages in the range already dropped. So the drop repeats until
-// no such write has arrived. If writes keep arriving, they must wait during the last round.
+// Drops mapped pages; their dirty data is written under the lease. No page may be left: its later
+// write-back would undo the writes of other mounts. But a drop skips the pages of a write that
+// waits, and may even give up. So those writes go first, and no write waits during the drop. Only a
+// lapse can then put a write in the way again (page_request.h).
 Task<void> LeaseTable::dropMapped(InodeId ino, Entry& entry) {
   while (env_.reactor.now() < entry.keptUntil && !stop_.isSet())
     co_await stop_.waitFor(entry.keptUntil - env_.reactor.now());
   entry.dropping = true;
-  entry.admits = Urgency::kLocksPages;
-  int left = kDropsWithWrites;
+  uint64_t lapses = 0;
   do {
-    entry.locked = false;
+    entry.admits = Urgency::kLocksPages;
     changed_.fire();
+    while (entry.mode == LeaseMode::kWrite && hooks_.writeInTheWay(ino) && !stop_.isSet())
+      co_await changed_.wait();
+    lapses = lapses_;
     co_await forget(ino);
-    if (--left == 0) entry.admits = Urgency::kHoldsPages;
-  } while (entry.locked && left >= 0 && !stop_.isSet());
+    entry.admits = Urgency::kHoldsPages;  // the last write may still be dropping its own pages
+    co_await unused(entry);
+  } while (lapses != lapses_ && entry.mode != LeaseMode::kNone && !stop_.isSet());
   entry.dropping = false;
-  co_await unused(entry);
 }
 
 Task<void> LeaseTable::giveUp(InodeId ino) {
@@ -327,10 +330,7 @@ Task<void> LeaseTable::giveUp(InodeId ino) {
   const uint64_t session = session_;
   co_await unused(e);
   const bool mapped = allowsWrites(e.mode) && hooks_.mapped(ino);
-  for (bool again = mapped; again && !stop_.isSet(); again = e.pagesLeft) {
-    e.pagesLeft = false;
-    co_await dropMapped(ino, e);
-  }
+  if (mapped) co_await dropMapped(ino, e);
   if (allowsWrites(e.mode) && !stop_.isSet()) co_await hooks_.writeBack(ino);
   LeaseReturn back{ino, 0, e.toRead && e.mode == LeaseMode::kWrite};
   // The lease is ours until the kernel's cache is invalidated: a reclaim meanwhile lists it.

@@ -47,8 +47,7 @@ enum class LeaseMode : uint8_t { kNone, kRead, kShared, kWrite };
 enum class Urgency : uint8_t {
   kCanWait,
   // A write whose pages the kernel keeps locked until the reply. The write may add pages to a range
-  // that was already dropped, so the drop is then repeated. Such writes are admitted during the
-  // first four rounds of dropping. In the fifth and last round they must wait.
+  // that was already dropped, so it drops its own pages before the reply (File::dropWritten).
   kLocksPages,
   // A truncation. The kernel does not write back mapped pages until the truncation is done.
   kHoldsPages,
@@ -75,6 +74,9 @@ class LeaseTable {
     // Whether the inode may have writable mappings. This mount learns of changes made through a
     // mapping only when the kernel drops the pages and writes them back.
     std::function<bool(InodeId)> mapped;
+    // Whether a drop of the inode's pages would now skip those of a write. Ignores writes that may
+    // be waiting for another client. See also writeCleared().
+    std::function<bool(InodeId)> writeInTheWay;
     // Gives these leases back to the MDS. Retries until the MDS has received the message.
     std::function<Task<void>(std::vector<LeaseReturn>)> send;
     // Whether to keep the lease even if it is unused. True if the inode is open or has buffered
@@ -193,9 +195,10 @@ class LeaseTable {
   // each other forever: each mount would lose the page before its process has woken up and touched
   // it.
   void pageShown(InodeId ino);
-  // Call when a write ends whose pages were skipped by drops (page_request.h). Those drops may have
-  // left dirty mapped pages, so a recall in progress drops the pages again.
-  void pagesLeft(InodeId ino);
+  // Whether the inode's mapped pages are being dropped to give up its lease.
+  [[nodiscard]] bool dropping(InodeId ino) const;
+  // Call when a write ends for which Hooks::writeInTheWay may have returned true.
+  void writeCleared(InodeId ino);
   // Call when replying to the kernel about the inode. Returns how long the kernel may cache that
   // reply. Zero without a lease.
   [[nodiscard]] Duration handOut(InodeId ino);
@@ -233,8 +236,6 @@ class LeaseTable {
     bool toRead = false;              // the current recall lets this mount keep a read lease
     bool dropping = false;            // mapped pages are being dropped to give up the lease
     Urgency admits{};                 // the lowest urgency admitted while dropping
-    bool locked = false;              // a kLocksPages write began in this round of dropping
-    bool pagesLeft = false;           // see pagesLeft()
     uint32_t users = 0;               // the number of live Use objects
     uint64_t serial = 0;              // the highest lease serial seen for this inode
     uint64_t since = 0;               // see since()

@@ -94,6 +94,7 @@ Mount::Mount(Env& env, Options options, MountInfo info)
               .writeBack = [this](InodeId ino) { return writeBack(ino); },
               .forget = [this](InodeId ino) { return kernel_.forget(ino); },
               .mapped = [this](InodeId ino) { return files_.mapped(ino); },
+              .writeInTheWay = [this](InodeId ino) { return files_.writeInTheWay(ino); },
               .send = [this](std::vector<LeaseReturn> l) { return sendReturns(std::move(l)); },
               .keep = [this](InodeId ino) { return files_.keepsLease(ino) || queue_.affects(ino); },
               .lapsesEarly = [this] { return muchToForget(); },

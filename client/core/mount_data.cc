@@ -134,7 +134,8 @@ Task<Result<void>> Mount::write(std::shared_ptr<Handle> h, uint64_t offset, Buff
     written = co_await h->file->write(*h, offset, kept.slice(0, bytes), how);
   if (written) core_.stats.writtenBytes += bytes;
   leases_.changed(h->file->ino());
-  if (how.intoPages && h->file->shared()) co_await h->file->dropWritten(offset, offset + bytes);
+  if (how.intoPages && !h->file->keepsWritten())
+    co_await h->file->dropWritten(offset, offset + bytes);
   co_return written;
 }
 

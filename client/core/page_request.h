@@ -43,9 +43,9 @@ class PageRequest {
     if (!pages_.write || core.stop.isSet()) return;
     for (PageRequest* other : file_.pageRequests_)
       other->overwritten_ |= other->pages_.from < pages_.to && pages_.from < other->pages_.to;
+    if (waited_ || lapsed()) core.leases.writeCleared(file_.ino_);
     if (lapsed()) {
       file_.show(pages_.to - pages_.from);  // the drops so far have skipped them
-      core.leases.pagesLeft(file_.ino_);
       core.scope.spawn(core.dropPages(file_.ino_));
     } else if ((waited_ || misplaced_) && core.kernel.onLateWrite) {
       core.kernel.onLateWrite(file_.ino_, pages_);

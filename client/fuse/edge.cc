@@ -207,8 +207,8 @@ FuseEdge::FuseEdge(Env& e, UringReactor& r, Filesystem& f, InodeId top, CrashMem
     (void)forgetAttr(ino);
     scope_.spawn(drops_.drop(ino, {pages.from, pages.to}));
   };
-  files_.onSharedWrite = [this](InodeId ino, uint64_t from, uint64_t to) {
-    return drops_.drop(ino, {from, mounted_ ? to : from});
+  files_.onUnkeptWrite = [this](InodeId ino, uint64_t from, uint64_t to) {
+    return drops_.drop(ino, {from, mounted_ ? to : from}, PageDrops::Pages::kUnlocked);
   };
   files_.onHearCloses = [this](InodeId ino) {
     auto heard = std::make_shared<Event>(reactor);
@@ -230,7 +230,7 @@ FuseEdge::~FuseEdge() {
   files_.onMappedFill = {};
   files_.onModeChanged = {};
   files_.onLateWrite = {};
-  files_.onSharedWrite = {};
+  files_.onUnkeptWrite = {};
   files_.onHearCloses = {};
   files_.load = nullptr;
   if (ready_ >= 0) ::close(ready_);
@@ -305,9 +305,9 @@ std::vector<std::shared_ptr<Handle>> FuseEdge::unreleased() const {
   return handles;
 }
 
-Task<void> FuseEdge::notifyOnPool(std::function<void()> notify) {
+Task<void> FuseEdge::notifyOnPool(std::function<void()> notify, Blocks on) {
   if (notifying_++ == 0) notifiedAt_ = reactor.now();
-  co_await offloaded(reactor, std::move(notify));
+  co_await offloaded(reactor, std::move(notify), on);
   if (--notifying_ == 0) notified_.fire();
 }
 

@@ -6,8 +6,7 @@
 //   - The pages of a waiting write are skipped too. But the kernel may also have locked pages
 //     outside the range of the write request, and the drop cannot skip those pages. So if the drop
 //     stalls while writes are waiting, drop() completes although some pages are still cached. When
-//     all pages must go, LeaseTable (client/core) first lets the waiting writes run, and then
-//     repeats the drop.
+//     all pages must go, LeaseTable (client/core) lets the waiting writes run first.
 //
 // A *walk* is one pass that drops the pages of a list of byte ranges (spans). Each walk occupies a
 // thread of the thread pool. After a walk has begun, a request may lock a page and start waiting.
@@ -35,8 +34,11 @@ class PageDrops {
   struct Span {
     uint64_t from = 0, to = 0;  // `to` = UINT64_MAX: up to the end of the file
   };
+  // kUnlocked: the pages of a write whose reply waits for the drop. The write has unlocked them.
+  enum class Pages : uint8_t { kAny, kUnlocked };
   struct Walk {
     std::vector<Span> spans;
+    Pages pages = Pages::kAny;
     std::atomic<bool> superseded = false;  // the walk may skip its remaining spans
     bool ended = false;
   };
@@ -52,7 +54,7 @@ class PageDrops {
 
   // Drops the file's currently cached pages in `span`. Waiting requests can make some pages remain;
   // see the top of this file.
-  Task<void> drop(InodeId ino, Span span = {0, UINT64_MAX});
+  Task<void> drop(InodeId ino, Span span = {0, UINT64_MAX}, Pages pages = Pages::kAny);
   // Whether a drop of the file is in progress. Becomes true when drop() is called, even before the
   // returned task starts. Stays true until that task and all its walks have ended. A walk may
   // outlast the task.
@@ -64,8 +66,8 @@ class PageDrops {
   void pageWait() { changed_.fire(); }
 
  private:
-  Task<void> dropAround(InodeId ino, Span span);
-  std::shared_ptr<Walk> start(InodeId ino, Span span, std::vector<KernelFiles::PageWait> waits);
+  Task<void> dropAround(InodeId ino, Span span, Pages pages);
+  std::shared_ptr<Walk> start(InodeId ino, Span span, Pages pages);
   Task<void> run(InodeId ino, std::shared_ptr<Walk> walk);
   void begin(InodeId ino) { ++underWay_[ino]; }
   void end(InodeId ino);

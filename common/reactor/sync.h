@@ -98,6 +98,7 @@ class AsyncMutex {
     Semaphore* semaphore_ = nullptr;
   };
   Task<Guard> lock();
+  [[nodiscard]] bool locked() const { return semaphore_.available() == 0; }
 
  private:
   Semaphore semaphore_;

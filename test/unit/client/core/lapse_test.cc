@@ -289,6 +289,34 @@ TEST_CASE("lapse: a recall drops again the pages that it has skipped for a lapse
   c.kernelCache().onForget = nullptr;
 }
 
+TEST_CASE("lapse: a recall waits for a lapsed write that waits for buffer space") {
+  FakeCluster c(1, {.mds = {}, .writeBufferBytes = kMiB, .flushAge = 1h});
+  auto h = c.create("f"), full = c.create("full");
+  const InodeId file = inoOf(c, "f");
+  REQUIRE(c.write(h, 0, "text"));
+  REQUIRE(c.run(c.fs->fsync(h)));
+  Silence silence(c);
+  c.holdWrites();
+  REQUIRE(c.write(full, 0, pattern(kMiB, 2)));
+  auto write = started(c, c.fs->write(h, 0, c.bytes("T"), {.intoPages = true}));
+  // The write's page is dirty, and no drop reaches it before the write has ended.
+  bool dirty = true;
+  c.kernelCache().onForget = [&](InodeId ino, KernelCache::Cached) -> Task<void> {
+    if (ino == file && write->has_value() && std::exchange(dirty, false))
+      CHECK(co_await c.fs->write(h, 1, c.bytes("EXT"), {.fromMapping = true}));
+  };
+  silence.cut();
+  silence.heal();
+  c.mds.recall("f");
+  c.world.run(100ms);
+  CHECK(c.mds.leaseReturns == 0);
+  c.letWrites();
+  REQUIRE(returned(c, inoOf(c, "f")));
+  CHECK(c.stored("f") == "TEXT");
+  CHECK(c.mds.leaseRequests == 0);
+  c.kernelCache().onForget = nullptr;
+}
+
 TEST_CASE("lapse: a read that is under way looks again before it fills pages") {
   FakeCluster c;
   auto h = c.create("f");

@@ -171,42 +171,58 @@ TEST_CASE("pages: what was written into mapped pages goes out under the lease th
   auto h = c.create("f");
   const InodeId ino = inoOf(c, "f");
   REQUIRE(c.write(h, 0, "old text"));
+  auto put = [&](uint64_t at, const std::string& text, Writing how) {
+    return c.fs->write(h, at, c.bytes(text), how);
+  };
   size_t drops = 0;
-  bool plain = false;
   c.kernelCache().onForget = [&](InodeId, KernelCache::Cached what) -> Task<void> {
     CHECK(what == KernelCache::Cached::kPages);
     CHECK(c.mds.leases.contains(ino.value));
-    auto put = [&](uint64_t at, const std::string& text, Writing how) {
-      return c.fs->write(h, at, c.bytes(text), how);
-    };
     ++drops;
-    if (drops == 1) {
-      CHECK(co_await put(0, "MAPPED", {.fromMapping = true}));
-      AttrChange change;
-      change.size = 9;
-      CHECK(co_await c.fs->setattr(ino, change));
-    }
-    if (drops < 5) {
-      // A write that holds the pages to be dropped locked is let through too. Then all pages are
-      // dropped again.
-      CHECK(co_await put(6, "!", {.intoPages = true}));
-    } else {
-      // That does not repeat forever.
-      CHECK(co_await put(7, "?", {.fromMapping = true}));
-      c.spawn([](Task<Result<void>> task, bool& done) -> Task<void> {
-        done = (co_await std::move(task)).has_value();
-      }(put(8, "+", {.intoPages = true}), plain));
-      co_await sleepFor(c.env.reactor, 10ms);
-      CHECK_FALSE(plain);
-    }
+    CHECK(co_await put(0, "MAPPED", {.fromMapping = true}));
+    AttrChange change;
+    change.size = 8;
+    CHECK(co_await c.fs->setattr(ino, change));
+    CHECK(co_await put(6, "!", {.intoPages = true}));  // it has locked a page that the drop needs
   };
   c.mds.recall("f", true);
   REQUIRE(c.world.runUntil([&] { return c.mds.leaseReturns == 1; }, 1s));
-  CHECK(drops == 5);
+  CHECK(drops == 1);
   c.kernelCache().onForget = {};
-  REQUIRE(c.world.runUntil([&] { return plain; }, 1s));
-  CHECK(c.read(h, 0, 20) == std::string_view("MAPPED!?+", 9));
-  CHECK(c.mds.leaseRequests == 1);  // for the last write
+  CHECK(c.stored("f") == "MAPPED!t");
+  CHECK(c.mds.leaseRequests == 0);
+}
+
+TEST_CASE("pages: a recall waits until a write during its drop has dropped its own pages") {
+  FakeCluster c(1, {.mds = {}, .flushAge = 1h});
+  auto h = c.create("f");
+  const std::string page(pageBytes(), 'w');
+  Event pageGone(c.env.reactor);
+  size_t ownDrops = 0;
+  c.kernelFiles().onUnkeptWrite = [&](InodeId, uint64_t from, uint64_t to) {
+    CHECK((from == 0 && to == page.size()));
+    ++ownDrops;
+    return pageGone.wait();
+  };
+  const auto writePage = [&]() -> Task<void> {
+    CHECK(co_await c.fs->write(h, 0, c.bytes(page + "tail"), {.intoPages = true}));
+  };
+  c.run(writePage());
+  CHECK(ownDrops == 0);
+  c.kernelCache().onForget = [&](InodeId, KernelCache::Cached) -> Task<void> {
+    c.spawn(writePage());
+    co_await sleepFor(c.env.reactor, 10ms);
+  };
+  c.mds.recall("f");
+  c.world.run(500ms);
+  CHECK(ownDrops == 1);
+  CHECK(c.mds.leaseReturns == 0);
+  CHECK(c.run(c.fs->write(h, 0, c.bytes("MAPPED"), {.fromMapping = true})));
+  c.kernelCache().onForget = {};
+  pageGone.set();
+  REQUIRE(c.world.runUntil([&] { return c.mds.leaseReturns == 1; }, 1s));
+  CHECK(c.stored("f") == "MAPPED" + page.substr(6) + "tail");
+  CHECK(c.mds.leaseRequests == 0);
 }
 
 TEST_CASE("pages: what mappings have changed under a lease that was lost is not written") {
