@@ -247,6 +247,35 @@ def beside_stores(a, b, _dice):
     check(read(f"{b}/copied")[:16] == b"source.." * 2, "the copied bytes are kept")
 
 
+def recalls_of_busy_files(a, b, _dice):
+    """Files are recalled during writes that have locked one page, and must drop their other pages."""
+    names, size, block = [f"f{i}" for i in range(8)], 32 << 20, b"." * (2 * mmap.PAGESIZE + 100)
+    all_cached, stop = threading.Barrier(len(names) + 1, timeout=60), threading.Event()
+
+    def write_on(name):
+        fd = os.open(f"{a}/{name}", os.O_RDWR | os.O_CREAT | os.O_DSYNC)
+        os.ftruncate(fd, size)
+        os.pread(fd, size, 0)  # the drop then needs some time to reach the writes
+        os.pwrite(fd, block, size)
+        all_cached.wait()
+        while not stop.is_set():
+            os.pwrite(fd, block, size)
+        os.close(fd)
+
+    with concurrent.futures.ThreadPoolExecutor(2 * len(names)) as pool:
+        writers = [pool.submit(write_on, name) for name in names]
+        try:
+            all_cached.wait()
+            list(pool.map(lambda name: append(f"{b}/{name}", b"b"), names))
+        finally:
+            stop.set()
+        for writer in writers:
+            writer.result()
+    for name in names:
+        with open(f"{a}/{name}", "rb") as file:
+            check(os.pread(file.fileno(), size, size) == block + b"b", f"{name} has the writes of both mounts")
+
+
 def appends_beside_stores(a, b, _dice):
     """Appends of either mount to a page are kept while a mapping stores into it and writes it back."""
     for name, appender, count, write_back in (("idle", a, 500, False), ("own", a, 500, True), ("other", b, 100, True)):
@@ -523,8 +552,8 @@ with Cluster("coherence", settings=DEFAULT_SETTINGS) as c:
         say(f"seed {SEED} (CAIRN_SEED), {ROUNDS} rounds (CAIRN_ROUNDS)")
         say(refilled_during_write.__doc__)
         refilled_during_write(c)
-        for part in (names, attributes, privileges, closed, opened, mapped, appended, beside_stores, appends_beside_stores,
-                     appends_at_first_store, late_replies, stores_after_cut,
+        for part in (names, attributes, privileges, closed, opened, mapped, appended, beside_stores,
+                     recalls_of_busy_files, appends_beside_stores, appends_at_first_store, late_replies, stores_after_cut,
                      appended_later, failed_at_the_end, exclusive, unlinked, inside, walked):
             say(part.__doc__.splitlines()[0] if part.__doc__ else part.__name__)
             os.mkdir(f"{c.mount}/{part.__name__}")
