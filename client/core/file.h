@@ -383,7 +383,7 @@ class File : public std::enable_shared_from_this<File> {
   // Records for the next commit that data was changed on the OSDs without being buffered. A failed
   // change is recorded too, because part of it may be stored.
   void changedThrough(const Result<void>& outcome, uint64_t end);
-  Result<void> checkMapping(uint64_t lossesBefore);
+  Result<void> checkMapping(const Handle& handle, uint64_t lossesBefore);
   Task<Result<void>> clearPrivileges(const Writing& how, SessionId session);
   Task<Result<void>> uncount(SessionId session);
   // Sets the mtime. Call for each change of data that a program has asked for, before it is stored.

@@ -49,7 +49,7 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
                                        [&leases = core_.leases, fromMapping = how.fromMapping] {
                                          return fromMapping && !leases.standing();
                                        }));
-  if (how.fromMapping) CO_TRY(checkMapping(lossesBefore));
+  if (how.fromMapping) CO_TRY(checkMapping(handle, lossesBefore));
   const bool shares = mayShare(flags, how) && checkEnd(offset, data.size());
   auto use = co_await (shares ? enterShared(offset, offset + data.size(), urgency, &request)
                               : enter(LeaseMode::kWrite, urgency, &request));
@@ -92,7 +92,7 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
     if ((!append || offset == size()) && !tailInTheWay(end)) break;
     mixing.unlock();
   }
-  if (how.fromMapping) CO_TRY(checkMapping(lossesBefore));
+  if (how.fromMapping) CO_TRY(checkMapping(handle, lossesBefore));
   CO_TRY(handle.usable());
   CO_TRY(allowsWrite(offset, how));
   if (how.lock) CO_TRY(how.lock->usable());
@@ -206,9 +206,10 @@ void File::changedThrough(const Result<void>& outcome, uint64_t end) {
 }
 
 // Rejects mapped pages that were dirtied under a lost write lease: other clients may have changed
-// the file since.
-Result<void> File::checkMapping(uint64_t lossesBefore) {
-  if (!kernel_.mayBeLost(lossesBefore)) return {};
+// the file since. Also rejects pages that arrive through a handle whose locks were lost. The kernel
+// picks any handle with a mapping, so the stores may be those of another handle.
+Result<void> File::checkMapping(const Handle& handle, uint64_t lossesBefore) {
+  if (!kernel_.mayBeLost(lossesBefore) && handle.usable()) return {};
   recordLoss(Error(Errc::kIo, "the session expired: changes to mapped pages are lost"));
   noteUnstored();
   return fail(Errc::kIo, "the session expired while the file was mapped");

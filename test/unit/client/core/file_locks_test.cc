@@ -433,6 +433,10 @@ TEST_CASE("locks: those of a session that expired are lost, and the handles know
   CHECK(!l.c.run(l.c.fs->setattr(l.ino, std::move(cut))));
   // Handles that held no locks are unaffected.
   CHECK(l.c.write(other, 0, "x"));
+  CHECK(l.c.run(l.c.fs->fsync(other)));
+  // The kernel can write back their stores through the broken handle. They then hear of the loss.
+  CHECK(!l.c.run(l.c.fs->write(l.h, 0, l.c.bytes("y"), {.fromMapping = true})));
+  CHECK(!l.c.run(l.c.fs->flush(other)));
   CHECK(l.lock(other, range(kWrite, 0, 9, kOther)) == Errc::kOk);
   l.c.run(l.c.fs->release(std::exchange(l.h, nullptr)));
   CHECK(l.reclaimed() == "range 12 w0-9");
