@@ -313,7 +313,7 @@ class File : public std::enable_shared_from_this<File> {
   // Call before data changes through the handle. The first call for a handle makes the next commit
   // report Handle::opener to the audit trail. Later calls for that handle do nothing.
   void noteWriter(Handle& handle);
-  void protectAppend(const Handle& handle, uint64_t offset, Bytes data);
+  void protectAppend(const Handle& handle, uint64_t asked, uint64_t offset, Bytes data);
 
   // Counts that FileTable maintains:
   //   opens     the handles given out, plus the open calls in progress

@@ -133,7 +133,7 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
   if (!how.fromMapping) ErrorSeq::wroteAgain(handle.seen);
   if (through || scarce) {
     CO_TRY(co_await writeThrough(offset, data, accepted));
-    if (append && !how.intoPages) protectAppend(handle, offset, data.bytes());
+    if (append && !how.intoPages) protectAppend(handle, asked, offset, data.bytes());
     // Without O_SYNC the size may follow later.
     if (through) co_return co_await commitIn(accepted, true);
     countUnsynced();
@@ -141,7 +141,7 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
   }
   countUnsynced();
   dirty_.write(offset, data.bytes());
-  if (append && !how.intoPages) protectAppend(handle, offset, data.bytes());
+  if (append && !how.intoPages) protectAppend(handle, asked, offset, data.bytes());
   dateChange();
   notePending();
   kick();
@@ -162,7 +162,8 @@ Task<void> File::dropWritten(uint64_t from, uint64_t to) {
 
 // Keeps the write-back of a mapped page from zeroing the bytes (KernelFiles::guardedAppend).
 // A guard is costly, so a log that is merely opened with "a+" gets none.
-void File::protectAppend(const Handle& handle, uint64_t offset, Bytes data) {
+void File::protectAppend(const Handle& handle, uint64_t asked, uint64_t offset, Bytes data) {
+  if (offset != asked) kernel_.grewUnseen();  // the kernel computes its new size from `asked`
   const bool onlyThisMaps = mappable == 1 && (handle.flags & O_ACCMODE) == O_RDWR;
   if (mapped() && (!onlyThisMaps || handle.filledPages || kernel_.endCached()))
     kernel_.guardAppend(offset, data);

@@ -317,6 +317,18 @@ TEST_CASE("write: flags that fcntl and pwritev2 have set since the open count") 
   CHECK(c.read(h, 0, 20) == "ONEtwoend");
 }
 
+TEST_CASE("write: an append past the kernel's end of file puts the kernel's size in doubt") {
+  FakeCluster c;
+  auto h = c.create("f", O_WRONLY | O_APPEND);
+  REQUIRE(c.write(h, 0, "one"));
+  REQUIRE(c.write(h, 3, "two"));
+  CHECK(c.kernelFiles().sizeDoubt(inoOf(c, "f")).growth == 0);
+  REQUIRE(c.write(h, 3, "end"));
+  const auto doubt = c.kernelFiles().sizeDoubt(inoOf(c, "f"));
+  CHECK(doubt.growth != 0);
+  CHECK(doubt.size == 9);
+}
+
 TEST_CASE("write: small scattered writes are pushed out when memory runs short") {
   FakeCluster c(1, {.mds = {}, .writeBufferBytes = kMiB, .flushAge = 1h});
   auto h = c.create("f");
