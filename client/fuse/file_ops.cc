@@ -62,12 +62,12 @@ Task<Result<void>> writeIntoPages(FuseEdge& edge, std::shared_ptr<Handle> handle
                                   Refills::Write write, Task<Result<void>> task) {
   const Attr before = lastKnownAttr(*handle);
   write.sizeBefore = before.size;
-  const auto stale = co_await edge.refills.watch(write, std::move(task));
-  CO_TRY(stale);
-  if ((write.offset | write.data.size() | before.size) % pageBytes() == 0)
-    edge.pageKeeper.written(write.ino, before.mtimeNs, lastKnownAttr(*handle).mtimeNs);
-  if (stale->unlocked || stale->maybeLocked) co_await edge.dropRefilled(write.ino, *stale);
-  co_return Result<void>{};
+  const auto finish = [&](Refills::Stale stale) -> Task<void> {
+    if ((write.offset | write.data.size() | before.size) % pageBytes() == 0)
+      edge.pageKeeper.written(write.ino, before.mtimeNs, lastKnownAttr(*handle).mtimeNs);
+    if (stale.unlocked || stale.maybeLocked) co_await edge.dropRefilled(write.ino, stale);
+  };
+  co_return co_await edge.refills.watch(write, std::move(task), std::cref(finish));
 }
 
 // A write that bypasses the page cache.
@@ -177,7 +177,8 @@ void write(fuse_req_t r, fuse_ino_t ino, const char* data, size_t size, off_t of
   const auto at = static_cast<uint64_t>(offset);
   openFileOf(r, info).closed = false;
   const uint32_t caller = FuseEdge::threadOf(r).pid;
-  const Buffer bytes = e.takeWritten(data, size);
+  Buffer bytes = e.takeWritten(data, size);
+  if (fromMapping) e.refills.mend(InodeId(ino), at, bytes.bytes());
   auto written = e.fs.write(handleOf(r, info), at, bytes, how);
   if (intoPages && handleOf(r, info))  // the files of views have no Handle
     written = writeIntoPages(e, handleOf(r, info), {e.taking(), InodeId(ino), caller, at, bytes},

@@ -6,7 +6,7 @@
 // The kernel may not cache the reply. A stat(2) therefore asks the mount again and gets the true
 // mtime. The kernel then drops the pages.
 //
-// The mount hides only writes of whole pages, because Refills does not check bytes that are
+// The mount hides only writes of whole pages, because Refills can miss bytes that are
 // appended to a partial page. After any other change, the kernel gets the true mtime.
 //
 // While a write is hidden, each read(2) costs a request for attributes. The mount counts these

@@ -9,9 +9,14 @@ Refills::Span spanAround(Refills::Span a, Refills::Span b) {
   return {std::min(a.from, b.from), std::max(a.to, b.to)};
 }
 
+// If the spans do not overlap, `from` is at least `to`.
+Refills::Span overlapOf(Refills::Span a, Refills::Span b) {
+  return {std::max(a.from, b.from), std::min(a.to, b.to)};
+}
+
 // Widens `pages` to include the pages in which `a` and `b` overlap.
 void addOverlap(std::optional<Refills::Span>& pages, Refills::Span a, Refills::Span b) {
-  const uint64_t from = std::max(a.from, b.from), to = std::min(a.to, b.to);
+  const auto [from, to] = overlapOf(a, b);
   if (from >= to) return;
   const Refills::Span overlap{roundDown(from, pageBytes()), roundUp(to, pageBytes())};
   pages = spanAround(pages.value_or(overlap), overlap);
@@ -21,8 +26,14 @@ void addOverlap(std::optional<Refills::Span>& pages, Refills::Span a, Refills::S
 
 void Refills::filled(InodeId ino, Span bytes, uint32_t thread) {
   constexpr size_t kMostFills = 16;
-  for (auto [it, end] = running_.equal_range(ino); it != end; ++it)
-    addOverlap(it->second.stale.unlocked, it->second.bytes, bytes);
+  for (auto [it, end] = running_.equal_range(ino); it != end; ++it) {
+    Running& write = it->second;
+    // The kernel pads a short read with zeros, which replace the bytes that the write appends.
+    const Span common = overlapOf(write.bytes, {bytes.from, roundUp(bytes.to, pageBytes())});
+    if (write.stored || common.from >= common.to) continue;
+    addOverlap(write.stale.unlocked, common, common);
+    write.refilled.push_back(common);
+  }
   std::vector<Fill>& fills = fills_[ino];
   if (fills.empty() || (fills.size() < kMostFills && fills.back().bytes.to != bytes.from))
     fills.push_back({bytes, thread});
@@ -31,16 +42,29 @@ void Refills::filled(InodeId ino, Span bytes, uint32_t thread) {
                     fills.back().thread == thread ? thread : 0};
 }
 
-Task<Result<Refills::Stale>> Refills::watch(Write write, Task<Result<void>> task) {
-  const auto running =
-      running_.emplace(write.ino, Running{{write.offset, write.offset + write.data.size()}, {}});
+Task<Result<void>> Refills::watch(Write write, Task<Result<void>> task, Finish finish) {
+  const auto running = running_.emplace(
+      write.ino, Running{{write.offset, write.offset + write.data.size()}, write.data.bytes()});
   // Before the write, so that a reload need not take further requests to let a slow write end.
   if (auto fills = fills_.extract(write.ino))
     co_await checkEarlier(write, std::move(fills.mapped()), running->second.stale);
   auto written = co_await std::move(task);
-  const Stale stale = running_.extract(running).mapped().stale;
-  CO_TRY(written);
-  co_return stale;
+  running->second.stored = true;
+  if (written) co_await finish(running->second.stale);
+  running_.erase(running);
+  co_return written;
+}
+
+void Refills::mend(InodeId ino, uint64_t offset, MutBytes writtenBack) const {
+  for (auto [it, end] = running_.equal_range(ino); it != end; ++it) {
+    const Running& write = it->second;
+    for (const Span refilled : write.refilled) {
+      const auto [from, to] = overlapOf(refilled, {offset, offset + writtenBack.size()});
+      if (from < to)
+        std::ranges::copy(write.data.subspan(from - write.bytes.from, to - from),
+                          writtenBack.subspan(from - offset).begin());
+    }
+  }
 }
 
 Task<void> Refills::checkEarlier(const Write& write, std::vector<Fill> fills, Stale& stale) {

@@ -23,8 +23,14 @@
 //       - The kernel returns no bytes, because the page is absent or not yet marked as valid.
 //         The mount drops the page, but does not wait.
 //
-// This class does not check bytes that a write appends to the file. client/core/page_request.h
-// handles reads that are still running when the write ends. One reactor thread.
+// A mapping can store into a refilled page before the drop. The page's write-back would then undo
+// the write. So if the read has ended during the write, the mount copies the write's bytes into
+// that write-back. After an earlier read it must not: the page may be up to date, and the store may
+// have replaced the write's bytes on purpose.
+//
+// After an earlier read, this class does not check bytes that a write appends to the file.
+// client/core/page_request.h handles reads that are still running when the write ends. One reactor
+// thread.
 #pragma once
 
 #include <map>
@@ -59,8 +65,12 @@ class Refills {
     std::optional<Span> unlocked;     // the write's reply must wait for the drop of these pages
     std::optional<Span> maybeLocked;  // the reply must not wait for the drop of this page
   };
-  // Runs `task`, which carries out the write. Returns the pages to drop, or the task's error.
-  Task<Result<Stale>> watch(Write write, Task<Result<void>> task);
+  // Runs `task`, which carries out the write. If that succeeds, runs `finish`, which must drop the
+  // stale pages.
+  using Finish = std::function<Task<void>(Stale)>;
+  Task<Result<void>> watch(Write write, Task<Result<void>> task, Finish finish);
+  // Call with the bytes of each write-back of mapped pages, when its request arrives.
+  void mend(InodeId ino, uint64_t offset, MutBytes writtenBack) const;
 
   // Takes the bytes of a FUSE_NOTIFY_REPLY.
   void retrieved(uint64_t unique, Bytes cached);
@@ -76,7 +86,10 @@ class Refills {
   };
   struct Running {
     Span bytes;
-    Stale stale;
+    Bytes data;
+    Stale stale = {};
+    std::vector<Span> refilled = {};  // the write's bytes that reads have replaced with old data
+    bool stored = false;              // reads return the write's data
   };
   struct Wait {
     Event done;

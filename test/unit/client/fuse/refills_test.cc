@@ -21,23 +21,28 @@ struct RefilledFile {
     return pages;
   }
   Task<void> markStale(uint64_t length, std::string& pages) {
-    const auto stale =
-        co_await refills.watch({1, kIno, kWriter, 0, node.buffers().zeroed(length), size}, store());
-    for (const auto& [span, mark] : {std::pair{stale->maybeLocked, 'd'}, {stale->unlocked, 'D'}})
-      if (span)
-        for (uint64_t at = span->from; at < span->to; at += pageBytes())
-          pages.at(at / pageBytes()) = mark;
+    const auto drop = [&](Refills::Stale stale) -> Task<void> {
+      for (const auto& [span, mark] : {std::pair{stale.maybeLocked, 'd'}, {stale.unlocked, 'D'}})
+        if (span)
+          for (uint64_t at = span->from; at < span->to; at += pageBytes())
+            pages.at(at / pageBytes()) = mark;
+      refills.mend(kIno, 0, writtenBack);
+      co_return;
+    };
+    CHECK(co_await refills.watch({1, kIno, kWriter, 0, node.buffers().zeroed(length), size},
+                                 store(), drop));
   }
   Task<Result<void>> store() {
     if (readDuringWrite) read(*readDuringWrite);
     co_return Result<void>{};
   }
   void read(uint64_t page, uint32_t thread = kReader) {
-    refills.filled(kIno, {page * pageBytes(), (page + 1) * pageBytes()}, thread);
+    refills.filled(kIno, {page * pageBytes(), std::min(size, (page + 1) * pageBytes())}, thread);
   }
 
-  uint64_t size = kMiB;
-  std::vector<uint8_t> lastPage;  // the kernel's reply to a retrieve
+  uint64_t size = kGiB;
+  std::vector<uint8_t> lastPage;     // the kernel's reply to a retrieve
+  std::vector<uint8_t> writtenBack;  // by the drop, from offset 0
   std::optional<uint64_t> readDuringWrite;
   bool retrieves = true;
   sim::SimWorld world{1};
@@ -83,4 +88,21 @@ TEST_CASE_FIXTURE(RefilledFile, "refills: a write never waits for a page that it
     readDuringWrite = 2;
     CHECK(write(100) == "-DD");
   }
+}
+
+TEST_CASE_FIXTURE(RefilledFile, "refills: the write-back of a refilled page keeps the write") {
+  const std::vector<uint8_t> old(3 * pageBytes(), 'o');
+  auto expected = writtenBack = old;
+  SUBCASE("the write replaces bytes") {}
+  SUBCASE("the write appends bytes") {
+    size = 2 * pageBytes() + 1;
+  }
+  read(0);  // this page may be up to date
+  readDuringWrite = 2;
+  CHECK(write(100) == "DDD");
+  std::ranges::fill(std::span(expected).subspan(2 * pageBytes(), pageBytes() - 100), 0);
+  CHECK(writtenBack == expected);
+  writtenBack = old;
+  refills.mend(kIno, 0, writtenBack);  // the write has returned
+  CHECK(writtenBack == old);
 }
