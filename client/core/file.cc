@@ -94,7 +94,10 @@ void File::learn(const ServerAttr& a) {
     if (learnedShared_) state_.doubtData();  // the data version will count others' writes too
   }
   if (size() > before) kernel_.grewUnseen();
-  if (size() > before && wasLoaded) kernel_.grewElsewhere();
+  if (size() > before && wasLoaded) {
+    kernel_.grewElsewhere();
+    grewElsewhere_ = true;
+  }
 }
 
 void File::learn(const ServerAttr& a, Asked asked) {

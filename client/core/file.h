@@ -426,6 +426,7 @@ class File : public std::enable_shared_from_this<File> {
   static Task<void> returnQuota(std::shared_ptr<File> self);
 
   // file_read.cc
+  void reachedEnd(Duration took);
   Task<Result<std::vector<Buffer>>> readHeld(Handle& handle, uint64_t offset, uint32_t length,
                                              Reading how, SessionId session);
   Task<Result<std::vector<Buffer>>> collect(std::vector<Task<Result<Buffer>>> reads);
@@ -526,6 +527,8 @@ class File : public std::enable_shared_from_this<File> {
   uint64_t freshUnder_ = 0;     // the same, but also set by announceChange(); see dateChange()
   uint64_t reservedSize_ = 0;   // the quota lets the file grow to this size under this write lease
   uint64_t grantedSize_ = 0;    // the last reservation, under any lease; 0 after returnQuota()
+  uint64_t endsMoved_ = 0;      // how often reachedEnd() has found `grewElsewhere_` set
+  bool grewElsewhere_ = false;  // since the last read that reached the end
   bool learnedShared_ = false;  // the lease `learnedUnder_` is or was shared
   bool sizeUntold_ = false;     // replies under a shared lease may have raised size()
   bool mayExtend_ = false;      // ServerAttr::mayExtend when that lease began

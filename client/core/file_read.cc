@@ -14,6 +14,9 @@ namespace {
 constexpr size_t kWideFillsPerChunk = 8;
 // The disk cache skips pieces that arrive faster than it can write them.
 constexpr uint64_t kWideFillsWithDiskCache = 32;
+// See File::reachedEnd. The shortest hold covers a process's work between two reads.
+constexpr uint32_t kEndsPerHold = 8;
+constexpr Duration kShortestHold = 2ms, kLongestHold = 100ms;
 }  // namespace
 
 Task<Result<std::vector<Buffer>>> File::read(Handle& handle, uint64_t offset, uint32_t length,
@@ -37,10 +40,20 @@ Task<Result<std::vector<Buffer>>> File::read(Handle& handle, uint64_t offset, ui
     request.beginAnew();
     const SessionId session = core_.io.session();
     if (mayBeChanged) co_await kernel_.beforeMappedFill();
+    const bool last = offset + length >= size();
+    const TimePoint began = last ? core_.env.reactor.now() : TimePoint{};
     auto parts = co_await readHeld(handle, offset, length, how, session);
     if (use->lost() || (!parts && leaseWent(parts.error()))) continue;
+    if (last) reachedEnd(core_.env.reactor.now() - began);
     if (!parts || !(request.lapsed() || request.overwritten())) co_return parts;
   }
+}
+
+// If another mount appends between any two reads, a program such as cat(1) never sees the end of
+// the file. So a reader that chases the end sometimes keeps its lease for the next reads.
+void File::reachedEnd(Duration took) {
+  if (std::exchange(grewElsewhere_, false) && ++endsMoved_ % kEndsPerHold == 0)
+    core_.leases.keepOpen(ino_, std::min(kShortestHold + 2 * took, kLongestHold));
 }
 
 // Requires: a Use that began in `session`.

@@ -211,6 +211,7 @@ LeaseTable::Use LeaseTable::tryUse(InodeId ino, LeaseMode mode, Urgency urgency)
 // giveUp() reaches the buffered data.
 bool LeaseTable::admits(const Entry& entry, LeaseMode mode, Urgency urgency) const {
   if (!includes(entry.mode, mode)) return false;
+  if (valid() && env_.reactor.now() < entry.openUntil) return true;
   if (urgency == Urgency::kFromMapping && !valid()) return true;
   return entry.dropping && urgency >= entry.admits;
 }
@@ -218,6 +219,10 @@ bool LeaseTable::admits(const Entry& entry, LeaseMode mode, Urgency urgency) con
 void LeaseTable::pageShown(InodeId ino) {
   if (auto it = entries_.find(ino); it != entries_.end())
     it->second.keptUntil = env_.reactor.now() + kTouchTime;
+}
+
+void LeaseTable::keepOpen(InodeId ino, Duration time) {
+  entries_.at(ino).openUntil = env_.reactor.now() + time;
 }
 
 bool LeaseTable::dropping(InodeId ino) const {
@@ -307,8 +312,6 @@ Task<void> LeaseTable::unused(const Entry& entry) {
 // waits, and may even give up. So those writes go first, and no write waits during the drop. Only a
 // lapse can then put a write in the way again (page_request.h).
 Task<void> LeaseTable::dropMapped(InodeId ino, Entry& entry) {
-  while (env_.reactor.now() < entry.keptUntil && !stop_.isSet())
-    co_await stop_.waitFor(entry.keptUntil - env_.reactor.now());
   entry.dropping = true;
   uint64_t lapses = 0;
   do {
@@ -329,6 +332,11 @@ Task<void> LeaseTable::giveUp(InodeId ino) {
   Entry& e = entries_.at(ino);
   const uint64_t session = session_;
   co_await unused(e);
+  const auto delay = [&] { return std::max(e.keptUntil, e.openUntil) - env_.reactor.now(); };
+  while (delay() > Duration{} && !stop_.isSet()) {
+    co_await stop_.waitFor(delay());
+    co_await unused(e);
+  }
   const bool mapped = allowsWrites(e.mode) && hooks_.mapped(ino);
   if (mapped) co_await dropMapped(ino, e);
   if (allowsWrites(e.mode) && !stop_.isSet()) co_await hooks_.writeBack(ino);

@@ -179,7 +179,7 @@ class LeaseTable {
   // Begins a Use, or returns an empty Use if that is not allowed. The mount must hold a lease that
   // includes `mode`. In addition, one of these must be true:
   //   - The lease is valid, and is not being given up.
-  //   - `urgency` allows an exception (see Urgency).
+  //   - `urgency` allows an exception (see Urgency), or keepOpen() does.
   [[nodiscard]] Use tryUse(InodeId ino, LeaseMode mode, Urgency urgency = Urgency::kCanWait);
   [[nodiscard]] bool givingUp(InodeId ino) const;
   // When the inode's lease was recalled, if it is being given up.
@@ -195,6 +195,9 @@ class LeaseTable {
   // each other forever: each mount would lose the page before its process has woken up and touched
   // it.
   void pageShown(InodeId ino);
+  // Call inside a Use, at most once per lease. Delays a recall until `time` has passed. Uses
+  // may begin meanwhile.
+  void keepOpen(InodeId ino, Duration time);
   // Whether the inode's mapped pages are being dropped to give up its lease.
   [[nodiscard]] bool dropping(InodeId ino) const;
   // Call when a write ends for which Hooks::writeInTheWay may have returned true.
@@ -243,6 +246,7 @@ class LeaseTable {
     bool bare = false;                // see bare()
     TimePoint lastUsed{};             // time of the last grant, Use or handOut()
     TimePoint keptUntil{};            // see pageShown()
+    TimePoint openUntil{};            // see keepOpen()
     TimePoint recalledAt{};           // valid while `givingUp`
     std::list<InodeId>::iterator at;  // this entry's position in order_ or idle_
   };

@@ -337,6 +337,34 @@ TEST_CASE("lease: a read that an OSD does not answer holds up no recall for long
   CHECK(join(***read) == pattern(8192, 1));
 }
 
+TEST_CASE("lease: a reader sees the end of a file although each of its reads is recalled") {
+  FakeCluster c;
+  auto h = c.create("f");
+  REQUIRE(c.write(h, 0, "first line"));
+  REQUIRE(c.run(c.fs->fsync(h)));
+  c.remount();
+  int flags = O_RDONLY;
+  SUBCASE("under read leases") {}
+  SUBCASE("under write leases, like logrotate") {
+    flags = O_RDWR;
+  }
+  auto reader = c.open("f", flags);
+  const InodeId ino = inoOf(c, "f");
+  auto& file = c.mds.file("f");
+  size_t reads = 0;
+  for (uint64_t at = 0; reads < 100; at += 10, ++reads) {
+    if (c.run(c.fs->read(reader, at, 4096, {.intoPages = true})).value().empty()) break;
+    c.mds.recall("f");
+    c.world.run(1800us);  // longer than a mapped page is kept, shorter than a reader's hold
+    if (c.mds.leases.contains(ino.value)) continue;
+    file.size += 10;  // another mount appends
+    ++file.dataVersion;
+    ++file.changeVersion;
+  }
+  CHECK(reads == 9);
+  CHECK(returned(c, ino));
+}
+
 TEST_CASE("lease: a recall of what is not held is answered") {
   FakeCluster c;
   auto h = c.create("f");
