@@ -62,6 +62,11 @@ Task<Result<void>> writeIntoPages(FuseEdge& edge, std::shared_ptr<Handle> handle
                                   Refills::Write write, Task<Result<void>> task) {
   const Attr before = lastKnownAttr(*handle);
   write.sizeBefore = before.size;
+  auto& givenUp = edge.onGivenUp[write.unique];
+  givenUp = [&edge, ino = write.ino, unique = write.unique, earlier = std::move(givenUp)] {
+    earlier();
+    edge.refills.abandoned(ino, unique);
+  };
   const auto finish = [&](Refills::Stale stale) -> Task<void> {
     if ((write.offset | write.data.size() | before.size) % pageBytes() == 0)
       edge.pageKeeper.written(write.ino, before.mtimeNs, lastKnownAttr(*handle).mtimeNs);

@@ -44,7 +44,8 @@ void Refills::filled(InodeId ino, Span bytes, uint32_t thread) {
 
 Task<Result<void>> Refills::watch(Write write, Task<Result<void>> task, Finish finish) {
   const auto running = running_.emplace(
-      write.ino, Running{{write.offset, write.offset + write.data.size()}, write.data.bytes()});
+      write.ino,
+      Running{write.unique, {write.offset, write.offset + write.data.size()}, write.data.bytes()});
   // Before the write, so that a reload need not take further requests to let a slow write end.
   if (auto fills = fills_.extract(write.ino))
     co_await checkEarlier(write, std::move(fills.mapped()), running->second.stale);
@@ -55,9 +56,15 @@ Task<Result<void>> Refills::watch(Write write, Task<Result<void>> task, Finish f
   co_return written;
 }
 
+void Refills::abandoned(InodeId ino, uint64_t unique) {
+  for (auto [it, end] = running_.equal_range(ino); it != end; ++it)
+    if (it->second.unique == unique) it->second.data = {};
+}
+
 void Refills::mend(InodeId ino, uint64_t offset, MutBytes writtenBack) const {
   for (auto [it, end] = running_.equal_range(ino); it != end; ++it) {
     const Running& write = it->second;
+    if (write.data.empty()) continue;
     for (const Span refilled : write.refilled) {
       const auto [from, to] = overlapOf(refilled, {offset, offset + writtenBack.size()});
       if (from < to)

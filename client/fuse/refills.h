@@ -69,6 +69,8 @@ class Refills {
   // stale pages.
   using Finish = std::function<Task<void>(Stale)>;
   Task<Result<void>> watch(Write write, Task<Result<void>> task, Finish finish);
+  // Call when the write's caller was killed. Later stores into its bytes are then kept.
+  void abandoned(InodeId ino, uint64_t unique);
   // Call with the bytes of each write-back of mapped pages, when its request arrives.
   void mend(InodeId ino, uint64_t offset, MutBytes writtenBack) const;
 
@@ -85,8 +87,9 @@ class Refills {
     uint32_t thread = 0;  // 0 unless one known thread has made all these reads
   };
   struct Running {
+    uint64_t unique = 0;
     Span bytes;
-    Bytes data;
+    Bytes data;  // empty after abandoned()
     Stale stale = {};
     std::vector<Span> refilled = {};  // the write's bytes that reads have replaced with old data
     bool stored = false;              // reads return the write's data

@@ -33,6 +33,7 @@ struct RefilledFile {
                                  store(), drop));
   }
   Task<Result<void>> store() {
+    if (killed) refills.abandoned(kIno, 1);
     if (readDuringWrite) read(*readDuringWrite);
     co_return Result<void>{};
   }
@@ -44,7 +45,7 @@ struct RefilledFile {
   std::vector<uint8_t> lastPage;     // the kernel's reply to a retrieve
   std::vector<uint8_t> writtenBack;  // by the drop, from offset 0
   std::optional<uint64_t> readDuringWrite;
-  bool retrieves = true;
+  bool retrieves = true, killed = false;
   sim::SimWorld world{1};
   sim::SimNode& node = world.addNode("host");
   Refills refills{node.reactor(), [this](uint64_t, InodeId, Refills::Span) { return retrieves; }};
@@ -105,4 +106,12 @@ TEST_CASE_FIXTURE(RefilledFile, "refills: the write-back of a refilled page keep
   writtenBack = old;
   refills.mend(kIno, 0, writtenBack);  // the write has returned
   CHECK(writtenBack == old);
+}
+
+TEST_CASE_FIXTURE(RefilledFile, "refills: a killed writer's bytes replace no later store") {
+  const auto stores = writtenBack = std::vector<uint8_t>(3 * pageBytes(), 's');
+  readDuringWrite = 2;
+  killed = true;
+  CHECK(write(100) == "--D");
+  CHECK(writtenBack == stores);
 }
