@@ -12,6 +12,8 @@ namespace {
 // If the file's mtime differs from the present by this much, an overwrite commits a new one first,
 // even under the same lease. Reads can keep a lease for hours, and programs can set the mtime back.
 constexpr int64_t kFreshNs = 10'000'000'000;
+// Far longer than the kernel needs to drop the pages of one write.
+constexpr Duration kDropPatience = 1s;
 
 bool goesThrough(int flags) {
   return (flags & (O_DIRECT | O_SYNC | O_DSYNC)) != 0;
@@ -21,6 +23,12 @@ Result<void> checkEnd(uint64_t offset, uint64_t length) {
   if (length > kMaxFileSize || offset > kMaxFileSize - length)
     return fail(Errc::kTooBig, "a file holds at most 2^50 bytes");
   return {};
+}
+
+Task<void> runUnder(LeaseTable::Use use, Task<void> task, std::shared_ptr<Event> done) {
+  co_await std::move(task);
+  use = {};
+  done->set();
 }
 }  // namespace
 
@@ -153,11 +161,14 @@ Task<void> File::dropWritten(uint64_t from, uint64_t to) {
   from = roundUp(from, pageBytes());
   to = roundDown(to, pageBytes());
   if (from >= to || !core_.kernel.onUnkeptWrite) co_return;
-  // A mapping can store into the pages until they are gone, so the recall must wait.
-  LeaseTable::Use use;
-  if (core_.leases.dropping(ino_))
-    use = core_.leases.tryUse(ino_, LeaseMode::kShared, Urgency::kFromMapping);
-  co_await core_.kernel.onUnkeptWrite(ino_, from, to);
+  auto drop = core_.kernel.onUnkeptWrite(ino_, from, to);
+  if (!core_.leases.dropping(ino_)) co_return co_await std::move(drop);
+  // A mapping can store into the pages until they are gone, so the recall must wait for that. The
+  // write cannot always: the recall's drop may hold the last thread, and wait for the write's page.
+  auto use = core_.leases.tryUse(ino_, LeaseMode::kShared, Urgency::kFromMapping);
+  const auto done = std::make_shared<Event>(core_.env.reactor);
+  core_.scope.spawn(runUnder(std::move(use), std::move(drop), done));
+  co_await done->waitFor(kDropPatience);
 }
 
 // Keeps the write-back of a mapped page from zeroing the bytes (KernelFiles::guardedAppend).

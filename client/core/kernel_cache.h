@@ -115,8 +115,7 @@ class KernelFiles {
   std::function<void(InodeId, PageWait)> onLateWrite;
   // Called before the reply to a write under a shared lease, or during the recall of a mapped file.
   // Other mounts may overwrite its bytes, so the hook must drop the pages in [from, to). The write
-  // has filled and unlocked them. The hook must not wait for other drops: those may be waiting for
-  // the write's last page.
+  // has filled and unlocked them.
   std::function<Task<void>(InodeId, uint64_t from, uint64_t to)> onUnkeptWrite;
 
   // Called when the file's cached pages have become stale. That happens in two cases:

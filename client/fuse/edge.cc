@@ -208,7 +208,7 @@ FuseEdge::FuseEdge(Env& e, UringReactor& r, Filesystem& f, InodeId top, CrashMem
     scope_.spawn(drops_.drop(ino, {pages.from, pages.to}));
   };
   files_.onUnkeptWrite = [this](InodeId ino, uint64_t from, uint64_t to) {
-    return drops_.drop(ino, {from, mounted_ ? to : from}, PageDrops::Pages::kUnlocked);
+    return drops_.drop(ino, {from, mounted_ ? to : from});
   };
   files_.onHearCloses = [this](InodeId ino) {
     auto heard = std::make_shared<Event>(reactor);
@@ -305,9 +305,9 @@ std::vector<std::shared_ptr<Handle>> FuseEdge::unreleased() const {
   return handles;
 }
 
-Task<void> FuseEdge::notifyOnPool(std::function<void()> notify, Blocks on) {
+Task<void> FuseEdge::notifyOnPool(std::function<void()> notify) {
   if (notifying_++ == 0) notifiedAt_ = reactor.now();
-  co_await offloaded(reactor, std::move(notify), on);
+  co_await offloaded(reactor, std::move(notify));
   if (--notifying_ == 0) notified_.fire();
 }
 

@@ -408,7 +408,7 @@ class FuseEdge {
   Task<void> dropPages(InodeId ino, std::shared_ptr<PageDrops::Walk> walk);
   bool retrieve(uint64_t unique, InodeId ino, Refills::Span bytes);  // see Refills::Retrieve
   // Runs `notify`, which sends notifications to the kernel and may block, on a pool thread.
-  Task<void> notifyOnPool(std::function<void()> notify, Blocks on = Blocks::kHere);
+  Task<void> notifyOnPool(std::function<void()> notify);
   Task<void> disconnect();
 
   // edge_reload.cc

@@ -182,12 +182,12 @@ bool FuseEdge::retrieve(uint64_t unique, InodeId ino, Refills::Span bytes) {
   return mounted_ && ::write(fuse_session_fd(session_), &told, sizeof told) > 0;
 }
 
-// The wait is bounded, because the pool may be unable to start a thread for the drop.
+// The wait is bounded, because all pool threads may be waiting for the write's locked page.
 Task<void> FuseEdge::dropRefilled(InodeId ino, Refills::Stale stale) {
   constexpr Duration kPatience = 5s;
   if (mounted_ && stale.unlocked) {
     const auto done = std::make_shared<Event>(reactor);
-    start(setAfter(drops_.drop(ino, *stale.unlocked, PageDrops::Pages::kUnlocked), done));
+    start(setAfter(drops_.drop(ino, *stale.unlocked), done));
     if (!co_await done->waitFor(kPatience))
       env.log.warning(
           "the kernel has not yet dropped overwritten pages; a mapping may show old data",
@@ -333,19 +333,15 @@ void FuseEdge::startDrop(InodeId ino) {
   if (mounted_) scope_.spawn(drops_.drop(ino));
 }
 
-// Walks that wait for the locked pages of writes can fill the pool. If those writes wait for their
-// own drops, these need the thread that the pool reserves for Blocks::kElsewhere.
 Task<void> FuseEdge::dropPages(InodeId ino, std::shared_ptr<PageDrops::Walk> walk) {
-  const Blocks on = walk->pages == PageDrops::Pages::kUnlocked ? Blocks::kElsewhere : Blocks::kHere;
-  auto notify = [session = session_, node = nodeOf(ino), walk = std::move(walk)] {
+  return notifyOnPool([session = session_, node = nodeOf(ino), walk = std::move(walk)] {
     for (const PageDrops::Span& span : walk->spans) {
       if (walk->superseded) return;
       fuse_lowlevel_notify_inval_inode(
           session, node, static_cast<off_t>(span.from),
           span.to == UINT64_MAX ? 0 : static_cast<off_t>(span.to - span.from));
     }
-  };
-  return notifyOnPool(std::move(notify), on);
+  });
 }
 
 Task<void> FuseEdge::forget(InodeId ino, KernelCache::Cached what) {

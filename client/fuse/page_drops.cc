@@ -22,13 +22,13 @@ bool inTheWay(const std::vector<KernelFiles::PageWait>& waits, const PageDrops::
 }  // namespace
 
 // Not a coroutine, so that underWay() is true from the call on.
-Task<void> PageDrops::drop(InodeId ino, Span span, Pages pages) {
+Task<void> PageDrops::drop(InodeId ino, Span span) {
   begin(ino);
-  return dropAround(ino, span, pages);
+  return dropAround(ino, span);
 }
 
-Task<void> PageDrops::dropAround(InodeId ino, Span span, Pages pages) {
-  std::shared_ptr<Walk> walk = start(ino, span, pages);
+Task<void> PageDrops::dropAround(InodeId ino, Span span) {
+  std::shared_ptr<Walk> walk = start(ino, span, waits_(ino));
   Duration withWrites{};
   while (!walk->ended) {
     const auto waits = waits_(ino);
@@ -36,7 +36,7 @@ Task<void> PageDrops::dropAround(InodeId ino, Span span, Pages pages) {
       co_await sleepFor(reactor_, kGather);
       if (walk->ended) break;
       walk->superseded = true;
-      walk = start(ino, span, pages);
+      walk = start(ino, span, waits_(ino));
       withWrites += kGather;
     } else if (std::ranges::any_of(waits, &KernelFiles::PageWait::write)) {
       if (withWrites > kWritePatience) break;
@@ -49,11 +49,10 @@ Task<void> PageDrops::dropAround(InodeId ino, Span span, Pages pages) {
   end(ino);
 }
 
-// Starts a walk that skips the pages of the requests that are waiting now.
-std::shared_ptr<PageDrops::Walk> PageDrops::start(InodeId ino, Span span, Pages pages) {
+// Starts a walk that skips the pages locked by `waits`.
+std::shared_ptr<PageDrops::Walk> PageDrops::start(InodeId ino, Span span,
+                                                  std::vector<KernelFiles::PageWait> waits) {
   auto walk = std::make_shared<Walk>();
-  walk->pages = pages;
-  auto waits = waits_(ino);
   std::ranges::sort(waits, {}, &KernelFiles::PageWait::from);
   uint64_t at = span.from;
   for (const auto& wait : waits) {

@@ -34,11 +34,8 @@ class PageDrops {
   struct Span {
     uint64_t from = 0, to = 0;  // `to` = UINT64_MAX: up to the end of the file
   };
-  // kUnlocked: the pages of a write whose reply waits for the drop. The write has unlocked them.
-  enum class Pages : uint8_t { kAny, kUnlocked };
   struct Walk {
     std::vector<Span> spans;
-    Pages pages = Pages::kAny;
     std::atomic<bool> superseded = false;  // the walk may skip its remaining spans
     bool ended = false;
   };
@@ -54,7 +51,7 @@ class PageDrops {
 
   // Drops the file's currently cached pages in `span`. Waiting requests can make some pages remain;
   // see the top of this file.
-  Task<void> drop(InodeId ino, Span span = {0, UINT64_MAX}, Pages pages = Pages::kAny);
+  Task<void> drop(InodeId ino, Span span = {0, UINT64_MAX});
   // Whether a drop of the file is in progress. Becomes true when drop() is called, even before the
   // returned task starts. Stays true until that task and all its walks have ended. A walk may
   // outlast the task.
@@ -66,8 +63,8 @@ class PageDrops {
   void pageWait() { changed_.fire(); }
 
  private:
-  Task<void> dropAround(InodeId ino, Span span, Pages pages);
-  std::shared_ptr<Walk> start(InodeId ino, Span span, Pages pages);
+  Task<void> dropAround(InodeId ino, Span span);
+  std::shared_ptr<Walk> start(InodeId ino, Span span, std::vector<KernelFiles::PageWait> waits);
   Task<void> run(InodeId ino, std::shared_ptr<Walk> walk);
   void begin(InodeId ino) { ++underWay_[ino]; }
   void end(InodeId ino);

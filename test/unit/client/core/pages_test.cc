@@ -198,7 +198,7 @@ TEST_CASE("pages: a recall waits until a write during its drop has dropped its o
   auto h = c.create("f");
   const std::string page(pageBytes(), 'w');
   Event pageGone(c.env.reactor);
-  size_t ownDrops = 0;
+  size_t ownDrops = 0, replies = 0;
   c.kernelFiles().onUnkeptWrite = [&](InodeId, uint64_t from, uint64_t to) {
     CHECK((from == 0 && to == page.size()));
     ++ownDrops;
@@ -206,6 +206,7 @@ TEST_CASE("pages: a recall waits until a write during its drop has dropped its o
   };
   const auto writePage = [&]() -> Task<void> {
     CHECK(co_await c.fs->write(h, 0, c.bytes(page + "tail"), {.intoPages = true}));
+    ++replies;
   };
   c.run(writePage());
   CHECK(ownDrops == 0);
@@ -216,6 +217,9 @@ TEST_CASE("pages: a recall waits until a write during its drop has dropped its o
   c.mds.recall("f");
   c.world.run(500ms);
   CHECK(ownDrops == 1);
+  CHECK(replies == 1);
+  c.world.run(1s);
+  CHECK(replies == 2);  // the drop may be waiting for a thread that only this reply frees
   CHECK(c.mds.leaseReturns == 0);
   CHECK(c.run(c.fs->write(h, 0, c.bytes("MAPPED"), {.fromMapping = true})));
   c.kernelCache().onForget = {};
