@@ -67,10 +67,10 @@ Task<Result<void>> writeIntoPages(FuseEdge& edge, std::shared_ptr<Handle> handle
     earlier();
     edge.refills.abandoned(ino, unique);
   };
-  const auto finish = [&](Refills::Stale stale) -> Task<void> {
+  const auto finish = [&](Refills::Stale stale) {
     if ((write.offset | write.data.size() | before.size) % pageBytes() == 0)
       edge.pageKeeper.written(write.ino, before.mtimeNs, lastKnownAttr(*handle).mtimeNs);
-    if (stale.unlocked || stale.maybeLocked) co_await edge.dropRefilled(write.ino, stale);
+    return edge.dropRefilled(write.ino, stale);
   };
   co_return co_await edge.refills.watch(write, std::move(task), std::cref(finish));
 }

@@ -1,5 +1,7 @@
 #include "client/fuse/refills.h"
 
+#include <kj/common.h>
+
 #include <algorithm>
 
 namespace cairn::client {
@@ -46,13 +48,13 @@ Task<Result<void>> Refills::watch(Write write, Task<Result<void>> task, Finish f
   const auto running = running_.emplace(
       write.ino,
       Running{write.unique, {write.offset, write.offset + write.data.size()}, write.data.bytes()});
+  KJ_DEFER(running_.erase(running));  // also if the task throws: the entry points into `write`
   // Before the write, so that a reload need not take further requests to let a slow write end.
   if (auto fills = fills_.extract(write.ino))
     co_await checkEarlier(write, std::move(fills.mapped()), running->second.stale);
   auto written = co_await std::move(task);
   running->second.stored = true;
   if (written) co_await finish(running->second.stale);
-  running_.erase(running);
   co_return written;
 }
 

@@ -2,6 +2,8 @@
 
 #include <doctest/doctest.h>
 
+#include <stdexcept>
+
 #include "common/sim/sim_world.h"
 
 using namespace cairn;
@@ -114,4 +116,25 @@ TEST_CASE_FIXTURE(RefilledFile, "refills: a killed writer's bytes replace no lat
   killed = true;
   CHECK(write(100) == "--D");
   CHECK(writtenBack == stores);
+}
+
+TEST_CASE_FIXTURE(RefilledFile, "refills: a write that has thrown changes no later write-back") {
+  const auto throwing = [](RefilledFile& file) -> Task<Result<void>> {
+    file.read(0);
+    throw std::runtime_error("malformed reply");
+    co_return Result<void>{};
+  };
+  const auto watch = [](RefilledFile& file, Task<Result<void>> task) -> Task<void> {
+    const Refills::Write write{1, kIno, kWriter, 0, file.node.buffers().zeroed(100), file.size};
+    try {
+      (void)co_await file.refills.watch(write, std::move(task), {});
+      FAIL_CHECK("the exception was swallowed");
+    } catch (const std::runtime_error&) {
+      file.writtenBack.assign(pageBytes(), 's');
+    }
+  };
+  node.spawn(watch(*this, throwing(*this)));
+  world.run(1ms);
+  refills.mend(kIno, 0, writtenBack);
+  CHECK(writtenBack == std::vector<uint8_t>(pageBytes(), 's'));
 }
