@@ -111,6 +111,20 @@ def data(top: Path) -> None:
         fails("EACCES", fs.listdir, "/closed")
 
 
+def root_copies_only_what_differs(top: Path) -> None:
+    def copied() -> int:
+        r = subprocess.run([CAIRN, "cp", "--json", source, top / "tmp/copy"], capture_output=True, text=True, check=False)
+        check(r.returncode == 1 and "source/plain: cannot set the copy's owner" in r.stderr, f"{r}")
+        return int(json.loads(r.stdout)["copied"])
+
+    (source := whole / "source").mkdir()
+    bash(source, "echo x | tee plain linked setid && ln linked second && chmod 4755 setid && ln -s plain sym")
+    equal([copied(), copied()], [6, 0])
+    bash(source, "echo more >> plain && chmod 600 linked")
+    equal([copied(), copied()], [3, 0])
+    equal(bash(whole / "tmp/copy", "cat plain && stat -c %a second setid").split(), ["x", "more", "600", "755"])
+
+
 def another_id_on_a_laptop(by_root: Path) -> None:
     c.cairn("trash", "set", str(whole / "home"), "--keep", "1d")
     c.admin("quota", "set", "--user", str(USER), "--size", "5MiB")
@@ -161,6 +175,7 @@ with Cluster("user-keys", osds=3, replicas=2, osd_size="512MiB") as c:
     whole, mds = Path(c.mount), c.status()["mds"][0]["addr"]
     creating_keys()
     with mounted("user") as mount:
-        for test in (like_linux, no_privileges, data, another_id_on_a_laptop, an_open_file_stays_in_reach, restore_and_revocation):
+        for test in (like_linux, no_privileges, data, root_copies_only_what_differs, another_id_on_a_laptop,
+                     an_open_file_stays_in_reach, restore_and_revocation):
             say(test.__name__)
             test(mount)

@@ -313,6 +313,7 @@ Result<Copier::Outcome> Copier::copyInode(const TreeEntry& entry, Node& source, 
       if (!options_.dryRun) passed(entry, setAttributes(*old, source));
       return Outcome::kUpdated;
     }
+    if (isBestCopy(entry, *old, source, place)) return Outcome::kUnchanged;
   }
   const bool regular = source.type() == S_IFREG;
   if (!options_.dryRun)
@@ -327,6 +328,26 @@ bool Copier::claim(const Node& old, const Node& source) {
   if (old.status.stx_nlink < 2) return true;
   const std::lock_guard lock(mutex_);
   return claimed_.try_emplace(old.id(), source.id()).first->second == source.id();
+}
+
+// With a user key or root_squash, root's files belong to another user, and cannot be given away.
+// An empty file shows which attributes a new copy would get.
+bool Copier::isBestCopy(const TreeEntry& entry, const Node& old, const Node& source,
+                        const Place& place) {
+  if (options_.dryRun || ::geteuid() != 0 || old.device() == obeysRoot_) return false;
+  NewFile file(place, source.status.stx_mode);
+  Node& trial = file.node;
+  if (trial.error != 0) return false;
+  if (trial.status.stx_uid == 0) {
+    obeysRoot_ = old.device();
+    return false;
+  }
+  trial.readXattrs();
+  const auto attributes = setAttributes(trial, source);
+  trial.readXattrs();
+  if (attributes || trial.readStatus() != 0 || !hasAttributesOf(old, trial)) return false;
+  passed(entry, attributes);
+  return true;
 }
 
 Result<bool> Copier::hasContentOf(const TreeEntry& entry, const Node& old, const Node& source) {

@@ -75,6 +75,9 @@ class Copier : public TreeVisitor {
   // Reserves the existing file `old` as the copy of `source`. Returns false if `old` is the source
   // itself, or is already reserved as the copy of another inode.
   bool claim(const Node& old, const Node& source);
+  // Returns true if the target refuses some attributes of `source`, so that a new copy would not
+  // differ from `old`. Then also reports the refusal. Requires: `old` has the contents of `source`.
+  bool isBestCopy(const TreeEntry& entry, const Node& old, const Node& source, const Place& place);
   Result<bool> hasContentOf(const TreeEntry& entry, const Node& old, const Node& source);
   Result<void> copyFile(const TreeEntry& entry, const Node& found, const Place& place);
   Result<void> copySpecial(const TreeEntry& entry, const Node& source, const Place& place);
@@ -94,6 +97,8 @@ class Copier : public TreeVisitor {
   // Each copy of a file shares it, and a second attempt holds it alone. Taken before all others.
   std::shared_mutex room_;
   std::atomic<bool> targetIsFull_ = false;  // a second attempt has failed too
+
+  std::atomic<dev_t> obeysRoot_ = 0;  // the last filesystem on which a new file belonged to root
 
   std::mutex mutex_;                                                    // guards the members below
   std::map<const TreeEntry*, std::unique_ptr<Directory>> directories_;  // from enter() to leave()
