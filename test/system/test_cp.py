@@ -166,6 +166,18 @@ def trusts_no_old_link() -> None:
     equal("m/l", "m/lt")
 
 
+def leaves_nothing_in_an_append_only_directory() -> None:
+    here("mkdir log && cd log && echo old | tee file pair > pair2 && ln -s old link")
+    cp("log", "m/log")
+    here("chattr +a m/log && cd log && echo newer | tee file > added && ln -f pair pair2 && ln -sfn new link")
+    told = cp("log", "m/log", code=1)["told"]
+    check(names("m/log") == names("log") and here("cat m/log/file") == "old\n", f"{names('m/log')}")
+    check(told.count("its directory is append-only") == 3, told)
+    here("chattr -a m/log")
+    cp("log", "m/log")
+    equal("log", "m/log")
+
+
 def as_a_user() -> None:
     here(f"""mkdir -p u/fixed u/closed m/u && cd u && echo a | tee fixed/a secret setid && setfattr -n user.k -v v fixed/a &&
          chmod 444 fixed/a && chmod 555 fixed && chmod 700 secret closed && chmod 6755 setid && chown {USER} ../m/u""")
@@ -370,6 +382,7 @@ with Cluster("cp", osds=1, replicas=1, osd_size="512MiB", settings=SHORT_LEASE) 
     with cairn_mount("m"):
         for part in (keeps_everything, copies_what_differs, shares_blocks, refuses, sees_through_mounts, stays_in_the_target,
                      trusts_no_old_link, as_a_user, deletes, deletes_with_care, spares_layers, ignores_case,
+                     leaves_nothing_in_an_append_only_directory,
                      is_interrupted, runs_out_of_room, is_durable):
             say(part.__name__.replace("_", " "))
             part()

@@ -371,6 +371,7 @@ Result<bool> Copier::hasContentOf(const TreeEntry& entry, const Node& old, const
 }
 
 Result<void> Copier::copyFile(const TreeEntry& entry, const Node& found, const Place& place) {
+  TRY(checkReplaceable(place));  // before any data is copied
   Node source(found.reopen());
   if (source.error != 0) return fail(errnoError(source.error, "cannot open"));
   source.xattrs = found.xattrs;

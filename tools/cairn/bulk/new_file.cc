@@ -1,5 +1,8 @@
 #include "tools/cairn/bulk/new_file.h"
 
+#include <linux/fs.h>
+#include <sys/ioctl.h>
+
 #include "common/base/text.h"
 
 namespace cairn::tools::bulk {
@@ -9,6 +12,15 @@ namespace {
 // The same in each run, so that the next run removes what a killed run has left.
 std::string temporaryNameOf(const Place& place) {
   return ".cairn-cp." + std::to_string(std::hash<std::string>()(place.name));
+}
+
+// A temporary name in such a directory could be neither renamed nor removed.
+bool isAppendOnly(int directory) {
+  // statx(2) does not show the flags of a FUSE filesystem.
+  const OwnedFd opened(::openat(directory, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  int flags = 0;
+  return opened.fd >= 0 && ::ioctl(opened.fd, FS_IOC_GETFLAGS, &flags) == 0 &&
+         (flags & FS_APPEND_FL) != 0;
 }
 
 int makeAnew(int directory, const std::string& name, const std::function<int(const char*)>& make) {
@@ -27,7 +39,15 @@ Result<void> renameTo(const Place& place, const std::string& temporary) {
 
 }  // namespace
 
+Result<void> checkReplaceable(const Place& place) {
+  if (!place.taken || !isAppendOnly(place.directory)) return {};
+  return fail(Errc::kPermission,
+              "cannot replace the old copy, because its directory is append-only; lift that with "
+              "chattr -a, or use --exclude");
+}
+
 Result<void> makeAt(const Place& place, const std::function<int(const char*)>& make) {
+  TRY(checkReplaceable(place));
   const std::string temporary = temporaryNameOf(place);
   if ((place.taken ? makeAnew(place.directory, temporary, make) : make(place.name.c_str())) < 0)
     return callFailed("cannot create the copy");
@@ -67,6 +87,10 @@ int NewFile::create(mode_t mode) {
   constexpr int kFlags = O_WRONLY | O_CLOEXEC;
   const int fd = ::openat(place_.directory, ".", kFlags | O_TMPFILE, (mode & 0777) | 0600);
   if (fd >= 0 || errno != EOPNOTSUPP) return fd;
+  if (isAppendOnly(place_.directory)) {
+    errno = EPERM;
+    return -1;
+  }
   temporary_ = temporaryNameOf(place_);
   return makeAnew(place_.directory, temporary_, [&](const char* name) {
     return ::openat(place_.directory, name, kFlags | O_CREAT | O_EXCL, 0600);

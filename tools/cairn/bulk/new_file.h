@@ -15,6 +15,9 @@ struct Place {
   bool taken = false;  // true if an entry has this name, and is to be replaced
 };
 
+// Fails if `place.taken` is set and the directory is append-only. makeAt() checks this too.
+Result<void> checkReplaceable(const Place& place);
+
 // `make` creates an entry with the name that it is given, and returns -1 with errno set on failure.
 // If `place.taken` is set, `make` gets a temporary name, and makeAt() then renames the entry.
 Result<void> makeAt(const Place& place, const std::function<int(const char* name)>& make);
