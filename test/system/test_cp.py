@@ -332,6 +332,9 @@ def is_interrupted() -> None:
     here("mkdir one && touch one/f")
     told = traced("-o /dev/null -e inject=linkat,renameat:retval=0", "one two", 1)
     check("lacks the name f" in told, told)
+    # The MDS frees a file without a name when its mount loses the session.
+    told = traced("-o /dev/null -e inject=linkat:error=ESTALE", "one m/stale", 1)
+    check("lost its session" in told and cp("one", "m/stale")["copied"] == 1, told)
 
 
 def runs_out_of_room() -> None:

@@ -68,10 +68,13 @@ void Copier::count(const TreeEntry& entry, Outcome outcome) {
 bool Copier::passed(const TreeEntry& entry, const Result<void>& result) {
   if (result) return true;
   ++counts.errors;
-  warn(quotedName(entry.path()) + ": " + result.error().message +
-       (result.error().outOfSpace()
-            ? "; make room for " + quotedName(targetPath(entry)) + ", and run the command again"
-            : ""));
+  std::string advice;
+  if (result.error().outOfSpace())
+    advice = "; make room for " + quotedName(targetPath(entry)) + ", and run the command again";
+  // An unfinished copy has no name, so the MDS frees it when the mount's session ends.
+  if (result.error().code == Errc::kStale)
+    advice = "; a mount has lost its session, or a file was removed; run the command again";
+  warn(quotedName(entry.path()) + ": " + result.error().message + advice);
   return false;
 }
 

@@ -91,7 +91,10 @@ std::unique_ptr<Node> openBelow(const Node& directory, const std::string& path) 
 }
 
 std::unexpected<Error> callFailed(const char* what) {
-  return fail(errnoError(errno, what));
+  const int number = errno;
+  Error error = errnoError(number, what);
+  if (number == ESTALE) error.code = Errc::kStale;  // errnoError() gives kIo
+  return fail(std::move(error));
 }
 
 }  // namespace cairn::tools::bulk
