@@ -150,6 +150,16 @@ def nodes_share_a_volume_that_grows() -> None:
     check(os.stat(publish("b", volume, "later", MANY)).st_rdev == os.stat(there).st_rdev, "a new mount adds a cache")
 
 
+def a_key_that_cannot_delete_creates_nothing() -> None:
+    os.mkdir(c.root + "/a/team")
+    c.admin("key", "create", "team", key := c.root + "/team.key", "--dir", "/team")
+    with another_mount(c, "team", "-o", f"key={key}") as team:
+        confined = Driver(team, "--key", key)
+        fails("UNAVAILABLE: cairn: this key is confined", lambda: confined.create("disk", access=ONCE))
+        confined.kill()
+        check(not list(Path(team).glob("kubernetes/*/*")), "a part of the volume is left")
+
+
 def copies_keep_their_mode() -> None:
     d, volume = nodes["b"], create("source")
     put(pod := publish("a", volume, "pod"), b"1")
@@ -223,7 +233,7 @@ with c, contextlib.ExitStack() as cleanup:
     cleanup.callback(detach_all)
     for case in (a_volume_stays_on_one_node, nodes_share_a_volume_that_grows, copies_keep_their_mode,
                  only_bound_devices_survive_the_driver, a_renamed_disk_is_released,
-                 a_node_that_was_cut_off_never_writes_again):
+                 a_key_that_cannot_delete_creates_nothing, a_node_that_was_cut_off_never_writes_again):
         say(case.__name__.replace("_", " "))
         case()
         unpublish(*published)

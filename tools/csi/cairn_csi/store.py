@@ -81,6 +81,9 @@ class Store:
 
     def make_volume(self, volume: Record, prepare: Callable[[], None] = lambda: None) -> None:
         """`prepare` runs when the files exist, before the volume is ready."""
+        if volume.block:
+            # Only the deletion would use the key. So a key that cannot delete, such as a confined one, must fail here.
+            self._ask_cluster("readonly", "ls")
         self.volumes.write(volume)
         try:
             os.mkdir(volume.id, 0o700, dir_fd=self._trees)
