@@ -31,7 +31,7 @@ cairn_sources += files('cairn/expire.cc', 'cairn/read_only.cc', 'cairn/trash.cc'
 cairn_sources += files('cairn/snapshot_versions.cc', 'cairn/worm.cc')
 cairn_sources += files('cairn/client.cc', 'cairn/config.cc', 'cairn/osd_disks.cc', 'cairn/osd_maintenance.cc', 'cairn/exit_note.cc', 'cairn/umount.cc', 'cairn/utab.cc')
 cairn_sources += files('cairn/keeper.cc', 'cairn/limit.cc', 'cairn/mount_control.cc', 'cairn/mount_process.cc', 'cairn/reload.cc', 'cairn/successor.cc')
-work_sources += files('cairn/metrics_port.cc')
+work_sources += files('cairn/long_paths.cc', 'cairn/metrics_port.cc')
 cairn_sources += files('cairn/snapshot_schedule.cc', 'cairn/snapshot_transfer.cc')
 work_sources += files('cairn/transfer/applier.cc', 'cairn/transfer/commands.cc', 'cairn/transfer/file_changes.cc',
   'cairn/transfer/checkpoints.cc', 'cairn/transfer/flag_changes.cc', 'cairn/transfer/resume_point.cc',

@@ -199,6 +199,11 @@ def paths_beyond_path_max() -> None:
     check(names(top) == ["low", "high"], "both removals are listed")
     trash("restore", f"{top}/.", "--since", "1h")
     check(sh("find . -type f -printf '%f\\n' | sort", cwd=top).split() == ["high", "low"], "and restored")
+    inside = f"""set -e; t="{public}/cairn trash"; mkdir sub; touch sub/f; ln -s ../{step} link; rm -r low sub
+                 $t ls | awk 'NR > 1 {{print $NF}}' | sort; $t restore link/sub/f >&2; touch low
+                 $t restore low 2>&1 | grep -o 'is in the way'; $t purge . >&2; $t ls; $t set . --keep 1h; $t unset .; ls sub"""
+    told = sh(["bash", "-c", at_the_bottom + inside], cwd=top)
+    check(told.splitlines() == ["low", "sub/", "is in the way", "f"], f"in a deep working directory: {told}")
 
 
 def bad_input() -> None:

@@ -24,6 +24,7 @@
 #include "common/wire/cluster_key.h"
 #include "tools/cairn/embedded.h"
 #include "tools/cairn/find_cluster.h"
+#include "tools/cairn/long_paths.h"
 #include "tools/cairn/output.h"
 
 namespace cairn::tools {
@@ -211,16 +212,14 @@ Task<Result<InMessage>> lookUp(MdsConnection& mds, InodeId dir, std::string name
 }
 
 Result<MountedPath> locatePath(const std::string& path) {
-  char resolved[PATH_MAX];
-  if (::realpath(path.c_str(), resolved) == nullptr)
-    return fail(errnoError(errno, quotedName(path)));
+  const auto real = realLongPath(path);
   struct stat st{};
-  if (::stat(resolved, &st) != 0) return fail(errnoError(errno, quotedName(path)));
+  if (!real || lstatLongPath(*real, st) != 0) return fail(errnoError(errno, quotedName(path)));
   // The mount with the longest mount point that is a prefix of the path.
   client::MountLine best;
   for (client::MountLine& m : client::mountTable()) {
     std::string prefix = m.directory == "/" ? "/" : m.directory + "/";
-    std::string full = std::string(resolved) + "/";
+    std::string full = *real + "/";
     if (full.starts_with(prefix) && m.directory.size() >= best.directory.size())
       best = std::move(m);
   }

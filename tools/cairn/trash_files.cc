@@ -12,6 +12,7 @@
 #include "common/base/text.h"
 #include "common/config/config.h"
 #include "tools/cairn/cluster_view.h"
+#include "tools/cairn/long_paths.h"
 #include "tools/cairn/output.h"
 #include "tools/cairn/trash_tree.h"
 
@@ -37,7 +38,7 @@ bool inTime(const Entry& e, const Selection& s) {
 
 bool pathExists(const std::string& path) {
   struct stat st{};
-  return ::lstat(path.c_str(), &st) == 0;
+  return lstatLongPath(path, st) == 0;
 }
 
 std::unexpected<Error> nothingFound() {
@@ -110,7 +111,7 @@ void printLinesAsJson(const std::map<uint64_t, Line>& lines) {
 }
 
 void printLines(const std::map<uint64_t, Line>& lines) {
-  const std::string here = resolved(".") + "/";
+  const std::string here = realLongPath(".").value_or(".") + "/";
   std::map<uint32_t, std::string> users{{UINT32_MAX, "-"}};
   std::vector<std::vector<std::string>> rows{{"ID", "REMOVED", "BY", "ENTRIES", "SIZE", "PATH"}};
   for (const auto& [id, line] : lines) {

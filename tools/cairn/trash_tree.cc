@@ -6,7 +6,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <climits>
 #include <filesystem>
 #include <functional>
 
@@ -14,6 +13,7 @@
 #include "client/views/views.h"
 #include "common/base/snapshot_inodes.h"
 #include "tools/cairn/command.h"
+#include "tools/cairn/long_paths.h"
 
 namespace cairn::tools::trash {
 namespace {
@@ -94,17 +94,32 @@ Result<void> visitOne(const std::string& path, const Visit& visit, std::vector<s
 // Visits `path` and the directories below it. Does nothing if `path` is not a directory.
 Result<void> eachDirectory(const std::string& path, const Visit& visit) {
   struct stat st{};
-  if (::lstat(path.c_str(), &st) != 0) TRY(skipOrFail(lastError().error()));
+  if (lstatLongPath(path, st) != 0) TRY(skipOrFail(lastError().error()));
   if (!S_ISDIR(st.st_mode)) return {};
   TRY(mountedPath(path));
   TRY(Directory::open(path));
-  for (std::vector<std::string> next{resolved(path)}; !next.empty();) {
+  for (std::vector<std::string> next{realLongPath(path).value_or(path)}; !next.empty();) {
     const std::string place = std::move(next.back());
     next.pop_back();
     if (const auto visited = visitOne(place, visit, next); !visited)
       TRY(skipOrFail(visited.error()));
   }
   return {};
+}
+
+// Like std::filesystem::weakly_canonical() for an absolute path of any length.
+Result<Path> resolvedAsFarAsExists(const Path& path) {
+  Path missing;
+  for (Path head = path;; head = head.parent_path()) {
+    if (const auto real = realLongPath(head)) return (*real / missing).lexically_normal();
+    if ((errno != ENOENT && errno != ENOTDIR) || !head.has_relative_path()) return lastError();
+    missing = head.filename() / missing;
+  }
+}
+
+bool isExistingDirectory(const Path& path) {
+  struct stat st{};
+  return lstatLongPath(path / "", st) == 0;
 }
 
 std::vector<Removed> oldestFirst(std::vector<Removed> found) {
@@ -127,17 +142,9 @@ std::string Removed::path() const {
 // ---- Directory ----
 
 Result<Directory> Directory::open(const std::string& path) {
-  // One call takes only PATH_MAX bytes, and a tree can be deeper.
-  Directory above(AT_FDCWD);
-  size_t at = 0;
-  for (size_t end; path.size() - at >= PATH_MAX; at = end + 1) {
-    end = path.rfind('/', at + PATH_MAX - 1);
-    if (end == path.npos || end <= at) return lastError(ENAMETOOLONG);
-    const int fd = ::openat(above.fd_, path.substr(at, end - at).c_str(), O_PATH | O_CLOEXEC);
-    if (fd < 0) return lastError();
-    above = Directory(fd);
-  }
-  return above.enter(path.substr(at));
+  const int fd = openLongPath(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW);
+  if (fd < 0) return lastError();
+  return Directory(fd);
 }
 
 Result<Directory> Directory::enter(const std::string& name) const {
@@ -235,11 +242,12 @@ Result<std::vector<Removed>> removedAt(const std::string& path) {
   if (!whole.has_filename()) whole = whole.parent_path();
   std::vector<Removed> found;
   if (!whole.has_filename() || whole.filename() == "." || whole.filename() == "..") return found;
-  whole = std::filesystem::weakly_canonical(whole.parent_path(), error) / whole.filename();
-  if (error) return fail(Errc::kInvalid, error.message());
+  const auto parent = resolvedAsFarAsExists(whole.parent_path());
+  if (!parent) return fail(parent.error());
+  whole = *parent / whole.filename();
 
   Path existing = whole.parent_path();
-  while (!std::filesystem::is_directory(existing, error)) existing = existing.parent_path();
+  while (!isExistingDirectory(existing)) existing = existing.parent_path();
   auto mounted = mountedPath(existing);
   if (!mounted && mountedPath(whole)) return found;  // a mount point, or a link to one
   TRY(mounted);
