@@ -58,6 +58,7 @@ class ChangeQueue {
   // Fails with kIo once changes have been lost. The mount then refuses further changes: after a
   // lost link(a, b), for example, unlink(a) would destroy the file.
   [[nodiscard]] Result<void> intact() const;
+  [[nodiscard]] size_t lost() const { return lost_; }
   void sessionLost();
 
   // Sends batches. To end it, set `stop` and call wake().

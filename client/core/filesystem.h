@@ -330,6 +330,9 @@ class Filesystem {
   virtual Trash& trash() = 0;
   // Fails if there is no session, or the MDS has not answered for a lease period. Sends no request.
   [[nodiscard]] virtual Result<void> health() const = 0;
+  // The number of batched changes that may have been lost with a session. Unless it is 0, the mount
+  // refuses all further changes. Sends no request.
+  [[nodiscard]] virtual uint64_t lostChanges() const = 0;
   // The time of day on the MDS, as estimated from its reply to the latest keepalive. Sends no
   // request. The estimate may step back. If the MDS has not sent its time, returns this machine's
   // time.

@@ -27,6 +27,7 @@ class Mount final : public Filesystem, private Succession {
   Task<Result<void>> unmount() override;
   Task<void> abandon() override;
   [[nodiscard]] Result<void> health() const override;
+  [[nodiscard]] uint64_t lostChanges() const override { return queue_.lost(); }
   [[nodiscard]] WallNs mdsTimeNs() const override;
   [[nodiscard]] uint64_t timeline() const override { return session_.timeline(); }
   [[nodiscard]] InodeId root() const override { return session_.root(); }

@@ -52,6 +52,9 @@ constexpr unsigned kThrottleStats = _IOR(0xCA, 6, ThrottleStats);
 // Likewise, Throttle::moreStats().
 constexpr unsigned kMoreThrottleStats = _IOR(0xCA, 10, MoreThrottleStats);
 
+// An ioctl(2) on any file or directory: Filesystem::lostChanges(). Errors: ENOTTY as above.
+constexpr unsigned kLostChanges = _IOR(0xCA, 14, uint64_t);
+
 // An ioctl(2) on any file or directory: Throttle::set(). A limit that is kKeepLimit stays as it is.
 // Errors: EPERM unless the caller is root or the user of the mount's process; EINVAL if a limit is
 // out of bounds; ENOTTY as above.

@@ -117,6 +117,12 @@ Task<Result<void>> tellThrottleStats(fuse_req_t request, Stats (Throttle::*get)(
   co_return Result<void>{};
 }
 
+Task<Result<void>> tellLostChanges(fuse_req_t request) {
+  const uint64_t lost = FuseEdge::of(request).fs.lostChanges();
+  fuse_reply_ioctl(request, 0, &lost, sizeof lost);
+  co_return Result<void>{};
+}
+
 Task<Result<void>> setLimits(fuse_req_t request, Result<RateLimits> wanted) {
   CO_TRY(wanted);
   CO_TRY(checkRunsMount(request));
@@ -193,6 +199,7 @@ void ioctl(fuse_req_t r, fuse_ino_t ino, unsigned command, void*, fuse_file_info
   if (command == kThrottleStats) return e.run(r, "limit", tellThrottleStats(r, &Throttle::stats));
   if (command == kMoreThrottleStats)
     return e.run(r, "limit", tellThrottleStats(r, &Throttle::moreStats));
+  if (command == kLostChanges) return e.run(r, "why", tellLostChanges(r));
   if (command == kSetLimits) return e.run(r, "limit", setLimits(r, argumentOf<RateLimits>(bytes)));
   if (command == kAwaitDiskCache) return e.run(r, "cache_wait", awaitDiskCache(r));
   if (command == kReload) return e.run(r, "reload", reload(r, e.taking()));

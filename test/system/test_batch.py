@@ -118,7 +118,14 @@ def a_loss_stops_further_changes() -> None:
     os.kill(pid, signal.SIGCONT)
     check(error_of((top / "a").unlink) == errno.EIO, "the last name could be removed")
     check(subprocess.run([CAIRN, "sync", fast], capture_output=True).returncode != 0, "the loss is not reported")
+    for path in (fast, top / "a"):
+        told = subprocess.run([CAIRN, "why", path], capture_output=True, text=True)
+        check(told.returncode == 1 and f"cairn reload {fast}" in told.stdout, f"the refusal is not explained: {told}")
+    told = subprocess.run([CAIRN, "why", "--json", top], capture_output=True, text=True)
+    check(json.loads(told.stdout)["refusal"]["lost_changes"] == 1, told.stdout)
+    c.cairn("why", plain / "lost")
     c.cairn("reload", fast)
+    c.cairn("why", top)
     (top / "a").rename(top / "b")
     check((plain / "lost/b").read_bytes() == b"precious", "the file is damaged")
 

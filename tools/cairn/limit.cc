@@ -1,12 +1,6 @@
 // `cairn limit MOUNT`: shows or changes the rate limits of a running mount.
 #include "tools/cairn/limit.h"
 
-#include <fcntl.h>
-#include <poll.h>
-#include <signal.h>
-#include <sys/wait.h>
-#include <unistd.h>
-
 #include <CLI/CLI.hpp>
 #include <array>
 #include <cerrno>
@@ -138,31 +132,6 @@ Result<void> runLimit(const LimitCommand& o) {
   return {};
 }
 
-// A child process asks, because a call into a mount that hangs may not even end with SIGKILL.
-std::optional<AllLimitStats> throttleStatsWithin(const std::string& point, Duration patience) {
-  int ends[2];
-  if (::pipe2(ends, O_CLOEXEC) != 0) return std::nullopt;
-  AllLimitStats stats;
-  const pid_t pid = ::fork();
-  if (pid == 0) {
-    // The reader of this command's output must not wait for the child.
-    ::dup2(ends[1], STDIN_FILENO);
-    ::closefrom(STDOUT_FILENO);
-    stats.askForMore(point);
-    if (controlMount(point.c_str(), client::kThrottleStats, &stats.data) == 0)
-      (void)!::write(STDIN_FILENO, &stats, sizeof stats);
-    ::_exit(0);
-  }
-  ::close(ends[1]);
-  pollfd answer{ends[0], POLLIN, 0};
-  const bool ended = ::poll(&answer, 1, static_cast<int>(patience / 1ms)) == 1;
-  const bool answered = ended && ::read(ends[0], &stats, sizeof stats) == sizeof stats;
-  ::close(ends[0]);
-  if (pid > 0 && ended) ::waitpid(pid, nullptr, 0);
-  if (pid > 0 && !ended) ::kill(pid, SIGKILL);
-  return answered ? std::optional(stats) : std::nullopt;
-}
-
 }  // namespace
 
 Result<client::RateLimits> LimitFlags::parse(uint64_t otherwise) const {
@@ -192,8 +161,13 @@ void addLimitFlags(CLI::App& command, LimitFlags& flags, const std::string& suff
 
 std::vector<LimitWait> limitWaitsOf(const std::string& point, Duration patience) {
   std::vector<LimitWait> waits;
-  const auto stats = throttleStatsWithin(point, patience);
-  for (const NamedLimit& limit : namedLimits(stats.value_or(AllLimitStats{})))
+  AllLimitStats stats;
+  const auto ask = [&] {
+    stats.askForMore(point);
+    return controlMount(point.c_str(), client::kThrottleStats, &stats.data) == 0;
+  };
+  if (!askMountWithin(patience, ask, &stats, sizeof stats)) return waits;
+  for (const NamedLimit& limit : namedLimits(stats))
     if (const uint64_t n = limit.stats.waiting; n != 0)
       waits.push_back({limit.name, limit.stats.perSec, n,
                        "the mount " + quotedName(point) + " is at its " + limit.name +

@@ -1,17 +1,19 @@
 // `cairn why PATH`: shows why an operation on PATH waits, and since when. It queries the daemons,
-// so it works while the mount hangs. Only if they show no cause, it asks the mount for its limits.
+// so it works while the mount hangs. Only if they show no cause, it asks the mount.
 #include <sys/stat.h>
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <iostream>
 
+#include "client/fuse/control.h"
 #include "common/base/text.h"
 #include "common/config/config.h"
 #include "common/reactor/sync.h"
 #include "tools/cairn/cluster_view.h"
 #include "tools/cairn/command.h"
 #include "tools/cairn/limit.h"
+#include "tools/cairn/mount_control.h"
 #include "tools/cairn/osd_calls.h"
 #include "tools/cairn/output.h"
 #include "tools/cairn/path_walk.h"
@@ -278,14 +280,35 @@ nlohmann::json groupJson(const ClusterMap& map, const NeededGroup& g) {
           {"waits_on", g.waits.empty() ? nlohmann::json() : nlohmann::json(g.waits)}};
 }
 
+// Empty if the mount does not answer. A mount of an older release cannot tell, and gives 0.
+std::optional<uint64_t> lostChangesOf(const std::string& point) {
+  uint64_t lost = 0;
+  const auto ask = [&] {
+    const int error = controlMount(point.c_str(), client::kLostChanges, &lost);
+    return error == 0 || error == ENOTTY;
+  };
+  if (!askMountWithin(kAnswerWithin, ask, &lost, sizeof lost)) return std::nullopt;
+  return lost;
+}
+
+std::string refusalText(const std::string& point, uint64_t lost) {
+  return "the mount " + quotedName(point) + " refuses all changes, because it has lost up to " +
+         std::to_string(lost) + (lost == 1 ? " batched change" : " batched changes") +
+         " with its session; stop the programs that were writing, check their latest files, and "
+         "run: cairn reload " +
+         quotedName(point);
+}
+
 bool report(const WhyOptions& o, const std::string& point, const WalkedFile& file,
             const ClusterMap& map, const std::vector<Blocker>& blockers,
             const std::vector<NeededGroup>& groups) {
   bool waits = !blockers.empty() ||
                std::ranges::any_of(groups, [](const auto& g) { return !g.waits.empty(); });
+  const auto lost = waits ? std::nullopt : lostChangesOf(point);
+  const bool refuses = lost.value_or(0) != 0;
   std::vector<LimitWait> limits;
-  if (!waits && S_ISREG(file.mode)) limits = limitWaitsOf(point, kAnswerWithin);
-  waits = waits || !limits.empty();
+  if (lost && S_ISREG(file.mode)) limits = limitWaitsOf(point, kAnswerWithin);
+  waits = waits || refuses || !limits.empty();
   if (o.json) {
     nlohmann::json j = {{"inode", file.ino.value},
                         {"waits", waits},
@@ -294,6 +317,7 @@ bool report(const WhyOptions& o, const std::string& point, const WalkedFile& fil
                         {"limits", nlohmann::json::array()},
                         {"groups", nlohmann::json::array()}};
     setName(j, "path", o.path);
+    if (refuses) j["refusal"] = {{"lost_changes", *lost}, {"reason", refusalText(point, *lost)}};
     for (const auto& l : limits)
       j["limits"].push_back({{"limit", l.limit},
                              {"per_second", l.perSec},
@@ -312,6 +336,7 @@ bool report(const WhyOptions& o, const std::string& point, const WalkedFile& fil
     for (const auto& g : groups) j["groups"].push_back(groupJson(map, g));
     printJson(j);
   } else if (waits) {
+    if (refuses) std::cout << "fails: " << refusalText(point, *lost) << "\n";
     for (const auto& b : blockers) std::cout << "waits: " << textOf(b) << "\n";
     for (const auto& l : limits) std::cout << "waits: " << l.text << "\n";
     printWaits(map, groups);
