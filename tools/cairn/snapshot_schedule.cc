@@ -85,7 +85,7 @@ Task<Result<void>> listSchedules(Env&, MdsConnection& mds, const SnapshotOptions
     setName(all.back(), "dir", path);
     rows.push_back({intervalText(s.getEverySec()), keep,
                     s.getLockSec() != 0 ? tiering::ageText(s.getLockSec() * 1s) : "-",
-                    shownName(path)});
+                    path.empty() ? "(removed)" : shownName(path)});
   }
   // Scripts that know nothing of locks count the columns.
   if (std::ranges::none_of(all, [](const auto& s) { return s.contains("lock_seconds"); }))
