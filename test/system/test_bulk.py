@@ -86,6 +86,15 @@ def du_by() -> None:
         run("du", "by", "--by", *words, code=2)
 
 
+def du_sums_do_not_wrap() -> None:
+    # The snapshots show 16,384 files of 2^50 bytes, and are quicker to make than so many files.
+    here("mkdir huge && cd huge && truncate -s 1P $(seq 128) && cd .snap && mkdir $(seq 128)")
+    for more in ([], ["--by", "user"]):
+        (told,) = json.loads(run("du", "--json", "huge/.snap", *more).stdout)
+        check((told["files"], told["apparent_bytes"]) == (1 << 14, (1 << 64) - 1), f"du {more}: {told['apparent_bytes']} bytes")
+    here("cd huge/.snap && rmdir $(seq 128)")
+
+
 def du_is_fast() -> None:
     def agree(path: str = "fast") -> None:
         for mount in (top, c.mount):
@@ -228,7 +237,7 @@ with Cluster("bulk", osds=1, replicas=1, osd_size="512MiB") as c, tempfile.Tempo
     os.chmod(public, 0o755)
     shutil.copy(CAIRN, public)
     with cairn_mount("top") as top:
-        for part in (du_counts, du_by, du_is_fast, rm_goes_to_the_trash, rm_leaves_what_rm_leaves, rm_refuses, rm_is_interrupted,
-                     deep_trees_and_links, warm_fills_the_cache):
+        for part in (du_counts, du_by, du_sums_do_not_wrap, du_is_fast, rm_goes_to_the_trash, rm_leaves_what_rm_leaves, rm_refuses,
+                     rm_is_interrupted, deep_trees_and_links, warm_fills_the_cache):
             say(part.__name__.replace("_", " "))
             part()

@@ -66,8 +66,8 @@ struct FileSums {
 
   void add(const FileSums& more) {
     files += more.files;
-    apparentBytes += more.apparentBytes;
-    storedBytes += more.storedBytes;
+    addBytes(apparentBytes, more.apparentBytes);
+    addBytes(storedBytes, more.storedBytes);
   }
   [[nodiscard]] nlohmann::json json() const {
     return {{"files", files}, {"apparent_bytes", apparentBytes}, {"stored_bytes", storedBytes}};
@@ -224,7 +224,7 @@ void printBreakdown(const std::string& path, UsageBy by, const Breakdown& breakd
   for (const auto& [category, sums] : breakdown.rows) {
     std::string name = categoryName(by, category);
     if (rangesOf(by).empty()) name = name.empty() ? "(none)" : shownName(name);
-    cumulative += sums.storedBytes;
+    addBytes(cumulative, sums.storedBytes);
     print(sums, cumulative, name);
   }
   if (breakdown.omitted != 0)

@@ -35,8 +35,8 @@ struct Usage {
     const bool isDirectory = S_ISDIR(status.stx_mode);
     if (!isDirectory && status.stx_nlink > 1 && !linked.insert(status.stx_ino).second) return;
     ++(isDirectory ? directories : files);
-    if (!isDirectory) apparentBytes += status.stx_size;
-    storedBytes += status.stx_blocks * 512;
+    if (!isDirectory) addBytes(apparentBytes, status.stx_size);
+    addBytes(storedBytes, status.stx_blocks * 512);
     changedNs = std::max<int64_t>(
         changedNs, status.stx_ctime.tv_sec * 1'000'000'000 + status.stx_ctime.tv_nsec);
   }
