@@ -6,34 +6,41 @@
 
 namespace cairn::mds {
 
-Result<DuePage> listDue(StateMachine& state, ExpiryRules rules, InodeId dir, uint64_t cookie,
-                        WallNs byNs) {
+Result<DuePage> listDue(StateMachine& state, ExpiryRules rules, const ExpiryPlace& place,
+                        WallNs byNs, size_t mostDue) {
   constexpr size_t kNamesAtOnce = 256;
+  const auto& [dir, terms, cookie] = place;
   DuePage page;
-  auto terms = rules.termsIn(dir);
-  TRY(terms);
-  page.ruled = terms->active();
-  if (!page.ruled || terms->rule.dueAfter(0) > byNs) return page;
+  if (!terms.active() || terms.rule.dueAfter(0) > byNs) return page;
   auto parent = state.inode(dir);
+  if (parent ? parent->nlink == 0 : parent.error().code == Errc::kStale) return page;
   TRY(parent);
   auto entries = state.readdir(dir, std::max(cookie, kCookieDotDot), kNamesAtOnce);
   TRY(entries);
   if (entries->size() >= kNamesAtOnce) page.next = entries->back().cookie;
-  for (Dentry& entry : *entries) {
+  for (uint64_t last = cookie; Dentry & entry : *entries) {
+    if (page.due.size() >= mostDue && entry.cookie != last) {
+      page.next = last;
+      break;
+    }
+    last = entry.cookie;
     if (isExemptFromExpiry(entry.name)) continue;
     auto inode = state.inode(entry.ino);
     TRY(inode);
     if (inode->isDirectory() && inode->size != 0) {
       auto own = rules.hasOwn(entry.ino);
       TRY(own);
-      if (!*own) page.subdirectories.push_back(std::move(entry));
+      if (*own) continue;
+      auto below = rules.termsBelow(terms, *inode);
+      TRY(below);
+      page.subdirectories.push_back({std::move(entry.name), {entry.ino, *below}});
       continue;
     }
-    auto dueNs = rules.dueNs(*terms, *inode);
+    auto dueNs = rules.dueNs(terms, *inode);
     TRY(dueNs);
     if (*dueNs <= byNs && !parent->protection.any())
       page.due.push_back(
-          {dir, std::move(entry.name), std::move(*inode), *dueNs, terms->rule.countsOpens()});
+          {dir, std::move(entry.name), std::move(*inode), *dueNs, terms.rule.countsOpens()});
   }
   return page;
 }
@@ -47,13 +54,16 @@ Result<OutMessage> listDue(StateMachine& state, schema::ExpiryList::Reader reque
     TRY(rule);
     rules.assume(*rule);
   }
-  auto page = listDue(state, rules, InodeId(request.getDir()), request.getCookie(),
+  const InodeId listed(request.getDir());
+  auto terms = rules.termsIn(listed);
+  TRY(terms);
+  auto page = listDue(state, rules, {listed, *terms, request.getCookie()},
                       now + Duration(request.getWithinSec() * 1s).count());
   TRY(page);
   OutMessage out;
   auto reply = out.body<schema::MdsReply>().initExpiryPage();
   reply.setNext(page->next);
-  reply.setRuled(page->ruled);
+  reply.setRuled(terms->active());
   auto due = reply.initDue(static_cast<uint32_t>(page->due.size()));
   for (uint32_t i = 0; i < due.size(); ++i) {
     const auto& [dir, name, inode, dueNs, countsOpens] = page->due[i];
@@ -65,9 +75,9 @@ Result<OutMessage> listDue(StateMachine& state, schema::ExpiryList::Reader reque
   }
   auto below = reply.initSubdirectories(static_cast<uint32_t>(page->subdirectories.size()));
   for (uint32_t i = 0; i < below.size(); ++i) {
-    const Dentry& entry = page->subdirectories[i];
-    below[i].setName(kj::arrayPtr(entry.name.data(), entry.name.size()).asBytes());
-    below[i].setIno(entry.ino.value);
+    const auto& [name, place] = page->subdirectories[i];
+    below[i].setName(kj::arrayPtr(name.data(), name.size()).asBytes());
+    below[i].setIno(place.dir.value);
   }
   return out;
 }

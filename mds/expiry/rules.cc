@@ -133,21 +133,32 @@ Result<void> ExpiryRules::drop(const Inode& inode) {
   return erase(keys::expiryMark(inode.ino));
 }
 
-// True at and below a view, an S3 bucket, `.volumes` and `.cairn`. Their files belong to programs
-// that keep indexes, versions or locks for them. Also true at and below a read-only directory.
-Result<bool> ExpiryRules::isExempt(InodeId dir) {
+// True for a view and an S3 bucket. Their files belong to programs that keep indexes, versions or
+// locks for them. Also true for a read-only directory.
+Result<bool> ExpiryRules::isExemptItself(const Inode& dir) {
+  auto readOnly = ReadOnlyRecords(state_).contains(dir.ino);
+  if (!readOnly || *readOnly || dir.ino == kRootInode) return readOnly;
+  auto work = state_.dentry(dir.ino, kBucketWorkName);
+  TRY(work);
+  return dir.view || *work;
+}
+
+// The number of directories above `dir`. Empty at and below `.volumes`, `.cairn`, and a directory
+// for which isExemptItself() is true.
+Result<std::optional<uint32_t>> ExpiryRules::ancestorsUnlessExempt(InodeId dir) {
   for (uint32_t depth = 0;; ++depth) {
-    auto readOnly = ReadOnlyRecords(state_).contains(dir);
-    if (!readOnly || *readOnly || dir == kRootInode) return readOnly;
     auto inode = state_.inode(dir);
     TRY(inode);
-    auto work = state_.dentry(dir, kBucketWorkName);
-    TRY(work);
-    if (!*inode || (*inode)->view || *work || depth == ops::kMaxDepth) return true;
+    if (!*inode) return std::nullopt;
+    auto exempt = isExemptItself(**inode);
+    TRY(exempt);
+    if (*exempt) return std::nullopt;
+    if (dir == kRootInode) return depth;
+    if (depth == ops::kMaxDepth) return std::nullopt;
     for (const char* name : {kVolumesName, kViewStateName}) {
       auto entry = state_.dentry((*inode)->parent, name);
       TRY(entry);
-      if (*entry && (*entry)->ino == dir) return true;
+      if (*entry && (*entry)->ino == dir) return std::nullopt;
     }
     dir = (*inode)->parent;
   }
@@ -157,9 +168,9 @@ Result<ExpiryRule> ExpiryRules::ruleFor(const Inode& dir, schema::ExpirySet::Rea
                                         WallNs now) {
   if (dir.ino == kRootInode)
     return fail(Errc::kInvalid, "the root cannot have an expiry rule; name a directory below it");
-  auto exempt = isExempt(dir.ino);
-  TRY(exempt);
-  if (*exempt)
+  auto ancestors = ancestorsUnlessExempt(dir.ino);
+  TRY(ancestors);
+  if (!*ancestors)
     return fail(Errc::kInvalid,
                 "nothing expires in views, S3 buckets, .volumes, .cairn and read-only directories; "
                 "use the retention of the view, lifecycle rules of the bucket, or "
@@ -187,15 +198,25 @@ Result<ExpiryTerms> ExpiryRules::termsIn(InodeId dir) {
     rule = *found;
     path.push_back(std::exchange(at, (*inode)->parent));
   }
-  auto exempt = isExempt(dir);
-  TRY(exempt);
-  if (*exempt) return ExpiryTerms();
+  auto ancestors = ancestorsUnlessExempt(dir);
+  TRY(ancestors);
+  if (!*ancestors) return ExpiryTerms();
   for (InodeId step : std::span(path).first(path.size() - 1)) {
     auto markNs = markOf(step);
     TRY(markNs);
     rule->sinceNs = std::max(rule->sinceNs, *markNs);
   }
-  return ExpiryTerms{*rule, static_cast<uint32_t>(path.size())};
+  return ExpiryTerms{*rule, static_cast<uint32_t>(path.size()), **ancestors};
+}
+
+Result<ExpiryTerms> ExpiryRules::termsBelow(ExpiryTerms above, const Inode& dir) {
+  auto exempt = isExemptItself(dir);
+  TRY(exempt);
+  if (*exempt || above.ancestors == ops::kMaxDepth) return ExpiryTerms();
+  auto markNs = markOf(dir.ino);
+  TRY(markNs);
+  above.rule.sinceNs = std::max(above.rule.sinceNs, *markNs);
+  return ExpiryTerms{above.rule, above.depth + 1, above.ancestors + 1};
 }
 
 Result<WallNs> ExpiryRules::dueNs(const ExpiryTerms& terms, const Inode& entry) {

@@ -37,7 +37,9 @@ struct ExpiryTerms {
   // The nearest rule. Directories between the rule's directory and the entries can have a mark (see
   // mark()). If a mark is later than `rule.sinceNs`, it replaces that time.
   ExpiryRule rule;
-  uint32_t depth = 0;  // of the entries; 1 in the rule's own directory
+  uint32_t depth = 0;      // of the entries; 1 in the rule's own directory
+  uint32_t ancestors = 0;  // of the directory, up to the root; termsIn() reads all of them
+  bool operator==(const ExpiryTerms&) const = default;
 
   [[nodiscard]] bool active() const { return rule.afterSec != 0; }
 };
@@ -62,6 +64,9 @@ class ExpiryRules {
   void assume(const ExpiryRule& rule) { assumed_ = rule; }
 
   Result<ExpiryTerms> termsIn(InodeId dir);
+  // Like termsIn(), but reads no ancestors. `above` are the terms of the directory's parent.
+  // Requires: the directory has no rule of its own, and isExemptFromExpiry() is false for its name.
+  Result<ExpiryTerms> termsBelow(ExpiryTerms above, const Inode& dir);
   // The time at which an entry expires, or kNever. `terms` are those of the entry's directory.
   Result<WallNs> dueNs(const ExpiryTerms& terms, const Inode& entry);
 
@@ -78,7 +83,8 @@ class ExpiryRules {
 
  private:
   Result<WallNs> markOf(InodeId ino);
-  Result<bool> isExempt(InodeId dir);
+  Result<bool> isExemptItself(const Inode& dir);
+  Result<std::optional<uint32_t>> ancestorsUnlessExempt(InodeId dir);
 
   State& state_;
   std::optional<ExpiryRule> assumed_;

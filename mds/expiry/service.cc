@@ -72,12 +72,14 @@ Task<Result<void>> ExpiryService::step(InodeId dir, Walk& walk) {
   }
   CO_TRY(co_await tick(rule));
   if (walk.ahead.empty() && env_.reactor.now() >= walk.nextPass) {
-    walk.ahead.push_back({dir});
+    const auto terms = state_.expiry().termsIn(dir);
+    CO_TRY(terms);
+    walk.ahead.push_back({dir, *terms});
     walk.inUse = 0;
     walk.nextPass = env_.reactor.now() + std::clamp<Duration>(rule.after() / 30, 1s, 24h);
   }
   if (!walk.ahead.empty()) {
-    const Place place = walk.ahead.back();
+    const ExpiryPlace place = walk.ahead.back();
     walk.ahead.pop_back();
     CO_TRY(co_await visit(place, walk));
     if (!walk.ahead.empty()) co_return {};
@@ -102,16 +104,33 @@ Task<Result<void>> ExpiryService::tick(const ExpiryRule& rule) {
   co_return {};
 }
 
+// The terms of a place come from the page above it. A move or a new rule may have outdated them, so
+// this function updates them before it returns names to remove.
+Result<DuePage> ExpiryService::readPage(ExpiryPlace& place) {
+  // The state machine reads all ancestors for each removal, and applies a page's removals without a
+  // pause. So a page has 256 removals at a depth of 16, and one at a depth of 4,096 or more.
+  constexpr uint32_t kAncestorsAtOnce = 4096;
+  const auto list = [&] {
+    return listDue(state_, state_.expiry(), place, env_.reactor.wallNow(),
+                   kAncestorsAtOnce / std::clamp(place.terms.ancestors, 1u, kAncestorsAtOnce));
+  };
+  auto page = list();
+  if (!page || page->due.empty()) return page;
+  const auto terms = state_.expiry().termsIn(place.dir);
+  TRY(terms);
+  if (std::exchange(place.terms, *terms) == *terms) return page;
+  return list();
+}
+
 // Listing gets a tenth of the server's time, and removing half of it.
-Task<Result<void>> ExpiryService::visit(Place place, Walk& walk) {
+Task<Result<void>> ExpiryService::visit(ExpiryPlace place, Walk& walk) {
   constexpr Duration kLongestRest = 250ms;
   const TimePoint start = env_.reactor.now();
-  const auto page =
-      listDue(state_, state_.expiry(), place.dir, place.cookie, env_.reactor.wallNow());
+  const auto page = readPage(place);
   CO_TRY(page);
   const TimePoint listed = env_.reactor.now();
-  if (page->next != 0) walk.ahead.push_back({place.dir, page->next});
-  for (const Dentry& below : page->subdirectories) walk.ahead.push_back({below.ino});
+  if (page->next != 0) walk.ahead.push_back({place.dir, place.terms, page->next});
+  for (const auto& below : page->subdirectories) walk.ahead.push_back(below.place);
 
   // Concurrent removals share their recalls and the flushes of the log.
   std::vector<Task<Result<bool>>> removals;

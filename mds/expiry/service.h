@@ -27,13 +27,9 @@ class ExpiryService {
   [[nodiscard]] std::string problem() const;
 
  private:
-  struct Place {
-    InodeId dir;
-    uint64_t cookie = 0;
-  };
   // The passes of one rule.
   struct Walk {
-    std::vector<Place> ahead;  // a stack of the pages to visit; empty between passes
+    std::vector<ExpiryPlace> ahead;  // a stack of the pages to visit; empty between passes
     TimePoint nextPass{}, nextStep{};
     WallNs passedNs = 0;
     uint64_t inUse = 0, inUseAtLastPass = 0, removed = 0, removedBytes = 0;
@@ -42,7 +38,8 @@ class ExpiryService {
 
   Task<Result<void>> step(InodeId dir, Walk& walk);
   Task<Result<void>> tick(const ExpiryRule& rule);
-  Task<Result<void>> visit(Place place, Walk& walk);
+  Result<DuePage> readPage(ExpiryPlace& place);
+  Task<Result<void>> visit(ExpiryPlace place, Walk& walk);
 
   Env& env_;
   StateMachine& state_;

@@ -1,5 +1,8 @@
 // Expiry removes a file after a whole period without use, and in no other case.
+#include <ctime>
+
 #include "common/kv/kv.h"
+#include "mds/expiry/rules.h"
 #include "mds/state/keys.h"
 #include "test/unit/mds/server/lease_world.h"
 
@@ -26,6 +29,10 @@ struct World : LeaseWorld {
     const InodeId ino = inoOf(c.create(in, name));
     REQUIRE(c.release(ino).code() == Errc::kOk);
     return ino;
+  }
+  InodeId nested(InodeId in, int levels) {
+    while (levels-- > 0) in = inoOf(c.makeDirectory(in, "d"));
+    return in;
   }
   bool survives(InodeId ino, Duration time) {
     rig.world.run(time);
@@ -223,6 +230,33 @@ TEST_CASE_FIXTURE(World, "expiry: empty directories go from the given depth on")
   set(dir, 2s, [](auto rule) { rule.setDirsFrom(2); });
   CHECK_FALSE(survives(job, 4s));
   CHECK(survives(user, 5s));
+}
+
+TEST_CASE_FIXTURE(World, "expiry: a pass does not read the ancestors of each directory") {
+  const InodeId bottom = nested(other, 2000), deep = closedFile(bottom, "deep");
+  set(other, 1s);
+  // Simulated time stands still while the server works, so the test compares CPU times.
+  const std::clock_t start = std::clock();
+  for (int i = 0; i < 10; ++i) REQUIRE(rig.state().expiry().termsIn(bottom)->active());
+  const std::clock_t tenWalks = std::clock() - start;
+  CHECK_FALSE(survives(deep, 5s));
+  CHECK(std::clock() - start < 30 * tenWalks);  // a walk for each level would take 100 or more
+}
+
+TEST_CASE_FIXTURE(World, "expiry: only a few deep files are removed at once") {
+  const InodeId bottom = nested(other, 1000);
+  uint64_t left = 30, mostAtOnce = 0;
+  for (uint64_t i = 0; i < left; ++i) closedFile(bottom, std::to_string(i));
+  rig.world.run(5s);
+  set(bottom, 1s, [](auto rule) { rule.setNow(true); });
+  CHECK(rig.until(
+      [&] {
+        const uint64_t before = std::exchange(left, rig.state().inode(bottom)->size);
+        mostAtOnce = std::max(mostAtOnce, before - left);
+        return left == 0;
+      },
+      900ms));  // one pass removes them all
+  CHECK(mostAtOnce <= 4);
 }
 
 }  // namespace cairn::mds::test::expiry_test
