@@ -2,6 +2,7 @@
 """S3 through two gateways, beside a mount of the same files. Runs on Debian's Python, which has boto3."""
 import base64
 import concurrent.futures
+import contextlib
 import fcntl
 import hashlib
 import http.client
@@ -173,6 +174,30 @@ def listings_agree_with_a_model() -> None:
         check(found == expected, f"{prefix=} {delimiter=} {after=} {size=} {v2=}:\n{found}\n{expected}")
     s3.delete_objects(Bucket="list", Delete={"Objects": [{"Key": k} for k in stored]})
     check(os.listdir(top) == [".cairn-s3"], f"no directory outlives its keys: {os.listdir(top)}")
+
+
+def listings_pass_huge_keys() -> None:
+    def page(gate: Gateway, token: str, size: int = 1) -> tuple[list[str], str]:
+        reply = gate.s3.list_objects_v2(Bucket="huge", MaxKeys=size, ContinuationToken=token)
+        return [o["Key"].removeprefix(f"{name}/" * 70) for o in reply["Contents"]], reply.get("NextContinuationToken", "")
+
+    top, name = bucket("huge"), "n" * 255
+    os.mknod(f"{top}/z")
+    with contextlib.chdir(top):
+        for _ in range(70):
+            os.mkdir(name)
+            os.chdir(name)
+        for file in "abc":
+            os.mknod(file)
+        found, token = [], ""
+        for gate in (one, one, two, one):  # the same gateway has the paused listing, and the other one has not
+            more, token = page(gate, token)
+            found += more
+        check(found == list("abcz") and not token, f"pages of one key: {found}")
+        token = page(one, "", 2)[1]
+        os.unlink("b")
+        check(page(two, token, 9)[0] == list("acz"), "without the last key, the listing repeats keys and misses none")
+        check(page(one, token, 9)[0] == list("cz"), "a paused listing does not need the last key")
 
 
 def buckets_are_listed_in_pages() -> None:
@@ -434,7 +459,7 @@ with Cluster("s3", replicas=2) as c:
         for test in (objects_are_files, keys_stay_in_their_bucket, listings_agree_with_a_model, uploads_in_parts,
                      damaged_bodies_are_not_stored, a_stop_ends_the_wait_for_a_lock, quotas_apply, access_keys,
                      rclone_copies_a_tree, cached_listings_show_changes, only_the_private_acl_can_be_set, buckets_are_listed_in_pages,
-                     parts_give_the_object_a_checksum):
+                     parts_give_the_object_a_checksum, listings_pass_huge_keys):
             say(test.__name__)
             test()
         with gateway(c, s3_keys=f"{c.root}/keys2") as three:

@@ -9,8 +9,8 @@ namespace cairn::s3 {
 
 namespace {
 
-// A continuation token is the id of a paused listing, then the last key, all in base64. The key
-// lets any gateway continue.
+// A continuation token is the id of a paused listing, then the short form of the last key, all in
+// base64. The key lets any gateway continue.
 constexpr size_t kListingIdDigits = 16;
 
 // Clients change a marker that is not UTF-8 before they send it back, and would then skip or repeat
@@ -149,6 +149,11 @@ Task<Outcome<void>> listObjects(Call& call) {
       co_return refuse(kInvalidArgument, "the continuation token is not from this service");
     query.after = decoded.substr(kListingIdDigits);
     listing = call.listings.take(decoded.substr(0, kListingIdDigits), query, reactor.now());
+    if (!listing) {
+      auto key = co_await Listing::wholeKey(call.store, *call.bucket, query);
+      CO_TRY(key);
+      query.after = std::move(*key);
+    }
   }
   if (!listing) {
     auto started = co_await Listing::start(call.store, *call.bucket, query);
@@ -164,7 +169,7 @@ Task<Outcome<void>> listObjects(Call& call) {
   if (form == ListForm::kV2) xml.add("KeyCount", items->size());
   if (truncated && form == ListForm::kV2) {
     const std::string id = randomHex(kListingIdDigits);
-    xml.add("NextContinuationToken", toBase64(id + items->back().key));
+    xml.add("NextContinuationToken", toBase64(id + Listing::shortForm(items->back().key)));
     call.listings.keep(id, std::move(*listing), reactor.now());
   } else if (truncated) {
     reply.addKey(form == ListForm::kV1 ? "NextMarker" : "NextKeyMarker",

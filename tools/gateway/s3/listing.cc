@@ -4,12 +4,14 @@
 
 #include <algorithm>
 
+#include "tools/gateway/s3/digest.h"
 #include "tools/gateway/s3/version.h"
 
 namespace cairn::s3 {
 
 namespace {
 constexpr size_t kDescribedAtOnce = 128;
+constexpr size_t kShortFormKeepsBytes = 1024;
 constexpr size_t kMostPaused = 256, kMostPausedNames = 2'000'000;
 constexpr Duration kLongestPause = 1min;
 }  // namespace
@@ -31,6 +33,24 @@ Task<Outcome<Listing>> Listing::start(Store& store, Bucket& bucket, Query query)
     CO_TRY(co_await listing.advance(store));
   }
   co_return listing;
+}
+
+std::string Listing::shortForm(const std::string& key) {
+  if (key.size() <= kShortFormKeepsBytes) return key;
+  return key.substr(0, kShortFormKeepsBytes) + '\0' + Digest::of(Digest::Kind::kSha256, key);
+}
+
+Task<Outcome<std::string>> Listing::wholeKey(Store& store, Bucket& bucket, Query query) {
+  const std::string wanted = query.after;
+  if (wanted.find('\0') != kShortFormKeepsBytes) co_return wanted;
+  const std::string beginning = wanted.substr(0, kShortFormKeepsBytes);
+  auto listing = co_await start(store, bucket, std::move(query));
+  CO_TRY(listing);
+  while (listing->ahead_ && listing->ahead_->key.starts_with(beginning)) {
+    if (shortForm(listing->ahead_->key) == wanted) co_return listing->ahead_->key;
+    CO_TRY(co_await listing->advance(store));
+  }
+  co_return wanted;
 }
 
 Task<Outcome<SortedNames::Names>> Listing::namesIn(Store& store, Attr directory,
@@ -171,7 +191,9 @@ std::optional<Listing> PausedListings::take(std::string_view id, const Listing::
   if (found == paused_.end()) return std::nullopt;
   Paused paused = std::move(*found);
   paused_.erase(found);
-  if (paused.listing.rest() != query || now - paused.since > kLongestPause) return std::nullopt;
+  Listing::Query rest = paused.listing.rest();
+  rest.after = Listing::shortForm(rest.after);
+  if (rest != query || now - paused.since > kLongestPause) return std::nullopt;
   return std::move(paused.listing);
 }
 

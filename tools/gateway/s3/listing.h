@@ -31,6 +31,14 @@ class Listing {
   };
   static Task<Outcome<Listing>> start(Store& store, Bucket& bucket, Query query);
 
+  // A path that was made through a mount can be too long for a request. The *short form* of a key
+  // of more than 1,024 bytes is its first 1,024 bytes, a zero byte, and its SHA-256. Any other key
+  // is its own short form.
+  static std::string shortForm(const std::string& key);
+  // Finds the key whose short form is `query.after`. If that key is gone, returns the short form.
+  // It sorts before all keys with the same beginning, so a listing after it misses none of them.
+  static Task<Outcome<std::string>> wholeKey(Store& store, Bucket& bucket, Query query);
+
   // Returns the next `count` items, or fewer at the end.
   Task<Outcome<std::vector<Item>>> next(Store& store, size_t count);
   // True if next() has stopped before the end. The rest may turn out to be empty.
@@ -71,7 +79,8 @@ class Listing {
 class PausedListings {
  public:
   void keep(std::string id, Listing listing, TimePoint now);
-  // Returns the listing `id` only if its Listing::rest() equals `query`.
+  // Returns the listing `id` only if its Listing::rest() equals `query`. `query.after` is a short
+  // form (Listing::shortForm).
   std::optional<Listing> take(std::string_view id, const Listing::Query& query, TimePoint now);
 
  private:
