@@ -150,6 +150,10 @@ def only_changes_are_read() -> None:
         for since in ("", "--since 3"):
             refused(f"proof create {top}@4 {since}", "noviews")
         check(cairn(f"proof create {top}/.snap/4").strip() == root_of_tree(f"{top}/.snap/4"), "the stored files")
+        sh("mkdir deep; cd deep; for i in $(seq 17); do mkdir $N; cd -P $N; done; mv $VIEW .",
+           env={**os.environ, "N": "n" * 255, "VIEW": os.path.abspath("in/documents")})
+        cairn("snapshot create deep a")
+        refused(f"proof create {os.path.dirname(top)}/deep@a", "noviews")  # no call may use the view's whole path
     seal("a", top="in/kv")
     write("in/kv/color", b"green")
     root = seal("b", since="a", top="in/kv")["root"]

@@ -65,23 +65,18 @@ Result<void> checkNewManifest(const std::string& path, const std::string& direct
   return WholeFile(path).open(WholeFile::IfExists::kFail);
 }
 
-// --since joins entries that were read on different mounts, so all must show a view in one form.
-Result<void> checkNoRawView(const std::string& directory, const Listing& listing) {
-  for (const auto& [path, entry] : listing)
-    if (entry.kind == Kind::kDirectory && isRawView(directory + '/' + path))
-      return fail(Errc::kNotSupported,
-                  quotedName(path) + " is a view, which this mount does not show; mount without " +
-                      "-o noviews, or hash the stored files by naming " + quotedName(directory));
-  return {};
-}
-
 // Replaces the `changed` parts of `manifest` with those of `directory`, and stores the result.
 Result<void> update(const CreateOptions& o, Manifest& manifest, const std::string& directory,
                     const Subtrees& changed) {
   if (o.manifest) TRY(checkNewManifest(*o.manifest, directory));  // before hours of reading
-  auto read = scan(directory, changed);
+  // --since joins entries that were read on different mounts, so all must show a view in one form.
+  auto read = scan(directory, changed, manifest.origin ? isRawView : DirectoryPicker());
   TRY(read);
-  if (manifest.origin) TRY(checkNoRawView(directory, read->listing));
+  if (!read->picked.empty())
+    return fail(Errc::kNotSupported,
+                quotedName(*read->picked.begin()) +
+                    " is a view, which this mount does not show; mount without " +
+                    "-o noviews, or hash the stored files by naming " + quotedName(directory));
   std::erase_if(manifest.listing, [&](const auto& entry) { return changed.contains(entry.first); });
   manifest.listing.merge(read->listing);
   manifest.root = rootOf(manifest.listing);

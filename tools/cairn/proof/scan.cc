@@ -44,14 +44,15 @@ Result<Digest> hashToEnd(int fd, const std::string& shown, Progress& progress) {
 
 class Scanner : public TreeVisitor {
  public:
-  Scanner(const std::string& top, const Subtrees& wanted) : top_(top), wanted_(wanted) {}
+  Scanner(const std::string& top, const Subtrees& wanted, const DirectoryPicker& picker)
+      : top_(top), wanted_(wanted), picker_(picker) {}
 
   Result<Scanned> run() {
     const OwnedFd top(::open(top_.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
     if (top.fd < 0) return fail(errnoError(errno, quotedName(top_)));
     walkTrees({top_ + '/'}, *this, {.crossMounts = true});  // the slash follows a symbolic link
     if (error_) return fail(*error_);
-    return Scanned{std::move(listing_), progress_.files, progress_.bytes};
+    return Scanned{std::move(listing_), progress_.files, progress_.bytes, std::move(picked_)};
   }
 
  private:
@@ -65,7 +66,13 @@ class Scanner : public TreeVisitor {
     return wanted_.contains(path) || wanted_.beginBelow(path);
   }
 
-  bool enter(TreeEntry& directory) override { return !progress_.failed; }
+  bool enter(TreeEntry& directory) override {
+    if (picker_ && picker_(shortPathTo(directory))) {
+      const std::lock_guard lock(mutex_);
+      picked_.insert(relative(directory));
+    }
+    return !progress_.failed;
+  }
 
   void visit(TreeEntry& file) override {
     if (progress_.failed) return;
@@ -89,6 +96,12 @@ class Scanner : public TreeVisitor {
 
   [[nodiscard]] std::string relative(const TreeEntry& entry) const {
     return entry.parent ? entry.path().substr(top_.size() + 1) : kTop;
+  }
+
+  // The whole path would cost a lookup for each level, and can be longer than PATH_MAX.
+  [[nodiscard]] std::string shortPathTo(const TreeEntry& entry) const {
+    if (!entry.parent || !hasProc_) return entry.path();
+    return "/proc/self/fd/" + std::to_string(entry.at()) + '/' + entry.name;
   }
 
   void record(const TreeEntry& place, const Result<Entry>& entry) {
@@ -127,10 +140,13 @@ class Scanner : public TreeVisitor {
 
   const std::string& top_;
   const Subtrees& wanted_;
+  const DirectoryPicker& picker_;
+  const bool hasProc_ = ::access("/proc/self/fd", X_OK) == 0;
   Progress progress_;
 
   std::mutex mutex_;  // guards the members below
   Listing listing_;
+  std::set<std::string> picked_;
   std::optional<Error> error_;
 };
 
@@ -148,8 +164,9 @@ bool Subtrees::beginBelow(const std::string& path) const {
   return next != tops.end() && next->starts_with(prefix);
 }
 
-Result<Scanned> scan(const std::string& directory, const Subtrees& wanted) {
-  return Scanner(directory, wanted).run();
+Result<Scanned> scan(const std::string& directory, const Subtrees& wanted,
+                     const DirectoryPicker& picker) {
+  return Scanner(directory, wanted, picker).run();
 }
 
 Result<Digest> digestOfFile(const std::string& path) {
