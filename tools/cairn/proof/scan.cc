@@ -4,6 +4,7 @@
 #include <openssl/evp.h>
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <atomic>
 #include <climits>
 #include <memory>
@@ -152,9 +153,17 @@ class Scanner : public TreeVisitor {
 
 }  // namespace
 
-bool Subtrees::contains(std::string path) const {
-  for (; !tops.contains(path); path.resize(path.rfind('/')))
-    if (!path.contains('/')) return tops.contains(kTop);
+// A lookup for each ancestor would take a time that grows with the square of the path's depth.
+bool Subtrees::contains(std::string_view path) const {
+  while (!tops.contains(path)) {
+    const auto next = tops.upper_bound(path);
+    if (next == tops.begin()) return tops.contains(kTop);
+    // If an ancestor of `path` is in `tops`, the top that sorts just before `path` begins with it.
+    const size_t shared = std::ranges::mismatch(path, *std::prev(next)).in1 - path.begin();
+    const size_t slash = path.rfind('/', shared);
+    if (slash == path.npos) return tops.contains(kTop);
+    path = path.substr(0, slash);
+  }
   return true;
 }
 

@@ -11,9 +11,9 @@ namespace cairn::tools::proof {
 
 // A set of relative paths. Each path stands for an entry and for everything below that entry.
 struct Subtrees {
-  std::set<std::string> tops;
+  std::set<std::string, std::less<>> tops;
 
-  [[nodiscard]] bool contains(std::string path) const;
+  [[nodiscard]] bool contains(std::string_view path) const;
   // True if one of `tops` lies below the directory `path`.
   [[nodiscard]] bool beginBelow(const std::string& path) const;
 };
