@@ -40,19 +40,23 @@ Task<void> OpenFileMarker::run(Event& stopped) {
 Task<void> OpenFileMarker::flush() {
   constexpr size_t kFilesAtOnce = 256;
   constexpr Duration kLongestBatch = 1ms;  // finding the rule of a deep directory takes long
+  constexpr Duration kShortestRest = 100us;
   for (InodeId last; pending_.upper_bound(last) != pending_.end();) {
     std::vector<uint64_t> files;
     RulesByDirectory known;
-    const TimePoint end = env_.reactor.now() + kLongestBatch;
+    const TimePoint start = env_.reactor.now();
     auto next = pending_.upper_bound(last);
     for (size_t n = 0; n < kFilesAtOnce && next != pending_.end(); ++n) {
       last = *next;
       next = pending_.erase(next);
       if (needsMark(last, known).value_or(true)) files.push_back(last.value);
-      if (env_.reactor.now() > end) break;
+      if (env_.reactor.now() - start > kLongestBatch) break;
     }
+    // Clients get half of the time. The rest must not come before the proposal: until then, the
+    // files are neither pending nor marked.
+    const Duration rest = std::max(env_.reactor.now() - start, kShortestRest);
     if (files.empty()) {
-      co_await yieldToNetwork(env_.reactor);
+      co_await yieldToNetwork(env_.reactor, rest);
       continue;
     }
     Draft draft(files.size());
@@ -62,6 +66,7 @@ Task<void> OpenFileMarker::flush() {
       for (uint64_t ino : files) pending_.emplace(ino);
       co_return;
     }
+    co_await yieldToNetwork(env_.reactor, rest);
   }
 }
 
