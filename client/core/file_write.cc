@@ -221,10 +221,13 @@ void File::changedThrough(const Result<void>& outcome, uint64_t end) {
 // the file since. Also rejects pages that arrive through a handle whose locks were lost. The kernel
 // picks any handle with a mapping, so the stores may be those of another handle.
 Result<void> File::checkMapping(const Handle& handle, uint64_t lossesBefore) {
-  if (!kernel_.mayBeLost(lossesBefore) && handle.usable()) return {};
-  recordLoss(Error(Errc::kIo, "the session expired: changes to mapped pages are lost"));
+  const bool leaseLost = kernel_.mayBeLost(lossesBefore);
+  if (!leaseLost && handle.usable()) return {};
+  const std::string why = leaseLost ? "the session expired" : "a mapped handle lost its file locks";
+  const Error error(Errc::kIo, why + ": changes to mapped pages are lost");
+  recordLoss(error);
   noteUnstored();
-  return fail(Errc::kIo, "the session expired while the file was mapped");
+  return fail(error);
 }
 
 // Runs under the lease, before the data changes. Uses commitWrite, which never waits for other

@@ -413,6 +413,8 @@ TEST_CASE("locks: an unlock that is unanswered is not reclaimed") {
 
 TEST_CASE("locks: those of a session that expired are lost, and the handles know it") {
   Locker l;
+  // Until the kernel has dropped the old session's pages, each write-back would be refused anyway.
+  l.c.kernelCache().onForget = [](InodeId, KernelCache::Cached) -> Task<void> { co_return; };
   auto other = l.c.open("f");
   CHECK(l.lock(range(kWrite, 0, 9)) == Errc::kOk);
   l.c.mds.onLock = [](const Asked& a) { return a.id != 0 ? Outcome::WAITING : Outcome::GRANTED; };
@@ -436,7 +438,9 @@ TEST_CASE("locks: those of a session that expired are lost, and the handles know
   CHECK(l.c.run(l.c.fs->fsync(other)));
   // The kernel can write back their stores through the broken handle. They then hear of the loss.
   CHECK(!l.c.run(l.c.fs->write(l.h, 0, l.c.bytes("y"), {.fromMapping = true})));
-  CHECK(!l.c.run(l.c.fs->flush(other)));
+  const auto closed = l.c.run(l.c.fs->flush(other));
+  REQUIRE(!closed);
+  CHECK(closed.error().message.contains("lost its file locks"));
   CHECK(l.lock(other, range(kWrite, 0, 9, kOther)) == Errc::kOk);
   l.c.run(l.c.fs->release(std::exchange(l.h, nullptr)));
   CHECK(l.reclaimed() == "range 12 w0-9");
