@@ -3,6 +3,7 @@
 #include <sstream>
 
 #include "tools/cairn/proof/formats.h"
+#include "tools/cairn/proof/scan.h"
 
 namespace cairn::tools::proof {
 namespace {
@@ -77,6 +78,23 @@ TEST_CASE("proof: a damaged text is refused, or has the same meaning") {
         examine(changed);
       }
     }
+}
+
+TEST_CASE("proof: subtrees contain exactly their tops and the paths below them") {
+  // '-' sorts before the slash, and 'b' after it.
+  const std::vector<std::string> paths{"a",     "a-",     "a-/a", "a/a", "a/a-", "a/a/a",
+                                       "a/a/b", "a/ab/a", "a/b",  "ab",  "ab/a"};
+  for (uint32_t chosen = 0; chosen < 1u << paths.size(); ++chosen) {
+    Subtrees subtrees;
+    for (size_t i = 0; i < paths.size(); ++i)
+      if ((chosen >> i & 1) != 0) subtrees.tops.insert(paths[i]);
+    for (const std::string& path : paths) {
+      const auto covers = [&](const auto& top) { return (path + '/').starts_with(top + '/'); };
+      REQUIRE(subtrees.contains(path) == std::ranges::any_of(subtrees.tops, covers));
+    }
+    subtrees.tops.insert(kTop);
+    for (const std::string& path : paths) REQUIRE(subtrees.contains(path));
+  }
 }
 
 TEST_CASE("proof: a path has one spelling") {
