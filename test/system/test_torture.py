@@ -10,6 +10,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 import database  # noqa: E402
 import handshake  # noqa: E402
 import model  # noqa: E402
+import pages  # noqa: E402
 import racer  # noqa: E402
 from fsx import Fsx  # noqa: E402
 
@@ -35,6 +36,8 @@ with Cluster("torture", settings=DEFAULT_SETTINGS) as c:
         for mode in ("wal", "delete"):
             problems = database.share(mounts, mode, 4, int(60 * SHARE), say=say)
             check(not problems, "\n".join(problems))
+        problems = pages.contend(mounts, 12 * SHARE, pages.Rules(SEEDS[-1]), say=say)
+        check(not problems, "\n".join(problems))
         for used in (mounts[:1], mounts):
             problems = racer.race(used, 3, 8, SEEDS[-1], say=say, memory=4 if SANITIZED else 1)
             check(not problems, "\n".join(problems))
