@@ -204,6 +204,11 @@ def paths_beyond_path_max() -> None:
                  $t restore low 2>&1 | grep -o 'is in the way'; $t purge . >&2; $t ls; $t set . --keep 1h; $t unset .; ls sub"""
     told = sh(["bash", "-c", at_the_bottom + inside], cwd=top)
     check(told.splitlines() == ["low", "sub/", "is in the way", "f"], f"in a deep working directory: {told}")
+    for command, code, says in (("why sub/f", 0, "nothing"), ("proof create sub sub/manifest", 1, "put it outside"),
+                                ("watch sub --position sub/at", 1, "in the watched directory")):
+        run = subprocess.run(["bash", "-c", f"{at_the_bottom} exec {public}/cairn {command}"], cwd=top, capture_output=True,
+                             text=True, timeout=60, check=False)
+        check(run.returncode == code and says in run.stdout + run.stderr, f"{command}: {run.stdout}{run.stderr}")
 
 
 def bad_input() -> None:

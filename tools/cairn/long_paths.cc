@@ -26,27 +26,45 @@ int callNearEnd(int from, std::string_view path, const Call& call) {
   return callNearEnd(above.fd, rest == path.npos ? "." : path.substr(rest), call);
 }
 
-// Moves `at` along `path`. `at` is absolute, and has no symbolic links.
-bool followLongPath(std::filesystem::path& at, const std::filesystem::path& path, int& linksLeft) {
-  if (path.is_absolute()) at = "/";
-  for (const auto& name : path.relative_path()) {
-    char text[PATH_MAX];
-    const int length = callNearEnd(AT_FDCWD, (at / name).native(), [&](int from, const char* end) {
-      return static_cast<int>(::readlinkat(from, end, text, sizeof text));
-    });
-    if (length < 0 && errno != EINVAL) return false;
-    if (length >= 0) {
-      errno = ELOOP;
-      if (--linksLeft < 0 || !followLongPath(at, std::string(text, length), linksLeft))
-        return false;
-    } else if (name == "..") {
-      at = at.parent_path();
-    } else if (name != "." && !name.empty()) {
-      at /= name;
+// Resolves a path one name at a time. Each step begins at the open directory of the previous one.
+class Resolver {
+ public:
+  // Requires: `path` is absolute in the first call.
+  bool follow(const std::filesystem::path& path) {
+    if (path.is_absolute() && !enter("/")) return false;
+    for (const auto& name : path.relative_path()) {
+      if (name.empty()) continue;
+      char text[PATH_MAX];
+      const ssize_t length = ::readlinkat(at_->fd, name.c_str(), text, sizeof text);
+      if (length < 0) {
+        if (errno != EINVAL || !enter(name)) return false;
+      } else {
+        errno = ELOOP;
+        if (--linksLeft_ < 0 || !follow(std::string(text, length))) return false;
+      }
     }
+    return true;
   }
-  return true;
-}
+  [[nodiscard]] std::string path() const { return path_.empty() ? "/" : path_; }
+
+ private:
+  bool enter(const std::string& name) {
+    const int fd = ::openat(at_ ? at_->fd : AT_FDCWD, name.c_str(), O_PATH | O_CLOEXEC);
+    if (fd < 0) return false;
+    at_.emplace(fd);
+    if (name == "/")
+      path_.clear();
+    else if (name == "..")
+      path_.resize(path_.empty() ? 0 : path_.rfind('/'));
+    else if (name != ".")
+      path_ += '/' + name;
+    return true;
+  }
+
+  std::optional<OwnedFd> at_;
+  std::string path_;    // of `at_`, without symbolic links; empty for the root
+  int linksLeft_ = 40;  // as in Linux
+};
 
 }  // namespace
 
@@ -68,10 +86,13 @@ std::optional<std::string> realLongPath(const std::string& path) {
   std::error_code error;
   const auto whole = std::filesystem::absolute(path, error);
   errno = error.value();
-  std::filesystem::path at;
-  int linksLeft = 40;  // as in Linux
-  if (error || !followLongPath(at, whole, linksLeft)) return std::nullopt;
-  return at;
+  Resolver resolver;
+  if (error || !resolver.follow(whole)) return std::nullopt;
+  return resolver.path();
+}
+
+std::string resolvedLongPath(const std::string& path) {
+  return realLongPath(path).value_or(path);
 }
 
 }  // namespace cairn::tools

@@ -15,5 +15,7 @@ int openLongPath(const std::string& path, int flags);
 int lstatLongPath(const std::string& path, struct stat& status);
 // Like realpath(3).
 std::optional<std::string> realLongPath(const std::string& path);
+// Like realLongPath(), but returns `path` on failure. Other system calls may refuse the result.
+std::string resolvedLongPath(const std::string& path);
 
 }  // namespace cairn::tools

@@ -6,6 +6,7 @@
 
 #include <climits>
 #include <deque>
+#include <filesystem>
 #include <map>
 #include <sstream>
 
@@ -127,8 +128,9 @@ Result<MountEntry> enterMount(const std::string& path) {
   Names names;
   putInFront(names, path);
   if (!path.starts_with('/')) {
-    char here[PATH_MAX];
-    if (::getcwd(here, sizeof here) == nullptr) return fail(errnoError(errno, quotedName(path)));
+    std::error_code error;
+    const std::string here = std::filesystem::current_path(error);
+    if (error) return fail(errnoError(error.value(), quotedName(path)));
     putInFront(names, here);
   }
   std::string at = "/";

@@ -7,6 +7,7 @@
 #include <iostream>
 
 #include "common/base/text.h"
+#include "tools/cairn/long_paths.h"
 #include "tools/cairn/output.h"
 #include "tools/cairn/proof/snapshot_plan.h"
 #include "tools/cairn/snapshot_transfer.h"
@@ -58,8 +59,10 @@ Result<Manifest> loadBase(const CreateOptions& o) {
 
 Result<void> checkNewManifest(const std::string& path, const std::string& directory) {
   std::error_code ignored;
-  const std::string parent = resolved(std::filesystem::absolute(path, ignored).parent_path());
-  if ((parent + '/').starts_with((std::filesystem::path(resolved(directory)) / "").string()))
+  const std::string parent =
+      resolvedLongPath(std::filesystem::absolute(path, ignored).parent_path());
+  if ((parent + '/')
+          .starts_with((std::filesystem::path(resolvedLongPath(directory)) / "").string()))
     return fail(Errc::kInvalid,
                 quotedName(path) + " would change the directory that it describes; put it outside");
   return WholeFile(path).open(WholeFile::IfExists::kFail);

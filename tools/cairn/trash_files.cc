@@ -111,7 +111,7 @@ void printLinesAsJson(const std::map<uint64_t, Line>& lines) {
 }
 
 void printLines(const std::map<uint64_t, Line>& lines) {
-  const std::string here = realLongPath(".").value_or(".") + "/";
+  const std::string here = resolvedLongPath(".") + "/";
   std::map<uint32_t, std::string> users{{UINT32_MAX, "-"}};
   std::vector<std::vector<std::string>> rows{{"ID", "REMOVED", "BY", "ENTRIES", "SIZE", "PATH"}};
   for (const auto& [id, line] : lines) {

@@ -98,7 +98,7 @@ Result<void> eachDirectory(const std::string& path, const Visit& visit) {
   if (!S_ISDIR(st.st_mode)) return {};
   TRY(mountedPath(path));
   TRY(Directory::open(path));
-  for (std::vector<std::string> next{realLongPath(path).value_or(path)}; !next.empty();) {
+  for (std::vector<std::string> next{resolvedLongPath(path)}; !next.empty();) {
     const std::string place = std::move(next.back());
     next.pop_back();
     if (const auto visited = visitOne(place, visit, next); !visited)

@@ -12,6 +12,7 @@
 #include "common/config/config.h"
 #include "tools/cairn/audit.h"
 #include "tools/cairn/cluster_view.h"
+#include "tools/cairn/long_paths.h"
 #include "tools/cairn/path_walk.h"
 #include "tools/cairn/speed/stop_signals.h"
 #include "tools/cairn/watch/arrivals.h"
@@ -68,7 +69,7 @@ class Watcher {
   // Returns the reason for a gap, or the empty string after a signal.
   Task<Result<std::string>> run(const MountedPath& at) {
     if (o_.inotify) {
-      auto opened = InotifyRelay::open(at.mount, resolved(o_.directory));
+      auto opened = InotifyRelay::open(at.mount, resolvedLongPath(o_.directory));
       CO_TRY(opened);
       inotify_ = std::move(*opened);
     }
@@ -213,8 +214,9 @@ class Watcher {
 // The lock has a file of its own, because each save replaces the position file.
 Result<void> lockPosition(const Options& o, std::optional<OwnedFd>& lock) {
   std::error_code ec;
-  const std::string parent = resolved(std::filesystem::absolute(o.position, ec).parent_path());
-  if ((parent + "/").starts_with(resolved(o.directory) + "/"))
+  const std::string parent =
+      resolvedLongPath(std::filesystem::absolute(o.position, ec).parent_path());
+  if ((parent + "/").starts_with(resolvedLongPath(o.directory) + "/"))
     return fail(Errc::kInvalid, quotedName(o.position) +
                                     " is in the watched directory, so each save would be an event; "
                                     "give --position a file elsewhere");
