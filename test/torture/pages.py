@@ -152,7 +152,7 @@ class Worker:
 
     def burst(self) -> None:
         share = self.share()
-        time.sleep(self.dice.random() / 100)
+        time.sleep(self.dice.random() / 100)  # a random start, so that bursts meet each stage of a recall
         for _ in range(self.dice.choice([1, 1, 3, 30])):
             action = self.dice.choice([self.change, self.change, self.change, self.verify])
             action(*self.some_range(*share), self.dice.random() < 0.3)
@@ -164,7 +164,7 @@ class Worker:
         self.open()
         meet = self.team.barrier.wait
         with contextlib.suppress(threading.BrokenBarrierError):
-            while time.monotonic() < deadline:
+            while True:  # at least one round, even if the start took until the deadline
                 if meet() == 0 and self.dice.random() < 0.8:
                     self.memory[:BALLAST:PAGE] = self.memory[END::PAGE] = bytes(BALLAST // PAGE)
                 meet()
@@ -173,6 +173,8 @@ class Worker:
                 self.verify_cached()
                 meet()
                 self.verify(BALLAST, END, self.dice.random() < 0.5)
+                if time.monotonic() >= deadline:
+                    break
         self.close()
 
     def main(self, deadline: float) -> None:
