@@ -28,6 +28,11 @@ constexpr uint64_t roundUp(uint64_t v, uint64_t unit) {
   return roundDown(v + unit - 1, unit);
 }
 
+// For sums of sizes: 16,384 sparse files of the largest size would wrap a plain sum.
+constexpr uint64_t saturatedSum(uint64_t a, uint64_t b) {
+  return b > UINT64_MAX - a ? UINT64_MAX : a + b;
+}
+
 using Duration = std::chrono::nanoseconds;
 // Monotonic time since an arbitrary start.
 using TimePoint = std::chrono::time_point<std::chrono::steady_clock, Duration>;

@@ -9,11 +9,6 @@
 namespace cairn::mds {
 namespace {
 
-// 16,384 sparse files of the largest size would overflow a sum.
-uint64_t saturatedSum(uint64_t a, uint64_t b) {
-  return a + std::min(b, UINT64_MAX - a);
-}
-
 // As st_blocks on a mount.
 uint64_t storedBytesOf(const Inode& file) {
   if (!file.isRegular()) return 0;

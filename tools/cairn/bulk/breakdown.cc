@@ -7,6 +7,7 @@
 #include <span>
 #include <unordered_map>
 
+#include "common/base/units.h"
 #include "common/config/config.h"
 #include "tools/cairn/bulk/commands.h"
 #include "tools/cairn/bulk/mount_visitor.h"
@@ -66,8 +67,8 @@ struct FileSums {
 
   void add(const FileSums& more) {
     files += more.files;
-    addBytes(apparentBytes, more.apparentBytes);
-    addBytes(storedBytes, more.storedBytes);
+    apparentBytes = saturatedSum(apparentBytes, more.apparentBytes);
+    storedBytes = saturatedSum(storedBytes, more.storedBytes);
   }
   [[nodiscard]] nlohmann::json json() const {
     return {{"files", files}, {"apparent_bytes", apparentBytes}, {"stored_bytes", storedBytes}};
@@ -224,7 +225,7 @@ void printBreakdown(const std::string& path, UsageBy by, const Breakdown& breakd
   for (const auto& [category, sums] : breakdown.rows) {
     std::string name = categoryName(by, category);
     if (rangesOf(by).empty()) name = name.empty() ? "(none)" : shownName(name);
-    addBytes(cumulative, sums.storedBytes);
+    cumulative = saturatedSum(cumulative, sums.storedBytes);
     print(sums, cumulative, name);
   }
   if (breakdown.omitted != 0)

@@ -18,10 +18,6 @@ struct UsageOptions {
   bool fast = false;
   bool json = false;
 };
-// Stops at the largest number, because 16,384 sparse files of the largest size would wrap the sum.
-inline void addBytes(uint64_t& sum, uint64_t bytes) {
-  sum = bytes > UINT64_MAX - sum ? UINT64_MAX : sum + bytes;
-}
 int showUsage(const UsageOptions& options);
 enum class UsageBy { kUser, kGroup, kAge, kAccess, kSize, kType };
 // Ignores `depth` and `fast`.

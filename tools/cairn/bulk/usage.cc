@@ -11,6 +11,7 @@
 
 #include "client/core/totals.h"
 #include "common/base/text.h"
+#include "common/base/units.h"
 #include "common/config/config.h"
 #include "tools/cairn/bulk/commands.h"
 #include "tools/cairn/bulk/mount_visitor.h"
@@ -35,8 +36,8 @@ struct Usage {
     const bool isDirectory = S_ISDIR(status.stx_mode);
     if (!isDirectory && status.stx_nlink > 1 && !linked.insert(status.stx_ino).second) return;
     ++(isDirectory ? directories : files);
-    if (!isDirectory) addBytes(apparentBytes, status.stx_size);
-    addBytes(storedBytes, status.stx_blocks * 512);
+    if (!isDirectory) apparentBytes = saturatedSum(apparentBytes, status.stx_size);
+    storedBytes = saturatedSum(storedBytes, status.stx_blocks * 512);
     changedNs = std::max<int64_t>(
         changedNs, status.stx_ctime.tv_sec * 1'000'000'000 + status.stx_ctime.tv_nsec);
   }
