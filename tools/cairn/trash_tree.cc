@@ -252,9 +252,11 @@ Result<std::vector<Removed>> removedAt(const std::string& path) {
   if (!mounted && mountedPath(whole)) return found;  // a mount point, or a link to one
   TRY(mounted);
   Path above;
+  Result<Directory> dir = fail(Errc::kNotFound);
   for (auto next = whole.begin(); next != whole.end(); above /= *next++) {
     if (above.native().size() < mounted->mount.size()) continue;
-    const auto dir = Directory::open(above);
+    // A directory that cannot be read may still let a path through.
+    dir = dir ? dir->enter(above.filename()) : Directory::open(above);
     TRY(dir ? follow(*dir, {above, {}, {}}, next, whole.end(), found) : skipOrFail(dir.error()));
   }
   return oldestFirst(std::move(found));
