@@ -9,16 +9,23 @@
 
 namespace cairn::mds {
 
+// Holes count, so 16,384 sparse files of the largest size would wrap 64 bits.
+__extension__ using QuotaCount = __int128;
+
+// Stops at the largest number that a message can hold. Requires: `count` is not negative.
+uint64_t saturated(QuotaCount count);
+
 // The limits and the usage of one resource: bytes or inodes.
 struct QuotaMeter {
   static constexpr uint64_t kUnlimited = UINT64_MAX;
 
   uint64_t soft = 0, hard = 0;  // 0: no limit
-  uint64_t used = 0;            // includes the usage of nested quotas
+  QuotaCount used = 0;          // includes the usage of nested quotas
   int64_t graceEndsNs = 0;      // 0 unless `used` is above the soft limit
 
   // The limit in force: the soft limit after the grace period, and otherwise the hard limit.
   [[nodiscard]] uint64_t limit(int64_t nowNs) const;
+  // kUnlimited if no limit is in force.
   [[nodiscard]] uint64_t left(int64_t nowNs) const;
   bool operator==(const QuotaMeter&) const = default;
 };
@@ -26,7 +33,9 @@ struct QuotaMeter {
 // An amount that is added to a quota's usage.
 struct Charge {
   InodeId quota;
-  uint64_t bytes = 0, inodes = 0, members = 0, unlinkedBytes = 0;
+  QuotaCount bytes = 0, inodes = 0;
+  uint64_t members = 0;
+  QuotaCount unlinkedBytes = 0;
 
   // The amount that the inode adds to its quota, as cairn-quota(7) defines it.
   static Charge of(const Inode& inode);
@@ -37,18 +46,19 @@ struct Charge {
 struct QuotaAccount {
   QuotaMeter bytes, inodes;
   uint32_t graceSec = 7 * 24 * 3600;
-  uint64_t members = 0;        // like inodes.used, but includes unlinked inodes
-  uint64_t unlinkedBytes = 0;  // the part of bytes.used that belongs to files without a name
+  uint64_t members = 0;          // like inodes.used, but includes unlinked inodes
+  QuotaCount unlinkedBytes = 0;  // the part of bytes.used that belongs to files without a name
 
   // The whole usage, as a charge to `quota`.
   [[nodiscard]] Charge usage(InodeId quota = {}) const;
   void add(const Charge& charge);
   // Copies the limits and the length of the grace period.
   void takeLimits(const QuotaAccount& from);
-  // Makes the next updateGrace() restart the grace periods that are running.
+  // Makes the next settle() restart the grace periods that are running.
   void restartGrace() { bytes.graceEndsNs = inodes.graceEndsNs = 0; }
-  // Starts and ends grace periods. Call after a change of the usage or the limits.
-  void updateGrace(int64_t nowNs);
+  // Call at the end of a command that has changed the usage or the limits. Starts and ends grace
+  // periods, and counts as the command's `rules` demand.
+  void settle(int64_t nowNs, uint32_t rules);
   // True if the usage has grown since `before`, and is above the limit in force.
   [[nodiscard]] bool grewPastLimit(const QuotaAccount& before, int64_t nowNs) const;
   // True if the usage is above a soft limit, or has reached a hard limit.

@@ -288,7 +288,7 @@ void QuotaLedger::transfer(const Charge& before, const Charge& after) {
 
 Result<void> QuotaLedger::judge() {
   const int64_t now = ctx_.timeNs();
-  for (auto& [dir, quota] : changed_) quota.updateGrace(now);
+  for (auto& [dir, quota] : changed_) quota.settle(now, ctx_.command().getRules());
   if (ctx_.command().hasBatched()) return {};  // the client has already reported success
   for (const Inode* dir : enforced_) {
     for (const Quota* quota = find(inside(*dir)); quota != nullptr; quota = find(quota->outer)) {

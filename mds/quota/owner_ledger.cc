@@ -122,7 +122,7 @@ void OwnerLedger::transfer(InodeId ino, const OwnerCharge& before, const OwnerCh
 
 Result<void> OwnerLedger::judge() {
   for (auto& [id, quota] : changed_) {
-    quota.updateGrace(ctx_.timeNs());
+    quota.settle(ctx_.timeNs(), ctx_.command().getRules());
     if (!enforced_ || ctx_.command().hasBatched()) continue;
     QuotaAccount before = table_.of(id), after = quota;
     // If the owner receives a file without a name, all such files must fit: they may be linked.

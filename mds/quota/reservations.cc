@@ -11,8 +11,8 @@ constexpr uint64_t kMaxSlack = kChunkSize;
 constexpr uint64_t kSlackShare = 8;  // one file's slack is at most an eighth of the free bytes
 constexpr Duration kTightFor = 2s;
 
-uint64_t excess(uint64_t value, uint64_t bound) {
-  return value > bound ? value - bound : 0;
+uint64_t excess(QuotaCount value, QuotaCount bound) {
+  return value > bound ? saturated(value - bound) : 0;
 }
 
 }  // namespace
@@ -34,7 +34,7 @@ Reservations::Room Reservations::left(const Inode& file, Outlook outlook) const 
   std::map<InodeId, uint64_t> sizes;
   for (const auto& [key, reservation] : all_)
     sizes[key.first] = std::max(sizes[key.first], soon ? reservation.needed : reservation.granted);
-  std::map<QuotaId, uint64_t> promised;
+  std::map<QuotaId, QuotaCount> promised;
   for (const auto& [ino, size] : sizes) {
     auto other = state_.inode(ino);
     if (!other || ino == file.ino || (soon && other->nlink == 0)) continue;
@@ -48,7 +48,8 @@ Reservations::Room Reservations::left(const Inode& file, Outlook outlook) const 
     // Clients report a close in the background, so a file can count for a moment after rm(1).
     const auto tight = tight_.find(id);
     if (soon && (tight == tight_.end() || tight->second.heldOpen != quota.unlinkedBytes))
-      meter.used -= excess(quota.unlinkedBytes, Charge::of(file).unlinkedBytes);
+      meter.used -= std::clamp<QuotaCount>(quota.unlinkedBytes - Charge::of(file).unlinkedBytes, 0,
+                                           meter.used);
     if (meter.used <= meter.soft) meter.graceEndsNs = 0;
     if (const uint64_t bytes = meter.left(reactor_.wallNow()); bytes < least.bytes)
       least = {bytes, id};
@@ -62,7 +63,7 @@ Result<uint64_t> Reservations::reserve(SessionId session, schema::QuotaReserve::
   auto file = state_.inode(ino);
   TRY(file);
   if (leases_.held(session, ino) != LeaseMode::kWrite) return fail(Errc::kLeaseLost);
-  const uint64_t charged = Charge::of(*file).bytes;
+  const uint64_t charged = saturated(Charge::of(*file).bytes);
   const uint64_t needed = std::max(charged, roundUp(request.getSize(), kBlockSize));
   const uint64_t gain = needed - charged;
   const auto quotas = quotasOf(*file);

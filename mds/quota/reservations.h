@@ -29,7 +29,7 @@ class Reservations {
   // Ends the reservations that are used up, or whose write lease has ended. Call periodically.
   void sweep();
   // An upper bound on the bytes that are reserved, but not committed, in all quotas together.
-  [[nodiscard]] uint64_t growth() const { return growth_; }
+  [[nodiscard]] QuotaCount growth() const { return growth_; }
 
  private:
   struct Reservation {
@@ -43,7 +43,7 @@ class Reservations {
   // slack.
   struct Tight {
     TimePoint until;
-    uint64_t heldOpen = 0;  // Quota::unlinkedBytes when a writer last gave up waiting
+    QuotaCount heldOpen = 0;  // Quota::unlinkedBytes when a writer last gave up waiting
   };
 
   using QuotaId = std::variant<InodeId, OwnerQuotaId>;
@@ -60,7 +60,7 @@ class Reservations {
   const Leases& leases_;
   // Each holder of a shared lease has its own reservation for the file.
   std::map<std::pair<InodeId, SessionId>, Reservation> all_;
-  uint64_t growth_ = 0;  // the sum over all_
+  QuotaCount growth_ = 0;  // the sum over all_
   std::map<QuotaId, Tight> tight_;
 };
 

@@ -12,7 +12,7 @@ namespace cairn::mds {
 namespace {
 
 void writeMeter(const QuotaMeter& meter, schema::QuotaReport::Meter::Builder out) {
-  out.setUsed(meter.used);
+  out.setUsed(saturated(meter.used));
   out.setSoft(meter.soft);
   out.setHard(meter.hard);
   out.setGraceEndsNs(meter.graceEndsNs);
@@ -37,7 +37,7 @@ struct DfFigures {
   void limitTo(const QuotaMeter& meter) {
     const uint64_t limit = meter.soft != 0 ? meter.soft : meter.hard;
     if (limit == 0) return;
-    used = meter.used;
+    used = saturated(meter.used);
     free = std::min(free, limit - std::min(limit, used));
   }
 };
@@ -125,7 +125,7 @@ std::vector<OwnerQuotaId> QuotaService::tightReceivers(schema::MdsRequest::Reade
   Inode given = *file;
   if (change.getSetUid()) given.uid = change.getUid();
   if (change.getSetGid()) given.gid = change.getGid();
-  const uint64_t atMost = Charge::of(*file).bytes + reservations_.growth();
+  const QuotaCount atMost = Charge::of(*file).bytes + reservations_.growth();
   std::vector<OwnerQuotaId> out;
   ownersOf(given).each([&](OwnerQuotaId id) {
     const bool receives = std::ranges::count(ownersOf(*file).owners, id.owner) == 0;
@@ -216,7 +216,7 @@ Result<OutMessage> QuotaService::list(schema::QuotaList::Reader request) {
     writeAccount(*quota, entries[i]);
     entries[i].setOwnLimits(quota->ownLimits);
     entries[i].setScope(quota->isScope);
-    entries[i].setUnlinkedBytes(quota->unlinkedBytes);
+    entries[i].setUnlinkedBytes(saturated(quota->unlinkedBytes));
     if (quota->subdirs) writeAccount(*quota->subdirs, entries[i].initSubdirs());
   }
   return out;

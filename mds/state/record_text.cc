@@ -88,8 +88,8 @@ void show(std::ostream& out, std::string_view, const Counters& c) {
 
 void showMeters(std::ostream& out, const QuotaAccount& q) {
   for (const auto& [name, m] : {std::pair{"bytes", q.bytes}, {"inodes", q.inodes}})
-    out << " " << name << "=" << m.used << " soft_" << name << "=" << m.soft << " hard_" << name
-        << "=" << m.hard;
+    out << " " << name << "=" << saturated(m.used) << " soft_" << name << "=" << m.soft << " hard_"
+        << name << "=" << m.hard;
 }
 
 void show(std::ostream& out, std::string_view, const Quota& q) {

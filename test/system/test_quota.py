@@ -162,6 +162,18 @@ def recount_survives_a_kill() -> None:
     check(usage(source) == (0, 0), "the source is empty")
 
 
+def holes_cannot_wrap_the_count() -> None:
+    path = f"{c.mount}/holes"
+    os.mkdir(path)
+    for number in range(1 << 14):
+        with open(f"{path}/{number}", "wb") as f:
+            f.truncate(1 << 50)
+    limited("holes", "--size", "1GiB")
+    eventually(lambda: usage(path) == ((1 << 64) - 1, 1 << 14), "the usage is 16 EiB")
+    check(refused(write, f"{path}/more", b"x") and os.statvfs(path).f_bavail == 0, "nothing more fits")
+    c.cairn("quota", "rm", path)
+
+
 @contextlib.contextmanager
 def acting_as(uid: int) -> Iterator[None]:
     """Paths are relative to the cluster's directory, because the user may be unable to reach it."""
@@ -382,8 +394,8 @@ with Cluster("quota", replicas=2) as c:
                  users_see_only_their_own_usage) if os.geteuid() == 0 else ()
     # The last part fills the pool for a moment. The MDS would then purge the trash that other parts need.
     for part in (writers_share_the_limit, every_way_to_grow, open_files_learn_of_a_quota, grace_period,
-                 slack_returns_after_a_recall, recount_survives_a_kill, each_subdirectory, *as_others, bad_input,
-                 preallocated_space_is_kept):
+                 slack_returns_after_a_recall, recount_survives_a_kill, holes_cannot_wrap_the_count, each_subdirectory,
+                 *as_others, bad_input, preallocated_space_is_kept):
         say(part.__name__.replace("_", " "))
         part()
     sh(["umount", other])

@@ -26,7 +26,7 @@ uint64_t excessOf(UsageChange change, schema::QuotaReport::Meter::Reader meter, 
       meter.getGraceEndsNs() != 0 && nowNs >= meter.getGraceEndsNs() && lowest > meter.getSoft();
   const uint64_t limit = softBinds ? meter.getSoft() : meter.getHard();
   if (limit == 0 || change.added == 0) return 0;
-  return std::max(lowest + change.added, limit) - limit;
+  return std::max(saturatedSum(lowest, change.added), limit) - limit;
 }
 
 }  // namespace

@@ -8,6 +8,8 @@
 namespace cairn::mds::statetest {
 namespace {
 
+constexpr QuotaCount k16EiB = QuotaCount{1} << 64;
+
 struct QuotaMds : Mds {
   Errc limit(InodeId dir, uint64_t bytes, uint64_t inodes, uint64_t softInodes = 0) {
     return run([&](auto m) {
@@ -49,6 +51,11 @@ struct QuotaMds : Mds {
   void crowd(InodeId dir) {
     for (size_t i = 0; i <= QuotaLedger::kEntriesAtOnce; ++i) file("n" + std::to_string(i), dir);
   }
+  // Adds files of 16 EiB in all.
+  void fillWithHoles(InodeId dir) {
+    for (QuotaCount i = 0; i < k16EiB / kMaxFileSize; ++i)
+      sized("h" + std::to_string(saturated(i)), dir, kMaxFileSize);
+  }
   bool counting() { return !(*this)->quotas().queue().empty(); }
   void step() {
     REQUIRE(run([](auto m) { m.setQuotaRecount(); }).ok());
@@ -57,8 +64,8 @@ struct QuotaMds : Mds {
     while (counting()) step();
     for (const std::string& problem : (*this)->verify()) FAIL(problem);
   }
-  uint64_t bytes(InodeId dir) { return (*this)->quotas().all().at(dir).bytes.used; }
-  uint64_t inodes(InodeId dir) { return (*this)->quotas().all().at(dir).inodes.used; }
+  QuotaCount bytes(InodeId dir) { return (*this)->quotas().all().at(dir).bytes.used; }
+  QuotaCount inodes(InodeId dir) { return (*this)->quotas().all().at(dir).inodes.used; }
 };
 
 }  // namespace
@@ -86,6 +93,35 @@ TEST_CASE("quota: above the limit, files can be committed, renamed and removed")
   CHECK(mds.rename(q, "inner", kRootInode, "inner").ok());
   CHECK(mds.bytes(q) == 0);
   CHECK(mds.rename(kRootInode, "inner", q, "inner").code() == Errc::kQuota);
+}
+
+TEST_CASE("quota: the count of bytes passes 16 EiB") {
+  QuotaMds mds;
+  const auto free = mds.limited("free", 0, 0), q = mds.limited("q", kGiB, 0);
+  const auto holes = mds.limited("holes", 0, 0, free);
+  mds.fillWithHoles(holes);
+  mds.sized("f", kRootInode, kMiB);
+  CHECK(mds.rename(kRootInode, "f", holes, "f").ok());
+  CHECK(mds.rename(free, "holes", q, "holes").code() == Errc::kQuota);
+  REQUIRE(mds.limit(free, kGiB, 0) == Errc::kOk);
+  mds.reopen();
+  CHECK(mds.bytes(free) == k16EiB + kMiB);
+  CHECK(mds->quotas().all().at(free).exceeded());
+  CHECK(mds->quotas().all().at(free).bytes.left(mds.now) == 0);
+  CHECK(mds->quotas().all().at(holes).bytes.left(mds.now) == QuotaMeter::kUnlimited);
+  mds.settle();
+}
+
+TEST_CASE("quota: a count that an older release has wrapped is right again below 16 EiB") {
+  QuotaMds mds;
+  const auto q = mds.limited("q", kGiB, 0);
+  mds.rules = 35;
+  mds.fillWithHoles(q);
+  CHECK(mds.bytes(q) == 0);
+  mds.rules = kCommandRules;
+  CHECK(mds.remove(q, "h0", false).ok());
+  CHECK(mds.bytes(q) == k16EiB - kMaxFileSize);
+  mds.settle();
 }
 
 TEST_CASE("quota: a file with several names counts once, where it has a name") {

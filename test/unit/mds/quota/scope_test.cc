@@ -35,7 +35,7 @@ struct ScopeMds : Mds {
     while (made < 10 && make(dir, std::to_string(now), S_IFREG, {.uid = uid}).ok()) ++made;
     return made;
   }
-  uint64_t inodes(InodeId scope) { return (*this)->owners().of({kUser, scope}).inodes.used; }
+  QuotaCount inodes(InodeId scope) { return (*this)->owners().of({kUser, scope}).inodes.used; }
   bool counting() { return !(*this)->quotas().queue().empty(); }
   void step() {
     REQUIRE(run([](auto m) { m.setQuotaRecount(); }).ok());
