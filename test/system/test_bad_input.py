@@ -116,6 +116,15 @@ with Cluster("bad-input", osds=1, replicas=1, osd_size="512MiB") as c:
     refused([CAIRN, "mount", "-o", "frobnicate", mds, f"{d}/point"], "frobnicate", "mount.cairn")
     check(os.listdir(f"{d}/point") == [] and not os.path.ismount(f"{d}/point"), "nothing is mounted")
     refused([CAIRN, "mount", f"{mds}/home", f"{d}/point"], "HOST:PORT:/PATH")
+    # With a wildcard map of autofs, any user can cause such mounts.
+    logs = "/var/log/cairn" if ROOT else os.path.expanduser("~/.local/state/cairn")
+    mount_log = f"{logs}/mount{os.path.realpath(f'{d}/point').replace('/', '-')}.log"
+    write(mount_log, b"of an earlier mount\n")
+    refused([CAIRN, "mount", f"{mds}:/nobody", f"{d}/point"], "nobody does not exist")
+    check(os.path.exists(mount_log), "a failed mount keeps a log that has lines")
+    os.unlink(mount_log)
+    refused([CAIRN, "mount", f"{mds}:/nobody", f"{d}/point"], "nobody does not exist")
+    check(not os.path.exists(mount_log), "a failed mount leaves no empty log")
     os.symlink(CAIRN, f"{d}/mount.cairn")
     refused([f"{d}/mount.cairn", mds, f"{d}/point", "-N", "/proc/self/ns/net"], "nsenter", code=2)
     sh([f"{d}/mount.cairn", mds, f"{d}/point", "-f", "-N", "/proc/self/ns/mnt"])

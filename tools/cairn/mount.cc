@@ -12,6 +12,7 @@
 #include <filesystem>
 #include <memory>
 
+#include "client/fuse/mount_table.h"
 #include "common/base/text.h"
 #include "tools/cairn/command.h"
 #include "tools/cairn/embedded.h"
@@ -52,6 +53,15 @@ int openLog(const std::string& file) {
   std::fprintf(stderr, "warning: %s: %s; this mount keeps no log; name another file with --log\n",
                quotedName(file).c_str(), std::strerror(errno));
   return ::open("/dev/null", O_WRONLY | O_CLOEXEC);
+}
+
+// With a wildcard map of autofs, each name that any user looks up is a mount that can fail.
+// A concurrent mount of the same directory may have succeeded, and then needs the log.
+void removeUnusedLog(const std::string& file, const std::string& directory) {
+  struct stat st{};
+  if (!client::isCairnMountedAt(directory) && ::lstat(file.c_str(), &st) == 0 &&
+      S_ISREG(st.st_mode) && st.st_size == 0)
+    ::unlink(file.c_str());
 }
 
 bool isOwnNamespace(const char* path) {
@@ -98,9 +108,13 @@ int mountIt(MountArguments a, const client::GivenOptions& given) {
     for (const auto& [prefix, path] : paths)
       if (setting.starts_with(prefix)) setting = prefix + path;
   serving->readyFd = a.readyFd;
-  if (!a.foreground && a.logFile.empty()) a.logFile = defaultLogFile(o.directory);
+  const bool defaultLog = !a.foreground && a.logFile.empty();
+  if (defaultLog) a.logFile = defaultLogFile(o.directory);
   if (!a.logFile.empty()) serving->logFd = openLog(a.logFile);
-  return a.foreground ? serveMountHere(o, *serving) : serveMountInBackground(o, *serving);
+  if (a.foreground) return serveMountHere(o, *serving);
+  const int exitCode = serveMountInBackground(o, *serving);
+  if (exitCode != 0 && defaultLog) removeUnusedLog(a.logFile, o.directory);
+  return exitCode;
 }
 
 int mountOrRemount(const MountArguments& a) {
