@@ -76,9 +76,9 @@ class ErrorSeq {
   [[nodiscard]] std::optional<Error> untold() const {
     return unseen_ ? std::optional<Error>(error_) : std::nullopt;
   }
-  // For a rename in which this file replaces another file: returns the latest error, once. Returns
-  // nothing if a sync of this file has already reported the error.
-  std::optional<Error> atReplace() {
+  // For a rename over another file, or a link that gives this file its first name: returns the
+  // latest error, once. Returns nothing if a sync of this file has already reported the error.
+  std::optional<Error> atPublish() {
     return std::exchange(unsynced_, false) ? std::optional<Error>(error_) : std::nullopt;
   }
   // Call when the file is truncated to 0. Earlier errors then do not stop a rename.

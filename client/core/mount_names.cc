@@ -244,12 +244,23 @@ Result<std::optional<SessionId>> Mount::sessionOf(const std::shared_ptr<Handle>&
   return session_.id();
 }
 
+// Stores a file that a new name is about to publish. Fails once if some of its data was lost.
+Task<Result<void>> Mount::storeWhole(std::shared_ptr<File> file) {
+  auto synced = co_await file->sync(false);
+  if (auto lost = file->errors().atPublish()) co_return fail(std::move(*lost));
+  co_return synced;
+}
+
 Task<Result<Attr>> Mount::link(InodeId ino, InodeId newParent, std::string newName, Caller caller,
                                std::shared_ptr<Handle> lock) {
   OpGate::Pass pass(gate_);
   CO_TRY(pass.admitted());
   auto only = sessionOf(lock);
   CO_TRY(only);
+  // Programs such as ostree trust a file from O_TMPFILE once it has a name, unless the machine has
+  // rebooted. But a mount can also crash, or lose its session, without a reboot.
+  if (auto file = files_.find(ino); file && file->attr().nlink == 0 && kernel_.hasInode)
+    CO_TRY(co_await storeWhole(std::move(file)));
   Changing inode(leases_, ino);
   Changing directory(leases_, newParent);
   if (!lock)
@@ -294,9 +305,7 @@ Task<Result<void>> Mount::storeReplacement(InodeId parent, std::string name, Ino
   CO_TRY(source);
   auto file = files_.find(source->ino);
   if (!file) co_return Result<void>{};
-  auto synced = co_await file->sync(false);
-  if (auto lost = file->errors().atReplace()) co_return fail(std::move(*lost));
-  co_return synced;
+  co_return co_await storeWhole(std::move(file));
 }
 
 Task<Result<void>> Mount::rename(InodeId parent, std::string name, InodeId newParent,

@@ -92,6 +92,24 @@ def renamed_while_open(c, address):
     check(sh(["cat", f"{c.mount}/replaced"]) == "still open", "the new file is whole")
 
 
+def linked_while_open(c, address):
+    say("a file from O_TMPFILE that has got a name survives a kill of the mount")
+    for options in ("rw", "batch"):
+        with mounted(c, address, options) as (other, process):
+            fd = os.open(other, os.O_WRONLY | os.O_TMPFILE)
+            if options == "rw":
+                os.posix_fallocate(fd, 0, 5)  # as ostree does: the size does not show a loss
+            os.write(fd, b"whole")
+            os.fchmod(fd, 0o604)
+            os.utime(fd, ns=(OLD_NS, OLD_NS))
+            os.link(f"/proc/self/fd/{fd}", f"{other}/{options}", src_dir_fd=fd)  # src_dir_fd selects linkat(2)
+            process.kill()
+            with contextlib.suppress(OSError):
+                os.close(fd)
+        path = f"{c.mount}/{options}"
+        check(sh(["cat", path]) == "whole" and shown(path)[:3] == (0o604, 5, OLD_NS), f"{options}: the file is whole")
+
+
 def full_mds(c, address):
     say("when the MDS has no space for a chunk, write(2) says so")
     if shutil.disk_usage(c.root).free > 400 << 30:
@@ -185,6 +203,7 @@ def late_cluster(c, address):
 with Cluster("deferred", osds=1, replicas=1) as cluster:
     cluster.set_mds("mds.client_lease=2s")  # killed mounts are waited for
     mds = cluster.status()["mds"][0]["addr"]
-    for part in (early_close, durable, renamed_while_open, full_mds, kept_names, late_cluster, ended_in_use):
+    for part in (early_close, durable, renamed_while_open, linked_while_open, full_mds, kept_names, late_cluster,
+                 ended_in_use):
         part(cluster, mds)
 say("ok")
