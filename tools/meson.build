@@ -52,7 +52,7 @@ cairn_sources += files('cairn/bulk.cc')
 work_sources += files('cairn/bulk/mount_visitor.cc', 'cairn/bulk/removal.cc', 'cairn/bulk/usage.cc', 'cairn/bulk/warming.cc',
   'cairn/bulk/breakdown.cc', 'cairn/bulk/copier.cc', 'cairn/bulk/copy.cc', 'cairn/bulk/copy_attributes.cc', 'cairn/bulk/copy_data.cc',
   'cairn/bulk/copy_ends.cc', 'cairn/bulk/layer_files.cc',
-  'cairn/bulk/new_file.cc', 'cairn/bulk/node.cc', 'cairn/bulk/unsynced_files.cc',
+  'cairn/bulk/new_file.cc', 'cairn/bulk/node.cc',
   'cairn/bulk/exclusion.cc', 'cairn/bulk/pruning.cc')
 
 cairn_sources += files('cairn/proof.cc', 'cairn/proof_verify.cc', 'cairn/proof/snapshot_plan.cc')

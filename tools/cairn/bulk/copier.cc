@@ -20,22 +20,11 @@ dev_t specialDevice(const Node& node) {
   return makedev(node.status.stx_rdev_major, node.status.stx_rdev_minor);
 }
 
-// A sync of each small file would cost a quarter more time. On Cairn, a crash leaves such a file
-// too short, so the next run copies it again. ext4 and others can store the size before the data.
-bool mayBeNamedUnsynced(const Node& source, const Node& copy) {
-  const Status& status = source.status;
-  return isOnCairn(copy) && status.stx_size <= kMiB && status.stx_blocks * 512 >= status.stx_size;
-}
-
 }  // namespace
 
 Copier::Copier(const CopyOptions& options, const CopyEnds& ends, const Pruned& pruned,
                ChangeSink onChange)
-    : options_(options),
-      ends_(ends),
-      pruned_(pruned),
-      onChange_(std::move(onChange)),
-      unsynced_(std::bind_front(&Copier::notDurable, this)) {
+    : options_(options), ends_(ends), pruned_(pruned), onChange_(std::move(onChange)) {
   counts.deleted = pruned.deleted;
   counts.errors = pruned.errors;
 }
@@ -76,13 +65,6 @@ bool Copier::passed(const TreeEntry& entry, const Result<void>& result) {
     advice = "; a mount has lost its session, or a file was removed; run the command again";
   warn(quotedName(entry.path()) + ": " + result.error().message + advice);
   return false;
-}
-
-void Copier::notDurable(const std::string& path, int error) {
-  ++counts.errors;
-  warn(
-      errnoError(error, quotedName(path) + ": not everything that was written is durable").message +
-      "; run the command again with --verify");
 }
 
 std::string Copier::progress() const {
@@ -163,11 +145,15 @@ Result<void> Copier::noteFilesystem(const Node& directory) {
 
 // Also if nothing was copied, because an earlier run may have been killed before this step.
 void Copier::sync() {
-  unsynced_.syncAll();
   for (const auto& [device, directory] : filesystems_) {
     const int fd = directory->fd();
-    if ((isOnCairn(*directory) ? ::ioctl(fd, client::kSyncMount) : ::syncfs(fd)) != 0)
-      notDurable(ends_.target, errno);
+    if ((isOnCairn(*directory) ? ::ioctl(fd, client::kSyncMount) : ::syncfs(fd)) == 0) continue;
+    const int error = errno;
+    ++counts.errors;
+    warn(
+        errnoError(error, quotedName(ends_.target) + ": not everything that was written is durable")
+            .message +
+        "; run the command again with --verify");
   }
 }
 
@@ -392,10 +378,8 @@ Result<void> Copier::copyFile(const TreeEntry& entry, const Node& found, const P
   const auto attributes = setAttributes(copy, source);
   // A file must not avoid its group's quota by staying in another group.
   if (!attributes && attributes.error().code == Errc::kQuota) return attributes;
-  const bool mayWait = !place.taken && !options_.verify && mayBeNamedUnsynced(source, copy);
-  auto kept = std::make_unique<OwnedFd>(mayWait ? ::dup(copy.fd()) : -1);
-  const bool syncs = kept->fd < 0;
-  if (syncs && ::fsync(copy.fd()) != 0) return callFailed("cannot write the copy");
+  // On Cairn the link would wait for the data too, but under the kernel's lock of the directory.
+  if (::fsync(copy.fd()) != 0) return callFailed("cannot write the copy");
   const auto same = options_.verify ? sameData(source, copy, counts.verifiedBytes) : true;
   TRY(checkUnchanged(source));
   if (!same) return fail(same.error());
@@ -404,7 +388,6 @@ Result<void> Copier::copyFile(const TreeEntry& entry, const Node& found, const P
                 "the new copy differs from it, and was dropped; check both filesystems");
   TRY(file.publish());
   bytes.keep();
-  if (!syncs) unsynced_.add(std::move(kept), targetPath(entry));
   passed(entry, attributes);
   return {};
 }

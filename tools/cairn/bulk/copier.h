@@ -14,7 +14,6 @@
 #include "tools/cairn/bulk/copy_ends.h"
 #include "tools/cairn/bulk/new_file.h"
 #include "tools/cairn/bulk/pruning.h"
-#include "tools/cairn/bulk/unsynced_files.h"
 
 namespace cairn::tools::bulk {
 
@@ -82,7 +81,6 @@ class Copier : public TreeVisitor {
   Result<void> copyFile(const TreeEntry& entry, const Node& found, const Place& place);
   Result<void> copySpecial(const TreeEntry& entry, const Node& source, const Place& place);
 
-  void notDurable(const std::string& path, int error);
   void count(const TreeEntry& entry, Outcome outcome);
   // Reports the error, if there is one. Returns true if there is none.
   bool passed(const TreeEntry& entry, const Result<void>& result);
@@ -91,7 +89,6 @@ class Copier : public TreeVisitor {
   const CopyEnds& ends_;
   const Pruned& pruned_;
   const ChangeSink onChange_;
-  UnsyncedFiles unsynced_;
   std::optional<Node> target_;  // set before any entry below the top is listed
 
   // Each copy of a file shares it, and a second attempt holds it alone. Taken before all others.

@@ -37,8 +37,7 @@ class NewFile {
   NewFile(Place place, mode_t mode);
   ~NewFile();
 
-  // Names the file, and closes it. Requires: if the file replaces an entry (Place::taken), the
-  // caller has already made the file's data durable.
+  // Names the file, and closes it. Requires: the file's data is durable.
   Result<void> publish();
 
  private:
