@@ -51,6 +51,7 @@
 #include "client/core/inode_state.h"
 #include "client/core/kernel_state.h"
 #include "client/core/lease_table.h"
+#include "client/core/lost_locks.h"
 #include "client/core/read_pattern.h"
 #include "client/core/wide_reads.h"
 #include "client/disk_cache/summary.h"
@@ -82,6 +83,7 @@ struct Core {
   DiskCache& diskCache;
   DirtyBudget& budget;
   Throttle& throttle;
+  LostLocks& lostLocks;
   TaskScope& scope;
   KernelFiles& kernel;                           // only the hooks are used
   std::function<void(File&)> onPending;          // called when a file has new changes
@@ -117,8 +119,9 @@ class Handle {
   bool wrote = false;        // see File::noteWriter
   bool filledPages = false;  // the kernel has read into its page cache through this handle
   bool released = false;
-  bool broken = false;   // set once locks taken through this handle are lost, see FileLocks
-  uint32_t relocks = 0;  // grows when Relocker clears `broken`
+  bool lockedByView = false;  // see LockRequest::ofView
+  bool broken = false;        // set once locks taken through this handle are lost, see FileLocks
+  uint32_t relocks = 0;       // grows when Relocker clears `broken`
   // Fails if the handle's file locks were lost. Call under a lease. The locks belong to the
   // session, and a valid lease shows that the session is alive. Success then means that no other
   // client has taken over the locks.
@@ -130,9 +133,12 @@ class Handle {
   void setOpener(Caller caller);
   void setBroken(bool lost);
   [[nodiscard]] CrashNote noteLock() const;
+  // Call at the last close. The lost locks of this handle then no longer stop changes.
+  void forgetLostLocks() { lostLock_.reset(); }
 
  private:
   CrashNote openNote_, brokenNote_;
+  LostLocks::Entry lostLock_;
 };
 
 class File : public std::enable_shared_from_this<File> {
@@ -308,6 +314,7 @@ class File : public std::enable_shared_from_this<File> {
   // Removes the crash note of unstored writes, unless it is still needed.
   void dropUnstoredNote();
   [[nodiscard]] CrashNotes* crashNotes() const { return core_.options.crashNotes; }
+  [[nodiscard]] LostLocks& lostLocks() const { return core_.lostLocks; }
 
   ErrorSeq& errors() { return errors_; }
   // Call before data changes through the handle. The first call for a handle makes the next commit
@@ -327,6 +334,8 @@ class File : public std::enable_shared_from_this<File> {
   Task<Result<LeaseTable::Use>> enter(LeaseMode mode, Urgency urgency = Urgency::kCanWait,
                                       PageRequest* request = nullptr);
   [[nodiscard]] LeaseTable::Use tryEnter(LeaseMode mode, Urgency urgency);
+  // Fails while the mount refuses all changes.
+  [[nodiscard]] Result<void> allowChange() const;
   // Whether an operation failed because it lost its lease, and must call enter() again.
   [[nodiscard]] static bool leaseWent(const Error& e) {
     return e.code == Errc::kLeaseLost || e.code == Errc::kSessionExpired;

@@ -98,6 +98,7 @@ void FileLocks::lose(const Key& key) {
 Task<Result<void>> FileLocks::lock(std::shared_ptr<Handle> h, LockRequest what,
                                    std::shared_ptr<LockWait> wait) {
   CO_TRY(h->usable());
+  h->lockedByView = what.ofView;
   const Key key{h->file->ino(), what.space, what.owner};
   if (what.piece.type == LockType::kNone && nothingThere(key, what.piece)) co_return Result<void>{};
   Ask ask(key, what.piece, h, std::move(wait));

@@ -222,6 +222,7 @@ Filesystem::Opened FileTable::adopt(const ServerEntry& entry, int flags) {
 
 void FileTable::release(Handle& handle) {
   if (std::exchange(handle.released, true)) return;
+  handle.forgetLostLocks();
   auto file = handle.file;
   --file->handles;
   closed(file, handle.flags);

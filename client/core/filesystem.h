@@ -78,6 +78,15 @@ struct LockRequest {
   LockSpace space = LockSpace::kRange;
   uint64_t owner = 0;  // the kernel's lock owner id
   LockPiece piece;     // type kNone unlocks; for flock(2), the range is the whole file
+  // True for the locks that views take for themselves. Views cope with their loss, so
+  // Options::strictLocks ignores them.
+  bool ofView = false;
+};
+
+// An open file whose locks were lost.
+struct LostLock {
+  InodeId ino;
+  uint64_t pid = 0;  // of the process that opened the file; 0: unknown
 };
 
 // Lets the caller interrupt a lock request. An interrupted unlock is still carried out, before any
@@ -181,7 +190,8 @@ struct Options {
   // If true, this mount may write a file at the same time as others. If two of them buffer the same
   // bytes, either write can win (cairn-parallel(7)).
   bool parallelWrites = false;
-  bool relocks = false;  // see relocker.h
+  bool relocks = false;      // see relocker.h
+  bool strictLocks = false;  // see lost_locks.h. Requires: `relocks` is false.
   Duration connectTimeout = 10s;
   // If true, mount() succeeds even if no MDS answers within connectTimeout. Operations then wait
   // for the MDS.
@@ -333,6 +343,9 @@ class Filesystem {
   // The number of batched changes that may have been lost with a session. Unless it is 0, the mount
   // refuses all further changes. Sends no request.
   [[nodiscard]] virtual uint64_t lostChanges() const = 0;
+  // With Options::strictLocks: one of the files because of which the mount refuses changes. Sends
+  // no request.
+  [[nodiscard]] virtual std::optional<LostLock> lostLock() const = 0;
   // The time of day on the MDS, as estimated from its reply to the latest keepalive. Sends no
   // request. The estimate may step back. If the MDS has not sent its time, returns this machine's
   // time.

@@ -82,6 +82,7 @@ Mount::Mount(Env& env, Options options, MountInfo info)
                            (kernel_.hasInode && kernel_.hasInode(ino));
                   },
               .admit = [this](const Session::Fill& request) { return queue_.admit(request); },
+              .allowChange = [this] { return lostLocks_.allowChange(); },
           }),
       maps_(env, session_, stop_, scope_,
             [this](const ClusterMap& map) {
@@ -128,6 +129,7 @@ Mount::Mount(Env& env, Options options, MountInfo info)
             .diskCache = diskCache_,
             .budget = budget_,
             .throttle = throttle_,
+            .lostLocks = lostLocks_,
             .scope = scope_,
             .kernel = kernel_.files(),
             .onPending = {},

@@ -25,6 +25,10 @@ void Handle::setOpener(Caller caller) {
 void Handle::setBroken(bool lost) {
   broken = lost;
   brokenNote_ = lost ? noteLock() : CrashNote();
+  if (!lost)
+    forgetLostLocks();
+  else if (!lostLock_ && !released && !lockedByView && file->ino() != kNoFile)
+    lostLock_ = file->lostLocks().add({file->ino(), opener.pid});
 }
 
 CrashNote Handle::noteLock() const {

@@ -4,6 +4,7 @@
 
 #include "client/core/decode.h"
 #include "client/core/mds_codec.h"
+#include "client/core/request_inodes.h"
 #include "client/core/throttle.h"
 #include "common/logging/log.h"
 
@@ -181,6 +182,15 @@ Task<void> Session::awaitTurn(const Fill& fill) {
   (void)co_await throttle_->passToMds(weightOf(request.asReader()));
 }
 
+Result<void> Session::allow(const Fill& fill) const {
+  const auto allowed = options_.strictLocks ? hooks_.allowChange() : Result<void>{};
+  if (allowed) return {};
+  OutMessage message;
+  const auto request = message.body<schema::MdsRequest>();
+  fill(request);
+  return isNewChange(request.asReader()) ? allowed : Result<void>{};
+}
+
 // Acknowledges replies so that the MDS can discard them; it stores only a limited number.
 void Session::acknowledge(schema::MdsRequest::Builder request) const {
   request.setAckedBelow(unanswered_.empty() ? nextSeq_ : *unanswered_.begin());
@@ -264,6 +274,11 @@ Task<Result<InMessage>> Session::numbered(Fill fill, uint32_t count, Repeat repe
       session = id_;
       seq = nextSeq_;
       for (uint32_t i = 0; i < count; ++i) unanswered_.insert(nextSeq_++);
+    }
+    // Checked for each attempt, because the first one may be how the mount learns of its expiry.
+    if (auto allowed = allow(fill); !allowed) {
+      outcome = fail(allowed.error());
+      break;
     }
     // A killed caller's mutation must not undo later changes by others. (A lease holder's mutation
     // cannot, because others wait for it.)

@@ -88,6 +88,8 @@ class Session {
     std::function<bool(InodeId)> inUse;
     // With Options::batches, query() and mutate() call this first, and fail if it fails.
     std::function<Task<Result<void>>(const Fill&)> admit;
+    // With Options::strictLocks, a program's mutation is sent only while this succeeds.
+    std::function<Result<void>()> allowChange;
   };
 
   Session(Env& env, const Options& options, MountInfo info, Event& stop, Hooks hooks);
@@ -153,6 +155,7 @@ class Session {
                                    std::optional<SessionId> only);
   [[nodiscard]] bool limited() const;
   Task<void> awaitTurn(const Fill& fill);
+  [[nodiscard]] Result<void> allow(const Fill& fill) const;
   Task<Result<void>> reclaim(RpcClient& client);
   // `expired` is the id of a session that has expired, or 0. Opens a new session if `expired` is
   // still the current session, or if no session is open.

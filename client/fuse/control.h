@@ -3,6 +3,7 @@
 
 #include <sys/ioctl.h>
 
+#include "client/core/filesystem.h"
 #include "client/core/quota_usage.h"
 #include "client/core/rate_limits.h"
 #include "client/core/trash.h"
@@ -54,6 +55,8 @@ constexpr unsigned kMoreThrottleStats = _IOR(0xCA, 10, MoreThrottleStats);
 
 // An ioctl(2) on any file or directory: Filesystem::lostChanges(). Errors: ENOTTY as above.
 constexpr unsigned kLostChanges = _IOR(0xCA, 14, uint64_t);
+// Likewise, Filesystem::lostLock(). If there is none, the inode is 0.
+constexpr unsigned kLostLock = _IOR(0xCA, 15, LostLock);
 
 // An ioctl(2) on any file or directory: Throttle::set(). A limit that is kKeepLimit stays as it is.
 // Errors: EPERM unless the caller is root or the user of the mount's process; EINVAL if a limit is

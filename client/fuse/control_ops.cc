@@ -123,6 +123,12 @@ Task<Result<void>> tellLostChanges(fuse_req_t request) {
   co_return Result<void>{};
 }
 
+Task<Result<void>> tellLostLock(fuse_req_t request) {
+  const LostLock lost = FuseEdge::of(request).fs.lostLock().value_or(LostLock{});
+  fuse_reply_ioctl(request, 0, &lost, sizeof lost);
+  co_return Result<void>{};
+}
+
 Task<Result<void>> setLimits(fuse_req_t request, Result<RateLimits> wanted) {
   CO_TRY(wanted);
   CO_TRY(checkRunsMount(request));
@@ -200,6 +206,7 @@ void ioctl(fuse_req_t r, fuse_ino_t ino, unsigned command, void*, fuse_file_info
   if (command == kMoreThrottleStats)
     return e.run(r, "limit", tellThrottleStats(r, &Throttle::moreStats));
   if (command == kLostChanges) return e.run(r, "why", tellLostChanges(r));
+  if (command == kLostLock) return e.run(r, "why", tellLostLock(r));
   if (command == kSetLimits) return e.run(r, "limit", setLimits(r, argumentOf<RateLimits>(bytes)));
   if (command == kAwaitDiskCache) return e.run(r, "cache_wait", awaitDiskCache(r));
   if (command == kReload) return e.run(r, "reload", reload(r, e.taking()));

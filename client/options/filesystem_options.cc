@@ -50,6 +50,7 @@ void applyGiven(const GivenOptions& given, Options& o) {
   o.batches = given.batches;
   o.parallelWrites = given.parallelWrites;
   o.relocks = given.relocks;
+  o.strictLocks = given.strictLocks;
   o.localUser = given.localUser.value_or(LocalUser{::geteuid(), ::getegid()});
 }
 

@@ -115,6 +115,9 @@ Result<void> applyOption(const MountOption& row, const std::string& word, GivenO
       // A program outlives the crash, so it must not have been told that lost data was stored.
       given.restarts = given.syncClose = true;
       break;
+    case kStrictLocks:
+      given.strictLocks = true;
+      break;
     case kNoRelock:
       given.relocks = false;
       break;
@@ -179,6 +182,10 @@ Result<GivenOptions> parseMountOptions(const std::vector<std::string>& lists, bo
     return fail(Errc::kInvalid,
                 "the option batch delays changes, so it cannot be combined with sync, dirsync or "
                 "syncclose; remove one of them");
+  if (given.strictLocks && given.relocks)
+    return fail(Errc::kInvalid,
+                "the option relock lets programs go on after a lost lock, and strictlocks stops "
+                "them; remove one of them");
   return given;
 }
 

@@ -27,6 +27,7 @@ struct MountOption {
     kParallel,
     kRelock,
     kNoRelock,
+    kStrictLocks,
     kRestart,
     kNoViews,
     kNoMkSnap,
@@ -73,6 +74,9 @@ inline constexpr MountOption kRows[] = {
      "After this mount was cut off for long, take lost file locks again if the file is unchanged. "
      "Virtual machines with direct I/O then continue without an error. See cairn-posix(7)."},
     {"norelock", kNoRelock, 0, 0, "Cancel an earlier relock."},
+    {"strictlocks", kStrictLocks, 0, 0,
+     "After a program has lost a file lock, refuse all changes on this mount until it has closed "
+     "the file. For databases whose lock file guards a directory. See cairn-posix(7)."},
     {"restart", kRestart, 0, 0,
      "If the mount's process crashes or is killed, start a new one for the same mount. Programs "
      "and "

@@ -67,6 +67,7 @@ class MountedViews final : public Filesystem, private KernelCache, private Succe
   Trash& trash() override { return below_->trash(); }
   [[nodiscard]] Result<void> health() const override { return below_->health(); }
   [[nodiscard]] uint64_t lostChanges() const override { return below_->lostChanges(); }
+  [[nodiscard]] std::optional<LostLock> lostLock() const override { return below_->lostLock(); }
   [[nodiscard]] WallNs mdsTimeNs() const override { return below_->mdsTimeNs(); }
   [[nodiscard]] uint64_t timeline() const override { return below_->timeline(); }
   [[nodiscard]] InodeId root() const override { return below_->root(); }

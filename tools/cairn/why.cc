@@ -280,20 +280,35 @@ nlohmann::json groupJson(const ClusterMap& map, const NeededGroup& g) {
           {"waits_on", g.waits.empty() ? nlohmann::json() : nlohmann::json(g.waits)}};
 }
 
-// Empty if the mount does not answer. A mount of an older release cannot tell, and gives 0.
-std::optional<uint64_t> lostChangesOf(const std::string& point) {
-  uint64_t lost = 0;
+// The reasons for which a mount refuses all changes.
+struct Losses {
+  uint64_t changes = 0;
+  client::LostLock lock;
+
+  [[nodiscard]] bool any() const { return changes != 0 || lock.ino; }
+};
+
+// Empty if the mount does not answer. A mount of an older release cannot tell, and gives none.
+std::optional<Losses> lossesOf(const std::string& point) {
+  Losses lost;
   const auto ask = [&] {
-    const int error = controlMount(point.c_str(), client::kLostChanges, &lost);
+    int error = controlMount(point.c_str(), client::kLostChanges, &lost.changes);
+    if (error == 0) error = controlMount(point.c_str(), client::kLostLock, &lost.lock);
     return error == 0 || error == ENOTTY;
   };
   if (!askMountWithin(kAnswerWithin, ask, &lost, sizeof lost)) return std::nullopt;
   return lost;
 }
 
-std::string refusalText(const std::string& point, uint64_t lost) {
-  return "the mount " + quotedName(point) + " refuses all changes, because it has lost up to " +
-         std::to_string(lost) + (lost == 1 ? " batched change" : " batched changes") +
+std::string refusalText(const std::string& point, const Losses& lost) {
+  const std::string refuses = "the mount " + quotedName(point) + " refuses all changes, because ";
+  if (lost.changes == 0)
+    return refuses + "a lock on inode " + std::to_string(lost.lock.ino.value) +
+           " was lost (option strictlocks); stop the program that has this file open" +
+           (lost.lock.pid != 0 ? ", which was opened by process " + std::to_string(lost.lock.pid)
+                               : "");
+  return refuses + "it has lost up to " + std::to_string(lost.changes) +
+         (lost.changes == 1 ? " batched change" : " batched changes") +
          " with its session; stop the programs that were writing, check their latest files, and "
          "run: cairn reload " +
          quotedName(point);
@@ -304,8 +319,8 @@ bool report(const WhyOptions& o, const std::string& point, const WalkedFile& fil
             const std::vector<NeededGroup>& groups) {
   bool waits = !blockers.empty() ||
                std::ranges::any_of(groups, [](const auto& g) { return !g.waits.empty(); });
-  const auto lost = waits ? std::nullopt : lostChangesOf(point);
-  const bool refuses = lost.value_or(0) != 0;
+  const auto lost = waits ? std::nullopt : lossesOf(point);
+  const bool refuses = lost && lost->any();
   std::vector<LimitWait> limits;
   if (lost && S_ISREG(file.mode)) limits = limitWaitsOf(point, kAnswerWithin);
   waits = waits || refuses || !limits.empty();
@@ -317,7 +332,8 @@ bool report(const WhyOptions& o, const std::string& point, const WalkedFile& fil
                         {"limits", nlohmann::json::array()},
                         {"groups", nlohmann::json::array()}};
     setName(j, "path", o.path);
-    if (refuses) j["refusal"] = {{"lost_changes", *lost}, {"reason", refusalText(point, *lost)}};
+    if (refuses)
+      j["refusal"] = {{"lost_changes", lost->changes}, {"reason", refusalText(point, *lost)}};
     for (const auto& l : limits)
       j["limits"].push_back({{"limit", l.limit},
                              {"per_second", l.perSec},

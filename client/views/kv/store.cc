@@ -17,7 +17,7 @@ constexpr Duration kLockSlice = 20ms;
 constexpr Duration kCompactionPause = 1s;  // after a failure
 
 LockRequest wholeFile(uint64_t owner, LockType type) {
-  LockRequest request{.space = LockSpace::kFlock, .owner = owner, .piece = {}};
+  LockRequest request{.space = LockSpace::kFlock, .owner = owner, .piece = {}, .ofView = true};
   request.piece.type = type;
   return request;
 }

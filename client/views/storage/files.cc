@@ -137,7 +137,8 @@ Task<Result<FilePtr>> Files::lock(std::string name, std::shared_ptr<LockWait> wa
   auto opened = co_await fs.open(attr->ino, O_RDONLY | O_NOATIME);
   CO_TRY(opened);
   FilePtr file = own(std::move(*opened));
-  LockRequest request{.space = LockSpace::kFlock, .owner = env.random.next(), .piece = {}};
+  LockRequest request{
+      .space = LockSpace::kFlock, .owner = env.random.next(), .piece = {}, .ofView = true};
   request.piece.type = LockType::kWrite;
   CO_TRY(co_await fs.lock(file->handle, request, std::move(wait)));
   CO_TRY(checkTimeline());
