@@ -38,7 +38,8 @@ work_sources += files('cairn/transfer/applier.cc', 'cairn/transfer/commands.cc',
   'cairn/transfer/quota_plan.cc', 'cairn/transfer/spool.cc', 'cairn/transfer/stage.cc',
   'cairn/transfer/dir_settings.cc',
   'cairn/transfer/ledger.cc', 'cairn/transfer/new_tree.cc', 'cairn/transfer/site.cc', 'cairn/transfer/stream.cc',
-  'cairn/transfer/stream_io.cc', 'cairn/transfer/tree_changes.cc', 'cairn/transfer/tree_update.cc')
+  'cairn/transfer/stream_io.cc', 'cairn/transfer/tree_changes.cc', 'cairn/transfer/tree_update.cc',
+  'cairn/transfer/view_states.cc')
 cairn_sources += files('cairn/volume_transfer.cc')
 work_sources += files('cairn/transfer/image_series.cc', 'cairn/transfer/qcow2.cc', 'cairn/transfer/volume_backup.cc',
   'cairn/transfer/volume_changes.cc')

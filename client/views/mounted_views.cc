@@ -211,6 +211,7 @@ Task<Result<std::vector<DirEntry>>> MountedViews::listing(Place place, InodeId d
   if (place.path.empty()) {
     auto files = co_await namesIn(*below_, dir);
     CO_TRY(files);
+    if (!inSnapshot(dir)) CO_TRY(co_await checkNotClosed(*below_, place.view->state));
     std::unordered_set<std::string_view> derivedNames;
     for (const Listed& l : *derived) derivedNames.insert(l.name);
     std::erase_if(*files, [&](const DirEntry& e) {

@@ -9,6 +9,16 @@ Task<Result<InodeId>> stateDirectory(Filesystem& fs, Attr directory) {
   co_return state->ino;
 }
 
+Task<Result<void>> checkNotClosed(Filesystem& fs, InodeId state) {
+  auto attr = co_await fs.getattr(state);
+  CO_TRY(attr);
+  if (attr->nlink == 0) co_return fail(Errc::kStale, "the view was removed");
+  if (!isClosedState(attr->mode)) co_return {};
+  co_return fail(
+      Errc::kBusy,
+      "a rollback or a receive is replacing the view; if that was interrupted, repeat it");
+}
+
 Task<Result<Attr>> findOrMakeDirectory(Filesystem& fs, InodeId parent, std::string name,
                                        uint32_t mode, Maker owner) {
   auto there = co_await fs.lookup(parent, name);

@@ -1,6 +1,8 @@
 // Where a view keeps its data: the hidden directory `.cairn`.
 #pragma once
 
+#include <sys/stat.h>
+
 #include <string>
 #include <string_view>
 
@@ -28,6 +30,19 @@ inline Maker ownerOf(const Attr& directory) {
 
 // Returns the hidden directory of a view. Creates the hidden directory if it is missing.
 Task<Result<InodeId>> stateDirectory(Filesystem& fs, Attr directory);
+
+// The mode of the hidden directory while a rollback or a receive replaces a view's state. The view
+// is then *closed*: its files are incomplete, and no engine may use them.
+inline constexpr uint32_t kClosedStateMode = S_ISVTX;
+
+inline bool isClosedState(uint32_t mode) {
+  return S_ISDIR(mode) && (mode & (S_ISVTX | ACCESSPERMS)) == kClosedStateMode;
+}
+
+// A view is closed before its first file changes. So a reader calls this before its first read, and
+// again after each read that could have missed a file. It costs no request while the lease stands.
+// Errors: kBusy if the view is closed; kStale if the directory `state` was removed.
+Task<Result<void>> checkNotClosed(Filesystem& fs, InodeId state);
 
 Task<Result<Attr>> findOrMakeDirectory(Filesystem& fs, InodeId parent, std::string name,
                                        uint32_t mode, Maker owner);

@@ -213,6 +213,9 @@ Task<Result<void>> MountedViews::removeIfEmpty(InodeId parent, std::string name,
   CO_TRY(attr);
   const ViewPtr view = viewAt(attr->ino);
   if (!view || !view->engine) co_return fail(Errc::kNotEmpty);
+  if (auto open = co_await checkNotClosed(*below_, view->state);
+      !open && open.error().code == Errc::kBusy)
+    co_return fail(Errc::kNotEmpty, "the view is closed, so its data is unknown");
   auto holds = co_await view->engine->holdsData();
   CO_TRY(holds);
   auto files = co_await namesIn(*below_, attr->ino);

@@ -22,7 +22,7 @@ from collections.abc import Iterator
 
 from harness import CAIRN, LONG, SHORT_LEASE, Cluster, check, eventually, say, sh
 from view_models import KINDS, Documents, Keys, Model
-from view_tools import another_mount, equal
+from view_tools import another_mount, equal, fails
 
 SEED = int(os.environ.get("CAIRN_SEED", str(random.randrange(1 << 32))))
 ROUNDS = int(os.environ.get("CAIRN_ROUNDS", "2000" if LONG else "400"))
@@ -287,6 +287,57 @@ def disturb(command: list[str], present: Tree, wanted: Tree) -> None:
             probe(f"{mount}/{path}", states, False)
 
 
+def stop_halfway(top: str, name: str) -> str:
+    """Returns the snapshot that the command has kept."""
+    run = subprocess.run([CAIRN, "snapshot", "rollback", top, name], capture_output=True, text=True, check=False)
+    check("partly changed" in run.stderr, run.stderr)
+    return run.stderr.split("\n")[0].split()[-1]
+
+
+def check_closed(path: str, model: Model) -> None:
+    for mount in mounts:
+        fails("EBUSY", os.listdir, f"{mount}/{path}")
+        fails("EBUSY", model.scribble, f"{mount}/{path}")
+
+
+def a_stopped_rollback_closes_the_view(kind: str) -> None:
+    """A quota stops the command after it has removed the old state."""
+    top, path, view, model = f"{c.mount}/{kind}", f"{kind}/v", f"{c.mount}/{kind}/v", KINDS[kind]()
+    os.mkdir(top)
+    c.cairn("view", "create", kind, view)
+    for _ in range(12):
+        model.change(anywhere(path), dice)
+    os.mkdir(f"{top}/.snap/early")
+    early = copy.deepcopy(model)
+    while vars(model) == vars(early):
+        model.change(anywhere(path), dice)
+    c.cairn("quota", "set", view, "--size", "1")
+    kept = stop_halfway(top, "early")
+    c.cairn("quota", "rm", view)
+    check_closed(path, model)
+    model.compare(f"{view}/.snap/{kept}", set())
+    os.mkdir(f"{top}/.snap/closed")
+    fails("EBUSY", os.listdir, f"{top}/.snap/closed/v")
+    for name, state in ((kept, model), ("early", early)):
+        c.cairn("snapshot", "rollback", top, name)
+        state.compare(anywhere(path), set())
+    c.cairn("quota", "set", view, "--size", "1")  # it returns with the directory
+    c.cairn("view", "rm", "--delete", view)
+    stop_halfway(top, "early")
+    c.cairn("quota", "rm", view)
+    check_closed(path, model)
+    c.cairn("view", "rm", "--delete", view)
+
+
+def an_open_file_cannot_write_to_a_closed_view() -> None:
+    """The chmod stands for a command that is killed right after it has closed the view."""
+    c.cairn("view", "create", "timeseries", f"{c.mount}/fed")
+    with open(f"{second}/fed/input.prom", "ab", buffering=0) as samples:
+        samples.write(b"m 1\n")
+        os.chmod(f"{raw}/fed/.cairn", 0o1000)
+        fails("EBUSY", samples.write, b"m 2\n")
+
+
 STEPS = {change: 10, create: 4, remove: 2, rename: 1, take: 3, roll_back: 4, clone: 0.5, send: 0.5, look: 3, compact: 0.2}
 dice = random.Random(SEED)
 live: Tree = {"top": Directory(), "top/in": Directory()}
@@ -299,6 +350,9 @@ with Cluster("rollback_views", osds=1, replicas=1, settings=SHORT_LEASE) as c, a
         another_mount(c, "raw", "-o", "noviews") as raw:
     say(f"seed {SEED} (CAIRN_SEED), {ROUNDS} rounds (CAIRN_ROUNDS)")
     mounts = [c.mount, second]
+    for each in KINDS:
+        a_stopped_rollback_closes_the_view(each)
+    an_open_file_cannot_write_to_a_closed_view()
     os.makedirs(f"{c.mount}/top/in")
     try:
         for step in [create] * 4 + [change] * 4 + dice.choices(list(STEPS), list(STEPS.values()), k=ROUNDS):

@@ -30,7 +30,10 @@ class CollectionFiles final : public Engine {
  public:
   CollectionFiles(Env& env, Filesystem& fs, InodeId directory, InodeId state, Maker owner,
                   GroupsOf groupsOf)
-      : fs_(fs), groupsOf_(groupsOf), collection_(env, fs, directory, state, std::move(owner)) {}
+      : fs_(fs),
+        state_(state),
+        groupsOf_(groupsOf),
+        collection_(env, fs, directory, state, std::move(owner)) {}
 
   Task<void> close() override { return collection_.close(); }
   Task<Result<bool>> holdsData() override { co_return false; }  // documents are listed files
@@ -150,6 +153,7 @@ class CollectionFiles final : public Engine {
     const auto place = collection_.stage().locate(std::move(name));
     if (!place) co_return fail(Errc::kNotFound);
     auto attr = co_await fs_.lookup(place->first, place->second);
+    if (!inSnapshot(state_)) CO_TRY(co_await checkNotClosed(fs_, state_));
     CO_TRY(attr);
     co_return Item{.takesInput = true, .size = attr->size, .file = *attr};
   }
@@ -232,6 +236,7 @@ class CollectionFiles final : public Engine {
   }
 
   Filesystem& fs_;
+  const InodeId state_;
   const GroupsOf groupsOf_;
   Collection collection_;
   std::pair<InodeId, int64_t> aclsCopiedAt_;  // the inode of .batch, and the collection's ctime

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 
+#include "client/views/state_directory.h"
 #include "client/views/storage/coding.h"
 
 namespace cairn::client::views::storage {
@@ -33,12 +34,14 @@ FilePtr Files::own(Filesystem::Opened opened) {
 }
 
 Task<Result<FilePtr>> Files::create(std::string name, uint32_t mode) {
+  CO_TRY(co_await checkNotClosed(fs, directory));
   auto made = co_await fs.create(directory, std::move(name), mode, owner, O_WRONLY | O_EXCL);
   CO_TRY(made);
   co_return own(std::move(*made));
 }
 
 Task<Result<Attr>> Files::findOrCreate(std::string name, uint32_t mode) {
+  CO_TRY(co_await checkNotClosed(fs, directory));
   while (true) {
     auto found = co_await fs.lookup(directory, name);
     CO_TRY(checkTimeline());

@@ -4,6 +4,7 @@
 #include <charconv>
 #include <set>
 
+#include "client/views/state_directory.h"
 #include "client/views/storage/coding.h"
 
 namespace cairn::client::views::storage {
@@ -78,16 +79,16 @@ Task<Result<bool>> ManifestFile::wasCompacted() {
 
 Task<Result<ManifestPtr>> ManifestFile::current() {
   auto guard = co_await reading_.lock();
+  if (!known_) CO_TRY(co_await checkNotClosed(files_.fs, files_.directory));
   auto expected = co_await wasCompacted();
   CO_TRY(expected);
   while (true) {
     auto attr = co_await files_.fs.lookup(files_.directory, kManifestName);
     CO_TRY(files_.checkTimeline());
+    if (!known_ || !inSnapshot(files_.directory))
+      CO_TRY(co_await checkNotClosed(files_.fs, files_.directory));
     if (!attr) {
       if (attr.error().code != Errc::kNotFound) co_return fail(attr.error());
-      auto directory = co_await files_.fs.getattr(files_.directory);
-      CO_TRY(directory);
-      if (directory->nlink == 0) co_return fail(Errc::kStale, "the view was removed");
       if (*expected) co_return badManifest("missing");
       if (!known_) known_ = std::make_shared<Manifest>();
     } else if (attr->ino != knownIno_) {

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 
+#include "client/views/state_directory.h"
 #include "client/views/storage/coding.h"
 #include "common/logging/log.h"
 
@@ -72,6 +73,7 @@ Task<Result<bool>> SharedLog::appendTo(uint64_t log, std::string_view records,
                                        std::shared_ptr<Handle> lock) {
   if (records.size() > limits_.logBytes)
     co_return fail(Errc::kTooBig, "the change is larger than a log of the view; split it");
+  CO_TRY(co_await checkNotClosed(files_.fs, files_.directory));
   auto guard = co_await appending_.lock();
   if (log != tail_ || !tailIno_) co_return false;
   // After every outcome but success, openLog() looks for the open log again.
@@ -160,6 +162,8 @@ Task<Result<void>> SharedLog::replay(Attr log, LogFollower& follower) {
 
 Task<Result<void>> SharedLog::follow(LogFollower& follower) {
   auto guard = co_await following_.lock();
+  // A view that opens between the next two reads must not show the log as missing.
+  if (!followedManifest_) CO_TRY(co_await checkNotClosed(files_.fs, files_.directory));
   while (true) {
     auto log = co_await followedLog();
     auto manifest = co_await manifest_.current();

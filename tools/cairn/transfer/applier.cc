@@ -7,12 +7,14 @@
 #include "client/core/foreign_writes.h"
 #include "client/views/views.h"
 #include "common/base/rename_flags.h"
+#include "common/base/reserved_names.h"
 #include "common/base/snapshot_inodes.h"
 #include "tools/cairn/cluster_view.h"
 #include "tools/cairn/snapshot_list.h"
 #include "tools/cairn/transfer/dir_settings.h"
 #include "tools/cairn/transfer/flag_changes.h"
 #include "tools/cairn/transfer/quota_plan.h"
+#include "tools/cairn/transfer/view_states.h"
 
 namespace cairn::tools::transfer {
 
@@ -117,9 +119,12 @@ class Applier {
     CO_TRY(admit(step));
     if (step.kind == Step::kRemove) {
       co_await running_.join();
-      auto allowed = co_await checkRemovable(nodes_.at(step.parent).attr.ino, step.name);
+      const client::Attr& dir = nodes_.at(step.parent).attr;
+      auto allowed = co_await checkRemovable(dir.ino, step.name);
       if (!allowed) co_return fail(errorAt(pathOf(step), allowed.error()));
       if (plan_) plan_->noteRemoval(*allowed);
+      if (dir.view && step.name == kViewStateName && S_ISDIR(allowed->mode))
+        views_.noteRemoval(dir.ino, allowed->ino);
     } else if (plan_) {
       plan_->noteMove();
     }
@@ -148,6 +153,7 @@ class Applier {
     if (step.kind != Step::kFind) {
       applied_.began = true;
       CO_TRY(co_await flags_.lift());
+      CO_TRY(co_await views_.close());
     }
     const bool alone = (hasPlace(step) && step.kind != Step::kMake) || S_ISDIR(typeOf(step.node));
     if (alone) co_await running_.join();
@@ -305,6 +311,8 @@ class Applier {
     CO_TRY(attr);
     if (S_ISDIR(attr->mode) || attr->nlink == 1) applied_.flags.erase(attr->ino);
     if (settings_ && S_ISDIR(attr->mode)) settings_->noteRemoved({pathOf(step), attr->ino});
+    if (step.name == kViewStateName && views_.hasOld(dir)) co_return {};
+    CO_TRY(co_await views_.dissolve(attr->ino));
     co_return co_await removeEntry(site_, dir, step.name);
   }
 
@@ -323,6 +331,7 @@ class Applier {
   }
 
   Task<Result<void>> attach(const Step& step, InodeId dir) {
+    if (step.name == kViewStateName) CO_TRY(co_await views_.dropOld(dir));
     CO_TRY(co_await fs_.rename(slotDir_, std::to_string(step.node), dir, step.name,
                                RENAME_NOREPLACE, caller_));
     if (!slots_.empty()) co_return {};
@@ -344,6 +353,12 @@ class Applier {
     co_return {};
   }
 
+  // Empty unless a kXattr has announced that the directory will be a view.
+  static std::string markOf(const Node& dir) {
+    const auto mark = dir.xattrs.find(std::string(client::kViewMark));
+    return mark == dir.xattrs.end() ? "" : mark->second;
+  }
+
   // The inode is private until kFinish.
   Task<Result<void>> make(const Step& step, Node& node, const client::Attr& dir) {
     const bool otherPool = step.pool && step.pool != dir.pool;
@@ -353,6 +368,8 @@ class Applier {
       CO_TRY(file);
       node.file = file->handle;
       made = file->attr;
+    } else if (S_ISDIR(node.type) && step.name == kViewStateName) {
+      made = co_await views_.make(dir.ino, markOf(*node.parent));
     } else if (S_ISDIR(node.type)) {
       made = co_await fs_.mkdir(dir.ino, step.name, 0700, ownMaker());
     } else if (S_ISLNK(node.type)) {
@@ -460,6 +477,7 @@ class Applier {
     CO_TRY(present);
     for (const std::string& name : *present)
       if (!xattrs.contains(name)) CO_TRY(co_await fs_.removexattr(ino, name, caller_));
+    CO_TRY(co_await views_.dropOld(ino));
     // This comes before the owner, because a user key must never get into a view.
     if (const auto mark = xattrs.extract(std::string(client::kViewMark))) {
       auto marked = co_await fs_.getattr(ino);
@@ -505,6 +523,7 @@ class Applier {
   Applied& applied_;
   SettingsRestorer* const settings_;  // may be null
   FlagChanges flags_;
+  ViewStates views_{site_};
   std::optional<QuotaPlan> plan_;  // from the first kExpect until makeRoom()
   bool topAdmitted_ = false;
   client::Filesystem& fs_ = site_.fs;

@@ -38,7 +38,11 @@ class TreeEmitter {
       for (const EntryPair* file : files_) CO_TRY(co_await announce(*file->after));
       for (const DiffEntry* dir : directories_) CO_TRY(co_await announce(*dir));
     }
-    for (Step& step : std::exchange(opening_, {})) CO_TRY(co_await emit(std::move(step)));
+    for (const Step& step : std::exchange(opening_, {})) {
+      CO_TRY(co_await emit(step));
+      if (step.kind == Step::kMake && returningViews_.contains(step.node))
+        CO_TRY(co_await emitMark(step.node));
+    }
     CO_TRY(co_await client::views::documents::forEach(
         site_.env.reactor, files_.size(), [this](size_t i) { return emitFile(*files_[i]); }));
     for (const DiffEntry* name : links_) CO_TRY(co_await emit(named(Step::kLink, *name)));
@@ -69,6 +73,14 @@ class TreeEmitter {
 
   Task<Result<void>> announce(const DiffEntry& entry) {
     return emit({.kind = Step::kExpect, .node = nodeOf(entry.ino), .stat = statOf(entry)});
+  }
+
+  // The applier then makes the directory a closed view at once, before it fills it.
+  Task<Result<void>> emitMark(uint64_t node) {
+    const std::string name(client::kViewMark);
+    auto mark = co_await site_.fs.getxattr(returningViews_.at(node), name);
+    CO_TRY(mark);
+    co_return co_await emit({.kind = Step::kXattr, .node = node, .name = name, .data = *mark});
   }
 
   // A rollback cannot write a protected inode, and need not if only its ctime or its block count
@@ -175,6 +187,8 @@ class TreeEmitter {
   void placeNames() {
     for (const EntryPair* pair : new_) {
       if (!pair->before && S_ISDIR(pair->after->mode)) opening_.push_back(makeStep(*pair->after));
+      if (!pair->before && pair->after->isView && reach_ == Reach::kSameCluster && topPair_->before)
+        returningViews_[nodeOf(pair->after->ino)] = pair->after->ino;
       if (!slots_.contains(pair)) continue;
       Step step = named(Step::kAttach, *pair->after);
       step.node = slots_[pair];
@@ -311,8 +325,9 @@ class TreeEmitter {
   std::vector<const EntryPair*> files_;  // one name of each touched inode that is no directory
   std::vector<const DiffEntry*> links_, directories_;
   std::map<const EntryPair*, uint64_t> slots_;
-  std::vector<Step> opening_;               // the steps before those of `files_`
-  std::map<uint64_t, uint64_t> resumedAt_;  // as ResumePoint::open
+  std::map<uint64_t, InodeId> returningViews_;  // the removed views that a rollback makes anew
+  std::vector<Step> opening_;                   // the steps before those of `files_`
+  std::map<uint64_t, uint64_t> resumedAt_;      // as ResumePoint::open
   std::shared_ptr<Event> lastBegun_;
   std::optional<Error> fileError_;  // the first one
 };

@@ -4,6 +4,7 @@
 
 #include <iostream>
 
+#include "client/views/state_directory.h"
 #include "common/base/codec.h"
 #include "common/base/snapshot_inodes.h"
 #include "common/base/text.h"
@@ -145,8 +146,9 @@ Task<Result<std::string>> digestOfOwnChanges(Ledger& ledger, const Snapshot& bas
   CO_TRY(drift);
   for (const EntryPair& pair : *drift) {
     if (!isOwnChange(pair, applied)) co_return "";
-    // Only kFinish changes attributes.
-    if (pair.before && !applied.ctimesNs.contains(pair.after->ino))
+    // Only kFinish and the closing of a view change attributes.
+    if (pair.before && !applied.ctimesNs.contains(pair.after->ino) &&
+        !client::views::isClosedState(pair.after->mode))
       CO_TRY(co_await checkSameAttributes(ledger.site, pair.before->ino, pair.after->ino));
   }
   co_return digest;
