@@ -367,9 +367,9 @@ def is_durable() -> None:
             mount.kill()
             here("umount -l doomed")
     equal("small", "m/small")
-    # Another process can take the error that a sync of the whole mount reports, so each file must be asked.
     told = traced("-o /dev/null -e inject=fsync:error=EIO", "small m/lost", 1)
-    check(all(f"m/lost/{name}: not everything" in told for name in "1234"), f"late errors name their files: {told}")
+    check(all(f"small/{name}: cannot write" in told for name in "1234"), f"late errors name their files: {told}")
+    check(names("m/lost") == [], "a file that is not durable gets no name")
     # After a crash, ext4 can show a file with its whole size and without its data.
     calls = traced("", "small/1 local1", 0)
     check("fsync(" in calls and "at(" not in calls.split("fsync(")[0], f"a local file is synced before it has a name: {calls}")

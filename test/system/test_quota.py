@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from harness import CAIRN, CAIRN_MDS, Cluster, check, eventually, fails, say, sh, write
+from harness import CAIRN, CAIRN_MDS, LONG, Cluster, check, eventually, fails, say, sh, write
 from view_tools import another_mount
 
 MIB = 1 << 20
@@ -393,8 +393,9 @@ with Cluster("quota", replicas=2) as c:
                  a_user_is_limited_on_all_mounts, a_group_and_a_default,
                  users_see_only_their_own_usage) if os.geteuid() == 0 else ()
     # The last part fills the pool for a moment. The MDS would then purge the trash that other parts need.
+    slow = (holes_cannot_wrap_the_count,) if LONG else ()
     for part in (writers_share_the_limit, every_way_to_grow, open_files_learn_of_a_quota, grace_period,
-                 slack_returns_after_a_recall, recount_survives_a_kill, holes_cannot_wrap_the_count, each_subdirectory,
+                 slack_returns_after_a_recall, recount_survives_a_kill, *slow, each_subdirectory,
                  *as_others, bad_input, preallocated_space_is_kept):
         say(part.__name__.replace("_", " "))
         part()
