@@ -78,6 +78,9 @@ Task<Result<std::optional<MountedViews::Place>>> MountedViews::find(InodeId pare
   if (!inSnapshot(view.directory)) co_await reloadIfReplaced(place->view);
   if (const auto renewed = pathAt(parent, name); renewed && renewed->view != place->view)
     co_return co_await find(parent, std::move(name));
+  // The snapshots of a closed view must stay within reach, to repeat or undo the rollback.
+  if (place->path == ".snap") co_return std::nullopt;
+  CO_TRY(co_await checkOpen(place->view));
   co_await view.releasing.lock();
   auto item = co_await view.engine->find(place->path);
   if (!item && item.error().code == Errc::kNotFound && !isDerived(parent) &&
@@ -198,6 +201,7 @@ Attr MountedViews::describe(InodeId ino, const Item& item, const Attr& directory
 }
 
 Task<Result<std::vector<DirEntry>>> MountedViews::listing(Place place, InodeId dir) {
+  CO_TRY(co_await checkOpen(place.view));
   co_await place.view->releasing.lock();
   auto derived = co_await place.view->engine->list(place.path);
   if (!derived && derived.error().code == Errc::kStale) {
@@ -242,7 +246,8 @@ Task<Result<std::vector<DirEntry>>> MountedViews::listing(Place place, InodeId d
 
 Task<Result<DirPage>> MountedViews::readdir(InodeId dir, uint64_t cookie, uint32_t limit, bool plus,
                                             bool quiet) {
-  if (lostInCrash(dir)) CO_TRY(co_await noted(below_->getattr(dir)));
+  if (const ViewPtr view = viewAt(dir); lostInCrash(dir) || (view && view->provisional))
+    CO_TRY(co_await noted(below_->getattr(dir)));
   Place place;
   if (isDerived(dir)) {
     auto found = placeOf(dir);

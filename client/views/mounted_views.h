@@ -131,6 +131,9 @@ class MountedViews final : public Filesystem, private KernelCache, private Succe
     InodeId state;  // the hidden directory
     Maker owner;    // of the directory, when the view was loaded
     bool stateRemoved = false;
+    // True if the view was loaded during a rollback, which may yet change its kind and its owner.
+    // The engine then serves only to remove the view.
+    bool provisional = false;
     uint64_t timeline = 0;               // Filesystem::timeline() when the view was loaded
     std::unique_ptr<Engine> engine;      // null if the kind or version is unknown to this program
     std::unordered_set<InodeId> cached;  // derived directories whose attributes the kernel may keep
@@ -200,6 +203,8 @@ class MountedViews final : public Filesystem, private KernelCache, private Succe
   // Call when the engine has failed with kStale. Another mount may have removed the view and made a
   // new view in the same directory. If so, loads the new view for the next request.
   Task<void> reloadIfReplaced(ViewPtr view);
+  // Errors: kBusy if the view is closed (state_directory.h), or was closed when it was loaded.
+  Task<Result<void>> checkOpen(ViewPtr view);
   void retire(InodeId directory);
   Task<void> closeRetired(ViewPtr view);
   Task<void> closeEngines();
@@ -299,6 +304,8 @@ class MountedViews final : public Filesystem, private KernelCache, private Succe
   Task<Result<OpenedItem>> openItem(InodeId ino, OpenRequest request);
   void pinVersion(InodeId ino, OpenedItem& opened, bool writes);
   Task<Result<Opened>> createManaged(Place place, uint32_t mode, Maker maker, int flags);
+  // A draft stays in memory, so the filesystem below cannot refuse its changes.
+  [[nodiscard]] Result<void> allowDraft() const;
   Task<Result<void>> save(OpenPtr open, bool sync);
   Task<Result<void>> flushDrafts(Place place);
 

@@ -14,9 +14,12 @@ Task<Result<void>> checkNotClosed(Filesystem& fs, InodeId state) {
   CO_TRY(attr);
   if (attr->nlink == 0) co_return fail(Errc::kStale, "the view was removed");
   if (!isClosedState(attr->mode)) co_return {};
-  co_return fail(
-      Errc::kBusy,
-      "a rollback or a receive is replacing the view; if that was interrupted, repeat it");
+  co_return fail(closedError());
+}
+
+Error closedError() {
+  return Error(Errc::kBusy,
+               "a rollback or a receive is replacing the view; if that was interrupted, repeat it");
 }
 
 Task<Result<Attr>> findOrMakeDirectory(Filesystem& fs, InodeId parent, std::string name,

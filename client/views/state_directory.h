@@ -43,6 +43,7 @@ inline bool isClosedState(uint32_t mode) {
 // again after each read that could have missed a file. It costs no request while the lease stands.
 // Errors: kBusy if the view is closed; kStale if the directory `state` was removed.
 Task<Result<void>> checkNotClosed(Filesystem& fs, InodeId state);
+Error closedError();
 
 Task<Result<Attr>> findOrMakeDirectory(Filesystem& fs, InodeId parent, std::string name,
                                        uint32_t mode, Maker owner);

@@ -43,7 +43,8 @@ Task<Result<void>> removeTree(Filesystem& fs, InodeId parent, std::string name, 
 
 bool MountedViews::isNoted(const Attr& attr) const {
   const ViewPtr view = viewAt(attr.ino);
-  return attr.view ? view && !view->stateRemoved && view->timeline == timeline() : !view;
+  if (!attr.view) return !view;
+  return view && !view->stateRemoved && !view->provisional && view->timeline == timeline();
 }
 
 Task<Result<Attr>> MountedViews::noted(Task<Result<Attr>> task) {
@@ -58,6 +59,11 @@ Task<Result<Attr>> MountedViews::noted(Task<Result<Attr>> task) {
 }
 
 Task<Result<void>> MountedViews::load(Attr directory) {
+  // A rollback opens the new state last. If that has happened, the kind and the owner are final.
+  const auto before = co_await below_->lookup(directory.ino, kViewStateName);
+  const auto current = co_await below_->getattr(directory.ino);
+  CO_TRY(current);
+  directory = *current;
   auto kind = co_await below_->getxattr(directory.ino, std::string(kViewMark));
   CO_TRY(kind);
   Result<InodeId> state;
@@ -69,6 +75,7 @@ Task<Result<void>> MountedViews::load(Attr directory) {
   retire(directory.ino);
   const auto view = std::make_shared<View>(env_.reactor, crashNotes(), directory.ino, *kind);
   view->state = *state;
+  view->provisional = before && *state && (isClosedState(before->mode) || before->ino != *state);
   view->timeline = timeline();
   views_[directory.ino] = view;
   // The kernel keeps the names of some derived directories, and does not look them up again.
@@ -93,9 +100,17 @@ void MountedViews::startEngine(View& view) {
 Task<void> MountedViews::reloadIfReplaced(ViewPtr view) {
   // Without this lookup, load() would make the hidden directory of a view that is being removed.
   auto state = co_await below_->lookup(view->directory, kViewStateName);
-  if (!state || state->ino == view->state) co_return;
+  if (!state) co_return;
+  if (state->ino == view->state && (!view->provisional || isClosedState(state->mode))) co_return;
   view->stateRemoved = true;
   (void)co_await noted(below_->getattr(view->directory));  // the next lookup tries again
+}
+
+Task<Result<void>> MountedViews::checkOpen(ViewPtr view) {
+  if (view->provisional) co_return fail(closedError());
+  if (inSnapshot(view->directory)) co_return {};
+  auto open = co_await checkNotClosed(*below_, view->state);
+  co_return !open && open.error().code == Errc::kBusy ? open : Result<void>{};
 }
 
 void MountedViews::retire(InodeId directory) {
@@ -213,8 +228,7 @@ Task<Result<void>> MountedViews::removeIfEmpty(InodeId parent, std::string name,
   CO_TRY(attr);
   const ViewPtr view = viewAt(attr->ino);
   if (!view || !view->engine) co_return fail(Errc::kNotEmpty);
-  if (auto open = co_await checkNotClosed(*below_, view->state);
-      !open && open.error().code == Errc::kBusy)
+  if (!co_await checkOpen(view))
     co_return fail(Errc::kNotEmpty, "the view is closed, so its data is unknown");
   auto holds = co_await view->engine->holdsData();
   CO_TRY(holds);

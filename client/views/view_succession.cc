@@ -26,7 +26,8 @@ void MountedViews::save(schema::Handover::Builder out, const Handles& handles) c
     saved.setDirectory(directory.value);
     saved.setKind(bytes(view->kind));
     saved.setState(view->state.value);
-    saved.setOutdated(view->stateRemoved || !view->engine);  // the successor may know the kind
+    // Without an engine: the successor may know the kind.
+    saved.setOutdated(view->stateRemoved || view->provisional || !view->engine);
     saved.setTimeline(view->timeline);
     saved.setUid(view->owner.uid);
     saved.setGid(view->owner.gid);

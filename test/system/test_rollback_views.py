@@ -298,6 +298,7 @@ def check_closed(path: str, model: Model) -> None:
     for mount in mounts:
         fails("EBUSY", os.listdir, f"{mount}/{path}")
         fails("EBUSY", model.scribble, f"{mount}/{path}")
+        fails("EBUSY", os.mkdir, f"{mount}/{path}/more")
 
 
 def a_stopped_rollback_closes_the_view(kind: str) -> None:
@@ -338,6 +339,30 @@ def an_open_file_cannot_write_to_a_closed_view() -> None:
         fails("EBUSY", samples.write, b"m 2\n")
 
 
+def a_view_that_was_loaded_while_closed_is_loaded_again() -> None:
+    """The changes through `raw` are those of a rollback to a view of another kind and owner."""
+    c.cairn("view", "create", "documents", f"{c.mount}/turned")
+    os.chmod(f"{raw}/turned/.cairn", 0o1000)
+    directory = os.open(f"{second}/turned", os.O_RDONLY)
+    fails("EBUSY", os.listdir, directory)
+    os.setxattr(f"{raw}/turned", "user.cairn.kind", b"kv 1")
+    os.chown(f"{raw}/turned", 1000, 1000)
+    os.chmod(f"{raw}/turned/.cairn", 0o700)
+    with open("key", "wb", opener=lambda name, flags: os.open(name, flags, dir_fd=directory)) as value:
+        value.write(b"value")
+    os.close(directory)
+    equal(os.stat(f"{raw}/turned/.cairn/log.1").st_uid, 1000)
+    check("key" not in os.listdir(f"{raw}/turned"), "the value is stored as a key")
+
+
+def a_file_can_replace_the_hidden_directory() -> None:
+    top = f"{c.mount}/plain"
+    sh(f"mkdir -p {top}/v && touch {top}/v/.cairn && mkdir {top}/.snap/early && rm {top}/v/.cairn")
+    c.cairn("view", "create", "kv", f"{top}/v")
+    c.cairn("snapshot", "rollback", top, "early")
+    equal(os.listdir(f"{second}/plain/v"), [".cairn"])
+
+
 STEPS = {change: 10, create: 4, remove: 2, rename: 1, take: 3, roll_back: 4, clone: 0.5, send: 0.5, look: 3, compact: 0.2}
 dice = random.Random(SEED)
 live: Tree = {"top": Directory(), "top/in": Directory()}
@@ -353,6 +378,9 @@ with Cluster("rollback_views", osds=1, replicas=1, settings=SHORT_LEASE) as c, a
     for each in KINDS:
         a_stopped_rollback_closes_the_view(each)
     an_open_file_cannot_write_to_a_closed_view()
+    if os.geteuid() == 0:
+        a_view_that_was_loaded_while_closed_is_loaded_again()
+    a_file_can_replace_the_hidden_directory()
     os.makedirs(f"{c.mount}/top/in")
     try:
         for step in [create] * 4 + [change] * 4 + dice.choices(list(STEPS), list(STEPS.values()), k=ROUNDS):

@@ -340,6 +340,7 @@ class Applier {
   }
 
   Task<Result<void>> link(const Step& step, InodeId dir) {
+    if (step.name == kViewStateName) CO_TRY(co_await views_.dissolve(dir));
     const InodeId ino = nodes_.at(step.node).attr.ino;
     if (applied_.ctimesNs.contains(ino)) {  // the link's ctime would hide a change since kFinish
       auto now = co_await fs_.getattr(ino);
@@ -362,6 +363,8 @@ class Applier {
   // The inode is private until kFinish.
   Task<Result<void>> make(const Step& step, Node& node, const client::Attr& dir) {
     const bool otherPool = step.pool && step.pool != dir.pool;
+    if (step.name == kViewStateName && !S_ISDIR(node.type))
+      CO_TRY(co_await views_.dissolve(dir.ino));
     Result<client::Attr> made;
     if (S_ISREG(node.type) && !otherPool) {  // create() puts the first chunk into the pool of `dir`
       auto file = co_await fs_.create(dir.ino, step.name, 0600, ownMaker(), O_WRONLY | O_EXCL);

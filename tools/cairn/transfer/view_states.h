@@ -28,7 +28,8 @@ class ViewStates {
   Task<Result<client::Attr>> make(InodeId view, std::string mark);
   // Removes the old hidden directory, if `view` still has it.
   Task<Result<void>> dropOld(InodeId view);
-  // Call before the removal of a directory. Makes a closed view an ordinary directory.
+  // Makes a closed view an ordinary directory. Call before its removal, and before a file takes the
+  // name of its hidden directory.
   Task<Result<void>> dissolve(InodeId view);
 
  private:
