@@ -20,7 +20,11 @@ LostLocks::Entry LostLocks::oldest() const {
 
 Result<void> LostLocks::allowChange() const {
   if (!oldest()) return {};
-  return fail(Errc::kIo, "a file whose lock was lost is still open; see: cairn why");
+  return fail(refusal());
+}
+
+Error LostLocks::refusal() {
+  return Error(Errc::kIo, "a file whose lock was lost is still open; see: cairn why");
 }
 
 }  // namespace cairn::client

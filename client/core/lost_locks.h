@@ -21,8 +21,9 @@ class LostLocks {
   [[nodiscard]] Entry add(LostLock lock);
   // The oldest reason for which the mount refuses changes; null if there is none.
   [[nodiscard]] Entry oldest() const;
-  // Errors: kIo.
+  // Errors: refusal().
   [[nodiscard]] Result<void> allowChange() const;
+  static Error refusal();
 
  private:
   Env& env_;

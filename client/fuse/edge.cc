@@ -493,11 +493,18 @@ Task<int> FuseEdge::outcome(uint64_t unique, OpMetrics& metrics, Task<Result<voi
   timer.done(result);
   if (result) co_return 0;
   const int err = errnoOf(result.error().code);
-  if (err == EIO) {
-    ++ioErrors_;
-    env.log.warning("I/O error", {{"reason", result.error().text()}});
-  }
+  if (err == EIO) noteIoError(result.error().text());
   co_return err;
+}
+
+// A program that retries a refused call must not fill the disk of the log.
+void FuseEdge::noteIoError(std::string reason) {
+  constexpr Duration kRepeatAfter = 10s;
+  ++ioErrors_;
+  if (reason == loggedIoError_ && reactor.now() - loggedIoErrorAt_ < kRepeatAfter) return;
+  env.log.warning("I/O error", {{"reason", reason}});
+  loggedIoError_ = std::move(reason);
+  loggedIoErrorAt_ = reactor.now();
 }
 
 Duration FuseEdge::longestWait() const {

@@ -379,6 +379,7 @@ class FuseEdge {
   Task<void> hearCloses(InodeId ino, std::shared_ptr<Event> heard);
   int tell(uint64_t unique, int error, std::string_view payload);
   Task<int> outcome(uint64_t unique, OpMetrics& metrics, Task<Result<void>> task);
+  void noteIoError(std::string reason);
   Task<void> answered(fuse_req_t request, uint64_t unique, OpMetrics& metrics,
                       Task<Result<void>> task);
   Task<void> answered(uint64_t unique, OpMetrics& metrics, Task<Result<void>> task);
@@ -465,6 +466,8 @@ class FuseEdge {
   bool clearsSuid_ = false, longSetxattr_ = false;
   std::list<std::pair<uint64_t, TimePoint>> begun_;  // the requests in run(), oldest first
   uint64_t& ioErrors_ = env.metrics.counter("mount_io_errors", "Requests that failed with EIO");
+  std::string loggedIoError_;  // the reason of the last one in the log
+  TimePoint loggedIoErrorAt_;
   Callers callers_;
   UnderWay underWay_;
   size_t notifying_ = 0;    // calls of notifyOnPool() in progress

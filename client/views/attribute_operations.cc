@@ -121,6 +121,7 @@ Task<Result<void>> MountedViews::protect(InodeId ino, Protection protection, Cal
 }
 
 Task<Result<void>> MountedViews::truncate(InodeId ino, AttrChange change) {
+  CO_TRY(allowDraft());
   if (const auto through = shown(change.through))
     co_return co_await through->item->resize(*change.size);
   if (change.through && lastKnownAttr(*change.through).ino != ino)

@@ -1,9 +1,15 @@
 // Operations on open files. Those of ordinary files are handed on.
+#include "client/core/lost_locks.h"
 #include "client/views/draft.h"
 #include "client/views/mounted_views.h"
 #include "client/views/state_directory.h"
 
 namespace cairn::client::views {
+
+Result<void> MountedViews::allowDraft() const {
+  if (below_->lostLock()) return fail(LostLocks::refusal());
+  return {};
+}
 
 // ---- Opening ----
 
@@ -58,6 +64,7 @@ Task<Result<Filesystem::Opened>> MountedViews::open(InodeId ino, int flags, bool
   const bool writes = request.writes();
   if (place->item.directory) co_return fail(Errc::kIsDirectory);
   if (writes && inSnapshot(directory->ino)) co_return fail(Errc::kReadOnly);
+  if (writes) CO_TRY(allowDraft());
   if (writes && !place->item.takesInput)
     co_return fail(Errc::kPermission, "the view derives this file from its data");
   if (isDerived(ino) && directory->watched && (flags & O_ACCMODE) != O_WRONLY)
@@ -100,6 +107,7 @@ Task<Result<Filesystem::Opened>> MountedViews::create(InodeId parent, std::strin
 Task<Result<Filesystem::Opened>> MountedViews::createManaged(Place place, uint32_t mode,
                                                              Maker maker, int flags) {
   if (inSnapshot(place.view->directory)) co_return fail(Errc::kReadOnly);
+  CO_TRY(allowDraft());
   auto directory = co_await directoryOf(*place.view);
   CO_TRY(directory);
   auto opened = co_await place.view->engine->openManaged(
@@ -149,6 +157,7 @@ Task<Result<void>> MountedViews::write(std::shared_ptr<Handle> h, uint64_t offse
   if (!open)
     co_return co_await below_->write(std::move(h), offset, std::move(data), std::move(how));
   if (how.fromMapping) co_return fail(Errc::kNotSupported);
+  CO_TRY(allowDraft());
   if ((how.flags.value_or(0) & O_APPEND) != 0)
     co_return co_await open->item->write(std::move(data));
   co_return co_await open->item->writeAt(offset, std::move(data));

@@ -23,7 +23,7 @@ def refused(call: Callable[..., object], *arguments: object) -> bool:
 @contextmanager
 def mounted(options: str) -> Iterator[Path]:
     """Yields a new directory on a new mount."""
-    c.cairn("mount", mds, host, "-o", options)
+    c.cairn("mount", mds, host, "-o", options, "--log", log)
     try:
         (host / options).mkdir()
         yield host / options
@@ -67,7 +67,8 @@ def every_change_is_refused(options: str) -> None:
             for call, *arguments in [(table.write, b"x"), (table.truncate, 1), (os.posix_fallocate, table.fileno(), 0, 99),
                                      (write, db / "table", b""), (write, db / "new", b""), (os.chmod, db / "table", 0),
                                      (os.rename, db / "table", db / "old"), (os.link, db / "table", db / "old"),
-                                     (os.setxattr, db / "table", "user.a", b""), (os.unlink, db / "table")]:
+                                     (os.setxattr, db / "table", "user.a", b""), (os.unlink, db / "table"),
+                                     (os.open, db / "table", os.O_RDWR)]:
                 check(refused(call, *arguments), f"{call.__name__} is refused")
             check(sorted(os.listdir(elsewhere(db))) == ["lock", "table"]
                   and elsewhere(db / "table").read_bytes() == b"committed", "nothing has changed")
@@ -88,6 +89,23 @@ def a_crash_counts() -> None:
             eventually(lambda: not os.path.exists(f"/proc/{pid}") and os.listdir(db), "the mount is back")
             check(refused(os.mkdir, db / "new"), "the new process refuses changes")
         eventually(lambda: not refused(os.mkdir, db / "new"), "the close ends the refusal")
+
+
+def drafts_are_refused() -> None:
+    with mounted("nodev,strictlocks") as db, (db / "lock").open("wb") as lock:
+        c.cairn("view", "create", "kv", db / "keys")
+        write(db / "keys/a", b"old")
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        with (db / "keys/a").open("r+b", buffering=0) as value:
+            with lock_taken_away(db / "lock"):
+                pass
+            check(refused(os.mkdir, db / "new"), "the lock is lost")
+            check(refused(value.write, b"new") and refused(value.truncate, 1), "an open value cannot be changed")
+            check(refused(os.open, db / "keys/a", os.O_WRONLY), "no value can be opened for writing")
+            check(all(refused(os.mkdir, db / "new") for _ in range(100)), "the refusal lasts")
+            check(log.read_text().count("I/O error") < 20, "a repeated error is not logged each time")
+            lock.close()
+        check(elsewhere(db / "keys/a").read_bytes() == b"old", "the close stores nothing")
 
 
 def other_losses_stop_nothing() -> None:
@@ -112,11 +130,12 @@ def other_losses_stop_nothing() -> None:
 with Cluster("strict-locks", osds=1, replicas=1, osd_size="512MiB",
              settings=SETTINGS.replace("[mds]", '[mds]\nclient_lease = "1s"')) as c:
     mds, host = c.status()["mds"][0]["addr"], Path(c.root, "host")
+    log = Path(c.root, "host.log")
     host.mkdir()
     fails(f"{CAIRN} mount {mds} {host} -o strictlocks,relock", "remove one of them")
     for given in ("strictlocks", "strictlocks,batch"):
         say(f"every change is refused with {given}")
         every_change_is_refused(given)
-    for part in (a_crash_counts, other_losses_stop_nothing):
+    for part in (a_crash_counts, drafts_are_refused, other_losses_stop_nothing):
         say(part.__name__.replace("_", " "))
         part()
