@@ -56,6 +56,7 @@ def lock_taken_away(lock: Path) -> Iterator[None]:
 def every_change_is_refused(options: str) -> None:
     with mounted(options) as db, ThreadPoolExecutor() as pool:
         (db / "table").write_bytes(b"committed")
+        sh("mkdir own && touch own/0 own/1 own/2", cwd=host)  # no other mount looks there, so changes can be batched
         with (db / "lock").open("wb") as lock, (db / "table").open("ab", buffering=0) as table:
             fcntl.flock(lock, fcntl.LOCK_SH)
             c.cairn("sync", host)
@@ -72,11 +73,13 @@ def every_change_is_refused(options: str) -> None:
                 check(refused(call, *arguments), f"{call.__name__} is refused")
             check(sorted(os.listdir(elsewhere(db))) == ["lock", "table"]
                   and elsewhere(db / "table").read_bytes() == b"committed", "nothing has changed")
+            check(all(refused(os.unlink, path) for path in list((host / "own").iterdir())), "no removal is batched")
             told = sh(f"! {CAIRN} why {db}/table")
             check(f"inode {os.fstat(lock.fileno()).st_ino} " in told and f"process {os.getpid()}" in told, told)
             c.cairn("reload", host)
             check(refused(os.mkdir, db / "new"), "a reload does not end the refusal")
         eventually(lambda: not refused(write, db / "table", b"again"), "the close ends the refusal")
+        sh(["rm", "-r", host / "own"])
         check("refusal" not in json.loads(c.cairn("why", db, "--json")), "cairn why reports no refusal")
 
 
@@ -115,16 +118,25 @@ def other_losses_stop_nothing() -> None:
             pass
         eventually(lambda: refused(fcntl.flock, lock, fcntl.LOCK_EX), "the lock is lost")
         check(not refused(os.mkdir, db / "new"), "without the option, other files can be changed")
-    with mounted("noatime,strictlocks") as db:
+    log.unlink()
+    with mounted("noatime,strictlocks") as db, ThreadPoolExecutor() as pool:
         c.cairn("view", "create", "kv", db / "keys")
-        write(db / "keys/a", b"1")  # the view keeps its lock for the next write
         pid = mount_pid()
-        os.kill(pid, signal.SIGSTOP)
+        # The view holds its own lock while the write waits for the OSD.
+        write(db / "keys/a", b"1")
+        c.kill("osd1", signal.SIGSTOP)
         try:
-            write(elsewhere(db / "keys/a"), b"2")
+            writing = pool.submit(error_of, write, db / "keys/a", b"2")
+            eventually(lambda: "flock" in c.admin("client", "files"), "the view has its lock")
+            os.kill(pid, signal.SIGSTOP)
+        finally:
+            c.kill("osd1", signal.SIGCONT)
+        try:
+            write(elsewhere(db / "keys/a"), b"3")
         finally:
             os.kill(pid, signal.SIGCONT)
-        check((db / "keys/a").read_bytes() == b"2" and not refused(os.mkdir, db / "new"), "a view's lock does not count")
+        writing.result()
+        check("session expired" in log.read_text() and "lock is lost" not in log.read_text(), "a view's lock does not count")
 
 
 with Cluster("strict-locks", osds=1, replicas=1, osd_size="512MiB",
