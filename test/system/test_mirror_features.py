@@ -81,17 +81,20 @@ def a_seal_is_sent_and_stops_no_failback() -> None:
 
 
 def a_schedule_waits_for_the_whole_round() -> None:
-    source, target = begin("scheduled", "mkdir z")
+    source, target = begin("scheduled", "mkdir z; echo old >state")
+    sh(f"cp -a {source} scheduled-before; echo new >{source}/state")
     stop_halfway(source, target)
     os.mkdir("witness")  # the MDS visits the schedules in the order of their inode numbers
     for top in (target, f"{target}/z", "witness"):
         c.cairn("snapshot", "schedule", top, "--every", "1d")
     eventually(lambda: snapshots("witness"), "a scheduled snapshot")
-    equal(snapshots(f"{target}/z", "@"), [])
+    equal(snapshots(target, "@") + snapshots(f"{target}/z", "@"), [])
     c.cairn("quota", "rm", f"{target}/z")
     mirror("run", "--once", source, target)
     eventually(lambda: snapshots(target, "@"), "the snapshot that has waited")
-    sh(f"cmp {source}/z/big {target}/.snap/{snapshots(target, '@')[0]}/z/big")
+    # The round first undoes the stopped one, and the snapshot can come between the two. Both states are whole.
+    taken = f"{target}/.snap/{snapshots(target, '@')[0]}"
+    sh(f"diff -r {source} {taken} || diff -r scheduled-before {taken}")
 
 
 def a_schedule_waits_for_the_whole_rollback() -> None:
