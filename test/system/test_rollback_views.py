@@ -278,7 +278,7 @@ def disturb(command: list[str], present: Tree, wanted: Tree) -> None:
              if d.view and path in wanted and wanted[path].inode == d.inode and type(wanted[path].view) is type(d.view)}
     with probing(views, random.random() < 0.3), subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as run:
         if "is kept as" in run.stderr.readline() and random.random() < 0.6:
-            time.sleep(random.expovariate(1 / 0.02))
+            time.sleep(random.expovariate(1 / 0.02))  # waits for nothing: it picks the moment of the kill
             run.kill()
         told = run.stderr.read()
     note(f"exit{run.returncode} {told}")

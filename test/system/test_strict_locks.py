@@ -145,7 +145,7 @@ with Cluster("strict-locks", osds=1, replicas=1, osd_size="512MiB",
     log = Path(c.root, "host.log")
     host.mkdir()
     fails(f"{CAIRN} mount {mds} {host} -o strictlocks,relock", "remove one of them")
-    for given in ("strictlocks", "strictlocks,batch"):
+    for given in ("strictlocks", "strictlocks,batch", "strictlocks,parallel"):
         say(f"every change is refused with {given}")
         every_change_is_refused(given)
     for part in (a_crash_counts, drafts_are_refused, other_losses_stop_nothing):
