@@ -20,10 +20,11 @@ constexpr Duration kOldestQueued = 1s;
 constexpr size_t kMaxTargetBytes = 128 * kKiB;  // of all symlinks in one batch
 }  // namespace
 
-ChangeQueue::ChangeQueue(Env& env, Event& stop, Session& session, Hooks hooks)
+ChangeQueue::ChangeQueue(Env& env, Event& stop, Session& session, Losses& losses, Hooks hooks)
     : env_(env),
       stop_(stop),
       session_(session),
+      losses_(losses),
       hooks_(std::move(hooks)),
       due_(env.reactor),
       shrunk_(env.reactor) {}
@@ -88,16 +89,16 @@ void ChangeQueue::overlay(ServerAttr& attr) const {
 // ---- Waiting ----
 
 Task<Result<void>> ChangeQueue::flushThrough(uint64_t number) {
-  if (number <= ended_) co_return intact();
+  if (number <= ended_) co_return losses_.changesIntact();
   awaited_ = std::max(awaited_, number);
   due_.set();
   while (ended_ < number && !stop_.isSet()) co_await shrunk_.wait();
   if (ended_ < number) co_return fail(Errc::kCanceled, "the mount has ended");
-  co_return intact();
+  co_return losses_.changesIntact();
 }
 
-Task<Result<void>> ChangeQueue::admit(const Session::Fill& request) {
-  if (queue_.empty() && lost_ == 0) co_return Result<void>{};
+Task<void> ChangeQueue::admit(const Session::Fill& request) {
+  if (queue_.empty()) co_return;
   constexpr unsigned kUsualWords = 128;
   capnp::MallocMessageBuilder scratch(kUsualWords);
   const auto built = scratch.initRoot<schema::MdsRequest>();
@@ -107,22 +108,12 @@ Task<Result<void>> ChangeQueue::admit(const Session::Fill& request) {
     number = 0;
     for (InodeId ino : *inodes) number = std::max(number, lastOf(ino));
   }
-  const auto flushed = co_await flushThrough(number);
-  co_return isNewChange(built) ? flushed : Result<void>{};
-}
-
-Result<void> ChangeQueue::intact() const {
-  if (lost_ == 0) return {};
-  return fail(Errc::kIo,
-              "up to " + std::to_string(lost_) + " batched changes were lost with the session");
+  (void)co_await flushThrough(number);  // after a loss, the session refuses the request
 }
 
 void ChangeQueue::sessionLost() {
   if (queue_.empty()) return;
-  env_.log.error(
-      "batched changes are lost; the mount refuses further changes until you run: cairn reload",
-      {{"changes", queue_.size()}});
-  lost_ += queue_.size();
+  losses_.addChanges(queue_.size());
   ended_ = last();
   queue_.clear();
   inodes_.clear();

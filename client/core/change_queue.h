@@ -8,6 +8,7 @@
 #include <deque>
 #include <unordered_map>
 
+#include "client/core/losses.h"
 #include "client/core/mds_ops.h"
 
 namespace cairn::client {
@@ -31,7 +32,7 @@ class ChangeQueue {
     // The MDS has ended all delegations (BatchReply.revoked).
     std::function<void()> revoked;
   };
-  ChangeQueue(Env& env, Event& stop, Session& session, Hooks hooks);
+  ChangeQueue(Env& env, Event& stop, Session& session, Losses& losses, Hooks hooks);
 
   // False while the queue is full, or its first change has waited too long. These limits bound the
   // changes that a crash can lose.
@@ -48,17 +49,12 @@ class ChangeQueue {
   void overlay(ServerAttr& attr) const;
 
   // flush() waits until all changes that were queued before the call are durable. flush(ino) waits
-  // only up to the last of those changes that affects `ino`. Errors: see intact(); kCanceled.
+  // only up to the last of those changes that affects `ino`.
+  // Errors: Losses::changesIntact(); kCanceled.
   Task<Result<void>> flush() { return flushThrough(last()); }
   Task<Result<void>> flush(InodeId ino) { return flushThrough(lastOf(ino)); }
-  // Waits for the queued changes that this request must not overtake. Returns the errors of
-  // flush() only if isNewChange(request).
-  Task<Result<void>> admit(const Session::Fill& request);
-
-  // Fails with kIo once changes have been lost. The mount then refuses further changes: after a
-  // lost link(a, b), for example, unlink(a) would destroy the file.
-  [[nodiscard]] Result<void> intact() const;
-  [[nodiscard]] size_t lost() const { return lost_; }
+  // Waits for the queued changes that this request must not overtake.
+  Task<void> admit(const Session::Fill& request);
   void sessionLost();
 
   // Sends batches. To end it, set `stop` and call wake().
@@ -87,12 +83,12 @@ class ChangeQueue {
   Env& env_;
   Event& stop_;
   Session& session_;
+  Losses& losses_;
   const Hooks hooks_;
   std::deque<Queued> queue_;
   std::unordered_map<InodeId, Affected> inodes_;
   uint64_t ended_ = 0;    // the changes up to this one are durable or lost
   uint64_t awaited_ = 0;  // the last change that a caller has waited for
-  size_t lost_ = 0;       // see intact()
   Event due_;             // makes run() look at the queue again
   Pulse shrunk_;
 };

@@ -28,7 +28,7 @@ std::optional<ServerAttr> Delegations::changeable(InodeId ino) {
   NameCache& names = core_.mds.names();
   if (!contains(ino) || !names.knowsAllChanged() || !core_.leases.tryUse(ino, LeaseMode::kWrite))
     return std::nullopt;
-  if (!core_.lostLocks.allowChange()) return std::nullopt;
+  if (!core_.losses.allowChange()) return std::nullopt;
   const ServerAttr* attr = names.attr(ino);
   if (attr == nullptr || attr->protection.any() || attr->view) return std::nullopt;
   return *attr;

@@ -141,14 +141,9 @@ bool File::currentUnder(LeaseMode mode) const {
   return current() && !!core_.leases.tryUse(ino_, mode);
 }
 
-Result<void> File::allowChange() const {
-  TRY(core_.mds.queue().intact());
-  return core_.lostLocks.allowChange();
-}
-
 LeaseTable::Use File::tryEnter(LeaseMode mode, Urgency urgency) {
   if (core_.leases.since(ino_) != learnedUnder_) return {};
-  if (mode != LeaseMode::kRead && !allowChange()) return {};
+  if (mode != LeaseMode::kRead && !core_.losses.allowChange()) return {};
   return core_.leases.tryUse(ino_, mode, urgency);
 }
 
@@ -156,7 +151,7 @@ Task<Result<LeaseTable::Use>> File::enter(LeaseMode mode, Urgency urgency, PageR
   if (auto use = tryEnter(mode, urgency)) co_return use;
   PageRequest::Waiting waiting(request);
   while (!core_.stop.isSet()) {
-    if (mode != LeaseMode::kRead) CO_TRY(allowChange());
+    if (mode != LeaseMode::kRead) CO_TRY(core_.losses.allowChange());
     if (auto use = tryEnter(mode, urgency)) co_return use;
     if (core_.leases.givingUp(ino_)) {
       co_await core_.leases.settled(ino_, urgency, mode);

@@ -51,7 +51,7 @@
 #include "client/core/inode_state.h"
 #include "client/core/kernel_state.h"
 #include "client/core/lease_table.h"
-#include "client/core/lost_locks.h"
+#include "client/core/losses.h"
 #include "client/core/read_pattern.h"
 #include "client/core/wide_reads.h"
 #include "client/disk_cache/summary.h"
@@ -83,7 +83,7 @@ struct Core {
   DiskCache& diskCache;
   DirtyBudget& budget;
   Throttle& throttle;
-  LostLocks& lostLocks;
+  Losses& losses;
   TaskScope& scope;
   KernelFiles& kernel;                           // only the hooks are used
   std::function<void(File&)> onPending;          // called when a file has new changes
@@ -138,7 +138,7 @@ class Handle {
 
  private:
   CrashNote openNote_, brokenNote_;
-  LostLocks::Entry lostLock_;
+  Losses::LockEntry lostLock_;
 };
 
 class File : public std::enable_shared_from_this<File> {
@@ -314,7 +314,7 @@ class File : public std::enable_shared_from_this<File> {
   // Removes the crash note of unstored writes, unless it is still needed.
   void dropUnstoredNote();
   [[nodiscard]] CrashNotes* crashNotes() const { return core_.options.crashNotes; }
-  [[nodiscard]] LostLocks& lostLocks() const { return core_.lostLocks; }
+  [[nodiscard]] Losses& losses() const { return core_.losses; }
 
   ErrorSeq& errors() { return errors_; }
   // Call before data changes through the handle. The first call for a handle makes the next commit
@@ -334,8 +334,6 @@ class File : public std::enable_shared_from_this<File> {
   Task<Result<LeaseTable::Use>> enter(LeaseMode mode, Urgency urgency = Urgency::kCanWait,
                                       PageRequest* request = nullptr);
   [[nodiscard]] LeaseTable::Use tryEnter(LeaseMode mode, Urgency urgency);
-  // Fails while the mount refuses all changes.
-  [[nodiscard]] Result<void> allowChange() const;
   // Whether an operation failed because it lost its lease, and must call enter() again.
   [[nodiscard]] static bool leaseWent(const Error& e) {
     return e.code == Errc::kLeaseLost || e.code == Errc::kSessionExpired;

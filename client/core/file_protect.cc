@@ -40,7 +40,7 @@ Protection File::protection() const {
 // For a read-only directory, the MDS refuses the open.
 Result<void> File::allowsOpen(int flags) const {
   if ((flags & (O_ACCMODE | O_TRUNC)) == O_RDONLY) return {};
-  TRY(core_.lostLocks.allowChange());  // a store into a cached page could not be refused
+  TRY(core_.losses.allowChange());  // a store into a cached page could not be refused
   const bool appends = (flags & (O_APPEND | O_TRUNC)) == O_APPEND;
   const Protection own = state_.server().protection;
   return appends ? own.allowsAdding() : own.allowsChanging();

@@ -135,7 +135,7 @@ void FileTable::closed(const std::shared_ptr<File>& file, int flags) {
 Task<Result<Filesystem::Opened>> FileTable::open(InodeId ino, int flags, bool clearSuid,
                                                  Caller caller) {
   // Spares the lock's next holder a recall. allowsOpen() checks again.
-  if (writable(flags)) CO_TRY(core_.lostLocks.allowChange());
+  if (writable(flags)) CO_TRY(core_.losses.allowChange());
   auto file = get(ino);
   if (!file->loaded()) file->kernel().dropAtOpen();  // see openAhead()
   opening(file, flags);

@@ -89,6 +89,15 @@ struct LostLock {
   uint64_t pid = 0;  // of the process that opened the file; 0: unknown
 };
 
+// The reasons for which a mount refuses all changes (losses.h).
+struct Loss {
+  uint64_t changes = 0;  // an upper bound on the lost batched changes
+  LostLock lock = {};    // the oldest; inode 0: none
+
+  // Errors: kIo, with the reason.
+  [[nodiscard]] Result<void> allowChange() const;
+};
+
 // Lets the caller interrupt a lock request. An interrupted unlock is still carried out, before any
 // later request of the same lock owner. One reactor thread.
 class LockWait {
@@ -191,7 +200,7 @@ struct Options {
   // bytes, either write can win (cairn-parallel(7)).
   bool parallelWrites = false;
   bool relocks = false;      // see relocker.h
-  bool strictLocks = false;  // see lost_locks.h. Requires: `relocks` is false.
+  bool strictLocks = false;  // see losses.h. Requires: `relocks` is false.
   Duration connectTimeout = 10s;
   // If true, mount() succeeds even if no MDS answers within connectTimeout. Operations then wait
   // for the MDS.
@@ -340,12 +349,8 @@ class Filesystem {
   virtual Trash& trash() = 0;
   // Fails if there is no session, or the MDS has not answered for a lease period. Sends no request.
   [[nodiscard]] virtual Result<void> health() const = 0;
-  // The number of batched changes that may have been lost with a session. Unless it is 0, the mount
-  // refuses all further changes. Sends no request.
-  [[nodiscard]] virtual uint64_t lostChanges() const = 0;
-  // With Options::strictLocks: one of the files because of which the mount refuses changes. Sends
-  // no request.
-  [[nodiscard]] virtual std::optional<LostLock> lostLock() const = 0;
+  // Sends no request.
+  [[nodiscard]] virtual Loss loss() const = 0;
   // The time of day on the MDS, as estimated from its reply to the latest keepalive. Sends no
   // request. The estimate may step back. If the MDS has not sent its time, returns this machine's
   // time.

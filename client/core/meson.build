@@ -33,7 +33,7 @@ client_sources += files(
   'letter_case.cc',
   'local_changes.cc',
   'location.cc',
-  'lost_locks.cc',
+  'losses.cc',
   'map_cache.cc',
   'mds_codec.cc',
   'mds_ops.cc',

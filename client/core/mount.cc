@@ -82,7 +82,7 @@ Mount::Mount(Env& env, Options options, MountInfo info)
                            (kernel_.hasInode && kernel_.hasInode(ino));
                   },
               .admit = [this](const Session::Fill& request) { return queue_.admit(request); },
-              .allowChange = [this] { return lostLocks_.allowChange(); },
+              .allowChange = [this] { return losses_.allowChange(); },
           }),
       maps_(env, session_, stop_, scope_,
             [this](const ClusterMap& map) {
@@ -108,7 +108,7 @@ Mount::Mount(Env& env, Options options, MountInfo info)
               .worthKeeping = [this](InodeId ino) { return worthKeeping(ino); },
               .crowded = [this] { return crowded(); },
           }),
-      queue_(env_, stop_, session_,
+      queue_(env_, stop_, session_, losses_,
              ChangeQueue::Hooks{
                  .stored = [this](ServerEntry entry) { batchStored(std::move(entry)); },
                  .revoked = [this] { delegations_.dropAll(); },
@@ -129,7 +129,7 @@ Mount::Mount(Env& env, Options options, MountInfo info)
             .diskCache = diskCache_,
             .budget = budget_,
             .throttle = throttle_,
-            .lostLocks = lostLocks_,
+            .losses = losses_,
             .scope = scope_,
             .kernel = kernel_.files(),
             .onPending = {},
@@ -268,10 +268,10 @@ Task<Result<void>> Mount::unmount() {
   throttle_.lift();
   gate_.close();
   co_await gate_.drained();
-  (void)co_await queue_.flush();  // a loss shows in intact() or in lost_
+  (void)co_await queue_.flush();  // a loss shows in losses_ or in lost_
   auto flushed = co_await files_.flushAll();
   if (core_.backgroundCounts != 0) (void)co_await core_.allCounted.waitFor(kCountPatience);
-  if (flushed) flushed = queue_.intact();
+  if (flushed) flushed = losses_.changesIntact();
   if (flushed) flushed = lost_;  // if abandon() came meanwhile
   co_await access_.finish();
   co_await session_.end();

@@ -27,11 +27,7 @@ class Mount final : public Filesystem, private Succession {
   Task<Result<void>> unmount() override;
   Task<void> abandon() override;
   [[nodiscard]] Result<void> health() const override;
-  [[nodiscard]] uint64_t lostChanges() const override { return queue_.lost(); }
-  [[nodiscard]] std::optional<LostLock> lostLock() const override {
-    const auto oldest = lostLocks_.oldest();
-    return oldest ? std::optional(*oldest) : std::nullopt;
-  }
+  [[nodiscard]] Loss loss() const override { return losses_.current(); }
   [[nodiscard]] WallNs mdsTimeNs() const override;
   [[nodiscard]] uint64_t timeline() const override { return session_.timeline(); }
   [[nodiscard]] InodeId root() const override { return session_.root(); }
@@ -172,7 +168,7 @@ class Mount final : public Filesystem, private Succession {
   Event stop_;
   TaskScope scope_;
   OpGate gate_;
-  LostLocks lostLocks_{env_, options_.strictLocks};
+  Losses losses_{env_, options_.strictLocks};
   Trash trash_{session_, gate_};
   OsdLinks links_;
   Session session_;

@@ -28,7 +28,7 @@ void Handle::setBroken(bool lost) {
   if (!lost)
     forgetLostLocks();
   else if (!lostLock_ && !released && !lockedByView && file->ino() != kNoFile)
-    lostLock_ = file->lostLocks().add({file->ino(), opener.pid});
+    lostLock_ = file->losses().addLock({file->ino(), opener.pid});
 }
 
 CrashNote Handle::noteLock() const {

@@ -74,7 +74,7 @@ NeededInodes inodesNeededBy(schema::MdsRequest::Reader r) {
 }
 
 bool isNewChange(schema::MdsRequest::Reader r) {
-  return r.isMutate() ? !neededByMutation(r.getMutate()) : r.isOpen() && r.getOpen().getWrite();
+  return r.isMutate() && !neededByMutation(r.getMutate());
 }
 
 }  // namespace cairn::client

@@ -12,8 +12,8 @@ namespace cairn::client {
 // The inodes whose queued changes must reach the MDS first. Nullopt stands for all inodes.
 std::optional<std::vector<InodeId>> inodesNeededBy(schema::MdsRequest::Reader request);
 
-// True if the request opens a file for writing, or is a mutation. Exception: false for a mutation
-// that only completes an earlier write, read or held change (held_changes.h).
+// True for a mutation, unless it only completes an earlier write, read or held change
+// (held_changes.h).
 bool isNewChange(schema::MdsRequest::Reader request);
 
 }  // namespace cairn::client

@@ -183,7 +183,7 @@ Task<void> Session::awaitTurn(const Fill& fill) {
 }
 
 Result<void> Session::allow(const Fill& fill) const {
-  const auto allowed = options_.strictLocks ? hooks_.allowChange() : Result<void>{};
+  const auto allowed = hooks_.allowChange ? hooks_.allowChange() : Result<void>{};
   if (allowed) return {};
   OutMessage message;
   const auto request = message.body<schema::MdsRequest>();
@@ -215,7 +215,7 @@ Task<Result<InMessage>> Session::query(Fill fill) {
 }
 
 Task<Result<InMessage>> Session::query(Fill fill, std::function<bool()> givenUp, Event* early) {
-  if (options_.batches) CO_TRY(co_await hooks_.admit(fill));
+  if (options_.batches) co_await hooks_.admit(fill);
   if (limited()) co_await awaitTurn(fill);
   Retry retry(env_, stop_, options_.requestTimeout, "mds");
   int garbled = 0;
@@ -240,7 +240,7 @@ Task<Result<InMessage>> Session::query(Fill fill, std::function<bool()> givenUp,
 }
 
 Task<Result<InMessage>> Session::mutate(Fill fill, Repeat repeat, std::optional<SessionId> only) {
-  if (options_.batches) CO_TRY(co_await hooks_.admit(fill));
+  if (options_.batches) co_await hooks_.admit(fill);
   co_return co_await numbered(std::move(fill), 1, repeat, only);
 }
 

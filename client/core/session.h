@@ -86,9 +86,9 @@ class Session {
     // True if the mount may send another request for the inode without looking it up first. The
     // inode's pass (passes.h) must then be kept.
     std::function<bool(InodeId)> inUse;
-    // With Options::batches, query() and mutate() call this first, and fail if it fails.
-    std::function<Task<Result<void>>(const Fill&)> admit;
-    // With Options::strictLocks, a program's mutation is sent only while this succeeds.
+    // With Options::batches, query() and mutate() wait for this first.
+    std::function<Task<void>(const Fill&)> admit;
+    // A program's mutation is sent only while this succeeds. May be empty.
     std::function<Result<void>()> allowChange;
   };
 

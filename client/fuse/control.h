@@ -53,10 +53,8 @@ constexpr unsigned kThrottleStats = _IOR(0xCA, 6, ThrottleStats);
 // Likewise, Throttle::moreStats().
 constexpr unsigned kMoreThrottleStats = _IOR(0xCA, 10, MoreThrottleStats);
 
-// An ioctl(2) on any file or directory: Filesystem::lostChanges(). Errors: ENOTTY as above.
-constexpr unsigned kLostChanges = _IOR(0xCA, 14, uint64_t);
-// Likewise, Filesystem::lostLock(). If there is none, the inode is 0.
-constexpr unsigned kLostLock = _IOR(0xCA, 15, LostLock);
+// An ioctl(2) on any file or directory: Filesystem::loss(). Errors: ENOTTY as above.
+constexpr unsigned kLoss = _IOR(0xCA, 14, Loss);
 
 // An ioctl(2) on any file or directory: Throttle::set(). A limit that is kKeepLimit stays as it is.
 // Errors: EPERM unless the caller is root or the user of the mount's process; EINVAL if a limit is

@@ -117,14 +117,8 @@ Task<Result<void>> tellThrottleStats(fuse_req_t request, Stats (Throttle::*get)(
   co_return Result<void>{};
 }
 
-Task<Result<void>> tellLostChanges(fuse_req_t request) {
-  const uint64_t lost = FuseEdge::of(request).fs.lostChanges();
-  fuse_reply_ioctl(request, 0, &lost, sizeof lost);
-  co_return Result<void>{};
-}
-
-Task<Result<void>> tellLostLock(fuse_req_t request) {
-  const LostLock lost = FuseEdge::of(request).fs.lostLock().value_or(LostLock{});
+Task<Result<void>> tellLoss(fuse_req_t request) {
+  const Loss lost = FuseEdge::of(request).fs.loss();
   fuse_reply_ioctl(request, 0, &lost, sizeof lost);
   co_return Result<void>{};
 }
@@ -205,8 +199,7 @@ void ioctl(fuse_req_t r, fuse_ino_t ino, unsigned command, void*, fuse_file_info
   if (command == kThrottleStats) return e.run(r, "limit", tellThrottleStats(r, &Throttle::stats));
   if (command == kMoreThrottleStats)
     return e.run(r, "limit", tellThrottleStats(r, &Throttle::moreStats));
-  if (command == kLostChanges) return e.run(r, "why", tellLostChanges(r));
-  if (command == kLostLock) return e.run(r, "why", tellLostLock(r));
+  if (command == kLoss) return e.run(r, "why", tellLoss(r));
   if (command == kSetLimits) return e.run(r, "limit", setLimits(r, argumentOf<RateLimits>(bytes)));
   if (command == kAwaitDiskCache) return e.run(r, "cache_wait", awaitDiskCache(r));
   if (command == kReload) return e.run(r, "reload", reload(r, e.taking()));

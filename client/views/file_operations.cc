@@ -1,15 +1,9 @@
 // Operations on open files. Those of ordinary files are handed on.
-#include "client/core/lost_locks.h"
 #include "client/views/draft.h"
 #include "client/views/mounted_views.h"
 #include "client/views/state_directory.h"
 
 namespace cairn::client::views {
-
-Result<void> MountedViews::allowDraft() const {
-  if (below_->lostLock()) return fail(LostLocks::refusal());
-  return {};
-}
 
 // ---- Opening ----
 

@@ -66,8 +66,7 @@ class MountedViews final : public Filesystem, private KernelCache, private Succe
   Throttle& throttle() override { return below_->throttle(); }
   Trash& trash() override { return below_->trash(); }
   [[nodiscard]] Result<void> health() const override { return below_->health(); }
-  [[nodiscard]] uint64_t lostChanges() const override { return below_->lostChanges(); }
-  [[nodiscard]] std::optional<LostLock> lostLock() const override { return below_->lostLock(); }
+  [[nodiscard]] Loss loss() const override { return below_->loss(); }
   [[nodiscard]] WallNs mdsTimeNs() const override { return below_->mdsTimeNs(); }
   [[nodiscard]] uint64_t timeline() const override { return below_->timeline(); }
   [[nodiscard]] InodeId root() const override { return below_->root(); }
@@ -305,7 +304,7 @@ class MountedViews final : public Filesystem, private KernelCache, private Succe
   void pinVersion(InodeId ino, OpenedItem& opened, bool writes);
   Task<Result<Opened>> createManaged(Place place, uint32_t mode, Maker maker, int flags);
   // A draft stays in memory, so the filesystem below cannot refuse its changes.
-  [[nodiscard]] Result<void> allowDraft() const;
+  [[nodiscard]] Result<void> allowDraft() const { return loss().allowChange(); }
   Task<Result<void>> save(OpenPtr open, bool sync);
   Task<Result<void>> flushDrafts(Place place);
 

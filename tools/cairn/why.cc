@@ -280,27 +280,18 @@ nlohmann::json groupJson(const ClusterMap& map, const NeededGroup& g) {
           {"waits_on", g.waits.empty() ? nlohmann::json() : nlohmann::json(g.waits)}};
 }
 
-// The reasons for which a mount refuses all changes.
-struct Losses {
-  uint64_t changes = 0;
-  client::LostLock lock;
-
-  [[nodiscard]] bool any() const { return changes != 0 || lock.ino; }
-};
-
 // Empty if the mount does not answer. A mount of an older release cannot tell, and gives none.
-std::optional<Losses> lossesOf(const std::string& point) {
-  Losses lost;
+std::optional<client::Loss> lossOf(const std::string& point) {
+  client::Loss lost;
   const auto ask = [&] {
-    int error = controlMount(point.c_str(), client::kLostChanges, &lost.changes);
-    if (error == 0) error = controlMount(point.c_str(), client::kLostLock, &lost.lock);
+    const int error = controlMount(point.c_str(), client::kLoss, &lost);
     return error == 0 || error == ENOTTY;
   };
   if (!askMountWithin(kAnswerWithin, ask, &lost, sizeof lost)) return std::nullopt;
   return lost;
 }
 
-std::string refusalText(const std::string& point, const Losses& lost) {
+std::string refusalText(const std::string& point, const client::Loss& lost) {
   const std::string refuses = "the mount " + quotedName(point) + " refuses all changes, because ";
   if (lost.changes == 0)
     return refuses + "a lock on inode " + std::to_string(lost.lock.ino.value) +
@@ -319,8 +310,8 @@ bool report(const WhyOptions& o, const std::string& point, const WalkedFile& fil
             const std::vector<NeededGroup>& groups) {
   bool waits = !blockers.empty() ||
                std::ranges::any_of(groups, [](const auto& g) { return !g.waits.empty(); });
-  const auto lost = waits ? std::nullopt : lossesOf(point);
-  const bool refuses = lost && lost->any();
+  const auto lost = waits ? std::nullopt : lossOf(point);
+  const bool refuses = lost && !lost->allowChange();
   std::vector<LimitWait> limits;
   if (lost && S_ISREG(file.mode)) limits = limitWaitsOf(point, kAnswerWithin);
   waits = waits || refuses || !limits.empty();
