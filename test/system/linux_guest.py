@@ -1,4 +1,5 @@
 """A Linux guest in QEMU, with BusyBox and chosen programs of this machine. It uses KVM if it can.
+On some virtual machines /dev/kvm opens, but its guests hang; set CAIRN_ACCEL=tcg there.
 
 Its kernel is an unpacked Debian package:
     apt-get download linux-image-VERSION-cloud-amd64 && dpkg-deb -x linux-image-*.deb KERNEL-DIR
@@ -41,7 +42,8 @@ def boot_options(kernel_dir: str, scratch: str, programs: list[str]) -> list[str
     sh("chmod +x init && find . | busybox cpio -o -H newc >../initramfs.cpio", cwd=root)
     kernels = glob.glob(f"{kernel_dir}/boot/vmlinuz-*")
     check(kernels, f"{kernel_dir} has boot/vmlinuz-*")
-    return ["-machine", "accel=kvm:tcg", "-kernel", kernels[0], "-initrd", f"{root}.cpio", "-serial", "chardev:lines",
+    return ["-machine", f"accel={os.environ.get('CAIRN_ACCEL', 'kvm:tcg')}",
+            "-kernel", kernels[0], "-initrd", f"{root}.cpio", "-serial", "chardev:lines",
             "-append", "console=ttyS0 quiet mitigations=off"]
 
 
