@@ -39,3 +39,5 @@ install_data('helm/cairn/cairn-alerts.yml', install_dir: get_option('datadir') /
 
 install_data('completion/cairn.bash', rename: 'cairn',
   install_dir: get_option('datadir') / 'bash-completion/completions')
+install_data('completion/cairn.fish', install_dir: get_option('datadir') / 'fish/vendor_completions.d')
+install_data('completion/cairn.zsh', rename: '_cairn', install_dir: get_option('datadir') / 'zsh/site-functions')

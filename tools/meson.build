@@ -97,6 +97,8 @@ work_sources += files('cairn/dedupe_run.cc')
 cairn_sources += files('cairn/find.cc')
 work_sources += files('cairn/find/chunk_filter.cc', 'cairn/find/matches.cc', 'cairn/find/search.cc')
 
+cairn_sources += files('cairn/completion/answer.cc', 'cairn/completion/line.cc', 'cairn/completion/values.cc')
+
 cairn_sources += files('cairn/report.cc')
 work_sources += files('cairn/report/archive.cc', 'cairn/report/parts.cc', 'cairn/report/secrets.cc', 'cairn/report/sources.cc',
   'cairn/report/tar.cc')

@@ -1,30 +1,21 @@
-# Completion of cairn(1) for bash. Commands and options are those that `cairn ... --help` shows.
+# Completion of cairn(1) for bash. tools/cairn/completion/README.md describes the answer.
 
 _cairn() {
-  local word=${COMP_WORDS[COMP_CWORD]} previous=${COMP_WORDS[COMP_CWORD - 1]}
-  local program=${COMP_WORDS[0]} help i
-  local -a path=()
-  help=$("$program" --help 2>/dev/null) || return
-  for ((i = 1; i < COMP_CWORD; ++i)); do
-    [[ $help == *Subcommands:* ]] || break
-    # Options stand between commands.
-    grep -qE -- "^  ${COMP_WORDS[i]//[^a-z-]/.}( |$)" <<<"${help#*Subcommands:}" || continue
-    path+=("${COMP_WORDS[i]}")
-    help=$("$program" "${path[@]}" --help 2>/dev/null) || return
-  done
-
+  local program=${1/#\~\//$HOME/} answer line kind typed rest
+  mapfile -t answer < <("$program" __complete "${COMP_LINE:0:COMP_POINT}" 2>/dev/null)
+  kind=${answer[0]%%$'\t'*} typed=${answer[0]##*$'\t'}
   COMPREPLY=()
-  case $previous in
-    --data | --mount) mapfile -t COMPREPLY < <(compgen -d -- "$word"); compopt -o filenames 2>/dev/null; return ;;
-    --config | --log) mapfile -t COMPREPLY < <(compgen -f -- "$word"); compopt -o filenames 2>/dev/null; return ;;
+  case $kind in
+    files) compopt -o default ;;
+    dirs) compopt -o dirnames ;;
   esac
-  if [[ $word == -* ]]; then
-    mapfile -t COMPREPLY < <(compgen -W "$(grep -oE -- '^  (-[a-zA-Z],)?--[a-z-]+' <<<"$help" | tr ',' ' ')" -- "$word")
-  elif [[ $help == *Subcommands:* ]]; then
-    mapfile -t COMPREPLY < <(compgen -W "$(sed -nE 's/^  ([a-z-]+)( .*|$)/\1/p' <<<"${help#*Subcommands:}")" -- "$word")
-  else
-    mapfile -t COMPREPLY < <(compgen -f -- "$word")
-    compopt -o filenames 2>/dev/null
-  fi
+  for line in "${answer[@]:1}"; do
+    # Bash has its own idea of where the word begins, so keep its word ($2), and add the rest.
+    line=${line%%$'\t'*}
+    rest=${line#"$typed"}
+    [[ -z $rest ]] || printf -v rest %q "$rest"
+    COMPREPLY+=("$2$rest")
+  done
+  [[ ${#COMPREPLY[@]} != 1 || ${COMPREPLY[0]} != *= ]] || compopt -o nospace
 }
 complete -F _cairn cairn

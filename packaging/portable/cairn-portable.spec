@@ -39,4 +39,6 @@ cp -al "%{cairn_root}"/. "%{buildroot}"
 /usr/share/bash-completion/completions/*
 /usr/share/cairn
 /usr/share/doc/*
+/usr/share/fish/vendor_completions.d/*
 /usr/share/man/*/*
+/usr/share/zsh/*/*

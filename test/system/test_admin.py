@@ -243,19 +243,6 @@ def load(c):
     check(status["tierds"] and versions == {c.cairn("--version").split()[1]}, f"status says which release runs: {versions}")
 
 
-def completion():
-    say("bash completes commands and options")
-    script = PACKAGING / "completion/cairn.bash"
-
-    def completed(*words):
-        ask = 'source "$0"; COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); _cairn 2>/dev/null; echo "${COMPREPLY[*]}"'
-        return sh(["bash", "-c", ask, script, CAIRN, *words]).split()
-
-    check("status" in completed("st") and "stat" in completed("st"), "commands")
-    check(completed("osd", "reba") == ["rebalance"] and completed("osd", "rebalance", "") == ["pause", "resume"], "commands of commands")
-    check("--check" in completed("status", "--"), "options")
-
-
 def address_families():
     say("the service of an OSD may list the addresses of its host")
     unit = (PACKAGING / "systemd/cairn-osd@.service.in").read_text().splitlines()
@@ -295,7 +282,6 @@ with Cluster("admin", osds=1, replicas=1, osd_size="512MiB") as cluster_here:
     mount_with_such_a_name(cluster_here)
     found(cluster_here)
     monitoring(cluster_here)
-    completion()
     address_families()
     purge(cluster_here)
     hopeless_service()

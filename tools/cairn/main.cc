@@ -14,6 +14,7 @@
 #include "tools/cairn/audit.h"
 #include "tools/cairn/bulk.h"
 #include "tools/cairn/command.h"
+#include "tools/cairn/completion/answer.h"
 #include "tools/cairn/find.h"
 #include "tools/cairn/history.h"
 #include "tools/cairn/limit.h"
@@ -137,6 +138,12 @@ int main(int argc, char** argv) {
   app.set_version_flag("--version", std::string("cairn ") + std::string(cairn::versionText()));
   app.require_subcommand(1);
   int exitCode = 0;
+  if (argc == 3 && std::string_view(argv[1]) == "__complete") {
+    const auto words = completion::wordsOf(argv[2]);
+    addCommands(app, words.size() > 2 ? words[1] : "", exitCode);
+    std::fputs(completion::answer(app, words).c_str(), stdout);
+    return 0;
+  }
   addCommands(app, argc > 1 ? argv[1] : "", exitCode);
   // A closed pipe or terminal is no failure: its reader wants no more output.
   const bool printsToFile = ::lseek(STDOUT_FILENO, 0, SEEK_CUR) >= 0;
