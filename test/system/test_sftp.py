@@ -76,8 +76,8 @@ def requests_keep_their_order() -> None:
             file.write(text)
         file.seek(0)
         check(file.read() == b"012xx567", "a read sees the writes before it")
-    refused("already exists", owner.open, "order", "wx")
-    refused("already exists", owner.rename, "order", "d/a")
+    for action, *arguments in ((owner.open, "order", "wx"), (owner.rename, "d/a", "order"), (owner.mkdir, "order")):
+        refused("OSError('syserr: File exists: /order", action, *arguments)  # Breezy needs this beginning
     refused("not empty", owner.rmdir, "d")
     refused("FileNotFound", owner.open, "absent/f", "w")
     sh("mkdir many; cd many; seq 260 | xargs touch", cwd=share)

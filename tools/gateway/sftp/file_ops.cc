@@ -26,7 +26,7 @@ Task<Outcome<void>> openOnce(Call& call, Handle& handle) {
   if (!asked(kCreate)) CO_TRY(target.exists());
   if (target.isDirectory()) co_return refuse(409, shown(target.path) + " is a directory");
   if (target.attr && asked(kCreate) && asked(kExclusive))
-    co_return refuse(409, shown(target.path) + " already exists");
+    co_return refuse(409, shown(target.path), kNameExists);
   if (handle.writable || !target.attr) {
     CO_TRY(call.session.mayChange());
     CO_TRY(co_await tree.mayWrite(target));

@@ -55,7 +55,7 @@ Answer renameEntry(Call& call, bool overwrite) {
   const Resource &from = call.found[0], &to = call.found[1];
   CO_TRY(from.exists());
   if (to.attr && !overwrite)
-    co_return refuse(409, shown(to.path) + " already exists; remove it first");
+    co_return refuse(409, shown(to.path) + "; remove it first", kNameExists);
   if (from.path == to.path) co_return Reply();
   if (share::overlap(from.path, to.path))
     co_return refuse(409, "one of the two paths lies inside the other");
@@ -101,7 +101,7 @@ Answer readDirectory(Call& call) {
 
 Answer makeDirectory(Call& call) {
   const Resource& target = call.found[0];
-  if (target.attr) co_return refuse(409, shown(target.path) + " already exists");
+  if (target.attr) co_return refuse(409, shown(target.path), kNameExists);
   CO_TRY(co_await call.tree.mayWrite(target));
   CO_TRY(co_await call.tree.fs.mkdir(target.parent->ino, target.name(),
                                      call.attributes.mode.value_or(0777), call.tree.maker()));

@@ -80,8 +80,10 @@ Answer perform(const Operation& operation, PacketReader& in, Call& call) {
   co_return co_await operation.run(call);
 }
 
-// The text of a failure in the cluster can name its machines and their files.
 Fault forClient(const Fault& fault) {
+  if (fault.condition == kNameExists || fault.code == Errc::kExists)
+    return {fault.status, std::string(kNameExists) + ": " + fault.message, kNameExists};
+  // The text of a failure in the cluster can name its machines and their files.
   const bool internal =
       fault.status >= 500 && fault.code != Errc::kOk && fault.code != Errc::kQuota;
   return internal ? Fault(Error(fault.code)) : fault;

@@ -14,6 +14,9 @@ class Channel;
 class Connection;
 
 inline constexpr size_t kMostHandles = 1024;
+// The condition of a Fault whose name is taken. SFTP 3 has no status for that, so the reply's text
+// begins with these words. Breezy recognizes them, and fails on any other explanation.
+inline constexpr char kNameExists[] = "syserr: File exists";
 
 // An open file or directory.
 struct Handle {
