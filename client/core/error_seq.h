@@ -81,6 +81,10 @@ class ErrorSeq {
   std::optional<Error> atPublish() {
     return std::exchange(unsynced_, false) ? std::optional<Error>(error_) : std::nullopt;
   }
+  // The error that atPublish() would return.
+  [[nodiscard]] std::optional<Error> unsynced() const {
+    return unsynced_ ? std::optional<Error>(error_) : std::nullopt;
+  }
   // Call when the file is truncated to 0. Earlier errors then do not stop a rename.
   void emptied() { unsynced_ = false; }
   // Call when a sync of the whole mount has reported the error.

@@ -51,6 +51,7 @@
 #include "client/core/inode_state.h"
 #include "client/core/kernel_state.h"
 #include "client/core/lease_table.h"
+#include "client/core/loss_warnings.h"
 #include "client/core/losses.h"
 #include "client/core/read_pattern.h"
 #include "client/core/wide_reads.h"
@@ -84,6 +85,7 @@ struct Core {
   DirtyBudget& budget;
   Throttle& throttle;
   Losses& losses;
+  LossWarnings& warnings;
   TaskScope& scope;
   KernelFiles& kernel;                           // only the hooks are used
   std::function<void(File&)> onPending;          // called when a file has new changes
@@ -357,6 +359,7 @@ class File : public std::enable_shared_from_this<File> {
   void recordLoss(Error why) {
     ++core_.stats.lostWrites;
     errors_.record(std::move(why));
+    core_.warnings.add(lastWriter_, ino_, core_.env.reactor.now());
   }
 
   // file.cc: flushing and committing
@@ -501,6 +504,7 @@ class File : public std::enable_shared_from_this<File> {
   ErrorSeq errors_;
   CrashNote unstored_;
   KernelState kernel_;
+  uint32_t lastWriter_ = 0;      // the process that opened the handle of the last write
   std::vector<Caller> writers_;  // writers that no commit has reported to the audit trail yet
   RangeLock gate_;
   // A lock on ranges of blocks, which keeps a read from seeing half of a write. A write holds the

@@ -183,6 +183,7 @@ void File::protectAppend(const Handle& handle, uint64_t asked, uint64_t offset, 
 }
 
 void File::noteWriter(Handle& handle) {
+  lastWriter_ = handle.opener.pid;
   if (!std::exchange(handle.wrote, true) && handle.opener != Caller())
     writers_.push_back(handle.opener);
 }
@@ -194,7 +195,10 @@ Result<void> File::earlierError(Handle& handle, bool continues) {
   auto error = errors_.atWrite(seen);
   if (!error) return {};
   handle.partEnd.reset();
-  if (!continues) handle.seen = seen;
+  if (!continues) {
+    handle.seen = seen;
+    core_.warnings.told(handle.opener.pid, ino_);
+  }
   return fail(std::move(*error));
 }
 

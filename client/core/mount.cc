@@ -130,6 +130,7 @@ Mount::Mount(Env& env, Options options, MountInfo info)
             .budget = budget_,
             .throttle = throttle_,
             .losses = losses_,
+            .warnings = warnings_,
             .scope = scope_,
             .kernel = kernel_.files(),
             .onPending = {},

@@ -308,6 +308,20 @@ Task<Result<void>> Mount::storeReplacement(InodeId parent, std::string name, Ino
   co_return co_await storeWhole(std::move(file));
 }
 
+// Fails once if the process has lost data of a file, and has not synced, emptied or removed it.
+Result<void> Mount::warnWriter(uint32_t pid) {
+  for (const InodeId ino : warnings_.take(pid, env_.reactor.now())) {
+    const auto file = files_.find(ino);
+    if (!file || file->attr().nlink == 0) continue;
+    if (auto lost = file->errors().unsynced()) {
+      env_.log.error("a rename fails, because its process has lost written data",
+                     {{"pid", pid}, {"inode", ino.value}});
+      return fail(std::move(*lost));
+    }
+  }
+  return {};
+}
+
 Task<Result<void>> Mount::rename(InodeId parent, std::string name, InodeId newParent,
                                  std::string newName, uint32_t flags, Caller caller,
                                  std::shared_ptr<Handle> lock, const Attr* victim) {
@@ -318,6 +332,7 @@ Task<Result<void>> Mount::rename(InodeId parent, std::string name, InodeId newPa
   // Programs on a kernel mount may also rename a file that is still open, or ignore a failed close.
   if (!options_.closeWaits || kernel_.hasInode)
     CO_TRY(co_await storeReplacement(parent, name, newParent, newName));
+  if (kernel_.hasInode) CO_TRY(warnWriter(caller.pid));
   RenameRequest what{parent, std::move(name),    newParent,        std::move(newName),
                      flags,  !!kernel_.hasInode, std::move(caller)};
   const auto kept = lock || victim != nullptr ? std::nullopt : co_await local_.rename(what);

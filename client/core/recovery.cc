@@ -87,6 +87,8 @@ Handles FileTable::recover(std::span<const CrashFact> facts) {
     handle.setOpener({open.uid, open.gid, open.loginUid, open.pid});
     handle.setBroken(!known || locked.contains(fact.handle));
     handle.filledPages = (open.flags & O_DIRECT) == 0;
+    if (writable(open.flags) && unstored.contains(file->ino()))
+      core_.warnings.add(open.pid, file->ino(), core_.env.reactor.now());
   }
   for (InodeId ino : unstored) get(ino)->recover(true);
   for (const auto& handle : handles)

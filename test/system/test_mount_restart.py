@@ -118,6 +118,22 @@ def losses_are_reported() -> None:
     equal(read(f"{b}/target"), b"old")
 
 
+def ignored_close_stops_a_rename() -> None:
+    """Package managers unpack into a directory, and then rename it."""
+    for remedy in (None, os.unlink, lambda path: write(path, b"again")):
+        os.mkdir(stage := f"{a}/stage{next(serial)}")
+        pid, fd = process(), os.open(f"{stage}/f", os.O_WRONLY | os.O_CREAT)
+        os.write(fd, b"lost")
+        kill(pid)
+        fails("EIO", os.close, fd)
+        if remedy:
+            remedy(f"{stage}/f")
+        else:
+            sh(f"mkdir {a}/other && mv {a}/other {a}/unaffected")
+            fails("EIO", os.rename, stage, f"{stage}.done")
+        os.rename(stage, f"{stage}.done")
+
+
 def locks_are_lost() -> None:
     with Agent(a) as holder, Agent(a) as idle, Agent(b) as other, Agent(a) as waiter, Agent(a) as impatient:
         equal([holder("posix", "f", "w", 0, 10), idle("posix", "f", "w", 20, 1), idle("posix", "f", "u", 20, 1)], ["ok"] * 3)
@@ -258,6 +274,9 @@ with Cluster("mount-restart", replicas=2, osd_size="512MiB") as c:
             say(step.__name__)
             step()
         report_losses()
+    with mounted("restart,flush_age=600s"):
+        say("ignored_close_stops_a_rename")
+        ignored_close_stops_a_rename()
     for step in (settings_stay, endings):
         say(step.__name__)
         step()
