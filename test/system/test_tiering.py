@@ -90,6 +90,25 @@ def daemon_and_snapshot():
     check(len(c.status()["clients"]) == 1, "cairn-tierd counts as a client")
 
 
+def clone_and_rollback():
+    """Cold files come back in the slow pool, and share its blocks."""
+    def chunks(path):
+        return [(chunk["pool"], chunk["pg"]) for chunk in json.loads(c.cairn("stat", "--json", path))["chunks"]]
+    c.admin("tier", "pause")
+    stored = chunks(f"{top}/sub/b")
+    check(pools(f"{top}/sub/b") == {"slow"}, "the file is not cold")
+    os.unlink(f"{top}/sub/b")
+    c.cairn("snapshot", "clone", f"{top}/sub@s", f"{c.mount}/clone")
+    c.cairn("snapshot", "rollback", f"{top}/sub", "s")
+    for path in (f"{c.mount}/clone/b", f"{top}/sub/b"):
+        check(chunks(path) == stored and read_direct(path) == data, f"{path} is in {chunks(path)}, and not in {stored}")
+    shutil.rmtree(f"{c.mount}/clone")
+    for name in set(os.listdir(f"{top}/sub/.snap")) - {"s"}:
+        c.cairn("snapshot", "rm", f"{top}/sub", name)
+    c.cairn("snapshot", "rm", top, "s")
+    c.admin("tier", "resume")
+
+
 def pins_and_heat():
     path = f"{top}/a"
     c.cairn("tier", "recall", path)
@@ -136,7 +155,8 @@ with c:
     c.admin("pool", "create", "fast", "--replicas", "1", "--class", "ssd")
     c.admin("pool", "create", "slow", "--ec", "2+1", "--class", "hdd")
     os.mkdir(top)
-    for part in (wrong_rules, dry_run_and_run, daemon_and_snapshot, pins_and_heat, restore_after_move):
+    for part in (wrong_rules, dry_run_and_run, daemon_and_snapshot, clone_and_rollback, pins_and_heat,
+                 restore_after_move):
         say(part.__name__)
         part()
     print(c.admin("tier", "status"))

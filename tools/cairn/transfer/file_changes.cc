@@ -42,6 +42,16 @@ struct FileState {
     co_return {};
   }
 
+  // The pool with the most chunks. After a move, it differs from `pool`, which is the layout.
+  [[nodiscard]] PoolId mainPool() const {
+    std::map<PoolId, size_t> counts{{pool, 0}};
+    for (const auto& [start, chunk] : chunks) ++counts[chunk.second];
+    PoolId most = pool;
+    for (const auto& [id, count] : counts)
+      if (count > counts.at(most)) most = id;
+    return most;
+  }
+
   [[nodiscard]] uint64_t chunkEnd(uint64_t start) const {
     return std::min(size, start + kChunkSize);
   }
@@ -69,9 +79,13 @@ struct FileComparison {
   const uint64_t skipBytes;
   FileState before = {}, after = {};
 
-  Task<Result<void>> run(const EntryPair& file) {
+  Task<Result<void>> run(const EntryPair& file, std::optional<Step> make) {
     if (file.before) CO_TRY(co_await before.open(site, *file.before));
     CO_TRY(co_await after.open(site, *file.after));
+    if (make) {  // blocks are shared only within one pool
+      make->pool = after.pool = after.mainPool();
+      CO_TRY(co_await sink(std::move(*make)));
+    }
     for (const auto& [start, chunk] : before.chunks)
       if (start < after.size && !after.chunks.contains(start))
         CO_TRY(co_await punch(start, kChunkSize));
@@ -142,10 +156,14 @@ struct FileComparison {
 }  // namespace
 
 Task<Result<void>> emitFileChanges(Site& site, const EntryPair& file, uint64_t node, Reach reach,
-                                   const StepSink& sink, uint64_t skipBytes) {
-  if (file.after->size == 0) co_return {};
+                                   const StepSink& sink, uint64_t skipBytes,
+                                   std::optional<Step> make) {
+  if (file.after->size == 0) {
+    if (make) CO_TRY(co_await sink(std::move(*make)));
+    co_return {};
+  }
   FileComparison comparison{site, node, reach, sink, roundDown(skipBytes, kBlockSize)};
-  auto done = co_await comparison.run(file);
+  auto done = co_await comparison.run(file, std::move(make));
   for (const FileState* state : {&comparison.before, &comparison.after})
     if (state->handle) co_await site.fs.release(state->handle);
   co_return done;

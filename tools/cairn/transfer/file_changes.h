@@ -15,8 +15,10 @@ enum class Reach { kAnyCluster, kSameCluster };
 // which the steps refer to the file.
 // Writes come in ascending order, each after all punches below it.
 // The blocks below `skipBytes` are neither read nor changed.
+// `make`, the kMake step of a new file, is passed first. It gets the pool that stores the data.
 // Requires: both states of `file` are in snapshots.
 Task<Result<void>> emitFileChanges(Site& site, const EntryPair& file, uint64_t node, Reach reach,
-                                   const StepSink& sink, uint64_t skipBytes = 0);
+                                   const StepSink& sink, uint64_t skipBytes = 0,
+                                   std::optional<Step> make = {});
 
 }  // namespace cairn::tools::transfer

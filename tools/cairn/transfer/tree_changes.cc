@@ -263,8 +263,11 @@ class TreeEmitter {
     const DiffEntry& entry = *file.after;
     const uint64_t node = nodeOf(entry.ino);
     const StepSink sink = std::bind_front(&TreeEmitter::emitInTurn, this, std::ref(turn));
+    std::optional<Step> make;
     if (resumedAt_.contains(node)) {
       turn.doneBytes = resumedAt_.at(node);
+    } else if (!file.before && S_ISREG(entry.mode) && reach_ == Reach::kSameCluster) {
+      make = makeStep(entry);
     } else if (!file.before) {
       Step step = makeStep(entry);
       if (S_ISLNK(entry.mode)) {
@@ -275,7 +278,8 @@ class TreeEmitter {
       CO_TRY(co_await sink(std::move(step)));
     }
     if (S_ISREG(entry.mode)) {
-      auto done = co_await emitFileChanges(site_, file, node, reach_, sink, turn.doneBytes);
+      auto done = co_await emitFileChanges(site_, file, node, reach_, sink, turn.doneBytes,
+                                           std::move(make));
       if (!done) co_return fail(sinkFailed_ ? done.error() : errorAt(entry.path, done.error()));
     }
     co_return co_await finish(entry, sink);
