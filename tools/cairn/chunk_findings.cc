@@ -124,6 +124,12 @@ std::vector<Finding> judgeChunk(const ClusterMap& map, const std::set<OsdId>& as
                    known == nullptr ? std::nullopt : std::optional<KnownChunk>(*known), stored,
                    std::move(text)});
   };
+  // The OSDs drop the groups of a removed pool, such as the old copies of a recent rebalance.
+  if (pool == nullptr && known == nullptr && poolId < map.poolsEnd) {
+    add(Trouble::kStray, stored.front().pg,
+        "stored by " + osdList(holders(stored)) + ", although its pool was removed");
+    return out;
+  }
   if (pool == nullptr || pool->pgs.empty()) {
     add(stored.empty() ? Trouble::kLost : Trouble::kWrongGroup, {},
         "pool " + std::to_string(poolId.value) + " does not exist; stored by " +

@@ -147,8 +147,8 @@ TEST_CASE("shards that are zeros need not be stored, but no more than there is p
   auto judge = [&](std::initializer_list<uint32_t> osds) {
     std::vector<StoredChunk> stored;
     for (uint32_t id : osds)
-      stored.push_back({OsdId(id), kPool, s.group(), ChunkVersion(5), 1,
-                        static_cast<uint8_t>(id - 1)});
+      stored.push_back(
+          {OsdId(id), kPool, s.group(), ChunkVersion(5), 1, static_cast<uint8_t>(id - 1)});
     return s.words(&s.file, stored);
   };
   CHECK(judge({1, 2, 3}).empty());
@@ -165,6 +165,13 @@ TEST_CASE("a chunk is stored under the group that its id and pool say") {
   const PgIndex other((s.group().value + 1) % 4);
   CHECK(s.words(&s.file, {{OsdId(1), kPool, s.group(), ChunkVersion(5)},
                           {OsdId(2), kPool, other, ChunkVersion(5)}}) == "wrong group");
+  CHECK(s.words(nullptr, {{OsdId(1), PoolId(8), PgIndex(0), ChunkVersion(5)}}) == "wrong group");
+}
+
+TEST_CASE("a copy in a removed pool is a stray") {
+  Scene s;
+  s.map.poolsEnd = PoolId(8);
+  CHECK(s.words(nullptr, {{OsdId(1), PoolId(7), PgIndex(0), ChunkVersion(5)}}) == "stray");
   CHECK(s.words(nullptr, {{OsdId(1), PoolId(8), PgIndex(0), ChunkVersion(5)}}) == "wrong group");
 }
 
