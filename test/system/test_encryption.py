@@ -57,6 +57,15 @@ def keys_in_use(cluster: Cluster) -> set[str | None]:
     return {daemon["disk_key"] for daemon in status["mds"] + status["osds"]}
 
 
+def hangs(command: list[str], seconds: float) -> bool:
+    """Leaves such a process running, because no signal ends its wait for a mount."""
+    try:
+        subprocess.Popen(command, stdout=subprocess.DEVNULL).wait(seconds)
+    except subprocess.TimeoutExpired:
+        return True
+    return False
+
+
 def encrypted_cluster() -> None:
     c = Cluster("encryption", osds=2, replicas=2, osd_size="512MiB")
     key, other = new_key(f"{c.root}/disk.key"), new_key(f"{c.root}/other.key")
@@ -98,6 +107,13 @@ def encrypted_cluster() -> None:
         c.admin("mds", "restore", max(glob.glob(f"{c.data}/backup/*.dump")))
         c.up()
         same(before, fingerprint(c.mount), "after the restore")
+
+        say("cairn up starts the MDS while the mount waits for it")
+        for path in glob.glob(f"{c.data}/run/mds*.pid"):
+            c.kill(os.path.basename(path).removesuffix(".pid"))
+        eventually(lambda: hangs(["stat", "--cached=never", c.mount], 0.5), "the mount's lease ends")
+        check(not hangs([CAIRN, "up", "--data", c.data], 30), "cairn up waits for the mount")
+        c.admin("audit", "verify")
 
 
 def converted_cluster() -> None:

@@ -210,7 +210,9 @@ Result<void> planDiskKey(Embedded& e, bool fresh, const std::string& asked) {
     return fail(Errc::kBusy, "the cluster runs with the disk key " + quotedName(e.diskKey) +
                                  "; stop it first: cairn down --data " + quotedName(e.directory));
   TRY(DiskKeys::read(path));
-  for (const std::string& directory : {e.directory, e.mount}) TRY(checkKeyIsApart(path, directory));
+  TRY(checkKeyIsApart(path, e.directory));
+  // A mount was checked before it was made. It would not answer now if its MDS is down.
+  if (!client::isCairnMountedAt(resolved(e.mount))) TRY(checkKeyIsApart(path, e.mount));
   e.diskKey = path;
   return {};
 }
