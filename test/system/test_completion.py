@@ -30,8 +30,8 @@ CASES = [
     ("cairn stat 'my dir'/no", "my dir/notes"), ("cairn trash set my\\ dir/", "my dir/sub/"),
     ("cairn status --data=my", "--data=my dir/"), ("cairn pool create my", "my"),
     ("cairn pool rm --data ~/data fa", "fast"), ("cairn find . --data=~/data --pool default,f", "default,fast"),
-    ("cairn snapshot rollback my\\ dir x", HOSTILE), ("cairn snapshot send my\\ dir@mo", "my dir@monday"),
-    ("cairn snapshot send \"my dir\"@x", f"my dir@{HOSTILE}"), ("cairn snapshot rm my\\ dir 'mo", "monday"),
+    ("cairn snapshot rollback my\\ dir x", HOSTILE), ("cairn snapshot send 'my dir'@mo", "my dir@monday"),
+    ("cairn snapshot send my\\ dir@x", f"my dir@{HOSTILE}"), ("cairn snapshot rm my\\ dir 'mo", "monday"),
 ]
 
 
@@ -95,6 +95,11 @@ def names() -> None:
     check(any(word.isdigit() for word in offered(f"client evict --data {c.data} ")), "clients")
     check(offered("snapshot send 'my dir@x' --since m") == ["monday"], "older snapshots")
     check(offered("snapshot rm 'my dir' z") == [], "names that a terminal cannot show are left out")
+    for line in ('"x', "'x", "x\\"):  # bash would insert the name with the wrong quotes, and run a part of it
+        check(offered(f"snapshot rm 'my dir' {line}") == [], f"no name that needs quotes follows {line}")
+    check(offered("snapshot rm 2>/dev/null 'my dir' < in ") == ["monday", HOSTILE], "no name looks like an option or a home")
+    check(sh([CAIRN, "__complete", "cairn snapshot send d@s >st"]) == "files\t\tst\n", "redirections take files")
+    check("--size" in offered("quota set --s"), "options in groups")
     check(offered("no such --thing=") == [] and offered("rm -- -") == [], "nonsense gets no offer")
 
 
@@ -112,7 +117,7 @@ need(*SHELLS)
 with Cluster("completion", osds=1, replicas=1, osd_size="512MiB") as c:
     os.makedirs(f"{c.mount}/my dir/sub")
     write(f"{c.mount}/my dir/notes", b"")
-    for snapshot in ("monday", HOSTILE, "z\n\x1b[31m", os.fsdecode(b"z\xe9")):
+    for snapshot in ("monday", HOSTILE, "--force", "~root", "z\n\x1b[31m", os.fsdecode(b"z\xe9")):
         os.mkdir(f"{c.mount}/my dir/.snap/{snapshot}")
     c.admin("pool", "create", "fast", "--replicas", "1")
     shells()

@@ -139,9 +139,9 @@ int main(int argc, char** argv) {
   app.require_subcommand(1);
   int exitCode = 0;
   if (argc == 3 && std::string_view(argv[1]) == "__complete") {
-    const auto words = completion::wordsOf(argv[2]);
-    addCommands(app, words.size() > 2 ? words[1] : "", exitCode);
-    std::fputs(completion::answer(app, words).c_str(), stdout);
+    const auto line = completion::lineOf(argv[2]);
+    addCommands(app, line.words.size() > 2 ? line.words[1] : "", exitCode);
+    std::fputs(completion::answer(app, line).c_str(), stdout);
     return 0;
   }
   addCommands(app, argc > 1 ? argv[1] : "", exitCode);

@@ -12,9 +12,9 @@ namespace cairn::tools {
 // `input` and `output`, unless negative, become its standard input and output.
 int runAndWait(const std::vector<std::string>& argv, int input = -1, int output = -1);
 
-// Returns the program's standard output, and discards its standard error. If the output does not end
-// within `patience`, kills the program and returns nothing. Leaves a zombie: a program that hangs in
-// a mount may not even end with SIGKILL.
+// Returns the program's standard output, and discards its standard error. If the output does not
+// end within `patience`, kills the program and returns nothing. Leaves a zombie, because a program
+// that hangs in a mount may not even end with SIGKILL.
 std::string outputWithin(Duration patience, const std::vector<std::string>& argv);
 
 // Replaces this process with the program. Returns only if that fails.

@@ -5,7 +5,7 @@
 
 namespace cairn::tools::completion {
 
-// Returns the output for `words`, which come from wordsOf(). `app` has the commands.
-std::string answer(const CLI::App& app, const std::vector<std::string>& words);
+// Returns the command's output. `app` has the commands.
+std::string answer(const CLI::App& app, const Line& line);
 
 }  // namespace cairn::tools::completion

@@ -8,13 +8,14 @@ namespace cairn::tools::completion {
 namespace {
 
 const CLI::App* commandNamed(const CLI::App& parent, const std::string& name) {
-  const auto found = parent.get_subcommands([&](const CLI::App* c) { return c->check_name(name); });
-  return found.empty() ? nullptr : found.front();
+  for (const CLI::App* command : commandsOf(parent))
+    if (command->check_name(name)) return command;
+  return nullptr;
 }
 
 // The argument that takes the positional value number `index`, counted from 0.
 const CLI::Option* positional(const CLI::App& command, size_t index) {
-  for (const CLI::Option* option : command.get_options())
+  for (const CLI::Option* option : optionsOf(command))
     if (option->get_positional() && (index-- == 0 || option->get_items_expected_max() > 1))
       return option;
   return nullptr;
@@ -22,27 +23,55 @@ const CLI::Option* positional(const CLI::App& command, size_t index) {
 
 }  // namespace
 
-std::vector<std::string> wordsOf(std::string_view line) {
-  std::vector<std::string> words(1);
-  bool begun = false;  // the last word has a character or a quote
+// For CLI11, an option group is a command without a name.
+std::vector<const CLI::Option*> optionsOf(const CLI::App& command) {
+  auto options = command.get_options();
+  for (const CLI::App* group : command.get_subcommands({}))
+    if (group->get_name().empty())
+      std::ranges::copy(optionsOf(*group), std::back_inserter(options));
+  return options;
+}
+
+std::vector<const CLI::App*> commandsOf(const CLI::App& command) {
+  return command.get_subcommands([](const CLI::App* sub) { return !sub->get_name().empty(); });
+}
+
+Line lineOf(std::string_view text) {
+  Line line;
+  std::string word;
+  bool begun = false, escaped = false;  // `begun`: the word has a character or a quote
   char quote = 0;
-  for (size_t at = 0; at < line.size(); ++at) {
-    const char c = line[at];
-    if (c == '\\' && quote != '\'') {
-      if (++at == line.size() || line[at] == '\n') continue;
-      if (quote != 0 && !std::string_view("\"\\$`").contains(line[at])) words.back() += c;
-      words.back() += line[at];
+  const auto endWord = [&] {
+    if (!std::exchange(begun, false)) return;
+    if (!std::exchange(line.redirecting, false)) line.words.push_back(word);
+    word.clear();
+  };
+  for (const char c : text) {
+    if (std::exchange(escaped, false)) {
+      if (c == '\n') continue;
+      if (quote != 0 && !std::string_view("\"\\$`").contains(c)) word += '\\';
+      word += c;
+    } else if (c == '\\' && quote != '\'') {
+      escaped = true;
+      continue;
     } else if (quote != 0 ? c == quote : c == '\'' || c == '"') {
       quote = quote != 0 ? '\0' : c;
-    } else if (quote == 0 && std::string_view(" \t\n").contains(c)) {
-      if (std::exchange(begun, false)) words.emplace_back();
+    } else if (quote == 0 && std::string_view(" \t\n<>").contains(c)) {
+      const bool redirects = c == '<' || c == '>';
+      // The 2 of "2>" is no argument.
+      if (redirects && word.size() == 1 && std::string_view("012&").contains(word[0]))
+        line.redirecting = true;
+      endWord();
+      line.redirecting |= redirects;
       continue;
     } else {
-      words.back() += c;
+      word += c;
     }
     begun = true;
   }
-  return words;
+  line.words.push_back(word);
+  line.quoting = quote != 0 || escaped;
+  return line;
 }
 
 std::string atHome(const std::string& path) {
@@ -98,7 +127,7 @@ Cursor locate(const CLI::App& app, const std::vector<std::string>& words) {
     cursor.takesOption = true;
   } else {
     cursor.argument = positional(*cursor.command, positionals);
-    cursor.takesCommand = positionals == 0 && !cursor.command->get_subcommands({}).empty();
+    cursor.takesCommand = positionals == 0 && !commandsOf(*cursor.command).empty();
     cursor.takesOption = cursor.argument == nullptr && !cursor.takesCommand && !optionsEnded;
   }
   return cursor;

@@ -13,9 +13,14 @@ class Option;
 
 namespace cairn::tools::completion {
 
-// Removes quotes and backslashes as a shell does, but expands nothing. The last word is the one at
-// the cursor, and may be empty. Its quote may still be open.
-std::vector<std::string> wordsOf(std::string_view line);
+struct Line {
+  // Without quotes and redirections. The last word is the one at the cursor, and may be empty.
+  std::vector<std::string> words;
+  bool quoting = false;      // the cursor is inside a quote, or after a backslash
+  bool redirecting = false;  // the last word is the file of a redirection
+};
+// Splits as a shell does, but expands nothing.
+Line lineOf(std::string_view text);
 // Expands a leading "~/".
 std::string atHome(const std::string& path);
 
@@ -32,6 +37,10 @@ struct Cursor {
   // Returns the moved text without that separator.
   std::string advance(std::string_view separators);
 };
+// Includes those in the command's option groups.
+std::vector<const CLI::Option*> optionsOf(const CLI::App& command);
+std::vector<const CLI::App*> commandsOf(const CLI::App& command);
+
 // `words` begins with the program. `app` must outlive the result.
 Cursor locate(const CLI::App& app, const std::vector<std::string>& words);
 

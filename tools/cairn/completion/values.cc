@@ -128,6 +128,9 @@ Offer byType(Cursor& cursor) {
 }  // namespace
 
 Offer valuesAt(Cursor& cursor) {
+  if (isAt(cursor, "volume export NAME,volume unexport NAME,volume unmap NAME") &&
+      cursor.typed.contains('/'))
+    return {"files"};
   for (const Listed& list : kLists) {
     if (!isAt(cursor, list.arguments)) continue;
     if (cursor.argument->get_delimiter() == ',') cursor.advance(",");
