@@ -1,4 +1,4 @@
-// What a mount has lost with a session. After either kind of loss, it refuses all changes:
+// Two kinds of loss after which a mount refuses all changes:
 //   - Batched changes, until the mount is reloaded. After a lost link(a, b), for example, unlink(a)
 //     would destroy the file (common/schema/BATCHES.md).
 //   - With Options::strictLocks, a file lock, until its handle is closed. The lock may have guarded

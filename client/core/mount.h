@@ -128,7 +128,7 @@ class Mount final : public Filesystem, private Succession {
   // the current session, or nullopt if `lock` is null. Fails if the file lock was lost.
   Result<std::optional<SessionId>> sessionOf(const std::shared_ptr<Handle>& lock) const;
   Task<Result<void>> sendHeld(InodeId ino);
-  Result<void> warnWriter(uint32_t pid);
+  Task<Result<void>> warnWriter(uint32_t pid, InodeId newParent, std::string newName);
   Task<Result<void>> storeWhole(std::shared_ptr<File> file);
   Task<Result<void>> storeReplacement(InodeId parent, std::string name, InodeId newParent,
                                       std::string newName);

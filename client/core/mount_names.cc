@@ -308,18 +308,22 @@ Task<Result<void>> Mount::storeReplacement(InodeId parent, std::string name, Ino
   co_return co_await storeWhole(std::move(file));
 }
 
-// Fails once if the process has lost data of a file, and has not synced, emptied or removed it.
-Result<void> Mount::warnWriter(uint32_t pid) {
-  for (const InodeId ino : warnings_.take(pid, env_.reactor.now())) {
+// Fails once if the process has lost data of a file, unless that file was synced, emptied or
+// removed, or this rename replaces it.
+Task<Result<void>> Mount::warnWriter(uint32_t pid, InodeId newParent, std::string newName) {
+  const auto damaged = warnings_.take(pid, env_.reactor.now());
+  if (damaged.empty()) co_return {};
+  const auto replaced = co_await mds_.lookup(newParent, std::move(newName));
+  for (const InodeId ino : damaged) {
     const auto file = files_.find(ino);
-    if (!file || file->attr().nlink == 0) continue;
+    if (!file || file->attr().nlink == 0 || (replaced && replaced->ino == ino)) continue;
     if (auto lost = file->errors().unsynced()) {
       env_.log.error("a rename fails, because its process has lost written data",
                      {{"pid", pid}, {"inode", ino.value}});
-      return fail(std::move(*lost));
+      co_return fail(std::move(*lost));
     }
   }
-  return {};
+  co_return {};
 }
 
 Task<Result<void>> Mount::rename(InodeId parent, std::string name, InodeId newParent,
@@ -330,9 +334,12 @@ Task<Result<void>> Mount::rename(InodeId parent, std::string name, InodeId newPa
   auto only = sessionOf(lock);
   CO_TRY(only);
   // Programs on a kernel mount may also rename a file that is still open, or ignore a failed close.
+  Result<void> stored, warned;  // both run, so that only one rename fails
   if (!options_.closeWaits || kernel_.hasInode)
-    CO_TRY(co_await storeReplacement(parent, name, newParent, newName));
-  if (kernel_.hasInode) CO_TRY(warnWriter(caller.pid));
+    stored = co_await storeReplacement(parent, name, newParent, newName);
+  if (kernel_.hasInode) warned = co_await warnWriter(caller.pid, newParent, newName);
+  CO_TRY(stored);
+  CO_TRY(warned);
   RenameRequest what{parent, std::move(name),    newParent,        std::move(newName),
                      flags,  !!kernel_.hasInode, std::move(caller)};
   const auto kept = lock || victim != nullptr ? std::nullopt : co_await local_.rename(what);

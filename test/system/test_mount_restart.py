@@ -120,7 +120,11 @@ def losses_are_reported() -> None:
 
 def ignored_close_stops_a_rename() -> None:
     """Package managers unpack into a directory, and then rename it."""
-    for remedy in (None, os.unlink, lambda path: write(path, b"again")):
+    def replace(path: str) -> None:
+        write(f"{path}.new", b"again")
+        os.rename(f"{path}.new", path)
+
+    for remedy in (None, os.unlink, lambda path: write(path, b"again"), replace):
         os.mkdir(stage := f"{a}/stage{next(serial)}")
         pid, fd = process(), os.open(f"{stage}/f", os.O_WRONLY | os.O_CREAT)
         os.write(fd, b"lost")
