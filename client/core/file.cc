@@ -85,10 +85,12 @@ void File::learn(const ServerAttr& a) {
     // The barrier may have risen while this client still trusted a lease that the MDS had ended.
     if (a.expiredWriter && hadLease && a.dataFence != dataFence_) state_.doubtData();
     dataFence_ = a.dataFence.value_or(core_.io.barrier());
-    if (state_.takeOver(a))
+    if (state_.takeOver(a)) {
       foreignChange();
-    else
+      writtenElsewhere_ |= hadLease;
+    } else {
       chunks_.forget();  // chunks may have been made without a change of data
+    }
     sizeUntold_ = learnedShared_ = shared();
     mayExtend_ = a.mayExtend;
     if (learnedShared_) state_.doubtData();  // the data version will count others' writes too

@@ -540,9 +540,10 @@ class File : public std::enable_shared_from_this<File> {
   uint64_t grantedSize_ = 0;    // the last reservation, under any lease; 0 after returnQuota()
   uint64_t endsMoved_ = 0;      // how often reachedEnd() has found `grewElsewhere_` set
   bool grewElsewhere_ = false;  // since the last read that reached the end
-  bool learnedShared_ = false;  // the lease `learnedUnder_` is or was shared
-  bool sizeUntold_ = false;     // replies under a shared lease may have raised size()
-  bool mayExtend_ = false;      // ServerAttr::mayExtend when that lease began
+  bool writtenElsewhere_ = false;  // ever, between two leases of this mount
+  bool learnedShared_ = false;     // the lease `learnedUnder_` is or was shared
+  bool sizeUntold_ = false;        // replies under a shared lease may have raised size()
+  bool mayExtend_ = false;         // ServerAttr::mayExtend when that lease began
   bool wasPending_ = false;
   bool settling_ = false;
   bool readyToMap_ = false;

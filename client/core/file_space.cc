@@ -163,8 +163,12 @@ Task<Result<void>> File::fallocate(const Handle& handle, int mode, uint64_t offs
     if ((keepSize || next != end) && next > size())
       CO_TRY(co_await commitOnly({.ino = ino_, .allocatedEnd = next}, session));
     // Also extend before the lease goes: another writer would remove the chunks past the end.
-    if (!keepSize && (next == end || core_.leases.givingUp(ino_)))
-      CO_TRY(co_await extendTo(next, session, handle.opener));
+    if (keepSize || (next != end && !core_.leases.givingUp(ino_))) continue;
+    // See FuseEdge::settleAllocation. It is too slow for a file that only this mount writes.
+    const bool risksZeros =
+        writtenElsewhere_ && mapped() && next > size() && size() % pageBytes() != 0;
+    CO_TRY(co_await extendTo(next, session, handle.opener));
+    if (risksZeros) kernel_.grewUnseen();
   }
   co_return Result<void>{};
 }

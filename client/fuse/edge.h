@@ -283,6 +283,8 @@ class FuseEdge {
   Task<std::optional<uint64_t>> dropCachedEnd(InodeId ino, std::optional<uint64_t> again = {});
   // Call before replying to an append; see KernelFiles::guardedAppend.
   Task<void> settleAppend(InodeId ino);
+  // Call before replying to an fallocate that may have extended the file.
+  Task<void> settleAllocation(InodeId ino);
   // Drops the pages that Refills::watch() has found stale, if any.
   Task<void> dropRefilled(InodeId ino, Refills::Stale stale);
   // Adds one to the kernel's lookup count of the inode.

@@ -172,6 +172,18 @@ Task<void> FuseEdge::settleAppend(InodeId ino) {
   if (files_.guardedAppend(ino) == append) files_.endGuard(ino);
 }
 
+// After the reply, a newer kernel zeroes its cached bytes from its own size to the new end.
+// By then they may hold another mount's data, and a mapping would write the zeros back. With the
+// size raised first, the kernel zeroes nothing. The drop discards stores past the old end instead.
+//
+// The kernel does the same before a write(2) past its size, where the mount cannot act first. Nor
+// can it undo those zeros: they look like a program's (cairn-posix(7), MAPPED MEMORY).
+Task<void> FuseEdge::settleAllocation(InodeId ino) {
+  if (!doubtsSize(ino)) co_return;
+  (void)co_await dropCachedEnd(ino);
+  co_await endDoubtInTurn(ino);
+}
+
 // The kernel locks no page for this notification, so it needs no pool thread.
 bool FuseEdge::retrieve(uint64_t unique, InodeId ino, Refills::Span bytes) {
   const struct {

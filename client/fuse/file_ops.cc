@@ -138,6 +138,12 @@ Task<Result<T>> durableIfSync(FuseEdge& e, std::shared_ptr<Handle> file, Task<Re
   co_return done;
 }
 
+Task<Result<void>> allocate(FuseEdge& e, InodeId ino, Task<Result<void>> change) {
+  CO_TRY(co_await std::move(change));
+  co_await e.settleAllocation(ino);
+  co_return {};
+}
+
 Task<Result<void>> replyCopied(fuse_req_t request, Task<Result<uint64_t>> task) {
   auto n = co_await std::move(task);
   CO_TRY(n);
@@ -212,12 +218,13 @@ void release(fuse_req_t r, fuse_ino_t, fuse_file_info* info) {
   e.run(r, "release", releaseFile(e, r, e.takeBack(info)));
 }
 
-void fallocate(fuse_req_t r, fuse_ino_t, int mode, off_t offset, off_t length,
+void fallocate(fuse_req_t r, fuse_ino_t ino, int mode, off_t offset, off_t length,
                fuse_file_info* info) {
   auto& e = FuseEdge::of(r);
   const auto file = handleOf(r, info);
   auto change = e.fs.fallocate(file, mode, static_cast<uint64_t>(offset),
                                static_cast<uint64_t>(length), !Asker(r).isRoot());
+  if ((mode & FALLOC_FL_KEEP_SIZE) == 0) change = allocate(e, InodeId(ino), std::move(change));
   e.run(r, "fallocate", replyDone(r, durableIfSync(e, file, std::move(change))));
 }
 

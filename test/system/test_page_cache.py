@@ -6,6 +6,7 @@ usage: test/system/test_page_cache.py BUILD-DIR
 # mypy: allow-untyped-calls
 import ctypes
 import mmap
+import multiprocessing
 import os
 import random
 import time
@@ -17,6 +18,7 @@ PAGE, PAGES = mmap.PAGESIZE, 16
 SIZE = 16 << 20  # the mount does not keep the pages of small files
 SECONDS = float(os.environ.get("CAIRN_SECONDS", "1"))
 libc = ctypes.CDLL(None, use_errno=True)
+libc.mmap.restype = ctypes.c_void_p  # Python's mmap cannot map more than the size of the file
 
 
 def page_of(number: int) -> bytes:
@@ -103,11 +105,35 @@ def racing_faults(fd: int, _far: int) -> None:
     os.close(synchronous)
 
 
+def racing_allocations(fd: int, far: int) -> None:
+    """Each worker allocates the next record, and fills it through its mapping. The size is seldom a multiple of a page."""
+    def work(target: int) -> None:
+        memory = libc.mmap(None, ctypes.c_size_t(2 * SIZE), mmap.PROT_WRITE, mmap.MAP_SHARED, target, ctypes.c_long(0))
+        while time.monotonic() < end:
+            with taken.get_lock():
+                at, taken.value = taken.value, taken.value + len(record)
+            os.posix_fallocate(target, at, len(record))
+            ctypes.memmove(memory + at, record, len(record))
+            time.sleep(random.random() / 250)  # so that the mounts take turns at random
+
+    for target in (fd, far, fd, far):
+        os.pwrite(target, b"seen by the other mount", 0)
+    fork = multiprocessing.get_context("fork")
+    record, taken, end = b"r" * 100, fork.Value("q", SIZE), time.monotonic() + 2 * SECONDS
+    workers = [fork.Process(target=work, args=[target]) for target in [fd, far] * 4]
+    for worker in workers:
+        worker.start()
+    for worker in workers:
+        worker.join()
+    wrong = [at for at in range(SIZE, taken.value, len(record)) if os.pread(fd, len(record), at) != record]
+    check(not wrong and not any(worker.exitcode for worker in workers), f"the records at {wrong} are damaged")
+
+
 with Cluster("page_cache", osds=1, replicas=1, osd_size="512MiB") as c:
     second = c.root + "/second"
     os.mkdir(second)
     c.cairn("mount", c.status()["mds"][0]["addr"], second)
-    for part in (pages_stay, other_changes_show, racing_readers, racing_faults):
+    for part in (pages_stay, other_changes_show, racing_readers, racing_faults, racing_allocations):
         say(part.__name__)
         write(f"{c.mount}/{part.__name__}", bytes(PAGES * PAGE))
         os.truncate(f"{c.mount}/{part.__name__}", SIZE)
