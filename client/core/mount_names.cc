@@ -10,6 +10,7 @@
 #include "client/core/mount.h"
 #include "client/core/totals.h"
 #include "common/base/snapshot_inodes.h"
+#include "common/logging/log.h"
 
 namespace cairn::client {
 
