@@ -62,8 +62,8 @@ class Shell:
         os.close(self.terminal)
 
 
-def offered(line: str) -> list[str]:
-    return [row.split("\t")[0] for row in sh([CAIRN, "__complete", f"cairn {line}"], cwd=c.mount).splitlines()[1:]]
+def offered(line: str, cwd: str = "") -> list[str]:
+    return [row.split("\t")[0] for row in sh([CAIRN, "__complete", f"cairn {line}"], cwd=cwd or c.mount).splitlines()[1:]]
 
 
 def shells() -> None:
@@ -108,7 +108,8 @@ def silent_cluster() -> None:
     c.kill("mds", signal.SIGSTOP)
     try:
         began = time.monotonic()
-        check(offered(f"volume rm --data {c.data} ") == [] and time.monotonic() - began < 4.5, "nothing is offered")
+        # The killed listing ends a moment later. In the mount, its working directory would block the unmount.
+        check(offered(f"volume rm --data {c.data} ", c.root) == [] and time.monotonic() - began < 4.5, "nothing is offered")
     finally:
         c.kill("mds", signal.SIGCONT)
 
