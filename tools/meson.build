@@ -1,3 +1,4 @@
+subdir('cinder')
 subdir('csi')
 subdir('deploy')
 subdir('docker')

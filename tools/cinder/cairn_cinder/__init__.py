@@ -1,0 +1,1 @@
+"""The volume driver for OpenStack Cinder."""
