@@ -1,0 +1,1 @@
+"""The share driver for OpenStack Manila; see ../README.md."""
