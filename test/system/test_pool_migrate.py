@@ -75,6 +75,8 @@ def make_files() -> None:
     with open(top / ".volumes/disk", "r+b") as volume:
         volume.seek(-len(DATA), os.SEEK_END)
         volume.write(DATA)
+    c.cairn("snapshot", "create", top / ".volumes", "old")
+    (top / ".volumes/disk").chmod(0o640)  # the snapshot keeps the old layout
     c.cairn("view", "create", "kv", top / "view")
     write(top / "view/key", b"value")
     c.cairn("trash", "set", top, "--keep", "1d")
@@ -136,6 +138,13 @@ def migrate_in_use() -> bytes:
     check(pools(tree / "elsewhere/file") == {"other"} and layout(tree / "elsewhere") == "other", "another pool moved")
     check(pools(tree / "pinned") == {"wide"} and "pool=wide" in c.admin("tier", "ls"), "a rule or pin has not followed")
     return writer.result()
+
+
+def clone_old_volume() -> None:
+    c.admin("volume", "clone", "disk@old", "copy")
+    groups = [[(chunk["pool"], chunk["pg"]) for chunk in json.loads(c.cairn("stat", "--json", top / ".volumes" / name))["chunks"]]
+              for name in ("disk", "copy")]
+    check(groups[1] == groups[0] and layout(top / ".volumes/copy") == "wide", f"the clone shares no blocks: {groups}")
 
 
 def remove_pool() -> None:
@@ -222,6 +231,7 @@ with Cluster("pool_migrate") as c:
     before, changed = fingerprint(tree), ctimes()
     say("a migration beside a writer, killed and run again")
     written = migrate_in_use()
+    clone_old_volume()
     say("the cluster without its first pool")
     remove_pool()
     use_old_layouts()

@@ -22,6 +22,8 @@
 #include "tools/cairn/cluster_view.h"
 #include "tools/cairn/iscsi/target.h"
 #include "tools/cairn/loop_device.h"
+#include "tools/cairn/speed/stop_signals.h"
+#include "tools/cairn/transfer/file_changes.h"
 #include "tools/cairn/tree_diff.h"
 #include "tools/cairn/volume_holders.h"
 #include "tools/cairn/volume_map.h"
@@ -227,10 +229,14 @@ Task<Result<void>> copyVolume(Session s, const VolumeCommand& o, const Filesyste
   }
   auto before = co_await s.fs.getattr(from.attr.ino);
   CO_TRY(before);
-  if (before->pool != to.attr.pool && before->size != 0) {  // blocks are shared only in one pool
+  MdsConnection connection(s.env, s.mds);
+  auto stored = co_await transfer::findMainPool(connection, *before);
+  co_await connection.close();
+  CO_TRY(stored);
+  if (*stored != to.attr.pool && before->size != 0) {  // blocks are shared only in one pool
     auto map = co_await fetchMap(s);
     CO_TRY(map);
-    if (const Pool* pool = map->pool(before->pool))
+    if (const Pool* pool = map->pool(*stored))
       CO_TRY(co_await shape(s, 1, pool->name, to));  // the copy extends the file
   }
   uint64_t done = 0;

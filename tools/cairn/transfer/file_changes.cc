@@ -12,44 +12,53 @@ namespace {
 constexpr uint64_t kMinShared = 128 * kKiB;
 
 // One state of the file. A state that is not opened is empty.
+using ChunksByOffset = std::map<uint64_t, std::pair<ChunkId, PoolId>>;
+
+Task<Result<ChunksByOffset>> chunksBelow(MdsConnection& mds, InodeId ino, uint64_t size) {
+  constexpr uint32_t kPage = 1024;
+  ChunksByOffset chunks;
+  for (uint32_t first = 0; first * kChunkSize < size; first += kPage) {
+    auto reply = co_await mds.ask(
+        [&](schema::MdsRequest::Builder b) {
+          auto args = b.initChunks();
+          args.setIno(ino.value);
+          args.setFirst(first);
+          args.setCount(kPage);
+        },
+        kRecallPatience);
+    CO_TRY(reply);
+    for (auto c : reply->body<schema::MdsReply>().getChunks().getChunks())
+      if (const uint64_t start = c.getIndex() * kChunkSize; start < size)
+        chunks[start] = {ChunkId(c.getChunk()), PoolId(c.getPool())};
+  }
+  co_return chunks;
+}
+
+PoolId mainPool(const ChunksByOffset& chunks, PoolId layout) {
+  std::map<PoolId, size_t> counts{{layout, 0}};
+  for (const auto& [start, chunk] : chunks) ++counts[chunk.second];
+  PoolId most = layout;
+  for (const auto& [id, count] : counts)
+    if (count > counts.at(most)) most = id;
+  return most;
+}
+
 struct FileState {
   OpenFile handle;
   uint64_t size = 0;
   PoolId pool;
-  std::map<uint64_t, std::pair<ChunkId, PoolId>> chunks;  // by their offset in the file
+  ChunksByOffset chunks;
 
   Task<Result<void>> open(Site& site, const DiffEntry& entry) {
-    constexpr uint32_t kPage = 1024;
     auto file = co_await site.fs.open(entry.ino, O_RDONLY, false, client::ownCaller());
     CO_TRY(file);
     handle = file->handle;
     size = entry.size;
     pool = entry.pool;
-    for (uint32_t first = 0; first * kChunkSize < size; first += kPage) {
-      auto reply = co_await site.mds.ask(
-          [&](schema::MdsRequest::Builder b) {
-            auto args = b.initChunks();
-            args.setIno(entry.ino.value);
-            args.setFirst(first);
-            args.setCount(kPage);
-          },
-          kRecallPatience);
-      CO_TRY(reply);
-      for (auto c : reply->body<schema::MdsReply>().getChunks().getChunks())
-        if (const uint64_t start = c.getIndex() * kChunkSize; start < size)
-          chunks[start] = {ChunkId(c.getChunk()), PoolId(c.getPool())};
-    }
+    auto found = co_await chunksBelow(site.mds, entry.ino, size);
+    CO_TRY(found);
+    chunks = std::move(*found);
     co_return {};
-  }
-
-  // The pool with the most chunks. After a move, it differs from `pool`, which is the layout.
-  [[nodiscard]] PoolId mainPool() const {
-    std::map<PoolId, size_t> counts{{pool, 0}};
-    for (const auto& [start, chunk] : chunks) ++counts[chunk.second];
-    PoolId most = pool;
-    for (const auto& [id, count] : counts)
-      if (count > counts.at(most)) most = id;
-    return most;
   }
 
   [[nodiscard]] uint64_t chunkEnd(uint64_t start) const {
@@ -83,7 +92,7 @@ struct FileComparison {
     if (file.before) CO_TRY(co_await before.open(site, *file.before));
     CO_TRY(co_await after.open(site, *file.after));
     if (make) {  // blocks are shared only within one pool
-      make->pool = after.pool = after.mainPool();
+      make->pool = after.pool = mainPool(after.chunks, after.pool);
       CO_TRY(co_await sink(std::move(*make)));
     }
     for (const auto& [start, chunk] : before.chunks)
@@ -154,6 +163,12 @@ struct FileComparison {
 };
 
 }  // namespace
+
+Task<Result<PoolId>> findMainPool(MdsConnection& mds, client::Attr file) {
+  auto chunks = co_await chunksBelow(mds, file.ino, file.size);
+  CO_TRY(chunks);
+  co_return mainPool(*chunks, file.pool);
+}
 
 Task<Result<void>> emitFileChanges(Site& site, const EntryPair& file, uint64_t node, Reach reach,
                                    const StepSink& sink, uint64_t skipBytes,

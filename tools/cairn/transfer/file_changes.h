@@ -11,6 +11,9 @@ namespace cairn::tools::transfer {
 // instead of carrying their data.
 enum class Reach { kAnyCluster, kSameCluster };
 
+// The pool with most of the file's chunks. After a move, it differs from the layout, `file.pool`.
+Task<Result<PoolId>> findMainPool(MdsConnection& mds, client::Attr file);
+
 // Passes the differences to `sink`, as kPunch, kWrite and kShare steps. `node` is the number by
 // which the steps refer to the file.
 // Writes come in ascending order, each after all punches below it.
