@@ -105,11 +105,12 @@ bool Leases::Claim::acquired(InodeId ino) const {
          !leases_.sessions_.awaitsOthers(session_);
 }
 
-bool Leases::hasSilentHolder(InodeId ino, Duration silence) const {
-  return std::ranges::any_of(table_.holders(ino), [&](SessionId id) {
+SessionId Leases::silentHolder(InodeId ino, Duration silence) const {
+  for (SessionId id : table_.holders(ino)) {
     const Sessions::State* session = sessions_.find(id);
-    return session != nullptr && reactor_.now() - session->heard > silence;
-  });
+    if (session != nullptr && reactor_.now() - session->heard > silence) return id;
+  }
+  return {};
 }
 
 bool Leases::behind(SessionId session, const Inode& inode) const {

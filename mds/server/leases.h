@@ -202,7 +202,11 @@ class Leases {
   // True if a holder of a lease on the inode has been silent for more than `silence`. Background
   // work should then send no recall: an unanswered recall would cost that mount its session and its
   // unflushed data.
-  [[nodiscard]] bool hasSilentHolder(InodeId ino, Duration silence) const;
+  [[nodiscard]] bool hasSilentHolder(InodeId ino, Duration silence) const {
+    return static_cast<bool>(silentHolder(ino, silence));
+  }
+  // One such holder; unset if there is none.
+  [[nodiscard]] SessionId silentHolder(InodeId ino, Duration silence) const;
   [[nodiscard]] LeaseMode held(SessionId session, InodeId ino) const {
     return table_.held(session, ino);
   }

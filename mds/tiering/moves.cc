@@ -123,9 +123,15 @@ Task<Result<void>> Moves::redo(std::vector<RestoreJournal::Entry> entries) {
 }
 
 Result<void> Moves::checkRecallable(InodeId ino) {
-  if (sessions_.unreclaimed() != 0 || leases_.hasSilentHolder(ino, silence_))
-    return fail(Errc::kBusy, "a mount that may use the file does not answer");
-  return {};
+  const SessionId silent = sessions_.unreclaimed() != 0 ? *sessions_.unreclaimedSessions().begin()
+                                                        : leases_.silentHolder(ino, silence_);
+  if (!silent) return {};
+  const std::string id = std::to_string(silent.value);
+  std::string who = "client " + id;
+  for (const SessionInfo& s : state_.sessions())
+    if (s.id == silent) who += " (" + s.mount + " on " + s.host + ")";
+  return fail(Errc::kBusy, who + " may use the file, and does not answer; if it will not return, " +
+                               "end its session with: cairn client evict " + id);
 }
 
 Result<void> Moves::checkAllowed(const Move& move) {

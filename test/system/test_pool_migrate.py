@@ -4,6 +4,7 @@
 # mypy: allow-untyped-calls
 import json
 import os
+import signal
 import subprocess
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -221,6 +222,34 @@ def restore_across_a_removed_pool() -> None:
     eventually(lambda: "being freed" not in c.admin("status"), "the chunk of the removed pool is forgotten")
 
 
+def silent_writer() -> None:
+    second, directory = Path(c.root, "second"), top / "silent"
+    second.mkdir()
+    directory.mkdir()
+    c.cairn("layout", "set", directory, "--pool", "spare")
+    write(directory / "idle", DATA)
+    c.cairn("mount", c.status()["mds"][0]["addr"], second)
+
+    def client() -> Any:
+        return next(row for row in json.loads(c.admin("client", "ls", "--json")) if row["mount"] == str(second))
+
+    pid = client()["pid"]
+    write(second / "silent/held", DATA)  # the mount keeps its write lease
+    os.kill(pid, signal.SIGSTOP)
+    try:
+        eventually(lambda: client()["silent_ms"] > 3000, "the mount counts as silent")
+        with subprocess.Popen([CAIRN, "pool", "migrate", "spare", "wide", "--share", "100", "--data", c.data],
+                              stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as migration:
+            told = next((line for line in migration.stderr or () if "/silent/held" in line), "the file is not named")
+            check(str(second) in told and f"cairn client evict {client()['id']}" in told, told)
+            check(pools(directory / "idle") == {"wide"}, "the other file has not moved")
+            os.kill(pid, signal.SIGCONT)
+            check(migration.wait() == 0 and pools(directory / "held") == {"wide"}, "the migration has not gone on")
+    finally:
+        os.kill(pid, signal.SIGCONT)
+        sh(["umount", second])
+
+
 with Cluster("pool_migrate") as c:
     top = Path(c.mount)
     tree = top / "tree"
@@ -241,5 +270,7 @@ with Cluster("pool_migrate") as c:
     check((top / "busy").read_bytes() == written, "a write was lost")
     say("more snapshots than the report names")
     shortened_list()
+    say("a silent writer holds up only its own file")
+    silent_writer()
     say("a restore across a pool that has come and gone")
     restore_across_a_removed_pool()

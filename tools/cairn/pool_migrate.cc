@@ -154,7 +154,11 @@ Task<Result<void>> work(Reactor& reactor, Migration& migration, bool dryRun) {
   std::optional<PoolUsers> total;
   Event over(reactor);
   TaskScope scope(reactor);
-  if (::isatty(STDERR_FILENO) == 1) scope.spawn(showProgress(migration, total, over));
+  const bool terminal = ::isatty(STDERR_FILENO) == 1;
+  if (terminal) scope.spawn(showProgress(migration, total, over));
+  migration.onWait = [terminal](const std::string& why) {
+    std::cerr << (terminal ? "\r\x1b[K" : "") << "cairn: waiting for " << printable(why) << "\n";
+  };
   auto done = co_await migration.prepare();
   if (done && !dryRun) {
     total = migration.left().users;

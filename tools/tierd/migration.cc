@@ -9,13 +9,17 @@
 namespace cairn::tiering {
 namespace {
 
+enum class IfBusy : uint8_t { kWait, kFail };
+
 // Like the mover, this waits out a restart of the MDS, and a mount that does not answer (kBusy).
 template <class Request>
-std::invoke_result_t<Request> withPatience(Reactor& reactor, Request request) {
+std::invoke_result_t<Request> withPatience(Reactor& reactor, Request request,
+                                           IfBusy ifBusy = IfBusy::kWait) {
   const TimePoint deadline = reactor.now() + kCommandPatience;
   while (true) {
     auto reply = co_await request();
-    const bool away = !reply && (reply.error().retryable() || reply.error().code == Errc::kBusy);
+    const bool away = !reply && (reply.error().retryable() ||
+                                 (reply.error().code == Errc::kBusy && ifBusy == IfBusy::kWait));
     if (!away || reactor.now() >= deadline) co_return reply;
     co_await sleepFor(reactor, kBetweenTries);
   }
@@ -118,17 +122,52 @@ Task<Result<void>> Migration::prepare() {
                                left_.doubtfulBytes);
 }
 
+Task<Result<InMessage>> Migration::askToReplace(std::span<const uint64_t> inodes) {
+  co_return co_await link_.ask([&](auto request) {
+    auto args = request.initReplacePool();
+    args.setFrom(from_.value);
+    args.setTo(to_.value);
+    args.setInodes(kj::arrayPtr(inodes.data(), inodes.size()));
+  });
+}
+
+// Leaves the inodes of silent clients to awaitBlocked(), so that they do not hold up the others.
 Task<Result<void>> Migration::replaceIn(std::span<const uint64_t> inodes, uint64_t& counter) {
   while (!inodes.empty()) {
-    const size_t count = std::min<size_t>(inodes.size(), kInodesPerReplacement);
-    CO_TRY(co_await ask([&](auto request) {
-      auto args = request.initReplacePool();
-      args.setFrom(from_.value);
-      args.setTo(to_.value);
-      args.setInodes(kj::arrayPtr(inodes.data(), count));
-    }));
-    inodes = inodes.subspan(count);
-    counter += count;
+    const auto batch = inodes.first(std::min<size_t>(inodes.size(), kInodesPerReplacement));
+    inodes = inodes.subspan(batch.size());
+    auto done = co_await withPatience(reactor_, [&] { return askToReplace(batch); }, IfBusy::kFail);
+    if (done) {
+      counter += batch.size();
+      for (uint64_t ino : batch) blocked_.erase(ino);
+    } else if (done.error().code != Errc::kBusy) {
+      co_return fail(done.error());
+    } else if (batch.size() > 1) {  // the error does not say which inode is the cause
+      CO_TRY(co_await replaceIn(batch.first(batch.size() / 2), counter));
+      CO_TRY(co_await replaceIn(batch.subspan(batch.size() / 2), counter));
+    } else {
+      blocked_.insert_or_assign(batch.front(), done.error());
+      // After a restart of the MDS, one silent client blocks all inodes.
+      if (blocked_.size() == kInodesPerReplacement) CO_TRY(co_await awaitBlocked());
+    }
+  }
+  co_return Result<void>{};
+}
+
+Task<Result<void>> Migration::awaitBlocked() {
+  for (const auto& [ino, cause] : std::exchange(blocked_, {})) {
+    const std::span<const uint64_t> one(&ino, 1);
+    auto done = co_await askToReplace(one);
+    if (!done) {
+      auto path = co_await pathOf(InodeId(ino));
+      CO_TRY(path);
+      if (onWait) onWait(quotedName(*path) + ": " + cause.message);
+      done = co_await withPatience(reactor_, [&] { return askToReplace(one); });
+      if (!done && done.error().code == Errc::kBusy)
+        done.error().message.insert(0, quotedName(*path) + ": ");
+      CO_TRY(done);
+    }
+    ++(std::ranges::count(policies_, ino) != 0 ? done_.policies : done_.layouts);
   }
   co_return Result<void>{};
 }
@@ -141,7 +180,8 @@ Task<Result<void>> Migration::changeLayouts(Page page) {
 
 Task<Result<void>> Migration::moveFiles(Page page) {
   std::vector<Move> moves;
-  for (auto entry : page.getFiles()) moves.push_back(moveOf(entry));
+  for (auto entry : page.getFiles())
+    if (!blocked_.contains(entry.getIno())) moves.push_back(moveOf(entry));
   co_return co_await moveAll(std::move(moves));
 }
 
@@ -219,9 +259,11 @@ Task<Result<void>> Migration::run() {
     } while (done_.layouts != changed);
     CO_TRY(co_await search(Kind::FILES, &Migration::moveFiles));
     if (snapshots_) CO_TRY(co_await search(Kind::KEPT, &Migration::moveKept));
+    const bool skipped = !blocked_.empty();
+    CO_TRY(co_await awaitBlocked());
     CO_TRY(co_await survey());
     // Writers add chunks until the layouts have changed, so the first round may gain nothing.
-    if (left_.users.count() >= before && !first) co_return Result<void>{};
+    if (left_.users.count() >= before && !first && !skipped) co_return Result<void>{};
   }
   failures_.clear();
   co_return co_await awaitFreeing();

@@ -40,6 +40,10 @@ class Migration {
         snapshots_(snapshots),
         stop_(reactor_) {}
 
+  // Called when run() begins to wait for a silent client. The text names the file, the client and
+  // the remedy. May be empty.
+  std::function<void(const std::string&)> onWait;
+
   // Surveys the old pool, and changes nothing. Errors: kInvalid (a rule names both pools), and
   // those of migration_checks.h.
   Task<Result<void>> prepare();
@@ -65,7 +69,9 @@ class Migration {
   Task<Result<void>> search(Kind kind, Visit visit);
   Task<Result<void>> survey();
   Task<Result<void>> count(Page page);
+  Task<Result<InMessage>> askToReplace(std::span<const uint64_t> inodes);
   Task<Result<void>> replaceIn(std::span<const uint64_t> inodes, uint64_t& counter);
+  Task<Result<void>> awaitBlocked();
   Task<Result<void>> changeLayouts(Page page);
   Task<Result<void>> moveFiles(Page page);
   Task<Result<void>> moveKept(Page page);
@@ -81,8 +87,9 @@ class Migration {
   const bool snapshots_;
   Event stop_;  // never set: the process may end at any moment
   PoolSurvey left_;
-  std::vector<uint64_t> policies_;  // the inodes whose rule or pin names the old pool
-  std::vector<Move> postponed_;     // see moveKept()
+  std::vector<uint64_t> policies_;     // the inodes whose rule or pin names the old pool
+  std::vector<Move> postponed_;        // see moveKept()
+  std::map<uint64_t, Error> blocked_;  // the inodes that a silent client keeps from changing
   PoolUsers done_;
   std::map<InodeId, Error> failures_;
 };
