@@ -6,6 +6,7 @@ import fcntl
 import json
 import os
 import shutil
+import signal
 import struct
 import subprocess
 import tempfile
@@ -369,6 +370,27 @@ def each_subdirectory() -> None:
     check(listed() == {"old": ("own", MIB)}, f"{listed()}")
 
 
+def an_interrupted_clone_frees_its_share() -> None:
+    def clone_is_open() -> bool:
+        clients = json.loads(c.admin("client", "ls", "--json"))
+        return any(client["mount"] == "cairn volume" and client["open_files"] == 2 for client in clients)
+
+    c.admin("volume", "create", "source", "100MiB")
+    sh("dd if=/dev/urandom of=source bs=1M count=1 conv=notrunc,fsync", cwd=f"{c.mount}/.volumes")
+    c.cairn("quota", "set", f"{c.mount}/.volumes", "--size", "250MiB")
+    for name in c.osd_names():
+        c.kill(name, signal.SIGSTOP)
+    with subprocess.Popen([CAIRN, "volume", "clone", "source", "copy", "--data", c.data]) as clone:
+        try:
+            eventually(clone_is_open, "the clone waits for the OSDs")
+            clone.terminate()
+        finally:
+            for name in c.osd_names():
+                c.kill(name, signal.SIGCONT)
+    check(clone.returncode == -signal.SIGTERM and not clone_is_open(), f"exit {clone.returncode}, or a session is left")
+    c.admin("volume", "clone", "source", "copy")
+
+
 def bad_input() -> None:
     q = limited("bad", "--size", "1MiB")
     write(f"{q}/f", b"")
@@ -396,7 +418,7 @@ with Cluster("quota", replicas=2) as c:
     slow = (holes_cannot_wrap_the_count,) if LONG else ()
     for part in (writers_share_the_limit, every_way_to_grow, open_files_learn_of_a_quota, grace_period,
                  slack_returns_after_a_recall, recount_survives_a_kill, *slow, each_subdirectory,
-                 *as_others, bad_input, preallocated_space_is_kept):
+                 *as_others, an_interrupted_clone_frees_its_share, bad_input, preallocated_space_is_kept):
         say(part.__name__.replace("_", " "))
         part()
     sh(["umount", other])

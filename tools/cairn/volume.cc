@@ -37,6 +37,7 @@ namespace {
 using client::Filesystem;
 
 constexpr uint64_t kSizeUnit = 4 * kKiB;
+constexpr unsigned kStopWithinSec = 10;
 
 struct VolumeCommand {
   Target target;
@@ -242,6 +243,8 @@ Task<Result<void>> copyVolume(Session s, const VolumeCommand& o, const Filesyste
   uint64_t done = 0;
   while (done < before->size) {
     auto copied = co_await s.fs.copyRange(from.handle, done, to.handle, done, before->size - done);
+    if (speed::stopSignalled())
+      co_return fail(Errc::kInterrupted, "interrupted; no volume was made");
     CO_TRY(copied);
     if (*copied == 0) break;
     done += *copied;
@@ -255,6 +258,8 @@ Task<Result<void>> copyVolume(Session s, const VolumeCommand& o, const Filesyste
 }
 
 Task<Result<void>> clone(Session s, const VolumeCommand& o) {
+  // The unnamed copy counts for quotas until the session ends, so a signal must not skip that end.
+  speed::catchStopSignals(kStopWithinSec);
   auto source = co_await findSource(s.fs, o.source);
   CO_TRY(source);
   auto from = co_await s.fs.open(source->ino, O_RDONLY, false, client::ownCaller());
@@ -475,7 +480,10 @@ std::shared_ptr<VolumeCommand> addCommand(CLI::App& volume, int& exitCode, const
   auto o = std::make_shared<VolumeCommand>();
   auto* c = volume.add_subcommand(name, description);
   addTargetOptions(*c, o->target);
-  c->callback([o, body, &exitCode] { exitCode = runInSession(*o, body); });
+  c->callback([o, body, &exitCode] {
+    exitCode = runInSession(*o, body);
+    if (exitCode != 0) speed::raiseStopSignal();
+  });
   return o;
 }
 

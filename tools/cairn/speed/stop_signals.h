@@ -1,4 +1,4 @@
-// Lets a command without a reactor finish its work after SIGINT, SIGTERM or SIGHUP. Any thread.
+// Lets a command finish its work after SIGINT, SIGTERM or SIGHUP. Any thread.
 #pragma once
 
 namespace cairn::tools::speed {
