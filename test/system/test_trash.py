@@ -133,6 +133,22 @@ def quotas_views_and_exceptions() -> None:
     check("quota exceeded. The rest stays in the trash" in told, f"a restore must fit the quota: {told}")
 
 
+def temporary_directories_are_not_kept() -> None:
+    top = kept("transfers")
+    os.mkdir(f"{top}/tree")
+    write(f"{top}/tree/old", b"data")
+    c.cairn("snapshot", "create", f"{top}/tree", "before")
+    os.rename(f"{top}/tree/old", f"{top}/tree/new")
+    write(f"{top}/tree/added", b"data")
+    os.mkdir(f"{top}/tree/.cairn-moving.1")  # as an interrupted rollback leaves it
+    c.cairn("snapshot", "rollback", f"{top}/tree", "before")
+    c.cairn("snapshot", "clone", f"{top}/tree@before", f"{top}/clone")
+    check(names(top) == ["added"], f"the trash has {names(top)}")
+    check(all(setting["dir"] for setting in json.loads(c.admin("trash", "status", "--json"))), "a setting is left")
+    os.unlink(f"{top}/clone/old")
+    check(names(f"{top}/clone") == ["old"], "the clone has no trash")
+
+
 def an_incomplete_tree_is_reported() -> None:
     t = kept("gaps", "--keep", "1d", "--size", "1MiB")
     sh("mkdir -p tree/whole tree/cut && echo a > tree/whole/a && head -c 2M /dev/urandom > tree/cut/big && "
@@ -232,8 +248,8 @@ with Cluster("trash", osds=2, replicas=2, osd_size="512MiB") as c, tempfile.Temp
     c.cairn("mount", c.status()["mds"][0]["addr"], other)
     try:
         for part in (a_tree_comes_back, a_held_directory_comes_back_twice, versions_and_open_files, rights,
-                     quotas_views_and_exceptions, an_incomplete_tree_is_reported, paths_beyond_path_max,
-                     old_files_make_room, bad_input):
+                     quotas_views_and_exceptions, temporary_directories_are_not_kept, an_incomplete_tree_is_reported,
+                     paths_beyond_path_max, old_files_make_room, bad_input):
             say(part.__name__.replace("_", " "))
             part()
     finally:

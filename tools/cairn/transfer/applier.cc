@@ -21,6 +21,7 @@ namespace cairn::tools::transfer {
 namespace {
 
 constexpr uint64_t kStepsAtOnce = 96;
+constexpr const char* kSlotDirPrefix = ".cairn-moving.";
 
 std::unexpected<Error> writtenMeanwhile() {
   return fail(Errc::kBusy, "another program has written the file meanwhile; stop it");
@@ -313,6 +314,8 @@ class Applier {
     if (settings_ && S_ISDIR(attr->mode)) settings_->noteRemoved({pathOf(step), attr->ino});
     if (step.name == kViewStateName && views_.hasOld(dir)) co_return {};
     CO_TRY(co_await views_.dissolve(attr->ino));
+    if (dir == top_.ino && S_ISDIR(attr->mode) && step.name.starts_with(kSlotDirPrefix))
+      co_await exemptFromTrash(site_, attr->ino);  // an interrupted command has left it
     co_return co_await removeEntry(site_, dir, step.name);
   }
 
@@ -335,7 +338,7 @@ class Applier {
     CO_TRY(co_await fs_.rename(slotDir_, std::to_string(step.node), dir, step.name,
                                RENAME_NOREPLACE, caller_));
     if (!slots_.empty()) co_return {};
-    slotDir_ = {};
+    co_await exemptFromTrash(site_, std::exchange(slotDir_, {}));
     co_return co_await fs_.rmdir(top_.ino, slotDirName_, caller_);
   }
 
@@ -536,7 +539,7 @@ class Applier {
 
   std::set<uint64_t> slots_;  // the detached entries, which wait in `slotDir_`
   InodeId slotDir_;
-  const std::string slotDirName_ = ".cairn-moving." + std::to_string(site_.env.random.next());
+  const std::string slotDirName_ = kSlotDirPrefix + std::to_string(site_.env.random.next());
 
   AsyncMutex admitting_{site_.env.reactor};
   Semaphore room_{site_.env.reactor, kStepsAtOnce};

@@ -72,7 +72,10 @@ Task<Result<void>> makeTree(Site& site, Destination to, FillTree fill, Duration 
   if (fill) done = co_await fillStage(locked, to, fill);
   if (fill && done) {
     done = co_await nameTree(site, stage->ino, to, lock->handle);
-    if (!done) done = fail(errorAt(to.path, done.error()));
+    if (done)
+      co_await exemptFromTrash(site, stage->ino);  // only the lock is left in it
+    else
+      done = fail(errorAt(to.path, done.error()));
   }
   Result<std::string> token;
   if (!done) token = co_await locked.token();

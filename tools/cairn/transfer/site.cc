@@ -157,6 +157,13 @@ Task<Result<void>> removeEntry(Site& site, InodeId dir, std::string name) {
   co_return {};
 }
 
+Task<void> exemptFromTrash(Site& site, InodeId dir) {
+  if (site.env.keys != nullptr && !site.env.keys->own().checkRole(KeyRole::ADMIN)) co_return;
+  // A failure only leaves a useless entry in the trash.
+  (void)co_await site.mds.ask(
+      [&](schema::MdsRequest::Builder b) { b.initMutate().initTrashSet().setDir(dir.value); });
+}
+
 Task<Result<void>> setFlags(Site& site, InodeId ino, Protection flags) {
   CO_TRY(checkSession(site));
   co_return co_await site.fs.protect(ino, flags, client::ownCaller());

@@ -86,6 +86,9 @@ Task<Result<std::string>> readBytes(Site& site, OpenFile file, uint64_t offset, 
 Task<Result<void>> writeBytes(Site& site, OpenFile file, uint64_t offset, std::string_view bytes);
 // Removes a file or an empty directory.
 Task<Result<void>> removeEntry(Site& site, InodeId dir, std::string name);
+// Turns the trash off for a temporary directory, including the removal of the directory itself.
+// Does nothing if the key may not change the trash.
+Task<void> exemptFromTrash(Site& site, InodeId dir);
 // Replaces the flags of chattr(1).
 Task<Result<void>> setFlags(Site& site, InodeId ino, Protection flags);
 // The root of the filesystem has one extended attribute for each view. Returns the name of the
