@@ -32,6 +32,8 @@ CASES = [
     ("cairn pool rm --data ~/data fa", "fast"), ("cairn find . --data=~/data --pool default,f", "default,fast"),
     ("cairn snapshot rollback my\\ dir x", HOSTILE), ("cairn snapshot send 'my dir'@mo", "my dir@monday"),
     ("cairn snapshot send my\\ dir@x", f"my dir@{HOSTILE}"), ("cairn snapshot rm my\\ dir 'mo", "monday"),
+    ("cairn volume clone --data ~/data vm1@@G", "vm1@@GMT-1"),
+    ("cairn snapshot send .volumes@@G", ".volumes@@GMT-1"),
 ]
 
 
@@ -82,7 +84,6 @@ def shells() -> None:
 
 def names() -> None:
     say("each kind of name comes from the cluster")
-    c.admin("volume", "create", "vm1", "1MiB")
     c.admin("key", "create", "laptop", f"{c.root}/laptop.key")
     osd = c.status()["osds"][0]
     for command, wanted in [("volume export", ["vm1"]), ("volume clone vm1", []), ("key revoke", ["laptop"]),
@@ -94,6 +95,9 @@ def names() -> None:
     check(offered(f"osd out --data {c.data} --rack ") == [], "no OSD has a rack")
     check(any(word.isdigit() for word in offered(f"client evict --data {c.data} ")), "clients")
     check(offered("snapshot send 'my dir@x' --since m") == ["monday"], "older snapshots")
+    for command, rest in [("clone", "vm1@"), ("backup", "vm1@"), ("diff", "vm1@own --since ")]:
+        got = offered(f"volume {command} --data {c.data} {rest}", c.root)
+        check(got == ["@GMT-1", "own"], f"{command}: {got}")
     check(offered("snapshot rm 'my dir' z") == [], "names that a terminal cannot show are left out")
     for line in ('"x', "'x", "x\\"):  # bash would insert the name with the wrong quotes, and run a part of it
         check(offered(f"snapshot rm 'my dir' {line}") == [], f"no name that needs quotes follows {line}")
@@ -121,6 +125,10 @@ with Cluster("completion", osds=1, replicas=1, osd_size="512MiB") as c:
     for snapshot in ("monday", HOSTILE, "--force", "~root", "z\n\x1b[31m", os.fsdecode(b"z\xe9")):
         os.mkdir(f"{c.mount}/my dir/.snap/{snapshot}")
     c.admin("pool", "create", "fast", "--replicas", "1")
+    c.admin("volume", "create", "vm1", "1MiB")
+    write(f"{c.mount}/vm1", b"")
+    for path, snapshot in [(".volumes", "@GMT-1"), (".volumes/vm1", "own"), ("vm1", "other")]:
+        c.cairn("snapshot", "create", f"{c.mount}/{path}", snapshot)
     shells()
     names()
     silent_cluster()

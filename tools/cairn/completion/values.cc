@@ -6,6 +6,7 @@
 #include <ranges>
 
 #include "client/options/option_table.h"
+#include "common/base/reserved_names.h"
 #include "common/config/config.h"
 #include "tools/cairn/spawn.h"
 
@@ -43,6 +44,8 @@ constexpr std::string_view kSnapshotNames =
     "snapshot rollback NAME";
 constexpr std::string_view kSnapshotPaths =  // DIR@NAME
     "snapshot send SNAPSHOT,snapshot clone SNAPSHOT,proof create TREE";
+constexpr std::string_view kVolumeSources =  // VOLUME@SNAPSHOT
+    "volume clone SOURCE,volume diff SOURCE,volume backup SOURCE";
 
 Candidates split(std::string_view list, char separator) {
   Candidates parts;
@@ -89,6 +92,28 @@ Candidates snapshotsOf(const Cursor& cursor, const std::string& path) {
   return path.empty() ? Candidates{} : ask(cursor, {"snapshot", "name", "time", {}}, path);
 }
 
+// Needs no mount, as the commands for volumes need none.
+Candidates snapshotsOfVolume(const Cursor& cursor, const std::string& volume) {
+  const std::string directory = std::string("/") + kVolumesName;
+  Candidates found = ask(cursor, {"snapshot", "name", "dir", {}});
+  std::erase_if(found, [&](const Candidate& snapshot) {
+    const std::string& of = snapshot.description;
+    return of != "/" && of != directory && of != directory + "/" + volume;
+  });
+  return found;
+}
+
+// Completes OWNER@SNAPSHOT. The default name of a snapshot begins with a further @.
+Candidates afterAt(Cursor& cursor, Candidates (*snapshots)(const Cursor&, const std::string&)) {
+  std::string owner = cursor.advance("@");
+  if (!owner.ends_with('@')) return snapshots(cursor, owner);
+  owner.pop_back();
+  Candidates rests;
+  for (const auto& [name, description] : snapshots(cursor, owner))
+    if (name.starts_with('@')) rests.push_back({name.substr(1), description});
+  return rests;
+}
+
 Candidates liveSettings() {
   Candidates found;
   for (const auto table : {mdsSettings(), osdSettings(), clientSettings()})
@@ -131,6 +156,12 @@ Offer valuesAt(Cursor& cursor) {
   if (isAt(cursor, "volume export NAME,volume unexport NAME,volume unmap NAME") &&
       cursor.typed.contains('/'))
     return {"files"};
+  if (isAt(cursor, kVolumeSources) && cursor.typed.contains('@'))
+    return {.candidates = afterAt(cursor, snapshotsOfVolume)};
+  if (isAt(cursor, "volume diff --since")) {
+    const std::string& source = cursor.given["SOURCE"];
+    return {.candidates = snapshotsOfVolume(cursor, source.substr(0, source.find('@')))};
+  }
   for (const Listed& list : kLists) {
     if (!isAt(cursor, list.arguments)) continue;
     if (cursor.argument->get_delimiter() == ',') cursor.advance(",");
@@ -140,7 +171,7 @@ Offer valuesAt(Cursor& cursor) {
   if (isAt(cursor, kSnapshotPaths) && cursor.typed.contains('@')) {
     const size_t at = cursor.typed.rfind('@');
     if (cursor.typed.find('/', at) == std::string::npos)
-      return {.candidates = snapshotsOf(cursor, cursor.advance("@"))};
+      return {.candidates = afterAt(cursor, snapshotsOf)};
   }
   if (isAt(cursor, "snapshot send --since")) {
     const std::string& sent = cursor.given["SNAPSHOT"];
