@@ -25,17 +25,26 @@ GarbageCollector::GarbageCollector(Env& env, StateMachine& state, Proposer& prop
       interval_(interval),
       slots_(env.reactor, kGroupsAtOnce),
       stopped_(env.reactor),
+      wake_(env.reactor),
       counter_(env.metrics.counter("mds_garbage_chunks_removed",
                                    "Deleted chunks whose space was freed")) {}
 
 Task<void> GarbageCollector::run() {
-  while (!co_await stopped_.waitFor(interval_)) {
+  while (!stopped_.isSet()) {
+    co_await wake_.waitFor(interval_);
+    stuck_ = false;
     if (state_.counts().garbage > 0) co_await pass();
+    wake_.reset();
   }
+}
+
+void GarbageCollector::hurry() {
+  if (!stuck_ && state_.counts().garbage > 0) wake_.set();
 }
 
 Task<void> GarbageCollector::stop() {
   stopped_.set();
+  wake_.set();
   // No link is added or replaced any more: see client().
   for (auto& [id, link] : links_) co_await link.client->close();
   for (auto& old : retired_) co_await old->close();
@@ -52,6 +61,7 @@ Task<void> GarbageCollector::pass() {
     for (const Garbage& g : *batch)
       if (state_.map().pool(g.pool) == nullptr && !state_.mapLost()) gone.push_back(g.id);
     const bool progress = co_await collect(group(std::move(*batch)), std::move(gone));
+    stuck_ |= !progress;
     // A long queue that waits for an OSD must not keep others from running.
     if (!progress && co_await stopped_.waitFor(kPause)) break;
   }

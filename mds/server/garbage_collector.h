@@ -24,6 +24,8 @@ class GarbageCollector {
 
   // Runs until stop().
   Task<void> run();
+  // Starts the next pass now, unless the last one has left chunks that it could not remove.
+  void hurry();
   // Makes run() end soon. Requests to OSDs that are in flight fail.
   Task<void> stop();
 
@@ -57,6 +59,8 @@ class GarbageCollector {
   std::vector<std::unique_ptr<RpcClient>> retired_;  // connections to OSDs' old addresses
   Semaphore slots_;                                  // limits the groups handled at once
   Event stopped_;
+  Event wake_;          // set by hurry() and stop()
+  bool stuck_ = false;  // the last pass could remove nothing of one batch
   uint64_t removed_ = 0;
   uint64_t& counter_;
 };

@@ -479,6 +479,9 @@ void Server::writeMap(MapEpoch known, Duration lease, schema::MapReply::Builder 
 
 void Server::writeSpace(schema::MapReply::Builder reply) {
   auto full = osds_.nearlyFull();
+  // A write into a full pool waits while there is garbage. A program that removes each failed file
+  // would otherwise wait for the next pass at every file.
+  if (!full.empty()) garbage_.hurry();
   // A buffered write could not get its chunk, and would fail after its file was closed.
   if (!space_.problem().empty()) {
     full.clear();

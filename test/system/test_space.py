@@ -173,6 +173,10 @@ with Cluster("space", osds=3, replicas=2, osd_size="512MiB") as c:
     with open(f"{ec}/data", "rb") as f:
         check(f.read() == data[:9 * MIB + 100], "the file has the expected contents")
     eventually(lambda: full - used() > 14 * MIB, "the truncated and the punched part are free", 10)
+
+    say("full: a write does not wait for the next regular pass of the garbage collector")
+    c.set_mds("mds.gc_interval=1h")
     os.remove(f"{ec}/filler")
+    write(f"{ec}/next", b"x" * (64 * MIB))
     c.down()
     c.check_stores()
