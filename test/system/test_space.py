@@ -6,7 +6,7 @@ import json
 import os
 import random
 
-from harness import SANITIZED, Cluster, check, eventually, say, sh, write
+from harness import CAIRN, SANITIZED, Cluster, check, eventually, fails, say, sh, write
 
 MIB = 1 << 20
 with Cluster("space", osds=3, replicas=2, osd_size="512MiB") as c:
@@ -147,6 +147,8 @@ with Cluster("space", osds=3, replicas=2, osd_size="512MiB") as c:
     c.cairn("layout", "set", ec, "--pool", "stripes")
     data = bytearray(os.urandom(16 * MIB))
     write(f"{ec}/data", data)
+    c.admin("volume", "create", "small", "124KiB", "--pool", "coded")
+    write(f"{m}/.volumes/small", os.urandom(124 << 10))
     with open(f"{ec}/filler", "wb") as f:
         for step in (64 * MIB, 2 * MIB):
             with contextlib.suppress(OSError):
@@ -161,6 +163,8 @@ with Cluster("space", osds=3, replicas=2, osd_size="512MiB") as c:
             raise AssertionError("6 MiB were appended where at most 3 were free")
         except OSError as e:
             check(e.errno == errno.ENOSPC, f"it is ENOSPC: {e}")
+    # So small a volume is copied, not shared.
+    fails(f"for i in $(seq 50); do {CAIRN} volume clone small copy$i --data {c.data} || exit; done", "make room")
     full = used()
     with open(f"{ec}/data", "r+b", buffering=0) as f:
         for size in (4096, MIB):

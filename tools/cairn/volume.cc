@@ -182,6 +182,8 @@ Task<Result<void>> makeVolume(Session s, std::string name, Fill fill) {
     co_return fail(Errc::kQuota,
                    quotedName(name) + " does not fit into /" + std::string(kDirectory) +
                        " (a volume takes its full size, and one inode): " + named.error().message);
+  if (!named && named.error().code == Errc::kNoSpace)
+    co_return fail(transfer::errorAt(name, named.error()));
   if (!named) co_return fail(named.error().code == Errc::kExists ? taken : named.error());
   std::cout << "volume " << name << " of " << formatBytes(named->size)
             << "; attach it with: cairn volume export " << name << ", or: cairn volume map " << name
