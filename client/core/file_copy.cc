@@ -3,6 +3,7 @@
 #include <fcntl.h>
 
 #include <algorithm>
+#include <cstring>
 
 namespace cairn::client {
 
@@ -196,12 +197,28 @@ class Cloner {
   bool lookAgain_ = false;
 };
 
+bool isPieceOfZeros(std::span<const Buffer> parts) {
+  uint64_t zeros = 0;
+  for (const Buffer& part : parts) {
+    const size_t n = part.size();
+    if (n != 0 && (part.data()[0] != 0 || std::memcmp(part.data(), part.data() + 1, n - 1) != 0))
+      return false;
+    zeros += n;
+  }
+  return zeros == kPieceSize;
+}
+
 // Copies by reading and writing. Returns less than `length` at the end of the source, or if a part
 // fails.
 Task<Result<uint64_t>> moveBytes(Handle& in, uint64_t from, Handle& out, uint64_t to,
                                  uint64_t length, bool clearSuid) {
   auto parts = co_await in.file->read(in, from, static_cast<uint32_t>(length));
   CO_TRY(parts);
+  if (to % kPieceSize == 0 && isPieceOfZeros(*parts)) {  // a sparse file stays sparse
+    const std::optional<ChunkAddr> hole;
+    CO_TRY(co_await out.file->cloneFrom(out, to, kPieceSize, std::span(&hole, 1), clearSuid));
+    co_return kPieceSize;
+  }
   uint64_t moved = 0;
   for (Buffer& part : *parts) {
     const size_t bytes = part.size();

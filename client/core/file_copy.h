@@ -9,6 +9,7 @@
 //   - partial blocks at the ends of the range;
 //   - a partial last block of the source file, which may hold nonzero bytes past the end of file;
 //   - data whose target chunk is in another pool, or already exists in another group.
+// There, an aligned piece of zeros becomes a hole.
 //
 // A copy is not atomic: each byte has a value that the source held at some time during the call.
 // An atomic copy would hold one file's lease while waiting for the other's, which could deadlock

@@ -102,6 +102,24 @@ with Cluster("copy", osds=3, replicas=2) as c:
     c.up()
     checks("after a restart")
 
+    say("a copy to another pool keeps the holes, also over old data")
+    c.admin("pool", "create", "other", "--replicas", "2")
+    os.mkdir(f"{m}/other")
+    c.cairn("layout", "set", f"{m}/other", "--pool", "other")
+    sparse = bytes(2 * MIB - 1) + b"xy" + bytes(6 * MIB - 1)
+    with open(f"{m}/sparse", "w+b", buffering=0) as i, open(f"{m}/other/sparse", "wb", buffering=0) as o:
+        os.pwrite(i.fileno(), b"xy", 2 * MIB - 1)
+        i.truncate(len(sparse))
+        o.write(os.urandom(4 * MIB))
+        check(os.copy_file_range(i.fileno(), o.fileno(), len(sparse), 0, 0) == len(sparse), "all of it is copied")
+        os.fsync(o.fileno())
+    stores.forget(f"{m}/other/sparse")
+    with open(f"{m}/other/sparse", "rb") as f:
+        check(f.read() == sparse, "the copy has the source's bytes")
+        data = f.seek(0, os.SEEK_DATA)
+        check((data, f.seek(data, os.SEEK_HOLE)) == (MIB, 3 * MIB), "only the two pieces with data are stored")
+    sh(f"rm -r {m}/sparse {m}/other")
+
     say("on a mount with the option sync, a copy is durable before its file is closed")
     with another_mount(c, "sync", "-o", "sync") as synchronous:
         pid = int(sh(["pgrep", "-f", f"cairn.* {synchronous}$"]))
