@@ -76,7 +76,7 @@ Outcome<> Connection::threadMain() {
   UringReactor& reactor = **made;
   Log silent(reactor.clock(), -1, "libcairn");
   MetricsRegistry metrics;
-  SeededRandom random(systemRandom64());
+  SystemRandom random;
   UringNetwork network(reactor);
   UringDisk disk(reactor);
   auto kv = makeLevelKvFactory();

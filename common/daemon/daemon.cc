@@ -144,7 +144,7 @@ Result<int> runIn(const DaemonSpec& spec, const CommandLine& line,
         "memory is not registered",
         {{"reason", "the process may not lock enough memory: raise LimitMEMLOCK (ulimit -l)"}});
   MetricsRegistry metrics;
-  SeededRandom random(systemRandom64());
+  SystemRandom random;
   UringNetwork network(reactor);
   UringDisk disk(reactor);
   const auto ownKeys = loadDiskKeys(spec, *config);

@@ -26,7 +26,7 @@ class Random {
 };
 
 // The generator xoshiro256** (Blackman, Vigna), seeded by splitmix64. It is deterministic, and is
-// used for the simulator and for jitter.
+// used for the simulator and for test data.
 class SeededRandom final : public Random {
  public:
   explicit SeededRandom(uint64_t seed);
@@ -38,5 +38,12 @@ class SeededRandom final : public Random {
 
 // getrandom(2): for globally unique ids, secrets and seeds.
 uint64_t systemRandom64();
+
+// For real processes. Clients see some of the numbers, and must not be able to predict others: an
+// inode's generation is the only secret in its NFS handle.
+class SystemRandom final : public Random {
+ public:
+  uint64_t next() override { return systemRandom64(); }
+};
 
 }  // namespace cairn

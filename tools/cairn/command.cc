@@ -105,7 +105,7 @@ int runInWorld(const std::function<Task<Result<void>>(Env&, UringReactor&)>& bod
   Log log((*reactor)->clock(), STDERR_FILENO, "cairn", LogLevel::kWarning);
   MetricsRegistry metrics;
   BufferPool buffers;
-  SeededRandom random(systemRandom64());
+  SystemRandom random;
   UringNetwork network(**reactor);
   UringDisk disk(**reactor);
   auto kv = makeLevelKvFactory();
