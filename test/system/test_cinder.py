@@ -139,7 +139,7 @@ def volumes(backend: Backend) -> None:
         backend.create_cloned_volume(clone, volume)
         refuses("is in use", backend.revert_to_snapshot, None, volume, snapshot)
         refuses("is in use", backend.unmanage, volume)
-        refuses("that has snapshot", backend.delete_volume, volume)  # the text of VolumeIsBusy
+        refuses("is in use", backend.delete_volume, volume)
     backend.create_volume_from_snapshot(restored, snapshot)
     check(start_of(disk, 3) == b"two", "the refusals have changed nothing")
     backend.revert_to_snapshot(None, volume, snapshot)
@@ -150,9 +150,10 @@ def volumes(backend: Backend) -> None:
         backend.create_volume_from_snapshot(copy, snapshot)
     for copy in many:
         backend.delete_volume(copy)
+    refuses("deleting snapshot", backend.unmanage_snapshot, snapshot)
     for _ in range(2):
-        backend.delete_snapshot(snapshot)
         backend.delete_volume(volume)
+        backend.delete_snapshot(snapshot)
     refuses("has no snapshot", backend.create_volume_from_snapshot, new_volume(), snapshot)
     for copy, data in ((clone, b"two" + one[3:]), (restored, one)):
         path = backend.directory / copy.name / "disk"
@@ -232,17 +233,23 @@ def images(backend: Backend, scratch: Path) -> None:
 
 def existing_files(backend: Backend) -> None:
     say("manage and unmanage")
-    unmanaged, volume = backend.directory / "unmanaged", new_volume()
+    unmanaged, volume = backend.directory / "unmanaged", new_volume(0)
     sh(["qemu-img", "create", "-f", "qcow2", unmanaged / "old.qcow2", "1M"])
     (unmanaged / "link").symlink_to("old.qcow2")
     for name, words in (("old.qcow2", "qemu-img convert"), ("link", "there is no file"), ("../x", "there is no file")):
         refuses(words, backend.manage_existing_get_size, volume, {"source-name": name})
     (unmanaged / "old.qcow2").unlink()
-    (unmanaged / "old.raw").write_bytes(b"old")
+    (unmanaged / "old.raw").write_bytes(b"old".ljust(512, b"\0"))
     listed, = backend.get_manageable_volumes([], None, 10, 0, ["size"], ["asc"])
     check(backend.manage_existing_get_size(volume, listed["reference"]) == listed["size"] == 1, "sizes are rounded up")
+    with open_in_qemu(unmanaged / "old.raw"):
+        refuses("is in use", backend.manage_existing, volume, listed["reference"])
     backend.manage_existing(volume, listed["reference"])
+    (unmanaged / volume.name).touch()
+    refuses("exists already", backend.unmanage, volume)
+    (unmanaged / volume.name).unlink()
     backend.unmanage(volume)
+    check((unmanaged / volume.name).stat().st_size == GIB, "the disk has the size that Cinder was told")
     check(sorted(os.listdir(unmanaged)) == ["link", volume.name], "only the released disk is new")
     check(start_of(unmanaged / volume.name, 4) == b"old\0", "it has the old data")
 
@@ -264,9 +271,21 @@ def kills(c: Cluster, backend: Backend) -> None:
             refuses("is missing", backend.attach, clone)
             backend.delete_volume(clone)
             names = [entry["name"] for entry in json.loads(c.admin("snapshot", "ls", "--json"))]
-            check(names == ["cinder." + snapshot.name] and start_of(backend.attach(volume), 3) == b"two", f"left: {names}")
+            check(names == ["cairn_cinder." + snapshot.name] and start_of(backend.attach(volume), 3) == b"two", f"left: {names}")
     backend.delete_snapshot(snapshot)
     backend.delete_volume(volume)
+
+
+def weak_key(c: Cluster, scratch: Path) -> None:
+    say("a key that cannot remove snapshots is refused at the start")
+    weak = scratch / "weak"
+    weak.mkdir()
+    c.admin("key", "create", "weak", str(scratch / "key"), "--role", "mount")
+    c.cairn("mount", "-o", f"key={scratch}/key", "--log", scratch / "log", c.status()["mds"][0]["addr"], weak)
+    try:
+        refuses("lacks the role admin", Backend(weak / "cinder").check_for_setup_error)
+    finally:
+        sh(["umount", weak])
 
 
 def outage(c: Cluster, backend: Backend) -> None:
@@ -303,7 +322,8 @@ def main() -> None:
             existing_files(backend)
             kills(c, backend)
             outage(c, backend)
-            check(os.listdir(backend.directory) == ["unmanaged"], "nothing is left")
+            weak_key(c, scratch)
+            check(sorted(os.listdir(backend.directory)) == [".probe", "unmanaged"], "nothing is left")
         finally:
             sh(["umount", "-l", scratch / "mnt"])
 

@@ -3,6 +3,8 @@
 Each change is durable when its method returns. A killed method leaves the old disk or the whole new one, and can be
 repeated. Methods wait while the cluster is down. Any thread may call them, but only one at a time for the same disk.
 """
+from __future__ import annotations
+
 import contextlib
 import errno
 import os
@@ -15,8 +17,8 @@ from typing import NamedTuple
 from . import files
 
 # .snap also lists the snapshots of the directories above, which an administrator names.
-_OWN = "cinder."
-_MOMENT_OF_ALL = "cinder-group."
+_OWN = "cairn_cinder."
+_MOMENT_OF_ALL = "cairn_cinder-group."
 _QCOW_MAGIC = b"QFI\xfb"
 _REMEDIES = {
     errno.ENOSPC: "see: cairn df",
@@ -29,10 +31,6 @@ _REMEDIES = {
 
 class Failure(Exception):
     """The text names the file, the reason and the remedy."""
-
-
-class InUse(Failure):
-    """Nothing was changed."""
 
 
 class Copy(NamedTuple):
@@ -71,6 +69,26 @@ class Disks:
                 raise Failure(f"{self._directory} has no default ACL for {name}, so the driver would lose the disks that "
                               f"libvirt takes over; run: setfacl -d -m u:{name}:rw {self._directory}")
             self._unmanaged.mkdir(0o700, exist_ok=True)
+            # With too weak a key, each clone would leave a snapshot.
+            probe = self._make_home(".probe") / ".snap" / (_OWN + "probe")
+            try:
+                probe.mkdir(exist_ok=True)
+            except OSError as error:
+                if error.errno != errno.ENOSPC:  # the backend must start, so that volumes can be deleted
+                    raise
+            _remove_snapshot(probe)
+
+    @contextlib.contextmanager
+    def _creating(self, *names: str) -> Iterator[None]:
+        """After a failure, removes the directories that are new. Cinder does not delete its failed temporary volumes."""
+        with self._mounted():
+            new = [name for name in names if not files.exists(self._directory / name)]
+            try:
+                yield
+            except (Failure, OSError):
+                for name in new:
+                    self._remove(name)
+                raise
 
     def space(self) -> tuple[int, int]:
         """Total and free bytes."""
@@ -124,11 +142,11 @@ class Disks:
             draft.unlink(missing_ok=True)
 
     def create(self, name: str, size: int) -> None:
-        with self._mounted():
+        with self._creating(name):
             self._store(name, size, None)
 
     def begin(self, name: str) -> str:
-        """Returns the path of an empty file. Fill it and call finish(), which makes it the disk; then call abandon()."""
+        """Returns the path of an empty file. Fill it; then finish() makes it the disk."""
         with self._mounted():
             return str(self._begin(name))
 
@@ -136,7 +154,8 @@ class Disks:
         with self._mounted():
             self._finish(name, size)
 
-    def abandon(self, name: str) -> None:
+    def remove_draft(self, name: str) -> None:
+        """Removes the file of begin(), unless it has become the disk."""
         with self._mounted():
             self._disk(name).with_name("next").unlink(missing_ok=True)
 
@@ -148,7 +167,7 @@ class Disks:
 
     def clone(self, copies: Sequence[Copy]) -> None:
         """All copies show the same moment, also while guests write."""
-        with self._mounted():
+        with self._creating(*(copy.name for copy in copies)):
             for copy in copies:
                 self._existing(copy.source)
             first = copies[0]
@@ -201,7 +220,7 @@ class Disks:
 
     def restore(self, source: str, snapshot: str, name: str, size: int) -> None:
         """Makes the disk `name` from a snapshot. If that is `source` itself, all its snapshots stay."""
-        with self._mounted():
+        with self._creating(name):
             self._store(name, size, self._frozen(source, snapshot))
 
     def offered(self) -> dict[str, int]:
@@ -225,8 +244,9 @@ class Disks:
     def adopt(self, file: str, name: str, size: int) -> None:
         """A copy, unlike a rename, gets the owner, the ACL and the pool of the backend."""
         self.check_offered(file)
-        with self._mounted():
+        with self._creating(name):
             self._store(name, size, self._unmanaged / file)
+        with self._mounted():
             (self._unmanaged / file).unlink()
             files.sync(self._unmanaged)
 
@@ -245,7 +265,7 @@ class Disks:
 
 def _check_unused(path: Path) -> None:
     if files.exists(path) and files.is_locked(path):
-        raise InUse(f"{path} is in use; stop the program that this command shows: cairn client files {path}")
+        raise Failure(f"{path} is in use; stop the program that this command shows: cairn client files {path}")
 
 
 def _remove_snapshot(path: Path) -> None:

@@ -9,7 +9,7 @@ from cinder.volume import configuration, driver, volume_utils
 from oslo_config import cfg
 from oslo_log import log
 
-from .disks import Copy, Disks, Failure, InUse
+from .disks import Copy, Disks, Failure
 
 GIB = 1 << 30
 LOG = log.getLogger(__name__)
@@ -19,7 +19,7 @@ cfg.CONF.register_opts(OPTIONS, group=configuration.SHARED_CONF_GROUP)
 
 
 def _in_threads(disks: Disks) -> Disks:
-    """Under eventlet, a system call that waits for the cluster would stop all other backends' calls and heartbeats."""
+    """Under eventlet, a system call that waits for the cluster would stop all other calls, and the heartbeats."""
     if hasattr(utils, "tpool_wrap"):
         return cast(Disks, utils.tpool_wrap(disks))
     from eventlet import tpool
@@ -86,7 +86,7 @@ class CairnDriver(driver.VolumeDriver):  # type: ignore[misc]
             "thick_provisioning_support": False,
             "consistent_group_snapshot_enabled": True,
             "multiattach": True,
-            "online_extend_support": True,  # Nova cannot tell the guest, but a boot volume has no other way to grow
+            "online_extend_support": True,  # only after a reboot, but a boot volume cannot be detached
             "shared_targets": False,
             "sparse_copy_volume": True,
             "filter_function": self.get_filter_function(),
@@ -113,11 +113,7 @@ class CairnDriver(driver.VolumeDriver):  # type: ignore[misc]
 
     @_translated()
     def delete_volume(self, volume: Any) -> None:
-        try:
-            self._disks.remove(volume.name)
-        except InUse as failure:
-            LOG.error("%s", failure)  # Cinder does not log the text
-            raise exception.VolumeIsBusy(volume_name=volume.name) from failure
+        self._disks.remove(volume.name)
 
     def retype(self, context: Any, volume: Any, new_type: Any, diff: Any, host: Any) -> bool:
         """Cinder calls this only within the backend, where a type changes nothing in a disk."""
@@ -164,7 +160,7 @@ class CairnDriver(driver.VolumeDriver):  # type: ignore[misc]
                                      size=volume.size, run_as_root=False)
             self._disks.finish(volume.name, volume.size * GIB)
         finally:
-            self._disks.abandon(volume.name)
+            self._disks.remove_draft(volume.name)
 
     @_translated()
     def copy_volume_to_image(self, context: Any, volume: Any, image_service: Any, image_meta: Any) -> None:
@@ -196,11 +192,16 @@ class CairnDriver(driver.VolumeDriver):  # type: ignore[misc]
 
     @_translated()
     def manage_existing(self, volume: Any, existing_ref: dict[str, str]) -> None:
-        self._disks.adopt(existing_ref["source-name"], _name(volume), volume.size * GIB)
+        size = self.manage_existing_get_size(volume, existing_ref)  # volume.size is still 0
+        self._disks.adopt(existing_ref["source-name"], _name(volume), size * GIB)
 
     @_translated()
     def unmanage(self, volume: Any) -> None:
         self._disks.release(volume.name)
+
+    def unmanage_snapshot(self, snapshot: Any) -> None:
+        LOG.error("%s cannot exist without its volume; make a volume from it, and unmanage that", snapshot.name)
+        raise exception.SnapshotIsBusy(snapshot_name=snapshot.name)  # with another error, it would not stay available
 
     @_translated()
     def get_manageable_volumes(self, cinder_volumes: Any, marker: Any, limit: Any, offset: Any, sort_keys: Any,
