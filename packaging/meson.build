@@ -3,7 +3,7 @@ unit_values = {'bindir': get_option('prefix') / get_option('bindir'),
   'libexecdir': get_option('prefix') / get_option('libexecdir')}
 unit_dir = get_option('prefix') / 'lib/systemd/system'
 foreach unit : ['cairn-docker.service', 'cairn-gateway.service', 'cairn-mirror@.service', 'cairn-smart.service',
-  'cairn-mds.service', 'cairn-osd@.service', 'cairn-nbd@.service', 'cairn-nbd@.socket', 'cairn-notify.service',
+  'cairn-manila.service', 'cairn-mds.service', 'cairn-osd@.service', 'cairn-nbd@.service', 'cairn-nbd@.socket', 'cairn-notify.service',
                 'cairn-mds-backup.service', 'cairn-tierd.service', 'cairn-unmount.service', 'cairn-watch@.service', 'cairn-web.service']
   configure_file(input: 'systemd' / unit + '.in', output: unit, configuration: unit_values,
     install: true, install_dir: unit_dir)
