@@ -292,6 +292,16 @@ def a_damaged_share_stops_no_other() -> None:
     place.unlink()
 
 
+def a_removal_needs_no_record_and_no_room() -> None:
+    share = create(f"{V4} rw")
+    refused("too many", allow, share, *[f"10.0.{number // 256}.{number % 256} rw" for number in range(3000)])
+    eventually(lambda: access(share) == "none", "the rule that was removed in the same call ends")
+    allow(share, f"{V4} rw")
+    (home / "exports" / share["id"]).unlink()  # like an unmanage that is killed before it raises the serial number
+    allow(share)
+    check(access(share) == "none", "the last rule stays in force")
+
+
 def no_server_keeps_an_old_rule() -> None:
     share = create(f"{V4} rw", "::1 rw")
     handle = nfs.handle_of(V4, V4, *top(share))
@@ -346,8 +356,8 @@ cairn_pools = default, fast
     b.await_start()
     for case in (a_share_has_a_size_and_a_pool, rules_are_in_force_on_return, a_tenant_stays_in_its_share,
                  snapshots_clones_and_reverts_survive_kills, a_share_leaves_and_returns, nothing_goes_to_the_local_disk,
-                 a_helper_without_a_caller_gives_up, a_damaged_share_stops_no_other, no_server_keeps_an_old_rule,
-                 options_are_documented):
+                 a_helper_without_a_caller_gives_up, a_damaged_share_stops_no_other, a_removal_needs_no_record_and_no_room,
+                 no_server_keeps_an_old_rule, options_are_documented):
         say(case.__name__.replace("_", " "))
         case()
     say("all can be deleted at once")

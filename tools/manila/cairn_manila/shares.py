@@ -87,13 +87,13 @@ class Shares(Store):
         volume = self._take(self.volumes, share)
         old = self._exports.read(share)
         if not rules and not old:
+            self._withdraw(share)  # the servers may have missed the removal of the record
             return
         tree = old.tree if old and not rules else self._ready(self.volumes, share, volume).id
         kept = [rule for rule in rules if old and rule in old.rules]
         self.check_locks()
-        serial = self._exports.put(tree, rules)
         try:
-            servers = await_servers(self._reports, serial, self._wait_seconds)
+            servers = await_servers(self._reports, self._exports.put(tree, rules), self._wait_seconds)
             if kept != rules and not servers:
                 raise Failure(Code.UNAVAILABLE, f"no NFS server runs for {os.path.dirname(self._path)}; "
                               "start `cairn-manila serve`, and add the rule again")
