@@ -302,6 +302,13 @@ def a_removal_needs_no_record_and_no_room() -> None:
     check(access(share) == "none", "the last rule stays in force")
 
 
+def a_path_can_get_another_export_id() -> None:
+    share = create(f"{V4} ro")
+    (home / "exports" / share["id"]).unlink()  # the advice for a damaged record
+    allow(share, f"{V4} rw")
+    check(access(share) == "rw", "the share is not served")
+
+
 def no_server_keeps_an_old_rule() -> None:
     share = create(f"{V4} rw", "::1 rw")
     handle = nfs.handle_of(V4, V4, *top(share))
@@ -357,7 +364,7 @@ cairn_pools = default, fast
     for case in (a_share_has_a_size_and_a_pool, rules_are_in_force_on_return, a_tenant_stays_in_its_share,
                  snapshots_clones_and_reverts_survive_kills, a_share_leaves_and_returns, nothing_goes_to_the_local_disk,
                  a_helper_without_a_caller_gives_up, a_damaged_share_stops_no_other, a_removal_needs_no_record_and_no_room,
-                 no_server_keeps_an_old_rule, options_are_documented):
+                 a_path_can_get_another_export_id, no_server_keeps_an_old_rule, options_are_documented):
         say(case.__name__.replace("_", " "))
         case()
     say("all can be deleted at once")

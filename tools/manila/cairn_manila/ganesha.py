@@ -82,6 +82,9 @@ class Ganesha:
 
     def serve(self, exports: dict[str, Export]) -> None:
         """Starts Ganesha, or replaces its exports. `served` then lacks those that Ganesha has refused."""
+        old, new = ({(export.id, export.tree) for export in each.values()} for each in (self.served, exports))
+        if old - new and new - old:  # Ganesha refuses an id or a path that the same load frees
+            self.serve({key: export for key, export in exports.items() if (export.id, export.tree) in old})
         if exports != self.served or not self._process:
             confirmed = self._load(self._head + "".join(
                 _EXPORT.format(id=export.id, top=self._top, tree=export.tree, key=key, clients=client_blocks(export.rules))
