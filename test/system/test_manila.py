@@ -4,6 +4,7 @@
 import atexit
 import contextlib
 import ctypes
+import fcntl
 import json
 import os
 import re
@@ -111,6 +112,10 @@ def allow(share: Model, *rules: str) -> object:
 
 def data(share: Model) -> Path:
     return next(home.glob(f"trees/{share['id']}.*/data"))
+
+
+def limit(share: Model) -> object:
+    return json.loads(c.cairn("quota", "ls", str(data(share)), "--json"))[0]["bytes"]["hard"]
 
 
 def top(share: Model) -> list[bytes]:
@@ -240,7 +245,23 @@ def snapshots_clones_and_reverts_survive_kills() -> None:
     driver.extend_share(share, 2)
     killed_and_repeated(lambda: driver.revert_to_snapshot(None, snapshot, [], []), spoil)
     check(sh(["nfs-cat", url(share, "file")]) == "old" and nfs.handle_of(V4, V4, *top(share)) == handle, "clients miss the revert")
-    check(json.loads(c.cairn("quota", "ls", str(data(share)), "--json"))[0]["bytes"]["hard"] == GIB, "not the snapshot's size")
+    check(limit(share) == GIB, "not the snapshot's size")
+
+
+def a_revert_copes_with_the_quota() -> None:
+    share = create(size=3)
+    sh(["truncate", "--size=2049M", str(file := data(share) / "file")])
+    driver.extend_share(share, 2)  # like a shrink while a client writes
+    driver.create_snapshot(None, snapshot := snapshot_of(share))
+    os.truncate(file, 0)
+    driver.shrink_share(share, 1)
+    with open(file, "wb") as locked:
+        fcntl.lockf(locked, fcntl.LOCK_EX)
+        refused("is locked", driver.revert_to_snapshot, None, snapshot, [], [])
+        fcntl.lockf(locked, fcntl.LOCK_UN)
+    check(limit(share) == GIB, "a failed revert extends the share")
+    driver.revert_to_snapshot(None, snapshot, [], [])
+    check((file.stat().st_size, limit(share)) == (2049 << 20, 2 * GIB), "not reverted")
 
 
 def a_share_leaves_and_returns() -> None:
@@ -362,9 +383,10 @@ cairn_pools = default, fast
     a.await_start()
     b.await_start()
     for case in (a_share_has_a_size_and_a_pool, rules_are_in_force_on_return, a_tenant_stays_in_its_share,
-                 snapshots_clones_and_reverts_survive_kills, a_share_leaves_and_returns, nothing_goes_to_the_local_disk,
-                 a_helper_without_a_caller_gives_up, a_damaged_share_stops_no_other, a_removal_needs_no_record_and_no_room,
-                 a_path_can_get_another_export_id, no_server_keeps_an_old_rule, options_are_documented):
+                 snapshots_clones_and_reverts_survive_kills, a_revert_copes_with_the_quota, a_share_leaves_and_returns,
+                 nothing_goes_to_the_local_disk, a_helper_without_a_caller_gives_up, a_damaged_share_stops_no_other,
+                 a_removal_needs_no_record_and_no_room, a_path_can_get_another_export_id, no_server_keeps_an_old_rule,
+                 options_are_documented):
         say(case.__name__.replace("_", " "))
         case()
     say("all can be deleted at once")

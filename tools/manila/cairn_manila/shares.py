@@ -3,6 +3,7 @@
 Each operation can be repeated after a kill, and waits for the locks that it needs.
 """
 import contextlib
+import dataclasses
 import json
 import os
 import re
@@ -125,8 +126,13 @@ class Shares(Store):
         source = self._take_ready(self.snapshots, snapshot, shared=True)
         if source.from_volume != volume.id:
             raise Failure(Code.INVALID_ARGUMENT, f"{snapshot} is no snapshot of the share {share}; choose one of its own")
-        self.resize_volume(volume, max(volume.size, source.size))
-        self._cairn("snapshot", "rollback", self._data_path(volume), source.id)
+        # The snapshot can hold more than its size; see LIMITS in cairn-quota(7).
+        self._set_quota(dataclasses.replace(volume, size=max(volume.size, 2 * source.size)))
+        try:
+            self._cairn("snapshot", "rollback", self._data_path(volume), source.id)
+        except Failure:
+            self._set_quota(volume)
+            raise
         # Manila would not know this snapshot, so it would hold space for good.
         self._remove_snapshots(volume.id + "/data", lambda name: name.startswith("before-rollback-"))
         self.resize_volume(volume, source.size)
