@@ -310,6 +310,8 @@ def a_damaged_share_stops_no_other() -> None:
     refused("cannot export", allow, damaged, f"{V4} ro")
     allow(share, f"{V4} rw")
     check((access(share), access(damaged)) == ("rw", "none"), "wrong access")
+    updates = driver.ensure_shares(None, [share, damaged])
+    check([update.get("status") for update in updates.values()] == [None, "error"], str(updates))
     place.unlink()
 
 

@@ -173,7 +173,7 @@ class Shares(Store):
         """In bytes. Leaves out the shares that are missing."""
         used = {}
         for share in shares:
-            with contextlib.suppress(FileNotFoundError, Failure):
+            with contextlib.suppress(FileNotFoundError, NotADirectoryError, Failure):
                 volume = self._ready(self.volumes, share, self.volumes.read(_checked(share)))
                 with open_below(self._trees, volume.id + "/data") as data:
                     space = os.statvfs(data)
