@@ -2,7 +2,7 @@
 import socket
 import struct
 
-OK, PERM, NOENT, ACCESS, ROFS, STALE = 0, 1, 2, 13, 30, 70
+OK, ACCESS, ROFS, STALE = 0, 13, 30, 70
 
 
 def _numbers(*values: int) -> bytes:

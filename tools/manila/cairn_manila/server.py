@@ -111,7 +111,8 @@ class Server:
                       "--ready-fd", str(theirs), self._settings.source, self._top], pass_fds=[theirs])
         os.close(theirs)
         if not (answer := os.read(ours, 4096)).startswith(b"ready"):
-            raise Failure(Code.UNAVAILABLE, f"cannot mount {self._settings.source}: {answer.decode(errors='replace').strip()}")
+            cause = answer.decode(errors="replace").strip() or "see the lines above"
+            raise Failure(Code.UNAVAILABLE, f"cannot mount {self._settings.source}: {cause}")
         return self._held.enter_context(mounts.open_filesystem(self._top))[0]
 
     def _follow(self, top: int) -> None:
