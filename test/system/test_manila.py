@@ -284,6 +284,11 @@ def a_share_leaves_and_returns() -> None:
     (home / "unmanaged/plain").mkdir()
     sh(["truncate", "--size=1025M", str(home / "unmanaged/plain/file")])
     check(driver.manage_existing(model(export_locations=[{"path": "x:/plain"}]), {})["size"] == 2, "not the size of the files")
+    record = home / "volumes" / again["id"]  # as an interrupted deletion leaves it
+    os.setxattr(record, "user.cairn.csi", os.getxattr(record, "user.cairn.csi").replace(b'"ready": true', b'"ready": false'))
+    driver.unmanage(again)
+    check((home / "unmanaged" / again["id"] / "file").exists(), "unmanage has finished the deletion")
+    sh(["rm", "-r", str(home / "unmanaged" / again["id"])])
 
 
 def nothing_goes_to_the_local_disk() -> None:

@@ -161,10 +161,10 @@ class Shares(Store):
         return gib
 
     def unmanage(self, share: str) -> None:
-        """Ends the export, and moves the files to unmanaged/SHARE."""
+        """Ends the export, and moves the files to unmanaged/SHARE, also those that an interrupted deletion has left."""
         if volume := self._take(self.volumes, share):
             self._withdraw(share)
-            if volume.ready and self._has_data(volume):
+            if self._has_data(volume):
                 os.rename(volume.id + "/data", share, src_dir_fd=self._trees, dst_dir_fd=self._unmanaged)
                 os.fsync(self._unmanaged)
             self.remove_volume(volume)
