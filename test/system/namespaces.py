@@ -197,7 +197,11 @@ class Programs:
         shutil.rmtree(self.root, ignore_errors=True)
 
     def __enter__(self):
-        self.up()
+        try:
+            self.up()
+        except AssertionError:
+            self.show_logs()
+            raise
         return self
 
     def __exit__(self, kind, value, trace):
