@@ -11,6 +11,7 @@ import tempfile
 import threading
 import uuid
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, BinaryIO
 
@@ -26,6 +27,7 @@ try:
 except ImportError:
     skip("needs python3-cinder")
 objects.register_all()
+from cairn_cinder.disks import Disks  # noqa: E402
 from cairn_cinder.driver import OPTIONS, CairnDriver  # noqa: E402
 from cinder.volume import configuration, volume_utils  # noqa: E402
 
@@ -288,6 +290,15 @@ def weak_key(c: Cluster, scratch: Path) -> None:
         sh(["umount", weak])
 
 
+def two_hosts(scratch: Path) -> None:
+    say("hosts of one backend can start at the same moment")
+    (scratch / "mnt/shared").mkdir()
+    hosts = [Disks(str(scratch / "mnt/shared")) for _ in range(4)]
+    with ThreadPoolExecutor(len(hosts)) as pool:
+        list(pool.map(Disks.set_up, hosts * 10))
+    check(not os.listdir(scratch / "mnt/shared/.probe/.snap"), "a start leaves no snapshot")
+
+
 def outage(c: Cluster, backend: Backend) -> None:
     say("a call that waits for the cluster does not stop the service")
     volume = new_volume()
@@ -323,6 +334,7 @@ def main() -> None:
             kills(c, backend)
             outage(c, backend)
             weak_key(c, scratch)
+            two_hosts(scratch)
             check(sorted(os.listdir(backend.directory)) == [".probe", "unmanaged"], "nothing is left")
         finally:
             sh(["umount", "-l", scratch / "mnt"])

@@ -69,14 +69,16 @@ class Disks:
                 raise Failure(f"{self._directory} has no default ACL for {name}, so the driver would lose the disks that "
                               f"libvirt takes over; run: setfacl -d -m u:{name}:rw {self._directory}")
             self._unmanaged.mkdir(0o700, exist_ok=True)
-            # With too weak a key, each clone would leave a snapshot.
+            # With too weak a key, each clone would leave a snapshot. Another host may use the same probe meanwhile.
             probe = self._make_home(".probe") / ".snap" / (_OWN + "probe")
             try:
-                probe.mkdir(exist_ok=True)
+                with contextlib.suppress(FileExistsError):
+                    probe.mkdir()
             except OSError as error:
                 if error.errno != errno.ENOSPC:  # the backend must start, so that volumes can be deleted
                     raise
-            _remove_snapshot(probe)
+            with contextlib.suppress(FileNotFoundError):
+                _remove_snapshot(probe)
 
     @contextlib.contextmanager
     def _creating(self, *names: str) -> Iterator[None]:
