@@ -20,7 +20,13 @@ void Losses::addChanges(uint64_t count) {
 }
 
 Losses::LockEntry Losses::addLock(LostLock lock) {
-  if (!strictLocks_) return nullptr;
+  if (!strictLocks_) {
+    env_.log.warning(
+        "a file lock is lost; its process can still change other files, which the option "
+        "strictlocks would prevent",
+        {{"inode", lock.ino.value}, {"pid", lock.pid}});
+    return nullptr;
+  }
   env_.log.error("a file lock is lost; the mount refuses changes until the process closes the file",
                  {{"inode", lock.ino.value}, {"pid", lock.pid}});
   auto entry = std::make_shared<const LostLock>(lock);

@@ -2,6 +2,7 @@
 #include <fcntl.h>
 
 #include <unordered_set>
+#include <utility>
 
 #include "client/core/mount.h"
 #include "common/logging/log.h"
@@ -23,11 +24,11 @@ void Handle::setOpener(Caller caller) {
 }
 
 void Handle::setBroken(bool lost) {
-  broken = lost;
+  const bool wasBroken = std::exchange(broken, lost);
   brokenNote_ = lost ? noteLock() : CrashNote();
   if (!lost)
     forgetLostLocks();
-  else if (!lostLock_ && !released && !lockedByView && file->ino() != kNoFile)
+  else if (!wasBroken && !released && !lockedByView && file->ino() != kNoFile)
     lostLock_ = file->losses().addLock({file->ino(), opener.pid});
 }
 
