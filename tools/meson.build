@@ -32,7 +32,8 @@ cairn_sources += files('cairn/pool_migrate.cc', 'cairn/tier.cc', 'cairn/tier_run
 cairn_sources += files('cairn/expire.cc', 'cairn/read_only.cc', 'cairn/trash.cc', 'cairn/trash_files.cc', 'cairn/trash_tree.cc')
 cairn_sources += files('cairn/snapshot_versions.cc', 'cairn/worm.cc')
 cairn_sources += files('cairn/client.cc', 'cairn/config.cc', 'cairn/osd_disks.cc', 'cairn/osd_maintenance.cc', 'cairn/exit_note.cc', 'cairn/umount.cc', 'cairn/utab.cc')
-cairn_sources += files('cairn/keeper.cc', 'cairn/limit.cc', 'cairn/mount_control.cc', 'cairn/mount_process.cc', 'cairn/reload.cc', 'cairn/successor.cc')
+cairn_sources += files('cairn/keeper.cc', 'cairn/limit.cc', 'cairn/mount_control.cc', 'cairn/mount_process.cc', 'cairn/reload.cc', 'cairn/successor.cc',
+  'cairn/watchdog.cc')
 work_sources += files('cairn/long_paths.cc', 'cairn/metrics_port.cc')
 cairn_sources += files('cairn/snapshot_schedule.cc', 'cairn/snapshot_transfer.cc')
 work_sources += files('cairn/transfer/applier.cc', 'cairn/transfer/commands.cc', 'cairn/transfer/file_changes.cc',

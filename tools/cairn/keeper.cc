@@ -13,13 +13,13 @@
 #include <cstdlib>
 #include <cstring>
 #include <deque>
-#include <fstream>
 #include <sstream>
 #include <thread>
 
 #include "client/fuse/kernel_names.h"
 #include "common/base/owned_fd.h"
 #include "tools/cairn/command.h"
+#include "tools/cairn/watchdog.h"
 
 namespace cairn::tools {
 
@@ -49,11 +49,9 @@ struct DepositMessage {
 
 // A dying process cannot exit while one of its threads waits for a page of the mount. That wait
 // ends only when the next process answers, so the keeper must not rely on SIGCHLD.
-bool isDying(pid_t pid) {
-  std::ifstream status("/proc/" + std::to_string(pid) + "/status");
-  for (std::string line; std::getline(status, line);)
-    if (line.starts_with("State:\tZ") || line == "CoreDumping:\t1") return true;
-  return false;
+bool childIsDying(pid_t pid) {
+  const std::string path = "/proc/" + std::to_string(pid) + "/status";
+  return isDying(OwnedFd(::open(path.c_str(), O_RDONLY | O_CLOEXEC)).fd);
 }
 
 void reportAsKeeper(const std::string& text) {
@@ -116,7 +114,7 @@ class MountKeeper {
         stopping_ = true;
         ::kill(child_, static_cast<int>(info.ssi_signo));
       }
-      const bool dying = quiet && isDying(child_);
+      const bool dying = quiet && childIsDying(child_);
       const std::optional<int> exitCode = reap();
       receiveAll();
       if (exitCode) return *exitCode;

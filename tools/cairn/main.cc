@@ -26,6 +26,7 @@
 #include "tools/cairn/speed.h"
 #include "tools/cairn/tier.h"
 #include "tools/cairn/watch.h"
+#include "tools/cairn/watchdog.h"
 
 namespace {
 
@@ -128,6 +129,7 @@ int main(int argc, char** argv) {
   if (const auto usable = checkKernel(); !usable) return exitCodeOf(usable);
   std::string_view name = argv[0];
   name = name.substr(name.rfind('/') + 1);
+  if (name == Watchdog::kName) return watchdogMain();
   if (const auto code = successorMain(argc, argv, name.data())) return *code;
   // mount(8) derives the second name from the type of an existing mount.
   if (name == "mount.cairn" || name == "mount.fuse.cairn") return mountHelperMain(argc, argv);

@@ -27,6 +27,7 @@
 #include "tools/cairn/keeper.h"
 #include "tools/cairn/metrics_port.h"
 #include "tools/cairn/utab.h"
+#include "tools/cairn/watchdog.h"
 
 namespace cairn::tools {
 
@@ -119,18 +120,24 @@ Task<Result<void>> serveMount(Env& env, UringReactor& reactor, client::MountOpti
             env.log.error("the mount will not restart after a crash",
                           {{"reason", done.error().text()}});
           }};
+  Watchdog watchdog;
   auto outcome = co_await client::runMount(env, reactor, options, stop, probe, [&] {
+    // A keeper notices a dying process itself, and needs the connection.
+    const auto watched = options.given.restarts
+                             ? Result<void>()
+                             : watchdog.start(client::deviceOf(options.directory));
     if (serving.predecessor) {
       note.inherit(options.predecessor->getProgram().getExitNoteFd());
       entry.emplace(options.directory).inherit();
       port.openWhenFree();
-      return;
+    } else {
+      Result<void> made = note.create(client::deviceOf(options.directory));
+      if (made) made = entry.emplace(options.directory).add();
+      if (!made)
+        env.log.warning("umount will not wait for this mount", {{"reason", made.error().text()}});
+      detach(env, serving);
     }
-    Result<void> made = note.create(client::deviceOf(options.directory));
-    if (made) made = entry.emplace(options.directory).add();
-    if (!made)
-      env.log.warning("umount will not wait for this mount", {{"reason", made.error().text()}});
-    detach(env, serving);
+    if (!watched) env.log.info("running without a watchdog", {{"reason", watched.error().text()}});
   });
   co_await port.close();
   if (!successor.kept()) note.finish(outcome);
