@@ -2,7 +2,7 @@
 import socket
 import struct
 
-OK, ACCESS, ROFS, STALE = 0, 13, 30, 70
+OK, NOENT, ACCESS, ROFS, STALE = 0, 2, 13, 30, 70
 
 
 def _numbers(*values: int) -> bytes:

@@ -127,7 +127,7 @@ def access(share: Model, client: str = V4) -> str:
     if nfs.call(server, client, *top(share), nfs.LIST)[0] != nfs.OK:
         return "none"
     status, _ = nfs.call(server, client, *top(share), nfs.mkdir("probe"), nfs.PARENT, nfs.remove("probe"))
-    return {nfs.OK: "rw", nfs.ROFS: "ro"}[status]
+    return {nfs.OK: "rw", nfs.ROFS: "ro", nfs.NOENT: "none"}[status]  # a rule can end between the calls
 
 
 def url(share: Model, name: str) -> str:

@@ -6,6 +6,7 @@ import fcntl
 import json
 import os
 import signal
+import subprocess
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
@@ -120,14 +121,15 @@ def other_losses_stop_nothing() -> None:
         check(not refused(os.mkdir, db / "new"), "without the option, other files can be changed")
         check(log.read_text().count("strictlocks would prevent") == 1, "the log names the option")
     log.unlink()
-    with mounted("noatime,strictlocks") as db, ThreadPoolExecutor() as pool:
+    with mounted("noatime,strictlocks") as db:
         c.cairn("view", "create", "kv", db / "keys")
         pid = mount_pid()
         # The view holds its own lock while the write waits for the OSD.
         write(db / "keys/a", b"1")
         c.kill("osd1", signal.SIGSTOP)
         try:
-            writing = pool.submit(error_of, write, db / "keys/a", b"2")
+            # Not a thread: each new child would inherit its descriptor, and wait in the close.
+            writing = subprocess.Popen(["bash", "-c", f"printf 2 | dd of={db}/keys/a conv=fsync"], stderr=subprocess.DEVNULL)
             eventually(lambda: "flock" in c.admin("client", "files"), "the view has its lock")
             os.kill(pid, signal.SIGSTOP)
         finally:
@@ -136,7 +138,7 @@ def other_losses_stop_nothing() -> None:
             write(elsewhere(db / "keys/a"), b"3")
         finally:
             os.kill(pid, signal.SIGCONT)
-        writing.result()
+        writing.wait()
         check("session expired" in log.read_text() and "lock is lost" not in log.read_text(), "a view's lock does not count")
 
 
