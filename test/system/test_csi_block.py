@@ -115,6 +115,8 @@ def a_volume_stays_on_one_node() -> None:
     for access in (ONCE, MANY):
         fails(TAKEN, lambda: publish("b", volume, "far", access))
     fails("FAILED_PRECONDITION: a node uses", lambda: nodes["b"].DeleteVolume(m.Id(volume)))
+    _, _, command = outcome(lambda: publish("b", volume, "far")).partition("run with an admin key: cairn ")
+    check(command and "read lock" in c.cairn(*command.split()), "the advice does not show the node")
     with open_ours(reader):
         unpublish(reader)
         fails(TAKEN, lambda: publish("b", volume, "far"))

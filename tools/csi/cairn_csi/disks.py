@@ -34,7 +34,7 @@ def grow(disk: int, size: int) -> int:
 
 
 def _find_users(path: str) -> str:
-    return f"to find the node, run: cairn client files {path}/{NAME}"
+    return f"to find the node, run with an admin key: cairn client files {path}/{NAME}"
 
 
 def claim(disk: int, node: int, exclusive: bool, path: str) -> None:
