@@ -7,6 +7,7 @@ import json
 import mmap
 import os
 import signal
+import stat
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -200,6 +201,36 @@ def a_renamed_disk_is_released() -> None:
     os.rename(disk(volume), disk(volume) + ".old")
 
 
+def a_released_number_gets_no_other_volume() -> None:
+    """A kubelet that restarts can release the volume of a container that still runs."""
+    number = os.stat(pod := publish("a", create("first"), "pod")).st_rdev
+    entry = Path(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}")
+    with open_ours(pod):
+        unpublish(pod)
+    eventually(lambda: not devices(), "the last close releases the device")
+    check(os.stat(publish("a", create("second"), "pod")).st_rdev != number, "the old container has the new volume")
+
+    def is_removed() -> bool:  # udev may have the device open for a moment
+        unpublish(publish("a", create("second"), "other"))
+        return not entry.exists()
+    eventually(is_removed, "the kubelet's own `losetup --find` cannot take the device")
+
+
+def a_copy_of_dev_gets_the_devices() -> None:
+    """As on a node that is a container."""
+    numbers = {path: os.stat(path).st_rdev for path in ("/dev/loop-control", "/dev/null", "/dev/urandom")}
+    sh(["mount", "-t", "tmpfs", "dev", "/dev"])
+    try:
+        for path, number in numbers.items():
+            os.mknod(path, stat.S_IFCHR | 0o600, number)
+        put(pod := publish("a", create("nested"), "pod"), b"1")
+        check(get(pod) == b"1", "the device does not work")
+        unpublish(pod)
+        eventually(lambda: not devices(), "the device is released")
+    finally:
+        mounts.unbind("/dev")
+
+
 def a_node_that_was_cut_off_never_writes_again() -> None:
     volume = create("fenced")
     put(old := publish("a", volume, "old"), b"1")
@@ -235,6 +266,7 @@ with c, contextlib.ExitStack() as cleanup:
     cleanup.callback(detach_all)
     for case in (a_volume_stays_on_one_node, nodes_share_a_volume_that_grows, copies_keep_their_mode,
                  only_bound_devices_survive_the_driver, a_renamed_disk_is_released,
+                 a_released_number_gets_no_other_volume, a_copy_of_dev_gets_the_devices,
                  a_key_that_cannot_delete_creates_nothing, a_node_that_was_cut_off_never_writes_again):
         say(case.__name__.replace("_", " "))
         case()

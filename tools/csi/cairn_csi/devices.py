@@ -32,6 +32,10 @@ def bound_name(mount: mounts.Mount) -> str:
     return mount.root[1:] if not mount.is_cairn and re.fullmatch(r"/loop[0-9]+", mount.root) else ""
 
 
+def _bound_names() -> set[str]:
+    return set(map(bound_name, mounts.table()))
+
+
 class Devices:
     """Thread-safe. The caller admits one change for each target."""
 
@@ -111,7 +115,7 @@ class Devices:
         return [loop for loop in loops.attached() if loop.size_limit & ~(_READ_ONLY | _EXCLUSIVE) == self._mark]
 
     def _unbound(self) -> list[loops.Loop]:
-        bound = set(map(bound_name, mounts.table()))
+        bound = _bound_names()
         return [loop for loop in self._own() if loop.name not in bound]
 
     def _publish(self, root: int, volume_id: str, target: str, mark: int) -> None:
@@ -153,3 +157,4 @@ class Devices:
                         os.fsync(device.fd)
                     except OSError as error:
                         logging.warning("%s: the last flush failed, so recent writes may be lost: %s", volume_id, error)
+        loops.remove_free(keep=_bound_names())

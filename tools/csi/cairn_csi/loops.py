@@ -1,11 +1,17 @@
-"""Loop devices, set up as `cairn volume map` does; see loop(4). A device's name is like "loop3"."""
+"""Loop devices, set up as `cairn volume map` does; see loop(4). A device's name is like "loop3".
+
+A container keeps the number of its device, even after the kubelet has released the volume. So that number must not get
+another file. Other programs take the lowest free device, and the driver takes a random one far above those.
+"""
 import contextlib
 import errno
 import fcntl
 import mmap
 import os
+import random
+import stat
 import struct
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -13,9 +19,12 @@ from .disks import SECTOR_BYTES
 from .errors import Code, Failure
 from .mounts import closing
 
-_SET_STATUS64, _GET_STATUS64, _SET_CAPACITY, _CONFIGURE, _CTL_GET_FREE = 0x4C04, 0x4C05, 0x4C07, 0x4C0A, 0x4C82
+_SET_STATUS64, _GET_STATUS64, _SET_CAPACITY, _CONFIGURE = 0x4C04, 0x4C05, 0x4C07, 0x4C0A
+_CTL_ADD, _CTL_REMOVE, _CTL_GET_FREE = 0x4C80, 0x4C81, 0x4C82
 _AUTOCLEAR, _DIRECT_IO = 4, 16
 _INFO = struct.Struct("=8xQ16xQ12xI176x")  # of loop_info64: the file's inode, the size limit, the flags
+_GONE = errno.ENOENT, errno.ENXIO, errno.ENODEV
+_MINORS = 1 << 20
 _TRIES = 64
 
 
@@ -50,27 +59,54 @@ def size(loop: Loop) -> int:
     return int(_attribute(loop.name, "size")) * SECTOR_BYTES
 
 
-def _open(name: str, flags: int) -> contextlib.AbstractContextManager[int]:
+def _open_control() -> contextlib.AbstractContextManager[int]:
     try:
-        return closing(os.open("/dev/" + name, flags))
+        return closing(os.open("/dev/loop-control", os.O_RDWR))
     except FileNotFoundError as error:
-        raise Failure(Code.FAILED_PRECONDITION, f"/dev/{name} is missing; run `modprobe loop` on the node, and give "
-                      "the driver the node's /dev, as node.yaml does") from error
+        raise Failure(Code.FAILED_PRECONDITION, "/dev/loop-control is missing; run `modprobe loop` on the node, and "
+                      "give the driver the node's /dev, as node.yaml does") from error
+
+
+def _open(name: str, flags: int) -> contextlib.AbstractContextManager[int]:
+    """Fails with one of _GONE if the device was removed."""
+    path = "/dev/" + name
+    if not os.path.exists(path) and (number := _attribute(name, "dev")):  # a node in a container has a copy of /dev
+        with contextlib.suppress(FileExistsError):
+            os.mknod(path, stat.S_IFBLK | 0o600, os.makedev(*map(int, number.split(":"))))
+    return closing(os.open(path, flags))
+
+
+def _high_numbers() -> range:
+    """The upper half of the possible devices. Each device reserves minor numbers for its partitions."""
+    count = _MINORS // (int(Path("/sys/module/loop/parameters/max_part").read_bytes()) + 1)
+    return range(count // 2, count)
 
 
 def attach(file: int, size_limit: int) -> None:
     """The new device keeps the open file description with its locks. It is read-only if that description is."""
     config = struct.pack("II", file, SECTOR_BYTES) + _INFO.pack(0, size_limit, _DIRECT_IO) + bytes(64)
-    with _open("loop-control", os.O_RDWR) as control:
-        for _ in range(_TRIES):
+    with _open_control() as control:
+        for number in random.sample(_high_numbers(), _TRIES):
             try:
-                with _open(f"loop{fcntl.ioctl(control, _CTL_GET_FREE)}", os.O_RDWR) as device:
+                with _open(f"loop{fcntl.ioctl(control, _CTL_ADD, number)}", os.O_RDWR) as device:
                     fcntl.ioctl(device, _CONFIGURE, config)
                 return
             except OSError as error:
-                if error.errno not in (errno.EBUSY, errno.ENXIO):  # another process has taken the device
+                if error.errno not in (errno.EEXIST, errno.EBUSY, *_GONE):  # another call took or removed the device
                     raise
-    raise Failure(Code.ABORTED, "other programs took each free loop device first; try again")
+    raise Failure(Code.ABORTED, "other programs took each new loop device first; try again")
+
+
+def remove_free(keep: Container[str]) -> None:
+    """Removes the high devices that have no file, so that `losetup --find` cannot return them."""
+    with _open_control() as control:
+        high = _high_numbers()
+        for name in os.listdir("/sys/block"):
+            if name.startswith("loop") and int(name[4:]) in high and name not in keep and not find(name):
+                with contextlib.suppress(OSError):  # it is open or gone, or the kernel has removed the path
+                    fcntl.ioctl(control, _CTL_REMOVE, int(name[4:]))
+                    os.unlink("/dev/" + name)
+        fcntl.ioctl(control, _CTL_GET_FREE)  # keeps a low device free, because opening a removed one can recreate it
 
 
 @dataclass(frozen=True)
@@ -110,6 +146,6 @@ def open_loop(loop: Loop) -> Iterator[OpenLoop | None]:
         try:
             device = OpenLoop(loop, stack.enter_context(_open(loop.name, os.O_RDONLY | os.O_DIRECT)))
         except OSError as error:
-            if error.errno != errno.ENXIO:
+            if error.errno not in _GONE:
                 raise
         yield device if find(loop.name) == loop else None
