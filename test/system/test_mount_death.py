@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A mount's process dies while one of its threads waits for a page of the mount. Programs must not wait for ever.
 
-Some kernels let a kill end that wait. There, only the last two cases need the watchdog.
+Some kernels let a kill end that wait. There, only the cases after the first two need the watchdog.
 """
 # mypy: allow-untyped-calls
 import ctypes
@@ -78,6 +78,10 @@ with Cluster("mount_death", osds=1, replicas=1, osd_size="512MiB") as c:
         c.cairn("reload", path)
         write(f"{path}/served", b"x")
         dies_with_device_open(path)
+    say("a kill of a process group would spare the watchdog")
+    with another_mount(c, "grouped", "--log", "/dev/null") as path:
+        helper, = children(pid_of(path))
+        check(os.getpgid(int(helper)) not in (os.getpgrp(), pid_of(path)), "the watchdog is in neither group")
     say("a reload and an unmount leave no process")
     with another_mount(c, "unmounted", "--log", "/dev/null") as path:
         c.cairn("reload", path)

@@ -56,13 +56,14 @@ Result<void> Watchdog::start(const std::string& device) {
   ::posix_spawn_file_actions_adddup2(&actions, process.fd, kParentFd);
   ::posix_spawn_file_actions_addclosefrom_np(&actions, kWatchdogFds);
   ::posix_spawn_file_actions_addchdir_np(&actions, "/");
-  // A signal to the whole process group or service must not end the watchdog before the mount.
+  // A signal to the whole service must not end the watchdog before the mount. SIGKILL cannot be
+  // blocked, so the watchdog also leaves the process group of the mount and of its caller.
   sigset_t all;
   sigfillset(&all);
   posix_spawnattr_t attributes;
   ::posix_spawnattr_init(&attributes);
   ::posix_spawnattr_setsigmask(&attributes, &all);
-  ::posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
+  ::posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSID);
   const char* argv[] = {kName, nullptr};
   pid_t child = 0;
   const int err = ::posix_spawn(&child, "/proc/self/exe", &actions, &attributes,
