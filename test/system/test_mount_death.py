@@ -13,10 +13,11 @@ import signal
 import subprocess
 from pathlib import Path
 
-from harness import Cluster, check, eventually, say, sh, write
+from harness import CAIRN, Cluster, alive, check, eventually, say, sh, write
 from view_tools import another_mount
 
 PIDFD_GETFD = 438
+MNT_DETACH = 2
 
 
 def children(pid: int) -> list[str]:
@@ -68,6 +69,29 @@ def dies_with_device_open(mount: str) -> None:
         os.close(process)
 
 
+def replaced_during_reload(mount: str, log: Path) -> None:
+    pid = pid_of(mount)
+    watchdogs = children(pid)
+    user = subprocess.Popen(["sleep", "600"], cwd=mount)  # keeps the old mount after the unmount
+    try:
+        with subprocess.Popen([CAIRN, "reload", mount], stdout=subprocess.DEVNULL) as reload:
+            while "handing the mount over" not in log.read_text(encoding="utf-8") and reload.poll() is None:
+                pass  # the pause lasts only milliseconds
+            os.kill(pid, signal.SIGSTOP)
+            try:
+                check(ctypes.CDLL(None).umount2(mount.encode(), MNT_DETACH) == 0, "the old mount leaves its directory")
+                c.cairn("mount", "--log", "/dev/null", c.status()["mds"][0]["addr"], mount)
+            finally:
+                os.kill(pid, signal.SIGCONT)
+        successor, = eventually(lambda: set(children(pid)) - set(watchdogs), "the new program has a watchdog")
+        os.kill(pid, signal.SIGKILL)
+        eventually(lambda: not alive(successor), "the watchdog ends")
+        write(f"{mount}/spared", b"x")
+    finally:
+        user.kill()
+        user.wait()
+
+
 with Cluster("mount_death", osds=1, replicas=1, osd_size="512MiB") as c:
     for cause in (signal.SIGKILL, signal.SIGABRT):
         say(cause.name)
@@ -82,9 +106,13 @@ with Cluster("mount_death", osds=1, replicas=1, osd_size="512MiB") as c:
     with another_mount(c, "grouped", "--log", "/dev/null") as path:
         helper, = children(pid_of(path))
         check(os.getpgid(int(helper)) not in (os.getpgrp(), pid_of(path)), "the watchdog is in neither group")
+    say("the watchdog spares a later mount in the same directory")
+    with another_mount(c, "replaced", "--log", f"{c.root}/replaced.log") as path:
+        replaced_during_reload(path, Path(f"{c.root}/replaced.log"))
     say("a reload and an unmount leave no process")
     with another_mount(c, "unmounted", "--log", "/dev/null") as path:
         c.cairn("reload", path)
+        os.statvfs(path)  # the reload returns before the watchdog starts
         watchdog, = children(pid_of(path))
         sh(["umount", path])
         eventually(lambda: not os.path.exists(f"/proc/{watchdog}"), "the watchdog ends")

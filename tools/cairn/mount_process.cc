@@ -13,6 +13,7 @@
 #include <cstdlib>
 #include <filesystem>
 #include <optional>
+#include <set>
 
 #include "client/fuse/mount_table.h"
 #include "client/options/filesystem_options.h"
@@ -34,6 +35,7 @@ namespace cairn::tools {
 namespace {
 
 constexpr const char* kDefaultConfig = "/etc/cairn/client.conf";
+constexpr const char* kDeviceVariable = "CAIRN_MOUNT_DEVICE";
 
 // Returns N for the path /dev/fd/N, and -1 for any other path.
 int descriptorNamed(std::string_view path) {
@@ -87,6 +89,19 @@ Result<void> openFirstPort(MetricsPort& port, const Serving& serving) {
   return {};
 }
 
+// Returns the MAJ:MIN of this process's mount, or "" if that is not certain. A watchdog with the
+// device of another mount would abort that mount.
+std::string ownDevice(const std::string& directory, const Serving& serving) {
+  // The directory can get another mount during a reload.
+  if (const char* inherited = std::getenv(kDeviceVariable); inherited && serving.predecessor)
+    return inherited;
+  // Two commands that have waited for the servers can both mount here.
+  std::set<std::string> devices;
+  for (const client::MountLine& m : client::mountTable())
+    if (m.isCairn() && m.directory == directory) devices.insert(m.device);
+  return devices.size() == 1 ? *devices.begin() : "";
+}
+
 Task<Result<void>> serveMount(Env& env, UringReactor& reactor, client::MountOptions options,
                               Serving& serving, Successor& successor) {
   if (serving.predecessor) CO_TRY(serving.predecessor->restoreKey(env));
@@ -122,10 +137,9 @@ Task<Result<void>> serveMount(Env& env, UringReactor& reactor, client::MountOpti
           }};
   Watchdog watchdog;
   auto outcome = co_await client::runMount(env, reactor, options, stop, probe, [&] {
+    serving.device = ownDevice(options.directory, serving);
     // A keeper notices a dying process itself, and needs the connection.
-    const auto watched = options.given.restarts
-                             ? Result<void>()
-                             : watchdog.start(client::deviceOf(options.directory));
+    const auto watched = options.given.restarts ? Result<void>() : watchdog.start(serving.device);
     if (serving.predecessor) {
       note.inherit(options.predecessor->getProgram().getExitNoteFd());
       entry.emplace(options.directory).inherit();
@@ -275,6 +289,7 @@ int serveMountHere(const client::MountOptions& options, Serving serving) {
       serving.keyFile);
   if (!successor.kept()) return exitCode;
   if (serving.signal != 0) ::kill(::getpid(), serving.signal);  // stays pending for the successor
+  ::setenv(kDeviceVariable, serving.device.c_str(), 1);
   Predecessor self(successor.stateFd(), successor.start().message);
   return takeOver(self);
 }

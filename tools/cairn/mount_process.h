@@ -20,7 +20,8 @@ struct Serving {
   bool needsMetrics = false;  // the command line gave `metricsAt`
   Duration poll{};
   bool mounted = false;
-  int signal = 0;  // the last signal that has arrived
+  std::string device = {};  // for the watchdog
+  int signal = 0;           // the last signal that has arrived
   MountRecipe recipe = {};
   Predecessor* predecessor = nullptr;  // set after a reload or a crash
 };

@@ -25,8 +25,8 @@ class Watchdog {
   // Ends the child, and leaves the connection alone.
   ~Watchdog();
 
-  // `device` is the mount's MAJ:MIN. Fails if fusectl is not mounted and this process may not
-  // mount it.
+  // `device` is the mount's MAJ:MIN, or empty if that is not certain. Fails if it is empty, or if
+  // fusectl is not mounted and this process may not mount it.
   Result<void> start(const std::string& device);
 
  private:
