@@ -22,8 +22,8 @@ void Losses::addChanges(uint64_t count) {
 Losses::LockEntry Losses::addLock(LostLock lock) {
   if (!strictLocks_) {
     env_.log.warning(
-        "a file lock is lost; its process can still change other files, which the option "
-        "strictlocks would prevent",
+        "a file lock is lost, and its process can still change other files; see the options "
+        "strictlocks and relock",
         {{"inode", lock.ino.value}, {"pid", lock.pid}});
     return nullptr;
   }

@@ -119,7 +119,7 @@ def other_losses_stop_nothing() -> None:
             pass
         eventually(lambda: refused(fcntl.flock, lock, fcntl.LOCK_EX), "the lock is lost")
         check(not refused(os.mkdir, db / "new"), "without the option, other files can be changed")
-        check(log.read_text().count("strictlocks would prevent") == 1, "the log names the option")
+        check(log.read_text().count("see the options strictlocks") == 1, "the log names the option")
     log.unlink()
     with mounted("noatime,strictlocks") as db:
         c.cairn("view", "create", "kv", db / "keys")
