@@ -7,6 +7,7 @@ import atexit
 import fcntl
 import json
 import os
+import re
 import shutil
 import signal
 import socket
@@ -66,6 +67,14 @@ def skip(reason):
 
 def say(text):
     print(f"[{time.strftime('%H:%M:%S')}] {text}", flush=True)
+
+
+def linux_is(major: int, minor: int) -> bool:
+    """Whether the kernel has at least this version. If not, it says that the caller's part is left out."""
+    found = tuple(map(int, re.findall(r"[0-9]+", os.uname().release)[:2]))
+    if found < (major, minor):
+        say(f"  not tried: needs Linux {major}.{minor}")
+    return found >= (major, minor)
 
 
 def check(condition, text):

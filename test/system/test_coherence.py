@@ -20,7 +20,7 @@ import sys
 import threading
 import time
 
-from harness import CAIRN, DEFAULT_SETTINGS, Cluster, check, eventually, say, sh
+from harness import CAIRN, DEFAULT_SETTINGS, Cluster, check, eventually, linux_is, say, sh
 
 ROUNDS = int(os.environ.get("CAIRN_ROUNDS", "150"))
 SEED = int(os.environ.get("CAIRN_SEED", str(random.randrange(1 << 32))))
@@ -299,6 +299,8 @@ def appends_at_first_store(a, b, _dice):
         for _ in range(12):
             os.write(fd, b"appended")
 
+    if not linux_is(6, 6):  # older kernels do not map such a file
+        return
     deadline = time.monotonic() + 3  # on a busy machine, such a thread makes few rounds
     for n in range(ROUNDS):
         write(f"{a}/{n}", bytes(24))

@@ -11,7 +11,7 @@ import struct
 import subprocess
 import sys
 
-from harness import CAIRN, Cluster, check, checksum, eventually, need, say, sh, skip
+from harness import CAIRN, Cluster, check, checksum, eventually, linux_is, need, say, sh, skip
 
 libc = ctypes.CDLL(None, use_errno=True)
 AT_FDCWD = -100
@@ -201,6 +201,8 @@ def unnamed(d, elsewhere):
 
 
 def born(d):
+    if not linux_is(6, 6):
+        return
     path = f"{d}/born"
     write(path)
     # struct statx(2): btime lies at 80, mtime at 112.
@@ -397,8 +399,7 @@ class MountAttr(ctypes.Structure):
 
 def id_mapped(mount, root):
     """A mount that shows other owners than the filesystem has, as containers with user namespaces get it."""
-    if tuple(int(n) for n in os.uname().release.split(".")[:2]) < (6, 12):
-        say("  not tried: needs Linux 6.12")
+    if not linux_is(6, 12):
         return
     view = f"{root}/mapped"
     os.mkdir(view)
