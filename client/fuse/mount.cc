@@ -244,12 +244,21 @@ Result<void> mountOrTakeOver(FuseEdge& edge, const MountOptions& options) {
   return {};
 }
 
-// The successor finds the mount by its directory, and would not hear of a signal that has arrived.
+// During a reload or after a crash, the mount may have left its directory.
+std::string ownDevice(const MountOptions& options) {
+  if (afterCrash(options)) return text(options.predecessor->getRestart().getDevice());
+  if (options.predecessor && options.predecessor->hasDevice())
+    return text(options.predecessor->getDevice());
+  return deviceOf(options.directory);
+}
+
+// The successor uses the mount's directory, and would not hear of a signal that has arrived.
 SuccessorHooks whileInPlace(SuccessorHooks hooks, const std::string& directory,
                             const std::string& device, Event& stop) {
   hooks.keep = [keep = std::move(hooks.keep), directory, device, &stop](
                    capnp::MessageBuilder& state, int fuseFd) -> Result<void> {
     if (stop.isSet()) return fail(Errc::kCanceled, "the mount is ending");
+    state.getRoot<schema::Handover>().setDevice(bytes(device));
     if (deviceOf(directory) == device) return keep(state, fuseFd);
     return fail(Errc::kBusy, "it was moved away from " + quotedName(directory) +
                                  ", or is covered there; unmount it and mount it again");
@@ -258,11 +267,8 @@ SuccessorHooks whileInPlace(SuccessorHooks hooks, const std::string& directory,
 }
 
 Task<void> serveMounted(FuseEdge& edge, const MountOptions& options, Ending& ending,
-                        Progress& progress, Event& stop, const std::function<void()>& onMounted) {
-  // At a crash, the mount may have left its directory.
-  const std::string device = afterCrash(options)
-                                 ? text(options.predecessor->getRestart().getDevice())
-                                 : deviceOf(options.directory);
+                        Progress& progress, Event& stop, const OnMounted& onMounted) {
+  const std::string device = ownDevice(options);
   edge.successor = whileInPlace(options.successor, options.directory, device, stop);
   edge.successor.deposit = [&options, &progress, device](capnp::MessageBuilder& state) {
     auto restart = state.getRoot<schema::Handover>().getRestart();
@@ -276,7 +282,7 @@ Task<void> serveMounted(FuseEdge& edge, const MountOptions& options, Ending& end
   TaskScope scope(edge.reactor);
   scope.spawn(watch.run(deposit));
   ending.watch(edge, options.given, device);
-  onMounted();
+  onMounted(device);
   deposit();
   progress.onSession = deposit;
   co_await edge.serve([&] {
@@ -328,7 +334,7 @@ void clearDeadMount(const std::string& directory) {
 }
 
 Task<Result<void>> runMount(Env& env, UringReactor& reactor, MountOptions options, Event& stop,
-                            MountProbe& probe, std::function<void()> onMounted) {
+                            MountProbe& probe, OnMounted onMounted) {
   if (!options.predecessor) CO_TRY(checkMountPoint(options.directory));
   if (options.given.background && (!options.subdirectory.empty() || hasConfinedKey(env)))
     co_return fail(Errc::kInvalid,

@@ -43,10 +43,12 @@ Result<void> checkMountPoint(const std::string& directory);
 // If `directory` is a dead Cairn mount, unmounts it.
 void clearDeadMount(const std::string& directory);
 
+using OnMounted = std::function<void(const std::string& device)>;  // MAJ:MIN
+
 // Connects, mounts, calls `onMounted`, and serves until the unmount (by umount, fusermount3 -u, or
 // setting `stop`). Then flushes all written data, and ends the MDS session. After a reload,
 // returns with the filesystem still mounted and the session alive (SuccessorHooks::keep).
 Task<Result<void>> runMount(Env& env, UringReactor& reactor, MountOptions options, Event& stop,
-                            MountProbe& probe, std::function<void()> onMounted);
+                            MountProbe& probe, OnMounted onMounted);
 
 }  // namespace cairn::client

@@ -17,6 +17,7 @@ struct Handover {
   views @4 :List(View);
   failure @5 :Data;         # why the old program takes its own mount over again; empty after a successful start
   restart @6 :Restart;      # only after a crash; `edge` and `core` then list no files, leases or locks
+  device @7 :Data;          # of the mount, as MAJ:MIN; empty in the trial, after a crash, and from older programs
 
   struct Restart {
     # `version` also covers the layout of the two files.

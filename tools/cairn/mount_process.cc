@@ -13,7 +13,6 @@
 #include <cstdlib>
 #include <filesystem>
 #include <optional>
-#include <set>
 
 #include "client/fuse/mount_table.h"
 #include "client/options/filesystem_options.h"
@@ -35,7 +34,6 @@ namespace cairn::tools {
 namespace {
 
 constexpr const char* kDefaultConfig = "/etc/cairn/client.conf";
-constexpr const char* kDeviceVariable = "CAIRN_MOUNT_DEVICE";
 
 // Returns N for the path /dev/fd/N, and -1 for any other path.
 int descriptorNamed(std::string_view path) {
@@ -89,17 +87,16 @@ Result<void> openFirstPort(MetricsPort& port, const Serving& serving) {
   return {};
 }
 
-// Returns the MAJ:MIN of this process's mount, or "" if that is not certain. A watchdog with the
-// device of another mount would abort that mount.
-std::string ownDevice(const std::string& directory, const Serving& serving) {
-  // The directory can get another mount during a reload.
-  if (const char* inherited = std::getenv(kDeviceVariable); inherited && serving.predecessor)
-    return inherited;
-  // Two commands that have waited for the servers can both mount here.
-  std::set<std::string> devices;
-  for (const client::MountLine& m : client::mountTable())
-    if (m.isCairn() && m.directory == directory) devices.insert(m.device);
-  return devices.size() == 1 ? *devices.begin() : "";
+// A watchdog with the device of another mount would abort that mount.
+Result<void> startWatchdog(Watchdog& watchdog, const client::MountOptions& options,
+                           const std::string& device) {
+  if (options.given.restarts) return {};  // a keeper needs the connection
+  // Two commands that have waited for the servers can both mount here, and find the same device.
+  if (!options.predecessor || !options.predecessor->hasDevice())
+    for (const client::MountLine& m : client::mountTable())
+      if (m.isCairn() && m.directory == options.directory && m.device != device)
+        return fail(Errc::kBusy, "another mount uses the same directory");
+  return watchdog.start(device);
 }
 
 Task<Result<void>> serveMount(Env& env, UringReactor& reactor, client::MountOptions options,
@@ -136,23 +133,22 @@ Task<Result<void>> serveMount(Env& env, UringReactor& reactor, client::MountOpti
                           {{"reason", done.error().text()}});
           }};
   Watchdog watchdog;
-  auto outcome = co_await client::runMount(env, reactor, options, stop, probe, [&] {
-    serving.device = ownDevice(options.directory, serving);
-    // A keeper notices a dying process itself, and needs the connection.
-    const auto watched = options.given.restarts ? Result<void>() : watchdog.start(serving.device);
+  const auto onMounted = [&](const std::string& device) {
+    const auto watched = startWatchdog(watchdog, options, device);
     if (serving.predecessor) {
       note.inherit(options.predecessor->getProgram().getExitNoteFd());
       entry.emplace(options.directory).inherit();
       port.openWhenFree();
     } else {
-      Result<void> made = note.create(client::deviceOf(options.directory));
+      Result<void> made = note.create(device);
       if (made) made = entry.emplace(options.directory).add();
       if (!made)
         env.log.warning("umount will not wait for this mount", {{"reason", made.error().text()}});
       detach(env, serving);
     }
     if (!watched) env.log.info("running without a watchdog", {{"reason", watched.error().text()}});
-  });
+  };
+  auto outcome = co_await client::runMount(env, reactor, options, stop, probe, onMounted);
   co_await port.close();
   if (!successor.kept()) note.finish(outcome);
   reactor.closeSignals();
@@ -289,7 +285,6 @@ int serveMountHere(const client::MountOptions& options, Serving serving) {
       serving.keyFile);
   if (!successor.kept()) return exitCode;
   if (serving.signal != 0) ::kill(::getpid(), serving.signal);  // stays pending for the successor
-  ::setenv(kDeviceVariable, serving.device.c_str(), 1);
   Predecessor self(successor.stateFd(), successor.start().message);
   return takeOver(self);
 }

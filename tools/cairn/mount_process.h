@@ -20,8 +20,7 @@ struct Serving {
   bool needsMetrics = false;  // the command line gave `metricsAt`
   Duration poll{};
   bool mounted = false;
-  std::string device = {};  // for the watchdog
-  int signal = 0;           // the last signal that has arrived
+  int signal = 0;  // the last signal that has arrived
   MountRecipe recipe = {};
   Predecessor* predecessor = nullptr;  // set after a reload or a crash
 };

@@ -44,7 +44,7 @@ Watchdog::~Watchdog() {
 }
 
 Result<void> Watchdog::start(const std::string& device) {
-  if (device.empty()) return fail(Errc::kBusy, "another mount may use the same directory");
+  if (device.empty()) return fail(Errc::kBusy, "the mount has left its directory");
   const OwnedFd abortFile(openAbortFile(device));
   if (abortFile.fd < 0) return fail(errnoError(errno, "/sys/fs/fuse/connections"));
   const OwnedFd status(::open("/proc/self/status", O_RDONLY | O_CLOEXEC));

@@ -25,7 +25,7 @@ class Watchdog {
   // Ends the child, and leaves the connection alone.
   ~Watchdog();
 
-  // `device` is the mount's MAJ:MIN, or empty if that is not certain. Fails if it is empty, or if
+  // `device` is the mount's MAJ:MIN, or empty if that is unknown. Fails if it is empty, or if
   // fusectl is not mounted and this process may not mount it.
   Result<void> start(const std::string& device);
 
