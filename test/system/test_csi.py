@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import resource
 import signal
 import subprocess
 from collections.abc import Callable
@@ -348,6 +349,63 @@ def a_lost_mount_is_reported() -> None:
     unpublish(volume, staying)
 
 
+def holders(name: str) -> list[int]:
+    """The sessions that have locked the volume's record."""
+    rows = json.loads(c.cairn("client", "files", f"{home}/volumes/{name}", "--json"))
+    return [row["client"] for row in rows if row["locks"]]
+
+
+def a_guard_keeps_mounted_volumes() -> None:
+    volume, pod = d.create("a"), pods + "/pod"
+    with another_mount(c, "guarded", "-o", "restart,strictlocks") as mount:
+        node = Driver(mount, "--guard")
+        node.NodePublishVolume(m.Publish(volume, pod, WRITE))
+        write(pod + "/f", b"contents")
+        session, = eventually(lambda: holders("a"), "the node locks the record")
+        fails("FAILED_PRECONDITION: a node has mounted", lambda: d.DeleteVolume(m.Id(volume)))
+        d.ControllerExpandVolume(m.ExpandVolume(volume, m.SizeRange(8 * MIB)))
+        d.DeleteVolume(m.Id(d.create("clone", source=m.Source(volume=m.Id(volume)))))
+        os.kill(next(client["pid"] for client in c.status()["clients"] if client["mount"] == mount), signal.SIGKILL)
+        eventually(lambda: holders("a") not in ([], [session]), "the node takes its lost lock again")
+        write(pod + "/g", b"strictlocks admits changes again")
+        node.kill()
+        eventually(lambda: not holders("a"), "the lock ends with the driver")
+        node = Driver(mount, "--guard")
+        eventually(lambda: holders("a"), "the next driver finds the volume")
+        check(Path(pod, "f").read_bytes() == b"contents", "the refused deletion has removed a file")
+        node.NodeUnpublishVolume(m.Published(volume, pod))
+        eventually(lambda: not holders("a"), "the node releases the record")
+        d.DeleteVolume(m.Id(volume))
+        node.kill()
+
+
+def a_guard_tells_namesakes_apart() -> None:
+    old = d.create("a")
+    stale = publish(old, "stale")
+    d.DeleteVolume(m.Id(old))
+    new = d.create("a")
+    node = Driver(c.mount, "--guard")
+    eventually(lambda: holders("a"), "the node sees the mount of the deleted volume")
+    d.DeleteVolume(m.Id(new))
+    new = d.create("a")
+    pod = publish(new, "pod")
+    eventually(lambda: holders("a"), "the node guards the new volume")
+    fails("FAILED_PRECONDITION: a node has mounted", lambda: d.DeleteVolume(m.Id(new)))
+    node.kill()
+    unpublish(old, stale)
+    unpublish(new, pod)
+
+
+def a_failed_guard_ends_the_driver() -> None:
+    volume, node = d.create("a"), Driver(c.mount, "--guard")
+    first = publish(volume, "first")
+    eventually(lambda: holders("a"), "the guard runs")
+    resource.prlimit(node.process.pid, resource.RLIMIT_NOFILE, (1, 1))  # it cannot open the mount table
+    second = publish(volume, "second")
+    check(node.process.wait(10) == 1, "the driver hides the failure")
+    unpublish(volume, first, second)
+
+
 def options_are_documented() -> None:
     def options(text: str) -> set[str]:
         return set(re.findall(r"--[a-z]+", text))
@@ -369,7 +427,9 @@ with c:
                  a_deep_realm_is_explained, a_protected_volume_stays_whole, a_snapshot_is_deleted_without_a_list_of_all,
                  nomksnap_leaves_snapshots_to_the_driver, a_controller_without_its_lock_changes_no_record,
                  pods_survive_the_driver, a_driver_starts_while_the_mount_waits, a_lost_mount_is_reported,
-                 future_protections_keep_a_volume_whole, a_class_gives_rules, options_are_documented):
+                 future_protections_keep_a_volume_whole, a_class_gives_rules, a_guard_keeps_mounted_volumes,
+                 a_guard_tells_namesakes_apart, a_failed_guard_ends_the_driver,
+                 options_are_documented):
         say(case.__name__.replace("_", " "))
         case()
         delete_all()

@@ -4,6 +4,7 @@ from collections.abc import Callable
 
 from . import messages as m, requests
 from .errors import Code, Failure, WrongMode, require
+from .guard import check_unmounted
 from .mounts import open_filesystem
 from .records import Record, Records, key_of_id, key_of_name, new_id
 from .site import Site, is_static
@@ -105,6 +106,7 @@ class Controller:
         with open_store(self._site) as store:
             _lock(store, store.volumes, request.id)
             if volume := store.volumes.find(request.id):
+                check_unmounted(self._site, volume.id)
                 store.remove_volume(volume)
         return m.Empty()
 

@@ -12,6 +12,7 @@ import threading
 from . import mounts, server
 from .controller import Controller
 from .devices import Devices
+from .guard import Guard
 from .identity import Identity
 from .messages import PluginInfo
 from .node import Node
@@ -34,6 +35,7 @@ def _arguments() -> argparse.Namespace:
     add("--mount", metavar="DIR", required=True, help="where Cairn is mounted")
     add("--controller", action="store_true", help="make and remove volumes and snapshots")
     add("--node", metavar="NAME", help="mount volumes for the pods of this node")
+    add("--guard", action="store_true", help="keep controllers from deleting the volumes that this node has mounted")
     add("--directory", metavar="NAME", type=_name, default="kubernetes",
         help="directory for volumes, in the root of the filesystem (default: %(default)s)")
     add("--name", metavar="NAME", type=_name, default="csi.cairn", help="name of the driver (default: %(default)s)")
@@ -42,6 +44,8 @@ def _arguments() -> argparse.Namespace:
     arguments = parser.parse_args()
     if not arguments.controller and not arguments.node:
         parser.error("give --controller, --node NAME, or both")
+    if arguments.guard and not arguments.node:
+        parser.error("--guard needs --node NAME")
     return arguments
 
 
@@ -73,6 +77,8 @@ def main() -> None:
         sys.exit(f"cairn-csi: cannot listen on {arguments.socket} ({error}); choose another --socket")
     if devices:
         threading.Thread(target=devices.release_leftovers, daemon=True).start()  # it may wait for the cluster
+    if arguments.guard:
+        threading.Thread(target=Guard(site).run, daemon=True).start()
     try:
         signal.signal(signal.SIGTERM, signal.default_int_handler)
         logging.info("serving %s on %s", site.mount, arguments.socket)
