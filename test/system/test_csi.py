@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The driver for Kubernetes, on a real mount. Runs on Debian's Python, which has gRPC."""
+"""The driver for Kubernetes and Nomad, on a real mount. Runs on Debian's Python, which has gRPC."""
 import json
 import os
 import re
@@ -406,6 +406,16 @@ def a_failed_guard_ends_the_driver() -> None:
     unpublish(volume, first, second)
 
 
+def refusals_advise_users_of_nomad() -> None:
+    volume, block = d.create("a"), m.Access(m.Empty(), None, WRITE.mode)
+    one_writer = m.Access(m.Empty(), None, m.Number(m.Mode.ALL_READ_ONE_WRITES))
+    for advice, call in (("stage_publish_base_dir", lambda: publish(volume, "missing/pod")),
+                         ("file-system", lambda: d.NodePublishVolume(m.Publish(volume, pods + "/pod", block))),
+                         ("multi-node-multi-writer", lambda: d.create("b", access=one_writer)),
+                         ("nomad volume deregister", lambda: d.DeleteVolume(m.Id("/outside")))):
+        check(advice in (told := outcome(call)), told)
+
+
 def options_are_documented() -> None:
     def options(text: str) -> set[str]:
         return set(re.findall(r"--[a-z]+", text))
@@ -429,7 +439,7 @@ with c:
                  pods_survive_the_driver, a_driver_starts_while_the_mount_waits, a_lost_mount_is_reported,
                  future_protections_keep_a_volume_whole, a_class_gives_rules, a_guard_keeps_mounted_volumes,
                  a_guard_tells_namesakes_apart, a_failed_guard_ends_the_driver,
-                 options_are_documented):
+                 refusals_advise_users_of_nomad, options_are_documented):
         say(case.__name__.replace("_", " "))
         case()
         delete_all()

@@ -28,7 +28,7 @@ def _snapshot(record: Record) -> m.OneSnapshot:
 def _lock(store: Store, records: Records, id_: str, shared: bool = False) -> None:
     if is_static(id_):
         raise Failure(Code.INVALID_ARGUMENT, f"{id_!r} is a static volume, which the driver only mounts; "
-                      "manage its directory with cairn(1)")
+                      "manage its directory with cairn(1); in Nomad, drop it with `nomad volume deregister`")
     if key := key_of_id(id_):
         store.lock(records, key, shared)
 
@@ -94,7 +94,7 @@ class Controller:
                     raise WrongMode(source.id, source.block)
                 if new.pool != source.pool:
                     raise Failure(Code.INVALID_ARGUMENT, f"a copy shares the blocks of {source.id}, so it cannot "
-                                  "change the pool; use the storage class of the source")
+                                  "change the pool; give it the parameter pool of the source")
                 new.size = requests.choose_size(request.size, source.size, block)
             elif new.pool:
                 store.free_bytes(new.pool)  # refuses an unknown pool

@@ -28,7 +28,8 @@ class NotMounted(Failure):
 class WrongMode(Failure):
     def __init__(self, id_: str, is_block: bool) -> None:
         kind, mode = ("a block device", "Block") if is_block else ("a directory", "Filesystem")
-        super().__init__(Code.INVALID_ARGUMENT, f"{id_} holds {kind}; use volumeMode: {mode}")
+        in_nomad = "block-device" if is_block else "file-system"
+        super().__init__(Code.INVALID_ARGUMENT, f"{id_} holds {kind}; use volumeMode: {mode} (Nomad: {in_nomad})")
 
 
 def require(**fields: object) -> None:

@@ -56,6 +56,9 @@ class Node:
         require(volume_id=request.volume_id, target_path=request.path)
         flags, block = _flags(request), bool(request.access.block)
         target = _mount_point(request.path)
+        if not block and not os.path.isdir(parent := os.path.dirname(target)):
+            raise Failure(Code.INVALID_ARGUMENT, f"the driver does not see {parent}; check the kubelet's directory "
+                          "in node.yaml, or stage_publish_base_dir in Nomad's job")
         with (self._changes.take(target), mounts.open_filesystem(self._site.mount) as (root, whole),
               mounts.closing(self._site.open_volume(root, request.volume_id, block)) as directory):
             if "ro" in whole.flags - flags:

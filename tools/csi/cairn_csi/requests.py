@@ -8,6 +8,7 @@ from .mounts import FLAGS
 from .rules import RULE_NAMES, Rules, parse_rules
 
 _DEFAULT_SIZE = 1 << 30
+_ALL_WRITE = "ReadWriteMany (Nomad: multi-node-multi-writer)"
 
 
 def wants_block(accesses: list[m.Access]) -> bool:
@@ -19,12 +20,12 @@ def objection(accesses: list[m.Access]) -> str:
     for access in accesses:
         require(access_type=access.mount or access.block, access_mode=access.mode)
         if bool(access.mount) == wants_block(accesses):
-            return "a volume cannot be both a directory and a block device; ask for one volumeMode"
+            return "a volume cannot be both a directory and a block device; ask for one of them"
         if access.mode and access.mode.value not in list(m.Mode):
-            return f"the access mode {access.mode.value} is not supported; use ReadWriteMany"
+            return f"the access mode {access.mode.value} is not supported; use {_ALL_WRITE}"
         if not access.mount:
             if access.mode == m.Number(m.Mode.ALL_READ_ONE_WRITES):
-                return "a block volume cannot limit its writers to one of several nodes; use ReadWriteMany"
+                return f"a block volume cannot limit its writers to one of several nodes; use {_ALL_WRITE}"
             continue
         if access.mount.fs_type not in ("", "cairn"):
             return f"a volume cannot have the filesystem type {access.mount.fs_type!r}; leave it out"
