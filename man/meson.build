@@ -14,7 +14,7 @@ install_man('cairn-config.7', 'cairn-disks.7', 'cairn-hdd.7', 'cairn-limits.7', 
 install_man('cairn-cinder.7', 'cairn-plan.7')
 install_man('libcairn.3')
 install_man('cairn-kubernetes-network.7')
-install_man('cairn-manila.7')
+install_man('cairn-manila.7', 'cairn-nomad.7')
 install_man('cairn-csi.8', 'cairn-kubernetes.7', 'cairn-deploy.8', 'cairn-docker.8', 'cairn-proxmox.7')
 install_man('cairn-install.7', 'cairn-speed.7')
 

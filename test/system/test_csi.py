@@ -6,6 +6,7 @@ import re
 import resource
 import signal
 import subprocess
+import tempfile
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -406,6 +407,21 @@ def a_failed_guard_ends_the_driver() -> None:
     unpublish(volume, first, second)
 
 
+def the_jobs_for_nomad_start() -> None:
+    for name in ("controller", "node"):
+        job = Path(SOURCE, f"../../packaging/nomad/{name}.nomad.hcl").read_text()
+        with tempfile.TemporaryDirectory() as task:
+            values = {"CSI_ENDPOINT": f"unix://{task}/csi.sock", "NOMAD_SECRETS_DIR": task, "node.unique.id": "n1",
+                      "var.mount": c.mount}
+            words = [word.replace("${", "%(").replace("}", ")s") % values for word in re.findall(r'"(--.*?)"', job)]
+            with subprocess.Popen([d.command[0], "--cairn", CAIRN, *words]) as plugin:
+                try:
+                    eventually(lambda: plugin.poll() or os.path.exists(task + "/csi.sock"), "the plugin listens")
+                    check(plugin.poll() is None, f"the {name} refuses its arguments")
+                finally:
+                    plugin.kill()
+
+
 def refusals_advise_users_of_nomad() -> None:
     volume, block = d.create("a"), m.Access(m.Empty(), None, WRITE.mode)
     one_writer = m.Access(m.Empty(), None, m.Number(m.Mode.ALL_READ_ONE_WRITES))
@@ -438,7 +454,7 @@ with c:
                  nomksnap_leaves_snapshots_to_the_driver, a_controller_without_its_lock_changes_no_record,
                  pods_survive_the_driver, a_driver_starts_while_the_mount_waits, a_lost_mount_is_reported,
                  future_protections_keep_a_volume_whole, a_class_gives_rules, a_guard_keeps_mounted_volumes,
-                 a_guard_tells_namesakes_apart, a_failed_guard_ends_the_driver,
+                 a_guard_tells_namesakes_apart, a_failed_guard_ends_the_driver, the_jobs_for_nomad_start,
                  refusals_advise_users_of_nomad, options_are_documented):
         say(case.__name__.replace("_", " "))
         case()

@@ -28,10 +28,11 @@ def _name(text: str) -> str:
 
 
 def _arguments() -> argparse.Namespace:
-    parser = argparse.ArgumentParser("cairn-csi", description="Cairn's storage driver for Kubernetes; see cairn-csi(8).",
-                                     allow_abbrev=False)
+    parser = argparse.ArgumentParser("cairn-csi", allow_abbrev=False,
+                                     description="Cairn's storage driver for Kubernetes and Nomad; see cairn-csi(8).")
     add = parser.add_argument
-    add("--socket", metavar="PATH", required=True, help="Unix socket to listen on")
+    add("--socket", metavar="PATH", type=lambda text: text.removeprefix("unix://"), required=True,
+        help="Unix socket to listen on; may begin with unix://")
     add("--mount", metavar="DIR", required=True, help="where Cairn is mounted")
     add("--controller", action="store_true", help="make and remove volumes and snapshots")
     add("--node", metavar="NAME", help="mount volumes for the pods of this node")
