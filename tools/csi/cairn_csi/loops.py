@@ -56,7 +56,8 @@ def attached() -> list[Loop]:
 
 
 def size(loop: Loop) -> int:
-    return int(_attribute(loop.name, "size")) * SECTOR_BYTES
+    """0 if the device was released or removed."""
+    return int(_attribute(loop.name, "size") or 0) * SECTOR_BYTES
 
 
 def _open_control() -> contextlib.AbstractContextManager[int]:
