@@ -208,6 +208,12 @@ def a_released_number_gets_no_other_volume() -> None:
     with open_ours(pod):
         unpublish(pod)
     eventually(lambda: not devices(), "the last close releases the device")
+    (scratch := Path(c.root, "scratch")).write_bytes(bytes(512))
+    with contextlib.ExitStack() as stack:
+        for _ in range(16):  # as the kubelet does for each pod that starts
+            taken = sh(["losetup", "--find", "--show", str(scratch)]).strip()
+            stack.callback(sh, ["losetup", "--detach", taken])
+            check(os.stat(taken).st_rdev != number, "the old container has the device of a new pod")
     check(os.stat(publish("a", create("second"), "pod")).st_rdev != number, "the old container has the new volume")
 
     def is_removed() -> bool:  # udev may have the device open for a moment

@@ -157,4 +157,5 @@ class Devices:
                         os.fsync(device.fd)
                     except OSError as error:
                         logging.warning("%s: the last flush failed, so recent writes may be lost: %s", volume_id, error)
+        loops.add_spares()
         loops.remove_free(keep=_bound_names())

@@ -6,6 +6,7 @@ another file. Other programs take the lowest free device, and the driver takes a
 import contextlib
 import errno
 import fcntl
+import itertools
 import mmap
 import os
 import random
@@ -20,11 +21,12 @@ from .errors import Code, Failure
 from .mounts import closing
 
 _SET_STATUS64, _GET_STATUS64, _SET_CAPACITY, _CONFIGURE = 0x4C04, 0x4C05, 0x4C07, 0x4C0A
-_CTL_ADD, _CTL_REMOVE, _CTL_GET_FREE = 0x4C80, 0x4C81, 0x4C82
+_CTL_ADD, _CTL_REMOVE = 0x4C80, 0x4C81
 _AUTOCLEAR, _DIRECT_IO = 4, 16
 _INFO = struct.Struct("=8xQ16xQ12xI176x")  # of loop_info64: the file's inode, the size limit, the flags
 _GONE = errno.ENOENT, errno.ENXIO, errno.ENODEV
 _MINORS = 1 << 20
+_SPARES = 32  # the kubelet takes a device for each pod, and starts pods in parallel
 _TRIES = 64
 
 
@@ -98,6 +100,18 @@ def attach(file: int, size_limit: int) -> None:
     raise Failure(Code.ABORTED, "other programs took each new loop device first; try again")
 
 
+def add_spares() -> None:
+    """Keeps low devices free, so that `losetup --find` does not reach a released one.
+
+    Removal is not enough: an open device cannot be removed, and the kernel recreates a removed one when it is opened.
+    """
+    with _open_control() as control:
+        unused = (number for number in range(_high_numbers().start) if not find(f"loop{number}"))
+        for number in itertools.islice(unused, _SPARES):
+            with contextlib.suppress(FileExistsError):
+                fcntl.ioctl(control, _CTL_ADD, number)
+
+
 def remove_free(keep: Container[str]) -> None:
     """Removes the high devices that have no file, so that `losetup --find` cannot return them."""
     with _open_control() as control:
@@ -107,7 +121,6 @@ def remove_free(keep: Container[str]) -> None:
                 with contextlib.suppress(OSError):  # it is open or gone, or the kernel has removed the path
                     fcntl.ioctl(control, _CTL_REMOVE, int(name[4:]))
                     os.unlink("/dev/" + name)
-        fcntl.ioctl(control, _CTL_GET_FREE)  # keeps a low device free, because opening a removed one can recreate it
 
 
 @dataclass(frozen=True)
