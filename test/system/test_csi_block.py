@@ -11,14 +11,15 @@ import stat
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from unittest import mock
 
 from csi_tools import MIB, WRITE, Driver, act_as_node, fails, outcome
-from cairn_csi import messages as m, mounts  # csi_tools has set the path
+from cairn_csi import loops, messages as m, mounts  # csi_tools has set the path
 from harness import SHORT_LEASE, Cluster, check, eventually, say, sh, skip
 from view_tools import another_mount
 
 ONCE, MANY = (m.Access(m.Empty(), None, m.Number(mode)) for mode in (m.Mode.ONE_NODE_WRITES, m.Mode.ALL_WRITE))
-LOOP_CLR_FD = 0x4C01
+LOOP_CLR_FD, LOOP_CTL_ADD, LOOP_CTL_REMOVE = 0x4C01, 0x4C80, 0x4C81
 TAKEN = "FAILED_PRECONDITION: another node"
 made: set[str] = set()
 published: dict[str, tuple[str, str]] = {}  # the node and the volume of each target
@@ -222,6 +223,26 @@ def a_released_number_gets_no_other_volume() -> None:
     eventually(is_removed, "the kubelet's own `losetup --find` cannot take the device")
 
 
+def a_recreated_device_keeps_its_path() -> None:
+    """A container can open its device, and so recreate it, right after the removal."""
+    pod = publish("a", create("recreated"), "pod")
+    path, ioctl = devices()[0], fcntl.ioctl
+    with open_ours(pod):
+        unpublish(pod)
+    eventually(lambda: not devices(), "the last close releases the device")
+
+    def recreate(control: int, request: int, number: int) -> None:
+        ioctl(control, request, number)
+        if request == LOOP_CTL_REMOVE:
+            ioctl(control, LOOP_CTL_ADD, number)
+    name = os.path.basename(path)
+    others = set(os.listdir("/sys/block")) - {name}
+    with mock.patch("fcntl.ioctl", recreate):
+        loops.remove_free(keep=others)
+    eventually(lambda: os.path.exists(path) or not os.path.exists("/sys/block/" + name), "the device has its path", 5)
+    loops.remove_free(keep=others)
+
+
 def a_copy_of_dev_gets_the_devices() -> None:
     """As on a node that is a container."""
     numbers = {path: os.stat(path).st_rdev for path in ("/dev/loop-control", "/dev/null", "/dev/urandom")}
@@ -231,6 +252,7 @@ def a_copy_of_dev_gets_the_devices() -> None:
             os.mknod(path, stat.S_IFCHR | 0o600, number)
         put(pod := publish("a", create("nested"), "pod"), b"1")
         check(get(pod) == b"1", "the device does not work")
+        check(os.stat(devices()[0]).st_mode & stat.S_ISVTX, "the driver will not remove the path")
         unpublish(pod)
         eventually(lambda: not devices(), "the device is released")
     finally:
@@ -272,8 +294,9 @@ with c, contextlib.ExitStack() as cleanup:
     cleanup.callback(detach_all)
     for case in (a_volume_stays_on_one_node, nodes_share_a_volume_that_grows, copies_keep_their_mode,
                  only_bound_devices_survive_the_driver, a_renamed_disk_is_released,
-                 a_released_number_gets_no_other_volume, a_copy_of_dev_gets_the_devices,
-                 a_key_that_cannot_delete_creates_nothing, a_node_that_was_cut_off_never_writes_again):
+                 a_released_number_gets_no_other_volume, a_recreated_device_keeps_its_path,
+                 a_copy_of_dev_gets_the_devices, a_key_that_cannot_delete_creates_nothing,
+                 a_node_that_was_cut_off_never_writes_again):
         say(case.__name__.replace("_", " "))
         case()
         unpublish(*published)

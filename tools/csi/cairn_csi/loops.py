@@ -28,6 +28,7 @@ _GONE = errno.ENOENT, errno.ENXIO, errno.ENODEV
 _MINORS = 1 << 20
 _SPARES = 32  # the kubelet takes a device for each pod, and starts pods in parallel
 _TRIES = 64
+_OWN_NODE = stat.S_ISVTX  # marks the paths in /dev that the driver has made
 
 
 @dataclass(frozen=True)
@@ -75,7 +76,7 @@ def _open(name: str, flags: int) -> contextlib.AbstractContextManager[int]:
     path = "/dev/" + name
     if not os.path.exists(path) and (number := _attribute(name, "dev")):  # a node in a container has a copy of /dev
         with contextlib.suppress(FileExistsError):
-            os.mknod(path, stat.S_IFBLK | 0o600, os.makedev(*map(int, number.split(":"))))
+            os.mknod(path, stat.S_IFBLK | _OWN_NODE | 0o600, os.makedev(*map(int, number.split(":"))))
     return closing(os.open(path, flags))
 
 
@@ -120,7 +121,9 @@ def remove_free(keep: Container[str]) -> None:
             if name.startswith("loop") and int(name[4:]) in high and name not in keep and not find(name):
                 with contextlib.suppress(OSError):  # it is open or gone, or the kernel has removed the path
                     fcntl.ioctl(control, _CTL_REMOVE, int(name[4:]))
-                    os.unlink("/dev/" + name)
+                    # A path of the kernel belongs to a recreated device. Without it, `losetup --find` would fail.
+                    if os.stat("/dev/" + name).st_mode & _OWN_NODE:
+                        os.unlink("/dev/" + name)
 
 
 @dataclass(frozen=True)
