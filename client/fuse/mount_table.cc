@@ -124,7 +124,8 @@ PathsInUse pathsInUse(const std::string& directory) {
       return std::filesystem::read_symlink(process->path() / name, hidden).string();
     };
     addIfBelow(link("cwd"), directory, paths.held);
-    if (seen.insert(link("ns/mnt") + link("root")).second || hidden == std::errc::permission_denied)
+    const std::string mountNamespace = link("ns/mnt");
+    if (seen.insert(mountNamespace + link("root")).second || hidden == std::errc::permission_denied)
       addMounts(mountTable(process->path() / "mountinfo"), own, paths);
   }
   return paths;

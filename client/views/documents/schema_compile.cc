@@ -142,8 +142,10 @@ class SchemaCompiler {
     if (k == "properties" && isObject())
       for (Value member : v) rule.properties.emplace(member.key(), one(member));
     if (k == "patternProperties" && isObject())
-      for (Value member : v)
-        rule.patternProperties.emplace_back(pattern(member.key()), one(member));
+      for (Value member : v) {
+        auto compiled = pattern(member.key());
+        rule.patternProperties.emplace_back(std::move(compiled), one(member));
+      }
     if (k == "dependencies" && isObject()) {
       for (Value member : v) {
         // An array of names means the same as a schema that requires them.
