@@ -203,8 +203,8 @@ Task<Result<int>> run(Daemon& daemon, Arguments arguments) {
   TaskScope scope(daemon.env().reactor);
   bool opened = false;
   if (*bucket) scope.spawn(cancelWhenStopping(daemon, **bucket, opened));
-  auto outcome = co_await (arguments.rebuild ? rebuild(daemon, bucket->get(), *arguments.rebuild)
-                                             : serve(daemon, bucket->get(), opened));
+  auto outcome = arguments.rebuild ? co_await rebuild(daemon, bucket->get(), *arguments.rebuild)
+                                   : co_await serve(daemon, bucket->get(), opened);
   daemon.stopping().set();
   co_await scope.join();
   co_return outcome;

@@ -113,7 +113,8 @@ Task<Result<void>> File::checkMayFit(uint64_t length) {
       co_return Result<void>{};
     if (room->roomIfPurged > most) deadline = core_.env.reactor.now() + kPatience;
     most = std::max(most, room->roomIfPurged);
-  } while (core_.env.reactor.now() < deadline && !co_await core_.stop.waitFor(250ms));
+    if (core_.env.reactor.now() >= deadline) break;
+  } while (!co_await core_.stop.waitFor(250ms));
   co_return fail(Errc::kNoSpace, "the pool has too little room, even without the trash");
 }
 

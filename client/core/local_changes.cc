@@ -75,7 +75,8 @@ int64_t LocalChanges::nowNs() const {
 
 Task<bool> LocalChanges::ready() {
   co_await core_.mds.queue().room();
-  co_return !core_.stop.isSet() && !co_await unwanted();
+  if (core_.stop.isSet()) co_return false;
+  co_return !co_await unwanted();
 }
 
 bool LocalChanges::refersTo(InodeId dir, const std::string& name, InodeId ino) {

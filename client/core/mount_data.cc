@@ -110,8 +110,10 @@ Task<Result<std::vector<Buffer>>> Mount::read(std::shared_ptr<Handle> h, uint64_
   CO_TRY(pass.admitted());
   uint32_t relocks = h->relocks;
   auto parts = co_await h->file->read(*h, offset, length, how);
-  while (!parts && !how.intoPages && co_await relocker_.repeats(*h, relocks))
+  while (!parts && !how.intoPages) {
+    if (!co_await relocker_.repeats(*h, relocks)) break;
     parts = co_await h->file->read(*h, offset, length, how);
+  }
   if (how.intoPages && h->file->mapped()) leases_.pageShown(h->file->ino());
   if (parts && !how.quiet) access_.read(h->file->attr());
   for (const Buffer& part : parts ? *parts : std::vector<Buffer>())
@@ -130,8 +132,10 @@ Task<Result<void>> Mount::write(std::shared_ptr<Handle> h, uint64_t offset, Buff
   const Buffer kept = repeatable ? data.slice(0, bytes) : Buffer();
   uint32_t relocks = h->relocks;
   auto written = co_await h->file->write(*h, offset, std::move(data), how);
-  while (!written && repeatable && co_await relocker_.repeats(*h, relocks))
+  while (!written && repeatable) {
+    if (!co_await relocker_.repeats(*h, relocks)) break;
     written = co_await h->file->write(*h, offset, kept.slice(0, bytes), how);
+  }
   if (written) core_.stats.writtenBytes += bytes;
   leases_.changed(h->file->ino());
   if (how.intoPages && !h->file->keepsWritten())
@@ -142,8 +146,10 @@ Task<Result<void>> Mount::write(std::shared_ptr<Handle> h, uint64_t offset, Buff
 Task<Result<void>> Mount::syncHandle(std::shared_ptr<Handle> h, bool sizeOnly) {
   uint32_t relocks = h->relocks;
   auto synced = co_await h->file->sync(sizeOnly);
-  while (!synced && co_await relocker_.repeats(*h, relocks))
+  while (!synced) {
+    if (!co_await relocker_.repeats(*h, relocks)) break;
     synced = co_await h->file->sync(sizeOnly);
+  }
   if (auto e = h->file->errors().atSync(h->seen)) co_return fail(std::move(*e));
   CO_TRY(synced);
   co_return co_await queue_.flush();
@@ -255,8 +261,10 @@ Task<Result<void>> Mount::fallocate(std::shared_ptr<Handle> h, int mode, uint64_
   h->file->noteWriter(*h);
   uint32_t relocks = h->relocks;
   auto done = co_await h->file->fallocate(*h, mode, offset, length, clearSuid);
-  while (!done && co_await relocker_.repeats(*h, relocks))
+  while (!done) {
+    if (!co_await relocker_.repeats(*h, relocks)) break;
     done = co_await h->file->fallocate(*h, mode, offset, length, clearSuid);
+  }
   leases_.changed(h->file->ino());
   co_return done;
 }

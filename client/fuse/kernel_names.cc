@@ -92,7 +92,8 @@ bool KernelNames::hasRun(uint32_t thread, Untaken& answer) const {
 }
 
 Task<void> KernelNames::sweep() {
-  while ((!dirs_.empty() || !untaken_.empty()) && !co_await unmounted_.waitFor(kSweepPeriod)) {
+  while (!dirs_.empty() || !untaken_.empty()) {
+    if (co_await unmounted_.waitFor(kSweepPeriod)) break;
     std::vector<uint32_t> ran;
     for (auto& [thread, answer] : untaken_)
       if (hasRun(thread, answer)) ran.push_back(thread);

@@ -25,9 +25,10 @@ void Checkpointer::stop() {
 
 Task<Result<void>> Checkpointer::run() {
   while (!stopped_) {
-    for (int i = 0; i < kWriteBacksPerCheckpoint && !co_await work_.waitFor(kWriteBackInterval);
-         ++i)
+    for (int i = 0; i < kWriteBacksPerCheckpoint; ++i) {
+      if (co_await work_.waitFor(kWriteBackInterval)) break;
       CO_TRY(state_.writeBack());
+    }
     if (stopped_) break;
     work_.reset();
     CO_TRY(co_await checkpoint());

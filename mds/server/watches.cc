@@ -40,7 +40,10 @@ Task<std::vector<InodeId>> Server::recallWatched(std::vector<InodeId>& left) {
 // The watch is in force even if its request was interrupted.
 Task<void> Server::finishWatch(std::vector<InodeId> left) {
   constexpr Duration kTimeToAnswer = 50ms;
-  while (!left.empty() && !co_await stopped_.waitFor(kTimeToAnswer)) co_await recallWatched(left);
+  while (!left.empty()) {
+    if (co_await stopped_.waitFor(kTimeToAnswer)) break;
+    co_await recallWatched(left);
+  }
 }
 
 // Every open that begins after this has completed is recorded.

@@ -97,7 +97,10 @@ Task<Result<PointId>> PointWriter::uploadHead(std::string bytes) {
 }
 
 Task<void> PointWriter::removeLeftovers() {
-  while (!leftovers_.empty() && co_await bucket_.remove(leftovers_.back())) leftovers_.pop_back();
+  while (!leftovers_.empty()) {
+    if (!co_await bucket_.remove(leftovers_.back())) break;
+    leftovers_.pop_back();
+  }
 }
 
 }  // namespace cairn::osd

@@ -42,9 +42,9 @@ Task<Result<void>> ChunkStore::readRun(const ReadData& out, DiskRun run, ChunkId
   Buffer into = out.data.slice(run.at * kBlockSize, run.count * kBlockSize);
   const uint64_t offset = files_.superblock.offsetOf(run.phys);
   if (via == Via::kCache) {
-    if (co_await files_.cached->read(into, offset) &&
-        std::ranges::equal(blockCrcs(0, into.bytes()),
-                           std::span(out.crcs).subspan(run.at, run.count)))
+    const auto done = co_await files_.cached->read(into, offset);
+    if (done && std::ranges::equal(blockCrcs(0, into.bytes()),
+                                   std::span(out.crcs).subspan(run.at, run.count)))
       co_return {};
     files_.cache->invalidate(offset, into.size());
   }

@@ -26,7 +26,7 @@ Task<Result<void>> RedisViews::run(size_t number, bool writes, Database::Step st
   }
   const auto database = view.database;
   auto done =
-      co_await (writes ? database->write(std::move(step)) : database->read(std::move(step)));
+      writes ? co_await database->write(std::move(step)) : co_await database->read(std::move(step));
   if (!done && done.error().code == Errc::kStale && view.database == database) {
     view.database.reset();
     co_await database->close();

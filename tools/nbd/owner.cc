@@ -100,8 +100,10 @@ Task<Result<void>> own(Env& env, client::Filesystem& fs, const std::vector<Endpo
   scope.spawn(waitFor(fs, handle, what, waiting));
   const TimePoint until = env.reactor.now() + kNameOwnerWithin;
   std::vector<Holder> holders;
-  while (holders.empty() && env.reactor.now() < until && !co_await waiting.over.waitFor(kAskEvery))
+  while (holders.empty() && env.reactor.now() < until) {
+    if (co_await waiting.over.waitFor(kAskEvery)) break;
     holders = co_await holdersOf(env, mds, ino);
+  }
   waiting.wait->interrupt();
   co_await scope.join();
   if (waiting.outcome) co_return Result<void>{};

@@ -112,8 +112,8 @@ class DocumentDraft final : public Draft {
     if (ino == base_.attr.ino) co_return {};
     CO_TRY(co_await checkOwner(ino, caller.uid));
     Filesystem& fs = collection_.fs;
-    auto done = co_await (value ? fs.setxattr(ino, name, *value, 0, false, caller)
-                                : fs.removexattr(ino, name, caller));
+    auto done = value ? co_await fs.setxattr(ino, name, *value, 0, false, caller)
+                      : co_await fs.removexattr(ino, name, caller);
     if (!done && done.error().code != Errc::kNoAttribute) co_return done;
     co_return {};
   }

@@ -89,7 +89,8 @@ Task<Result<void>> SlotSweeper::trySweep(GroupRef group, const std::vector<Chunk
 }
 
 Task<void> SlotSweeper::sweepIdle() {
-  while (!slots_.empty() && !co_await stop_.waitFor(kSweepEvery)) {
+  while (!slots_.empty()) {
+    if (co_await stop_.waitFor(kSweepEvery)) break;
     slots_.forgetOthers();
     for (auto& [group, chunks] : slots_.idleSince(env_.reactor.now() - kSweepEvery))
       if (!stop_.isSet()) (void)co_await sweep(group, std::move(chunks));

@@ -190,7 +190,8 @@ class Runner {
 
   // Returns false if the error is not stored. The caller prints it in any case.
   Task<bool> note(Error error) {
-    co_return !stop_.isSet() && co_await noteFailure(*notes_, std::move(error));
+    if (stop_.isSet()) co_return false;
+    co_return co_await noteFailure(*notes_, std::move(error));
   }
 
   // A path that cannot be resolved does not set `replaced_`: its mount or cluster may come back.

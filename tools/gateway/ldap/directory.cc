@@ -61,7 +61,10 @@ Task<Result<Found>> Directory::cached(Key key, Fetch fetch) {
       co_return fail(Errc::kUnavailable, "too many requests wait for LDAP; try again later");
     answers_[key] = answer;
     ++waiting_;
-    co_await (fresh ? fill(*answer, std::move(fetch)) : answer->known.wait());
+    if (fresh)
+      co_await fill(*answer, std::move(fetch));
+    else
+      co_await answer->known.wait();
     --waiting_;
   }
   CO_TRY(answer->result);

@@ -273,9 +273,9 @@ Task<Outcome<std::string>> History::pushMarker(Conditions conditions) {
   CO_TRY(co_await finish(hide(marker, retired)));
   // In a full bucket the marker stays implied, and an implied marker's id is never "null". The
   // deletion is durable, so a failed load() must not fail it.
-  if (!versioning_.enabled() && co_await load() && !versions_.empty() &&
-      versions_.front().implied())
-    co_return versions_.front().id;
+  if (versioning_.enabled()) co_return marker.id;
+  const auto loaded = co_await load();
+  if (loaded && !versions_.empty() && versions_.front().implied()) co_return versions_.front().id;
   co_return marker.id;
 }
 

@@ -96,7 +96,10 @@ Task<void> Connection::await(bool input, bool output) {
     if ((event & ~polled_) != 0) tasks_.spawn(poll(event));
     polled_ |= event;
   }
-  while (draining_ && alive() && !co_await wake_.waitFor(kIdleAfter)) cutIfIdle();
+  while (draining_ && alive()) {
+    if (co_await wake_.waitFor(kIdleAfter)) break;
+    cutIfIdle();
+  }
   if (alive()) co_await wake_.wait();
   wake_.reset();
   lastActive_ = reactor_.now();
@@ -125,7 +128,8 @@ Task<void> Connection::serveChannels() {
     cut();
   });
   uint64_t pauseAt = counter_.in_bytes + kMostBytesWhileUnsent;
-  while (alive() && co_await accountStillValid()) {
+  while (alive()) {
+    if (!co_await accountStillValid()) break;
     const uint64_t turnEnd = std::min(counter_.in_bytes + kTurnBytes, pauseAt);
     uint64_t before = 0;
     do {

@@ -106,8 +106,8 @@ Task<void> Connection::authenticate(ssh_message request) {
     ::ssh_message_auth_reply_pk_ok_simple(request);  // asks for the signature
     co_return;
   }
-  auto user = co_await (offer.password ? users.signIn(share::Login{name, *offer.password})
-                                       : users.userOf(name, account_));
+  auto user = offer.password ? co_await users.signIn(share::Login{name, *offer.password})
+                             : co_await users.userOf(name, account_);
   if (user && (server_.signedIn_.size() >= kMostConnections ||
                server_.signedIn_.count(user->name) >= kMostConnectionsOfUser))
     user = share::refuse(503, "there are too many connections; close some, or try again later");
