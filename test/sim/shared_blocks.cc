@@ -171,7 +171,8 @@ Task<bool> SharedBlocks::read(Agent& a, File file, Cells cells) {
 }
 
 Task<bool> SharedBlocks::readAll(Agent& a) {
-  co_return co_await read(a, kFrom, {0, kCells}) && co_await read(a, kTo, {0, kCells});
+  if (!co_await read(a, kFrom, {0, kCells})) co_return false;
+  co_return co_await read(a, kTo, {0, kCells});
 }
 
 Task<bool> SharedBlocks::fsync(Agent& a, File file) {
