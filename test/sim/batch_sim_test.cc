@@ -30,7 +30,8 @@ TEST_CASE("batches: a mount shows exactly what the MDS stores afterwards") {
       REQUIRE(run.tree(1 - m, TreeFacts::kStat) == shown);
       for (const auto& [step, outcome] : taken)
         REQUIRE(run.take(BatchRun::kPlain, step, copy) == outcome);
-      REQUIRE(run.tree(m) == run.tree(BatchRun::kPlain, TreeFacts::kContents, copy));
+      const std::string contents = run.tree(m);
+      REQUIRE(contents == run.tree(BatchRun::kPlain, TreeFacts::kContents, copy));
       world.run(world.chance(0.8) ? 16s : 1s);  // unused leases become soft
     }
     run.check();
@@ -46,8 +47,10 @@ TEST_CASE("batches: three mounts change one tree under faults, and no batch is r
       if (world.chance(0.2)) world.chance(0.5) ? killDaemon(run) : disturb(run, 2s);
     run.finish();
     for (size_t m : {0, 1}) {
-      const std::string shown = run.tree(m, TreeFacts::kStat) + run.tree(m);
-      CHECK(shown == run.tree(BatchRun::kPlain, TreeFacts::kStat) + run.tree(BatchRun::kPlain));
+      std::string shown = run.tree(m, TreeFacts::kStat);
+      shown += run.tree(m);
+      const std::string plainStat = run.tree(BatchRun::kPlain, TreeFacts::kStat);
+      CHECK(shown == plainStat + run.tree(BatchRun::kPlain));
     }
     CHECK(run.instant > 50);  // about 200 on average, and about 20 without batches
     run.check();

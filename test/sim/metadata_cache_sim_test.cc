@@ -153,7 +153,8 @@ TEST_CASE("metadata cache: a mount that was away keeps its session, and shows no
       world.network().healAll();
       if (round % 3 == 1) world.resume(run.cluster.clientNode(2));
       REQUIRE(run.tree(2) == truth);
-      REQUIRE(run.tree(2, TreeFacts::kStat) == run.tree(1, TreeFacts::kStat));
+      const std::string stats = run.tree(2, TreeFacts::kStat);
+      REQUIRE(stats == run.tree(1, TreeFacts::kStat));
     }
     run.check();
   });
@@ -169,7 +170,8 @@ TEST_CASE("metadata cache: a change that has timed out leaves nothing stale") {
     run.tree(0, TreeFacts::kStat);
     run.cluster.world.resume(run.cluster.clientNode(2));
     run.cluster.world.run(1s);
-    CHECK(run.tree(0, TreeFacts::kStat) == run.tree(1, TreeFacts::kStat));
+    const std::string stats = run.tree(0, TreeFacts::kStat);
+    CHECK(stats == run.tree(1, TreeFacts::kStat));
     run.check();
   });
 }

@@ -50,8 +50,8 @@ struct VersionedFile {
   void changeAtRandom() {
     Random& random = c.world.random();
     const size_t offset = c.world.chance(0.2) ? 0 : random.below(kBytes);
-    fill(offset, offset == 0 ? kBytes : 1 + random.below(kBytes - offset),
-         static_cast<char>(random.below(3)));
+    const size_t length = offset == 0 ? kBytes : 1 + random.below(kBytes - offset);
+    fill(offset, length, static_cast<char>(random.below(3)));
   }
   void checkVersions() {
     for (const auto& [name, expected] : versions) {

@@ -105,8 +105,10 @@ TEST_CASE("outage: others change all that a mount has cached, and it loses nothi
       const std::string text = run.read(0, input);
       CHECK(text.ends_with(std::to_string(round)));
       REQUIRE(run.survives());
-      for (const TreeFacts facts : {TreeFacts::kStat, TreeFacts::kContents})
-        CHECK(run.tree(0, facts) == run.tree(2, facts));
+      for (const TreeFacts facts : {TreeFacts::kStat, TreeFacts::kContents}) {
+        const std::string shown = run.tree(0, facts);
+        CHECK(shown == run.tree(2, facts));
+      }
     }
     run.close(0, input);
     run.close(0, run.log);

@@ -94,7 +94,8 @@ TEST_CASE("kv gaps: random changes hide no key") {
       return key + std::string(random.below(3), '\0');
     };
     for (int step = 0; step < 300; ++step) {
-      store.set(anyKey(), random.below(3) == 0);
+      const std::string key = anyKey();
+      store.set(key, random.below(3) == 0);
       store.scan(anyKey());
     }
   }

@@ -248,8 +248,8 @@ TEST_CASE("ring log: a damaged batch that counts is never taken for the end of t
     const wal::RingGeometry geometry(kRegion);
     const uint64_t blocks = used / kBlockSize;
     const uint64_t victim = slot.tailPosition + random.below(blocks);
-    file->flipBit(geometry.blockOffset(victim) + random.below(kBlockSize),
-                  static_cast<unsigned>(random.below(8)));
+    const uint64_t offset = geometry.blockOffset(victim) + random.below(kBlockSize);
+    file->flipBit(offset, static_cast<unsigned>(random.below(8)));
     Session again = openSession(world);
     REQUIRE(again.error);
     CHECK_MESSAGE(again.error->code == Errc::kCorrupt, again.error->text());
@@ -268,7 +268,8 @@ TEST_CASE("ring log: one damaged checkpoint slot does not lose a record") {
     for (int i = 1; i <= records; ++i) appendNow(world, s, static_cast<uint64_t>(i), 3000);
     s.log->trim(static_cast<Lsn>(records / 2));
     closeSession(world, s);
-    storedFile(world)->flipBit(kRegion.offset + random.below(2) * kBlockSize + random.below(96), 3);
+    const uint64_t slotOffset = kRegion.offset + random.below(2) * kBlockSize;
+    storedFile(world)->flipBit(slotOffset + random.below(96), 3);
     Session again = openSession(world);
     REQUIRE_MESSAGE(!again.error, again.error->text());
     for (int i = records / 2 + 1; i <= records; ++i)

@@ -153,7 +153,10 @@ TEST_CASE("perDomain: a host may fail at any moment of overlapping and paused mo
       if (change == 0)
         c.mds.addOsd(100 + step, [&](auto o) { o.setHost("h" + std::to_string(below(4))); });
       if (change == 1) c.mds.pause(!c.mds->map().rebalancePaused);
-      if (change >= 2) c.mds.osdIn(1 + below(9), below(3) != 0);
+      if (change >= 2) {
+        const uint32_t osd = 1 + below(9);
+        c.mds.osdIn(osd, below(3) != 0);
+      }
       const ClusterMap map = c.mds->map();
       for (const auto& [id, pool] : map.pools) {
         std::vector<Mds::Report> reports;

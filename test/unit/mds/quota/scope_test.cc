@@ -158,7 +158,8 @@ TEST_CASE("scope: the usage stays exact under random changes, also during recoun
     duringRecounts += mds.counting();
     const uint64_t kind = random.below(20);
     if (kind < 2) {
-      mds.limit(limited, any(owners), random.below(2) * 2000);
+      const auto owner = any(owners);
+      mds.limit(limited, owner, random.below(2) * 2000);
     } else if (kind < 6) {
       mds.lift(limited, any(owners));
     } else if (kind == 6) {

@@ -84,7 +84,8 @@ TEST_CASE("a claim is admitted when it goes with all before it, and not sooner")
     OneInode q;
     for (int step = 0; step < 400; ++step) {
       if (q.entries.empty() || random.below(2) == 0) {
-        q.add(SessionId{1 + random.below(3)}, static_cast<ClaimKind>(random.below(3)));
+        const SessionId session{1 + random.below(3)};
+        q.add(session, static_cast<ClaimKind>(random.below(3)));
       } else {
         auto it = q.entries.begin();
         std::advance(it, static_cast<ptrdiff_t>(random.below(q.entries.size())));

@@ -92,8 +92,10 @@ class RandomFields {
 
  private:
   uint64_t number() {
-    const uint64_t odd[] = {UINT64_MAX, kSerialsEnd - 1, dice_() >> below(64), S_IFDIR,
-                            inView(below(2) == 0 ? kListView : below(3), InodeId{below(8)}).value};
+    const uint64_t anySize = dice_() >> below(64);
+    const auto view = below(2) == 0 ? kListView : below(3);
+    const uint64_t odd[] = {UINT64_MAX, kSerialsEnd - 1, anySize, S_IFDIR,
+                            inView(view, InodeId{below(8)}).value};
     return below(4) == 0 ? odd[below(5)] : below(below(2) == 0 ? 3 : 12);
   }
 

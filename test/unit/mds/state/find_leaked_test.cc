@@ -59,9 +59,11 @@ class Churn {
     const InodeId ino = found->ino;
     switch (below(9)) {
       case 0:
-      case 1:
-        CHECK(mds.alloc(ino, below(20), 1 + below(5)).ok());
+      case 1: {
+        const uint32_t first = below(20);
+        CHECK(mds.alloc(ino, first, 1 + below(5)).ok());
         break;
+      }
       case 2:
         CHECK(mds.alloc(ino, 100, 70).ok());  // more than an unlink frees at once
         break;

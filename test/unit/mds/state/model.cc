@@ -472,7 +472,8 @@ Op Model::random(Random& random) {
   op.mode = static_cast<uint32_t>(random.below(07777 + 1));
   op.first = static_cast<uint32_t>(random.below(4));
   op.count = static_cast<uint32_t>(random.chance(1, 10) ? random.below(200) : random.below(4));
-  op.size = random.below(5) * (64ull << 20) + (random.chance(1, 2) ? random.below(1000) : 0);
+  op.size = random.below(5) * (64ull << 20);
+  if (random.chance(1, 2)) op.size += random.below(1000);
   op.session = anySession();
   op.clearSuid = random.chance(1, 3);
   op.tailCleaned = random.chance(1, 3);
@@ -489,7 +490,10 @@ Op Model::random(Random& random) {
                                             S_IFDIR, S_IFLNK, S_IFIFO, S_IFSOCK};
       op.mode |= kTypes[random.below(std::size(kTypes))];
       op.open = S_ISREG(op.mode) ? random.chance(1, 2) : random.chance(1, 50);
-      if (S_ISLNK(op.mode) && !random.chance(1, 20)) op.value = word(26) + word(26);
+      if (S_ISLNK(op.mode) && !random.chance(1, 20)) {
+        op.value = word(26);
+        op.value += word(26);
+      }
       break;
     }
     case Op::kRemove:

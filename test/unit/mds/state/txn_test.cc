@@ -43,7 +43,8 @@ TEST_CASE("txn: reads see pending changes, rollback takes them back, commit writ
     Content stored, group, command;  // as of the last commit, the last mark, now
     auto key = [&] {
       static constexpr char kLetters[] = "IDXC";  // the first two are cached
-      return std::string(1, kLetters[random.below(4)]) + std::to_string(random.below(30));
+      const char letter = kLetters[random.below(4)];
+      return letter + std::to_string(random.below(30));
     };
     for (int step = 0; step < 5000; ++step) {
       switch (random.below(12)) {

@@ -26,7 +26,10 @@ struct Generations {
     REQUIRE_MESSAGE(done, done.error().text());
     chunks.try_emplace(id, c, id, kBlocks).first->second.bytes = old.bytes;
   }
-  void change(Model& chunk) { chunk.write(random(kBlocks) * kB, kB, 2 + random(1 << 20)); }
+  void change(Model& chunk) {
+    const auto offset = random(kBlocks) * kB;
+    chunk.write(offset, kB, 2 + random(1 << 20));
+  }
   void add(int count) {
     for (int i = 0; i < count; ++i) {
       clone();

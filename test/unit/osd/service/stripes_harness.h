@@ -137,11 +137,12 @@ struct Chaos {
     }
     if (random(10) == 0)
       c.disk(1 + random(l.shards())).delay = std::chrono::microseconds(50 + random(8000));
-    if (ending || random(60) == 0)
+    if (ending || random(60) == 0) {
       c.world.network().healAll();
-    else if (random(60) == 0)
-      c.world.network().cut(TestCluster::host(1 + random(l.shards())),
-                            TestCluster::host(1 + random(l.shards())));
+    } else if (random(60) == 0) {
+      const auto from = TestCluster::host(1 + random(l.shards()));
+      c.world.network().cut(from, TestCluster::host(1 + random(l.shards())));
+    }
     for (auto& [id, ticks] : dead)
       if (c.mds.map.osds[OsdId{static_cast<uint32_t>(id)}].up && random(40) == 0)
         c.mds.markDown(OsdId{static_cast<uint32_t>(id)});

@@ -511,10 +511,12 @@ class StoreModel {
       case 1:
         world.kill(*host_.node);
         break;
-      case 2:
-        world.crashDuringKv(*host_.node, 1 + random_.below(4),
+      case 2: {
+        const uint64_t count = 1 + random_.below(4);
+        world.crashDuringKv(*host_.node, count,
                             random_.chance(1, 2) ? sim::Crash::kPower : sim::Crash::kProcess);
         break;
+      }
       default:
         world.powerOff(kHost);
     }
