@@ -14,6 +14,10 @@
 //   - A coroutine takes its arguments by value, or by reference to an object that outlives the
 //     coroutine. A capturing lambda must not be a coroutine: the captures live in the lambda
 //     object, not in the coroutine's frame, so they may be destroyed while the coroutine runs.
+//   - Keep ?:, && and || out of a statement with a co_await, unless the operator is the outermost
+//     one of an `if` or of an initializer. GCC 16 miscompiles the others (tools/await_guard).
+//   - Do not await the range of a `for`: GCC 16 destroys the task twice. Do not use `continue` in a
+//     `do` whose condition awaits: GCC 16 skips the condition. test/lint/awaits.py checks both.
 //
 // Some functions are `noinline`: inlining them at each co_await and co_return would slow the build.
 #pragma once
@@ -35,9 +39,20 @@ class Task;
 namespace detail {
 
 struct PromiseBase {
-  std::coroutine_handle<> continuation;
+  std::coroutine_handle<> continuation;  // null until the task has waited
   std::exception_ptr exception;
   const bool* unwanted = nullptr;
+
+  // Runs the task up to its first wait. Returns false if it has ended instead.
+  // A symmetric transfer would overflow the stack in a loop over tasks that do not wait: GCC makes
+  // it a tail call only if it optimises, and never under a sanitizer.
+  [[gnu::noinline]] bool start(std::coroutine_handle<> self, std::coroutine_handle<> caller,
+                               const bool* callerUnwanted) noexcept {
+    if (unwanted == nullptr) unwanted = callerUnwanted;
+    self.resume();
+    continuation = caller;
+    return !self.done();
+  }
 
   struct FinalAwaiter {
     bool await_ready() noexcept { return false; }
@@ -119,11 +134,10 @@ class [[nodiscard]] Task {
     Handle h;
     bool await_ready() noexcept { return false; }
     template <class P>
-    std::coroutine_handle<> await_suspend(std::coroutine_handle<P> cont) noexcept {
-      h.promise().continuation = cont;
-      if constexpr (std::derived_from<P, detail::PromiseBase>)
-        if (h.promise().unwanted == nullptr) h.promise().unwanted = cont.promise().unwanted;
-      return h;
+    bool await_suspend(std::coroutine_handle<P> caller) noexcept {
+      const bool* unwanted = nullptr;
+      if constexpr (std::derived_from<P, detail::PromiseBase>) unwanted = caller.promise().unwanted;
+      return h.promise().start(h, caller, unwanted);
     }
     [[gnu::noinline]] T await_resume() { return h.promise().take(); }
   };
