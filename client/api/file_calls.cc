@@ -180,7 +180,8 @@ Call fsync(Context& c, int fd) {
   auto use = co_await useDescriptor(c, fd);
   CO_TRY(use);
   const auto& handle = use->file->handle;
-  CO_TRY(co_await (handle ? c.fs->fsync(handle) : c.fs->syncNames()));
+  const auto synced = handle ? co_await c.fs->fsync(handle) : co_await c.fs->syncNames();
+  CO_TRY(synced);
   co_return 0;
 }
 

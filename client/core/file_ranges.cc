@@ -45,7 +45,8 @@ Task<Result<void>> File::zeroRange(const Handle& handle, uint64_t offset, uint64
     at = next;
   }
   Result<void> outcome;
-  for (auto& r : co_await whenAll(core_.env.reactor, std::move(parts)))
+  auto results = co_await whenAll(core_.env.reactor, std::move(parts));
+  for (auto& r : results)
     if (!r && outcome) outcome = std::move(r);
   CO_TRY(stillIn(session));
   changedThrough(outcome, 0);

@@ -123,7 +123,8 @@ Task<Result<std::vector<Buffer>>> File::collect(std::vector<Task<Result<Buffer>>
     parts.push_back(std::move(*part));
     co_return parts;
   }
-  for (auto& part : co_await whenAll(core_.env.reactor, std::move(reads))) {
+  auto results = co_await whenAll(core_.env.reactor, std::move(reads));
+  for (auto& part : results) {
     CO_TRY(part);
     parts.push_back(std::move(*part));
   }

@@ -389,7 +389,8 @@ Task<Result<void>> File::countHeld() {
       if (chunk && *chunk) counts.push_back(core_.io.storedBlocks(**chunk, session, givesUp));
       index = **next + 1;
     }
-    for (auto& count : co_await whenAll(core_.env.reactor, std::move(counts))) {
+    auto results = co_await whenAll(core_.env.reactor, std::move(counts));
+    for (auto& count : results) {
       if (count)
         blocks += *count;
       else

@@ -353,7 +353,8 @@ Task<Result<void>> File::writeThrough(uint64_t offset, Buffer data, SessionId se
     if (pieces.size() == 1) {
       outcome = co_await std::move(pieces.front());
     } else {
-      for (auto& r : co_await whenAll(core_.env.reactor, std::move(pieces)))
+      auto results = co_await whenAll(core_.env.reactor, std::move(pieces));
+      for (auto& r : results)
         if (!r && outcome) outcome = std::move(r);
     }
     if (outcome && stillIn(session))

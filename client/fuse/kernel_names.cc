@@ -108,8 +108,8 @@ Task<void> KernelNames::runOut(InodeId dir) {
   ++waiting_;
   while (kept(dir)) {
     const Directory& d = dirs_.at(dir);
-    if (co_await unmounted_.waitFor(d.untaken != 0 ? kSweepPeriod : d.until - reactor_.now()))
-      break;
+    const Duration wait = d.untaken != 0 ? kSweepPeriod : d.until - reactor_.now();
+    if (co_await unmounted_.waitFor(wait)) break;
   }
   --waiting_;
   const TimePoint now = reactor_.now();

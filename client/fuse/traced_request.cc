@@ -1,6 +1,8 @@
 #include "client/fuse/traced_request.h"
 
 #include <linux/fuse.h>
+#include <array>
+#include <utility>
 
 #include <algorithm>
 #include <cstring>
@@ -119,21 +121,26 @@ void forEachListed(std::string_view listing, const InodeOfNode& inodeOf, const O
 
 std::string_view traceOpName(uint32_t opcode) {
   // clang-format off
-  static constexpr std::string_view kNames[kTraceOpcodes] = {
-      [FUSE_LOOKUP] = "lookup", [FUSE_GETATTR] = "getattr", [FUSE_SETATTR] = "setattr",
-      [FUSE_READLINK] = "readlink", [FUSE_SYMLINK] = "symlink", [FUSE_MKNOD] = "mknod",
-      [FUSE_MKDIR] = "mkdir", [FUSE_UNLINK] = "unlink", [FUSE_RMDIR] = "rmdir",
-      [FUSE_RENAME] = "rename", [FUSE_LINK] = "link", [FUSE_OPEN] = "open", [FUSE_READ] = "read",
-      [FUSE_WRITE] = "write", [FUSE_STATFS] = "statfs", [FUSE_RELEASE] = "release",
-      [FUSE_FSYNC] = "fsync", [FUSE_SETXATTR] = "setxattr", [FUSE_GETXATTR] = "getxattr",
-      [FUSE_LISTXATTR] = "listxattr", [FUSE_REMOVEXATTR] = "removexattr", [FUSE_FLUSH] = "flush",
-      [FUSE_OPENDIR] = "opendir", [FUSE_READDIR] = "readdir", [FUSE_RELEASEDIR] = "releasedir",
-      [FUSE_FSYNCDIR] = "fsyncdir", [FUSE_GETLK] = "getlk", [FUSE_SETLK] = "setlk",
-      [FUSE_SETLKW] = "setlkw", [FUSE_CREATE] = "create", [FUSE_IOCTL] = "ioctl",
-      [FUSE_POLL] = "poll", [FUSE_FALLOCATE] = "fallocate", [FUSE_READDIRPLUS] = "readdir",
-      [FUSE_RENAME2] = "rename", [FUSE_LSEEK] = "lseek", [FUSE_COPY_FILE_RANGE] = "copy_file_range",
-      [FUSE_TMPFILE] = "tmpfile", [52 /* FUSE_STATX */] = "statx"};
+  static constexpr std::pair<uint32_t, std::string_view> kOps[] = {
+      {FUSE_LOOKUP, "lookup"}, {FUSE_GETATTR, "getattr"}, {FUSE_SETATTR, "setattr"},
+      {FUSE_READLINK, "readlink"}, {FUSE_SYMLINK, "symlink"}, {FUSE_MKNOD, "mknod"},
+      {FUSE_MKDIR, "mkdir"}, {FUSE_UNLINK, "unlink"}, {FUSE_RMDIR, "rmdir"},
+      {FUSE_RENAME, "rename"}, {FUSE_LINK, "link"}, {FUSE_OPEN, "open"}, {FUSE_READ, "read"},
+      {FUSE_WRITE, "write"}, {FUSE_STATFS, "statfs"}, {FUSE_RELEASE, "release"},
+      {FUSE_FSYNC, "fsync"}, {FUSE_SETXATTR, "setxattr"}, {FUSE_GETXATTR, "getxattr"},
+      {FUSE_LISTXATTR, "listxattr"}, {FUSE_REMOVEXATTR, "removexattr"}, {FUSE_FLUSH, "flush"},
+      {FUSE_OPENDIR, "opendir"}, {FUSE_READDIR, "readdir"}, {FUSE_RELEASEDIR, "releasedir"},
+      {FUSE_FSYNCDIR, "fsyncdir"}, {FUSE_GETLK, "getlk"}, {FUSE_SETLK, "setlk"},
+      {FUSE_SETLKW, "setlkw"}, {FUSE_CREATE, "create"}, {FUSE_IOCTL, "ioctl"}, {FUSE_POLL, "poll"},
+      {FUSE_FALLOCATE, "fallocate"}, {FUSE_READDIRPLUS, "readdir"}, {FUSE_RENAME2, "rename"},
+      {FUSE_LSEEK, "lseek"}, {FUSE_COPY_FILE_RANGE, "copy_file_range"}, {FUSE_TMPFILE, "tmpfile"},
+      {52 /* FUSE_STATX */, "statx"}};
   // clang-format on
+  static constexpr auto kNames = [] {
+    std::array<std::string_view, kTraceOpcodes> names;
+    for (const auto& [code, name] : kOps) names[code] = name;
+    return names;
+  }();
   return opcode < kTraceOpcodes ? kNames[opcode] : std::string_view();
 }
 

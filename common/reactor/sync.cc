@@ -267,4 +267,10 @@ Task<void> whenAll(Reactor& reactor, std::vector<Task<void>> tasks) {
   detail::throwFirst(errors);
 }
 
+Task<Result<void>> whenAllSucceed(Reactor& reactor, std::vector<Task<Result<void>>> tasks) {
+  auto results = co_await whenAll(reactor, std::move(tasks));
+  for (auto& done : results) CO_TRY(done);
+  co_return {};
+}
+
 }  // namespace cairn

@@ -214,6 +214,8 @@ class TaskScope {
 template <class T>
 Task<std::vector<T>> whenAll(Reactor& reactor, std::vector<Task<T>> tasks);
 Task<void> whenAll(Reactor& reactor, std::vector<Task<void>> tasks);
+// Like whenAll(), but returns only the failure of the task with the lowest index.
+Task<Result<void>> whenAllSucceed(Reactor& reactor, std::vector<Task<Result<void>>> tasks);
 
 namespace detail {
 template <class T>

@@ -205,7 +205,7 @@ class RingWriter final : public RingLog {
       halves.push_back(writeDurably(batch.slice(0, first), geometry_.blockOffset(head_)));
       halves.push_back(
           writeDurably(batch.slice(first, batch.size() - first), geometry_.slotOffset(kSlots)));
-      for (auto& r : co_await whenAll(env_.reactor, std::move(halves))) CO_TRY(r);
+      CO_TRY(co_await whenAllSucceed(env_.reactor, std::move(halves)));
     }
     durableLsn_ += count;
     batches_.push_back({head_, blocks, header.firstLsn, durableLsn_});

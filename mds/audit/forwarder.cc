@@ -63,7 +63,8 @@ Task<Result<bool>> AuditForwarder::step() {
                      {{"records", lost}, {"after", sent_}});
   sent_ = search.next - 1;
   underWay_.emplace_back(env_.reactor.now(), sent_);
-  CO_TRY(co_await confirm(acknowledges_ ? 0s : kArrivesWithin));
+  const Duration age = acknowledges_ ? 0s : kArrivesWithin;
+  CO_TRY(co_await confirm(age));
   co_return ended;
 }
 

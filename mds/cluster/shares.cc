@@ -6,7 +6,7 @@
 namespace cairn::mds {
 
 std::vector<uint32_t> divide(uint64_t total, uint32_t most, const std::vector<Claim>& claims) {
-  using Wide = unsigned __int128;
+  __extension__ using Wide = unsigned __int128;
   std::vector<uint32_t> shares(claims.size());
   std::vector<uint32_t> order(claims.size());
   std::iota(order.begin(), order.end(), 0);

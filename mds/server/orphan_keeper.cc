@@ -49,7 +49,8 @@ Task<void> OrphanKeeper::pass() {
       for (SessionId session : orphan.holders)
         if (sessions_.surelyNotHolding(session, orphan.ino))
           releases.push_back(release(orphan.ino, session));
-    for (const auto& released : co_await whenAll(reactor_, std::move(releases)))
+    auto results = co_await whenAll(reactor_, std::move(releases));
+    for (const auto& released : results)
       if (!released) co_return;  // the log is closed: we stop
     for (const Orphan& orphan : *batch)
       if (!co_await purge(orphan.ino)) co_return;

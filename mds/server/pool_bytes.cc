@@ -5,6 +5,8 @@
 namespace cairn::mds {
 namespace {
 
+__extension__ using Wide = unsigned __int128;
+
 std::map<PoolId, uint64_t> bytesByChunks(const ClusterMap& map,
                                          const std::map<PoolId, uint64_t>& chunks) {
   uint64_t used = 0, shares = 0;
@@ -18,10 +20,7 @@ std::map<PoolId, uint64_t> bytesByChunks(const ClusterMap& map,
   for (const auto& [id, pool] : map.pools) shares += share(pool);
   std::map<PoolId, uint64_t> out;
   for (const auto& [id, pool] : map.pools) {
-    const auto raw =
-        shares == 0
-            ? 0
-            : static_cast<uint64_t>(static_cast<unsigned __int128>(used) * share(pool) / shares);
+    const auto raw = shares == 0 ? 0 : static_cast<uint64_t>(Wide{used} * share(pool) / shares);
     out[id] = dataBytes(raw, pool);
   }
   return out;
@@ -35,7 +34,7 @@ std::optional<uint64_t> bytesByReports(const Pool& pool, const std::map<OsdId, A
     joining.insert(group.joining.begin(), group.joining.end());
   }
   for (const bool withJoining : {false, true}) {
-    unsigned __int128 bytes = 0, members = 0;
+    Wide bytes = 0, members = 0;
     for (const auto& [id, report] : reports) {
       if (!report.stored || !groups.contains(id) || (joining.contains(id) && !withJoining))
         continue;

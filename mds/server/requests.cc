@@ -586,8 +586,8 @@ Task<Result<OutMessage>> Server::dump(schema::DumpPart::Reader part) {
     reply.setBytes(made->bytes);
   } else {
     const std::string name = part.getName().cStr();
-    auto data = co_await (part.getStored() ? backups_.readStored(name, part.getOffset())
-                                           : backups_.read(name, part.getOffset()));
+    auto data = part.getStored() ? co_await backups_.readStored(name, part.getOffset())
+                                 : co_await backups_.read(name, part.getOffset());
     CO_TRY(data);
     reply.setName(part.getName());
     reply.setData({reinterpret_cast<const uint8_t*>(data->data()), data->size()});

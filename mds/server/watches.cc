@@ -53,7 +53,8 @@ Task<Result<void>> Server::announceWatch(Caller& caller) {
   while (leases_.table().advance(scan, kScannedInOneTurn)) co_await yieldToNetwork(env_.reactor);
   std::vector<InodeId> left = std::move(scan.found);
   while (!left.empty()) {
-    for (InodeId ino : co_await recallWatched(left)) {
+    auto recalled = co_await recallWatched(left);
+    for (InodeId ino : recalled) {
       Leases::Claim claim(leases_, caller, {}, ClaimKind::kChange, {ino});
       if (claim.ready()) continue;
       const auto returned = co_await claim.wait();

@@ -11,33 +11,33 @@ constexpr uint8_t kWithSince = 2;  // of a dentry or xattr that was written afte
 constexpr uint8_t kWithSpare = 2;  // of a chunk
 constexpr uint8_t kMovedChunk = 3;
 
-enum InodeFlag : uint64_t {
-  kTailUnclean = 1,
-  kHasXattrs = 2,
-  kHasCondemned = 4,
-  kHasWriter = 8,
-  kLinkable = 16,
-  kHasSince = 32,
-  kHasParent = 64,  // of a non-directory
-  kHasRealm = 256,
-  kSparse = 512,
-  kHasBlocks = 1024,
-  kView = 2048,
-  kHasQuota = 4096,
-  kAllocatedPastEnd = 8192,
-  kHasTrashNames = 16384,
-  kHasTrashEntries = 32768,
-  kImmutable = 65536,
-  kAppendOnly = 131072,
-  kHasWorm = 262144,
-  kSealed = 524288,
-  kPinned = 1048576,
-  kHasScope = 2097152,
-  kHasLinkDirs = 4194304,
-  kKnownInodeFlags = 127 | kHasRealm | kSparse | kHasBlocks | kView | kHasQuota |
-                     kAllocatedPastEnd | kHasTrashNames | kHasTrashEntries | kImmutable |
-                     kAppendOnly | kHasWorm | kSealed | kPinned | kHasScope | kHasLinkDirs,
-};
+// The flags of an inode's record.
+constexpr uint64_t kTailUnclean = 1;
+constexpr uint64_t kHasXattrs = 2;
+constexpr uint64_t kHasCondemned = 4;
+constexpr uint64_t kHasWriter = 8;
+constexpr uint64_t kLinkable = 16;
+constexpr uint64_t kHasSince = 32;
+constexpr uint64_t kHasParent = 64;  // of a non-directory
+constexpr uint64_t kHasRealm = 256;
+constexpr uint64_t kSparse = 512;
+constexpr uint64_t kHasBlocks = 1024;
+constexpr uint64_t kView = 2048;
+constexpr uint64_t kHasQuota = 4096;
+constexpr uint64_t kAllocatedPastEnd = 8192;
+constexpr uint64_t kHasTrashNames = 16384;
+constexpr uint64_t kHasTrashEntries = 32768;
+constexpr uint64_t kImmutable = 65536;
+constexpr uint64_t kAppendOnly = 131072;
+constexpr uint64_t kHasWorm = 262144;
+constexpr uint64_t kSealed = 524288;
+constexpr uint64_t kPinned = 1048576;
+constexpr uint64_t kHasScope = 2097152;
+constexpr uint64_t kHasLinkDirs = 4194304;
+constexpr uint64_t kKnownInodeFlags = 127 | kHasRealm | kSparse | kHasBlocks | kView | kHasQuota |
+                                      kAllocatedPastEnd | kHasTrashNames | kHasTrashEntries |
+                                      kImmutable | kAppendOnly | kHasWorm | kSealed | kPinned |
+                                      kHasScope | kHasLinkDirs;
 
 bool hasDevice(uint32_t mode) {
   return S_ISCHR(mode) || S_ISBLK(mode);
@@ -100,7 +100,7 @@ Result<Inode> decodeInode(std::string_view key, std::string_view value) {
   Inode i;
   i.ino = InodeId(keys::be64(key, 1));
   uint64_t flags = in.varint();
-  if ((flags & ~uint64_t{kKnownInodeFlags}) != 0) in.fail();
+  if ((flags & ~kKnownInodeFlags) != 0) in.fail();
   i.mode = in.varint32();
   i.nlink = in.varint32();
   i.uid = in.varint32();

@@ -18,29 +18,28 @@ constexpr uint8_t kReplyWithAnswered = 2;
 // Version of the whole database, in the counters record. A reader refuses unknown incompat bits and
 // ignores unknown compat bits.
 constexpr uint8_t kFormatVersion = 4, kOldFormat = 3;
-enum Incompat : uint64_t {
-  // The map's fence and the writers of inodes: a program that does not know them would let expired
-  // sessions write again.
-  kFences = 1,
-  // Snapshots, and files that know their directory.
-  kVersions = 4,
-  // Quotas of users or groups: a program that does not know them would not update their usage.
-  kOwnerQuotas = 8,
-  // The counters end with the last command's random number. A program that does not know this flag
-  // also ignores Command.rules, and could replay the log with other results.
-  kMarked = 16,
-  // Inode::linkDirs: a program that does not know the field would report these inodes as damaged.
-  kLinkDirs = 32,
-  kKnownIncompat = kFences | kVersions | kOwnerQuotas | kMarked | kLinkDirs,
-  // Only with kOldFormat: some records are already converted (StateMachine::upgrade).
-  kUpgrading = 2,
-};
 
-enum Compat : uint64_t {
-  // No chunk was ever given out, although the next id is not 1.
-  kNothingStored = 1,
-  kLinkDirsFilled = 2,
-};
+// Incompat flags (mds/FORMAT.md).
+// The map's fence and the writers of inodes: a program that does not know them would let expired
+// sessions write again.
+constexpr uint64_t kFences = 1;
+// Snapshots, and files that know their directory.
+constexpr uint64_t kVersions = 4;
+// Quotas of users or groups: a program that does not know them would not update their usage.
+constexpr uint64_t kOwnerQuotas = 8;
+// The counters end with the last command's random number. A program that does not know this flag
+// also ignores Command.rules, and could replay the log with other results.
+constexpr uint64_t kMarked = 16;
+// Inode::linkDirs: a program that does not know the field would report these inodes as damaged.
+constexpr uint64_t kLinkDirs = 32;
+constexpr uint64_t kKnownIncompat = kFences | kVersions | kOwnerQuotas | kMarked | kLinkDirs;
+// Only with kOldFormat: some records are already converted (StateMachine::upgrade).
+constexpr uint64_t kUpgrading = 2;
+
+// Compat flags.
+// No chunk was ever given out, although the next id is not 1.
+constexpr uint64_t kNothingStored = 1;
+constexpr uint64_t kLinkDirsFilled = 2;
 
 }  // namespace
 

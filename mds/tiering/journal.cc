@@ -186,7 +186,8 @@ Task<Result<std::string>> RestoreJournal::read(std::string day) {
 
 Task<Result<std::set<RestoreJournal::Removal>>> RestoreJournal::removals() {
   std::set<Removal> all;
-  for (const std::string& name : co_await days()) {
+  auto names = co_await days();
+  for (const std::string& name : names) {
     const auto bytes = co_await read(name);
     CO_TRY(bytes);
     for (size_t at = 0; at < bytes->size(); at += kEntryBytes)

@@ -70,7 +70,7 @@ Task<Result<void>> BucketFile::read(Buffer into, uint64_t offset) {
     reads.push_back(readSegment(at.segment, at.block, into.slice(done, bytes)));
     done += bytes;
   }
-  for (auto& done : co_await whenAll(env_.reactor, std::move(reads))) CO_TRY(done);
+  CO_TRY(co_await whenAllSucceed(env_.reactor, std::move(reads)));
   co_return {};
 }
 

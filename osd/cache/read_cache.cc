@@ -128,7 +128,7 @@ Task<Result<void>> ReadCache::readCached(Buffer into, uint64_t offset) {
     waits.push_back(runLoad(load));
     for (const LinePart& part : missing) waits.push_back(copyFrom(load, target(part), part.offset));
   }
-  for (auto& done : co_await whenAll(env_.reactor, std::move(waits))) CO_TRY(done);
+  CO_TRY(co_await whenAllSucceed(env_.reactor, std::move(waits)));
   co_return {};
 }
 

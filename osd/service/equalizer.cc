@@ -266,7 +266,8 @@ Task<Result<uint64_t>> Equalizer::blocks(GroupRef group, ChunkId chunk, OsdId me
     std::vector<Task<Result<std::optional<Compared>>>> some;
     for (BlockRange range : part.ranges()) some.push_back(stretch(group, chunk, member, range));
     bool gone = false;
-    for (auto& done : co_await whenAll(env_.reactor, std::move(some))) {
+    auto results = co_await whenAll(env_.reactor, std::move(some));
+    for (auto& done : results) {
       CO_TRY(done);
       gone |= !*done;
       if (!*done) continue;

@@ -101,7 +101,8 @@ Task<Result<void>> Peering::attempt(const GroupRef& group) {
     std::vector<Task<Result<MemberChanges>>> states;
     for (OsdId id : others) states.push_back(changesOf(group, id, ChunkVersion{UINT64_MAX}));
     // Members that do not reply are handled below.
-    for (auto& state : co_await whenAll(env_.reactor, std::move(states)))
+    auto results = co_await whenAll(env_.reactor, std::move(states));
+    for (auto& state : results)
       if (state) from = std::min(from, state->state.committed);
   }
   std::vector<Task<Result<MemberChanges>>> asks;

@@ -122,7 +122,7 @@ Task<Result<void>> Recovery::attempt(const GroupRef& group, const JoinerRef& joi
   if (joiner->waitsForRoom) CO_TRY(co_await askForRoom(group, joiner));
   std::vector<Task<Result<void>>> workers;
   for (size_t i = 0; i < kChunksPerJoiner; ++i) workers.push_back(work(group, joiner));
-  for (auto& done : co_await whenAll(env_.reactor, std::move(workers))) CO_TRY(done);
+  CO_TRY(co_await whenAllSucceed(env_.reactor, std::move(workers)));
   co_return co_await finish(group, joiner);
 }
 

@@ -302,7 +302,8 @@ Task<Result<ChunkVersion>> Replicator::mutate(Placement at, GroupRef group, Muta
       std::vector<Task<Result<void>>> batch;
       while (next < holes->size() && batch.size() < kAtOnce)
         batch.push_back(takeBack(group, (*holes)[next++], joining));
-      for (const auto& done : co_await whenAll(env_.reactor, std::move(batch)))
+      auto results = co_await whenAll(env_.reactor, std::move(batch));
+      for (const auto& done : results)
         if (!done) co_return unknown(done.error());
     }
     if (tooFew(group, mutation)) co_return unknown(*full);

@@ -114,7 +114,8 @@ Task<Result<std::vector<ChunkPlaces>>> Sharer::askAll(GroupId group, std::vector
   asks.reserve(members.size());
   for (Holder member : members) asks.push_back(ask(group, member, chunk, blocks));
   std::vector<ChunkPlaces> all;
-  for (auto& answer : co_await whenAll(env_.reactor, std::move(asks))) {
+  auto results = co_await whenAll(env_.reactor, std::move(asks));
+  for (auto& answer : results) {
     CO_TRY(answer);
     all.push_back(std::move(*answer));
   }
@@ -270,7 +271,8 @@ Task<Result<void>> Sharer::cloneFrom(Job& job, Match match) {
   for (const BlockSet& part : doubtful.parts(kStretch, kDecodedAtOnce)) {
     std::vector<Task<std::vector<uint32_t>>> checks;
     for (BlockRange rows : part.ranges()) checks.push_back(equalByHash(job, match, rows));
-    for (const auto& rows : co_await whenAll(env_.reactor, std::move(checks)))
+    auto results = co_await whenAll(env_.reactor, std::move(checks));
+    for (const auto& rows : results)
       for (uint32_t row : rows) {
         job.left[row] = false;
         clones.add({row, row + 1});
@@ -322,7 +324,8 @@ Task<Result<void>> Sharer::sendClones(const Job& job, const Match& match, BlockS
       m.sourceOffset = static_cast<uint32_t>(match.sourceOf(range.from) * kBlockSize);
       sends.push_back(equalizer_.send(job.group, job.target(), std::move(m), version));
     }
-    for (auto& done : co_await whenAll(env_.reactor, std::move(sends))) CO_TRY(done);
+    auto results = co_await whenAll(env_.reactor, std::move(sends));
+    for (auto& done : results) CO_TRY(done);
   }
   co_return Result<void>{};
 }

@@ -216,7 +216,7 @@ Task<Result<ReadData>> ChunkStore::read(ChunkId chunk, uint32_t offset, uint32_t
   std::vector<Task<Result<void>>> reads;
   for (const DiskRun& run : runs) reads.push_back(readRun(out, run, chunk, first, via));
   for (auto& some : blobReads) reads.push_back(readBlobs(out, std::move(some), chunk, first, via));
-  for (auto& r : co_await whenAll(env_.reactor, std::move(reads))) CO_TRY(r);
+  CO_TRY(co_await whenAllSucceed(env_.reactor, std::move(reads)));
   co_return out;
 }
 

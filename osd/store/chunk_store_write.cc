@@ -277,7 +277,7 @@ Task<Result<void>> ChunkStore::writeData(const std::vector<Piece>& pieces, Buffe
     at += bytes;
   }
   if (writes.size() == 1) co_return co_await std::move(writes[0]);
-  for (auto& r : co_await whenAll(env_.reactor, std::move(writes))) CO_TRY(r);
+  CO_TRY(co_await whenAllSucceed(env_.reactor, std::move(writes)));
   co_return {};
 }
 

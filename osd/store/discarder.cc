@@ -53,9 +53,11 @@ void Discarder::freed(PhysRun run) {
 Task<void> Discarder::run(Duration pause) {
   do {
     const auto swept = co_await sweep();
-    if (swept) continue;
-    env_.log.warning("osd.discard has no effect in this run", {{"reason", swept.error().message}});
-    co_return;
+    if (!swept) {
+      env_.log.warning("osd.discard has no effect in this run",
+                       {{"reason", swept.error().message}});
+      co_return;
+    }
   } while (!co_await stop_.waitFor(pause));
 }
 

@@ -33,8 +33,8 @@ Task<Result<PathEnd>> walkPath(client::Filesystem& fs, InodeId dir, std::string 
 Task<Result<void>> writeAtEnd(Env& env, client::Filesystem& fs, PathEnd at, std::string text) {
   if (at.attr && !S_ISREG(at.attr->mode)) co_return fail(Errc::kIsDirectory);
   const auto opened =
-      co_await (at.attr ? fs.open(at.attr->ino, O_WRONLY | O_APPEND)
-                        : fs.create(at.dir, at.name, 0666, {.umask = 022}, O_WRONLY | O_EXCL));
+      at.attr ? co_await fs.open(at.attr->ino, O_WRONLY | O_APPEND)
+              : co_await fs.create(at.dir, at.name, 0666, {.umask = 022}, O_WRONLY | O_EXCL);
   CO_TRY(opened);
   Result<void> done;
   if (!text.empty())
@@ -139,9 +139,9 @@ Task<Result<std::string>> describeTree(client::Filesystem& fs, InodeId top, Tree
     if (facts == TreeFacts::kStat)
       add(a->ino.value, a->generation, a->blocks512, a->mtimeNs, a->ctimeNs, a->btimeNs);
     if (!S_ISDIR(a->mode) && facts == TreeFacts::kStat) continue;
-    const auto inside =
-        co_await (S_ISDIR(a->mode) ? describeTree(fs, a->ino, facts, path + name + '/')
-                                   : contentsOfInode(fs, *a));
+    const auto inside = S_ISDIR(a->mode)
+                            ? co_await describeTree(fs, a->ino, facts, path + name + '/')
+                            : co_await contentsOfInode(fs, *a);
     CO_TRY(inside);
     text += ' ' + *inside;
   }

@@ -56,7 +56,7 @@ Task<Result<void>> fillAll(Env& env, std::vector<StoredWalk>& walks) {
   std::vector<Task<Result<void>>> tasks;
   for (auto& walk : walks)
     if (!walk.has()) tasks.push_back(walk.fill());
-  for (const auto& filled : co_await whenAll(env.reactor, std::move(tasks))) CO_TRY(filled);
+  CO_TRY(co_await whenAllSucceed(env.reactor, std::move(tasks)));
   co_return Result<void>{};
 }
 

@@ -1,6 +1,7 @@
 #include "tools/tierd/duplicates.h"
 
 #include <xxhash.h>
+#include <functional>
 
 #include <algorithm>
 #include <optional>
@@ -104,7 +105,7 @@ Task<Result<void>> DuplicateSearch::examineOne(Examine examine, Candidate& chunk
   Reactor& reactor = link_.env().reactor;
   for (std::optional<TimePoint> stalledSince;; chunk = before) {
     auto done = co_await link_.refresh();
-    if (done) done = co_await (this->*examine)(chunk);
+    if (done) done = co_await std::invoke(examine, this, chunk);
     if (done || !done.error().retryable()) co_return done;
     if (!stalledSince) stalledSince = reactor.now();
     if (reactor.now() - *stalledSince >= kCommandPatience) co_return done;

@@ -1,6 +1,7 @@
 #include "tools/tierd/migration.h"
 
 #include <algorithm>
+#include <functional>
 
 #include "common/base/text.h"
 #include "tools/tierd/migration_checks.h"
@@ -50,7 +51,7 @@ Task<Result<void>> Migration::search(Kind kind, Visit visit) {
     });
     CO_TRY(reply);
     const Page page = tierReply(*reply).getUsers();
-    CO_TRY(co_await (this->*visit)(page));
+    CO_TRY(co_await std::invoke(visit, this, page));
     cursor.assign(page.getCursor().begin(), page.getCursor().end());
   } while (!cursor.empty());
   co_return Result<void>{};

@@ -200,9 +200,10 @@ Task<Result<OpenedItem>> openDocument(Collection& collection, OpenRequest reques
     CO_TRY(parent);
     if ((parent->mode & S_ISVTX) != 0) request.flags |= O_EXCL;
   }
-  auto base = co_await (
-      request.item ? fs.open(request.item->file->ino, O_RDONLY, false, request.maker.caller)
-                   : fs.tmpfile(collection.directory, request.mode, request.maker, O_WRONLY));
+  auto base =
+      request.item
+          ? co_await fs.open(request.item->file->ino, O_RDONLY, false, request.maker.caller)
+          : co_await fs.tmpfile(collection.directory, request.mode, request.maker, O_WRONLY);
   CO_TRY(base);
   const Item item{.takesInput = true, .size = base->attr.size, .file = base->attr};
   if (!request.writes())

@@ -269,7 +269,8 @@ Task<Result<OutMessage>> ErasurePool::changeAll(Context ctx, Served served, Chun
   }
   changes.clear();
   ChunkVersion version;
-  for (auto& done : co_await whenAll(env_.reactor, std::move(tasks))) {
+  auto results = co_await whenAll(env_.reactor, std::move(tasks));
+  for (auto& done : results) {
     CO_TRY(done);
     version = std::max(version, *done);
   }

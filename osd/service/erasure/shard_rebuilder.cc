@@ -43,7 +43,8 @@ Task<Result<ShardRebuilder::Survey>> ShardRebuilder::survey(GroupRef group, Chun
   for (OsdId id : lists->osds)
     if (id != without) asks.push_back(stat(group, chunk, id));
   Survey all;
-  for (auto& answer : co_await whenAll(env_.reactor, std::move(asks))) {
+  auto results = co_await whenAll(env_.reactor, std::move(asks));
+  for (auto& answer : results) {
     CO_TRY(answer);
     all.exists |= answer->exists;
     all.version = std::max(all.version, answer->version);
@@ -159,7 +160,8 @@ Task<Result<uint64_t>> ShardRebuilder::rows(GroupRef group, ChunkId chunk, Holde
     }
     bool gone = false;
     uint64_t transferred = 0;
-    for (auto& done : co_await whenAll(env_.reactor, std::move(some))) {
+    auto results = co_await whenAll(env_.reactor, std::move(some));
+    for (auto& done : results) {
       CO_TRY(done);
       gone |= !*done;
       if (!*done) continue;

@@ -130,10 +130,10 @@ Task<Result<void>> StripeResolver::settle(GroupRef group, const Members& members
   if (op.fill == everywhere) co_return Result<void>{};
   std::vector<Task<Result<void>>> sends;
   for (const Member& m : change.has)
-    sends.push_back(send(
-        group, m, op.fill ? toTakeBack(op, change.chunk) : toMake(op, change.chunk, {}), op.number,
-        {}, failed));
-  for (auto& done : co_await whenAll(env_.reactor, std::move(sends))) CO_TRY(done);
+    sends.push_back(send(group, m,
+                         op.fill ? toTakeBack(op, change.chunk) : toMake(op, change.chunk, {}),
+                         op.number, {}, failed));
+  CO_TRY(co_await whenAllSucceed(env_.reactor, std::move(sends)));
   co_return Result<void>{};
 }
 
@@ -184,7 +184,7 @@ Task<Result<void>> StripeResolver::resolve(GroupRef group, Known known, const Al
   for (ChunkId c : chunks)
     if (!removed.contains(c))
       tasks.push_back(look(group, members, c, known.committed, found, failed));
-  for (auto& done : co_await whenAll(env_.reactor, std::move(tasks))) CO_TRY(done);
+  CO_TRY(co_await whenAllSucceed(env_.reactor, std::move(tasks)));
   if (found.empty()) {
     const PlacementGroup* lists = groups_.lists(group->id);
     // An OSD that could return without recovery may have changes that the number would hide.
@@ -198,13 +198,12 @@ Task<Result<void>> StripeResolver::resolve(GroupRef group, Known known, const Al
     // A removal of the source has waited for all clones from it.
     if (!madeBefore(change, found) && !removed.contains(change.op.source))
       tasks.push_back(settle(group, members, change, failed));
-  for (auto& done : co_await whenAll(env_.reactor, std::move(tasks))) CO_TRY(done);
+  CO_TRY(co_await whenAllSucceed(env_.reactor, std::move(tasks)));
   // Commit the changes, so that they are not resolved again with other members and newer changes,
   // and so that every member can remove their slots.
   tasks.clear();
-  for (const Member& m : members)
-    tasks.push_back(send(group, m, toTell(), {}, known.last, failed));
-  for (auto& done : co_await whenAll(env_.reactor, std::move(tasks))) CO_TRY(done);
+  for (const Member& m : members) tasks.push_back(send(group, m, toTell(), {}, known.last, failed));
+  CO_TRY(co_await whenAllSucceed(env_.reactor, std::move(tasks)));
   co_return Result<void>{};
 }
 

@@ -57,7 +57,7 @@ Task<Result<void>> ReplicatedPool::reconcile(GroupRef group, Histories histories
         group, member,
         replicator_.recent().differences(group->id, committed, histories.here, there)));
   }
-  for (auto& done : co_await whenAll(env_.reactor, std::move(tasks))) CO_TRY(done);
+  CO_TRY(co_await whenAllSucceed(env_.reactor, std::move(tasks)));
   co_return Result<void>{};
 }
 

@@ -1,6 +1,7 @@
 #include "osd/device_signature.h"
 
 #include <doctest/doctest.h>
+#include <unistd.h>
 
 #include <cstdlib>
 #include <filesystem>

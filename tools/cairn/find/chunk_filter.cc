@@ -44,7 +44,7 @@ Task<Result<void>> ChunkFilter::judgeGroups() {
     for (uint32_t i = 0; i < pool.pgs.size(); ++i)
       if (on_.empty() || isOnWantedOsd(pool, pool.pgs[i])) tasks.push_back(judge(pool, PgIndex(i)));
   }
-  for (auto& done : co_await whenAll(link_.env().reactor, std::move(tasks))) CO_TRY(done);
+  CO_TRY(co_await whenAllSucceed(link_.env().reactor, std::move(tasks)));
   co_return Result<void>{};
 }
 

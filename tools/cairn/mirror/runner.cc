@@ -69,8 +69,10 @@ class Runner {
     auto file = co_await fs.open(notes_->file(), O_RDONLY, false, client::ownCaller());
     CO_TRY(file);
     auto done = co_await fs.lock(file->handle, kRunnerLock, nullptr);
-    if (done)
-      done = co_await (args_.once ? catchUp(ledger, 0s) : repeat(ledger));
+    if (done && args_.once)
+      done = co_await catchUp(ledger, 0s);
+    else if (done)
+      done = co_await repeat(ledger);
     else if (failedWith(done, Errc::kWouldBlock))
       done =
           fail(Errc::kBusy, quotedName(ledger.dir.path) + " has a runner already for the target " +

@@ -36,7 +36,8 @@ std::map<OsdId, OsdBalance> balancesOf(const ClusterView& now, const ClusterMap&
 }
 
 uint64_t scaledBytes(uint64_t bytes, uint64_t times, uint64_t per) {
-  return per == 0 ? 0 : static_cast<uint64_t>(static_cast<unsigned __int128>(bytes) * times / per);
+  __extension__ using Wide = unsigned __int128;
+  return per == 0 ? 0 : static_cast<uint64_t>(Wide{bytes} * times / per);
 }
 
 // A new OSD is assumed to reserve as much as the present OSD that is nearest in size.

@@ -1,5 +1,7 @@
 #include "tools/cairn/transfer/flag_changes.h"
 
+#include <functional>
+
 #include "client/views/documents/document_file.h"
 
 namespace cairn::tools::transfer {
@@ -87,7 +89,7 @@ Task<Result<void>> FlagChanges::changeAll(FlagMap all, Change change, std::strin
 
 Task<Result<void>> FlagChanges::changeOne(Change change, InodeId ino, Protection flags,
                                           std::string path) {
-  auto done = co_await (this->*change)(ino, flags);
+  auto done = co_await std::invoke(change, this, ino, flags);
   if (!done) co_return fail(errorAt(path, done.error()));
   co_return {};
 }

@@ -74,7 +74,8 @@ Task<Outcome<Reply>> put(Call& call) {
   CO_TRY(draft);
   CO_TRY(co_await receive(call, *draft));
   const InodeId ino = (*draft)->attr.ino;
-  auto attr = co_await (time->mtime ? call.tree.fs.setattr(ino, *time) : call.tree.fs.getattr(ino));
+  auto attr =
+      time->mtime ? co_await call.tree.fs.setattr(ino, *time) : co_await call.tree.fs.getattr(ino);
   CO_TRY(attr);
   auto status = co_await finishUpload(call, *draft, target->parent->ino);
   CO_TRY(status);

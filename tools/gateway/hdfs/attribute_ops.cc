@@ -1,5 +1,6 @@
 // Permissions, owners, times and extended attributes.
 #include <sys/xattr.h>
+#include <unistd.h>
 
 #include "common/base/text.h"
 #include "tools/gateway/hdfs/call.h"

@@ -1,5 +1,7 @@
 #include "tools/gateway/hdfs/call.h"
 
+#include <unistd.h>
+
 namespace cairn::hdfs {
 
 std::string jsonText(const Json& value) {
@@ -45,7 +47,8 @@ Reply Call::redirect(gateway::HttpFields moreParameters) const {
   for (const gateway::HttpField& given : request.parameters) next.parameters.push_back(given);
   const std::string url =
       (tls ? "https://" : "http://") + std::string(http.head().field("host")) + next.url();
-  return request.flag("noredirect") ? jsonReply("Location", url) : Reply{307, {{"Location", url}}};
+  if (request.flag("noredirect")) return jsonReply("Location", url);
+  return Reply{307, {{"Location", url}}};
 }
 
 NewMode NewMode::of(const Request& request, uint32_t defaultMode) {

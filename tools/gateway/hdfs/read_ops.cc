@@ -1,4 +1,5 @@
 // The content of a file: its bytes, its checksum and its blocks.
+#include <unistd.h>
 #include <bit>
 
 #include "common/base/text.h"

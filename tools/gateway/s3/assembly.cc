@@ -28,7 +28,8 @@ class Assembly {
       std::vector<Task<Outcome<Object>>> batch;
       for (size_t i = parts_.size(); i < chosen.size() && batch.size() < kPartsAtOnce; ++i)
         batch.push_back(find(chosen[i], false));
-      for (auto& found : co_await whenAll(store_.env.reactor, std::move(batch))) {
+      auto results = co_await whenAll(store_.env.reactor, std::move(batch));
+      for (auto& found : results) {
         CO_TRY(found);
         const uint64_t length = bytesOfPart(*found).length;
         parts_.push_back({chosen[parts_.size()], std::move(found->record), offset, length});

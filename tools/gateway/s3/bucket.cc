@@ -265,7 +265,7 @@ Task<Outcome<void>> Bucket::publishWithDirectories(File draft, std::string key,
                                                    Conditions conditions) {
   for (int attempt = 0; attempt < kMostAttempts; ++attempt) {
     auto directory =
-        co_await (conditions.ifMatch.empty() ? makeDirectories(key) : directoryOf(key));
+        conditions.ifMatch.empty() ? co_await makeDirectories(key) : co_await directoryOf(key);
     CO_TRY(directory);
     if (!*directory && !conditions.ifMatch.empty()) co_return noSuchKey();
     if (!*directory) continue;
@@ -313,9 +313,9 @@ Task<Outcome<void>> Bucket::removeName(InodeId directory, std::string name, Cond
   // Mounts do not take the lock, so the MDS must confirm that the checked file is still there.
   const Attr* checked = conditions.only || !conditions.ifMatch.empty() ? &**old : nullptr;
   CO_TRY(co_await check(directory, name, conditions));
-  auto removed =
-      co_await (isDirectory ? fs.rmdir(directory, bare, store_.caller)
-                            : fs.unlink(directory, bare, store_.caller, held->fence(), checked));
+  auto removed = isDirectory
+                     ? co_await fs.rmdir(directory, bare, store_.caller)
+                     : co_await fs.unlink(directory, bare, store_.caller, held->fence(), checked);
   if (!removed && removed.error().code == Errc::kNotEmpty) {
     removed = Result<void>{};
     if (conditions.onceEmpty)
@@ -452,8 +452,8 @@ Task<Outcome<void>> removeTree(Store& store, InodeId parent, std::string name) {
       for (const Store::Entry& entry : *entries)
         CO_TRY(co_await removeTree(store, (*found)->ino, entry.name));
     }
-    auto removed = co_await (directory ? store.fs.rmdir(parent, name, store.caller)
-                                       : store.fs.unlink(parent, name, store.caller));
+    auto removed = directory ? co_await store.fs.rmdir(parent, name, store.caller)
+                             : co_await store.fs.unlink(parent, name, store.caller);
     if (removed || vanished(removed.error())) co_return Outcome<void>{};
     if (removed.error().code != Errc::kNotEmpty) co_return fail(removed.error());
   }

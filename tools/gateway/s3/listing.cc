@@ -161,7 +161,8 @@ Task<Outcome<std::vector<Listing::Item>>> Listing::next(Store& store, size_t cou
       batch.push_back(describe(store, std::move(*ahead_), items.emplace_back()));
       CO_TRY(co_await advance(store));
     }
-    for (auto& done : co_await whenAll(store.env.reactor, std::move(batch))) CO_TRY(done);
+    auto results = co_await whenAll(store.env.reactor, std::move(batch));
+    for (auto& done : results) CO_TRY(done);
     std::erase_if(items, [](const Item& item) { return item.key.empty(); });
   }
   if (!items.empty()) query_.after = items.back().key;

@@ -131,7 +131,8 @@ Task<Outcome<void>> StorageClasses::label(std::vector<Object*> objects) {
     std::vector<Task<Outcome<std::string>>> batch;
     for (size_t i = done; i < std::min(objects.size(), done + kLabelledAtOnce); ++i)
       batch.push_back(classOf(objects[i]->attr));
-    for (auto& name : co_await whenAll(reactor_, std::move(batch))) {
+    auto results = co_await whenAll(reactor_, std::move(batch));
+    for (auto& name : results) {
       CO_TRY(name);
       objects[done++]->storageClass = std::move(*name);
     }

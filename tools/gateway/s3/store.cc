@@ -141,8 +141,8 @@ Task<Outcome<std::string>> Store::attribute(InodeId ino, std::string name) {
 }
 
 Task<Outcome<void>> Store::setAttribute(InodeId ino, std::string name, std::string value) {
-  auto done = co_await (value.empty() ? fs.removexattr(ino, name, caller)
-                                      : fs.setxattr(ino, name, value, 0, false, caller));
+  auto done = value.empty() ? co_await fs.removexattr(ino, name, caller)
+                            : co_await fs.setxattr(ino, name, value, 0, false, caller);
   if (!done && done.error().code != Errc::kNoAttribute) co_return fail(done.error());
   co_return Outcome<void>{};
 }

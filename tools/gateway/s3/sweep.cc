@@ -238,8 +238,8 @@ class BucketSweep {
         CO_TRY(protection);
         if (!protection->allowsRemoval(store_.nowMs(), false)) continue;
       }
-      auto done = co_await (version.current() ? expireCurrent(*history, key, *notice)
-                                              : expireOlder(*history, version.id, *notice));
+      auto done = version.current() ? co_await expireCurrent(*history, key, *notice)
+                                    : co_await expireOlder(*history, version.id, *notice);
       if (!done && done.error().code == kPreconditionFailed) break;
       CO_TRY(done);
       ++probe_.expired;

@@ -75,7 +75,8 @@ Task<Outcome<VersionPage>> listVersions(Bucket& bucket, Versioning versioning, L
     std::vector<Task<Outcome<VersionRows>>> running;
     for (Listing::Item& item : *items)
       running.push_back(rowsOf(bucket, versioning, std::move(item), "", missing));
-    for (auto& more : co_await whenAll(store.env.reactor, std::move(running))) {
+    auto results = co_await whenAll(store.env.reactor, std::move(running));
+    for (auto& more : results) {
       CO_TRY(more);
       std::ranges::move(*more, std::back_inserter(rows));
     }
@@ -90,7 +91,8 @@ Task<Outcome<VersionPage>> listVersions(Bucket& bucket, Versioning versioning, L
     std::vector<Task<Outcome<void>>> running;
     while (i < rows.size() && running.size() < kVersionsAtOnce)
       running.push_back(describeRow(store, rows[i++]));
-    for (auto& done : co_await whenAll(store.env.reactor, std::move(running))) CO_TRY(done);
+    auto results = co_await whenAll(store.env.reactor, std::move(running));
+    for (auto& done : results) CO_TRY(done);
   }
   co_return page;
 }

@@ -37,10 +37,10 @@ Task<Outcome<void>> openOnce(Call& call, Handle& handle) {
   if (asked(kAppend)) flags |= O_APPEND;
   if (asked(kTruncate) && handle.writable && target.attr) flags |= O_TRUNC;
   const uint32_t mode = S_IFREG | call.attributes.mode.value_or(0666);
-  auto opened = co_await (
-      target.attr
-          ? tree.fs.open(target.attr->ino, flags, /*clearSuid=*/true, tree.user.caller)
-          : tree.fs.create(target.parent->ino, target.name(), mode, tree.maker(), flags | O_EXCL));
+  auto opened = target.attr ? co_await tree.fs.open(target.attr->ino, flags, /*clearSuid=*/true,
+                                                    tree.user.caller)
+                            : co_await tree.fs.create(target.parent->ino, target.name(), mode,
+                                                      tree.maker(), flags | O_EXCL);
   CO_TRY(opened);
   handle.resource.attr = opened->attr;
   handle.file = tree.own(std::move(*opened));

@@ -45,9 +45,8 @@ Answer removeEntry(Call& call, bool directory) {
   CO_TRY(checkKind(victim, directory));
   CO_TRY(co_await tree.mayRemove(victim));
   const InodeId parent = victim.parent->ino;
-  const auto removed =
-      co_await (directory ? tree.fs.rmdir(parent, victim.name(), tree.user.caller)
-                          : tree.fs.unlink(parent, victim.name(), tree.user.caller));
+  const auto removed = directory ? co_await tree.fs.rmdir(parent, victim.name(), tree.user.caller)
+                                 : co_await tree.fs.unlink(parent, victim.name(), tree.user.caller);
   co_return replyToChange(removed ? Outcome<void>() : fail(removed.error()), victim);
 }
 

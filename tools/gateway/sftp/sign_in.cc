@@ -20,8 +20,8 @@ struct Offer {
 };
 
 // libssh prefers callbacks to these functions, but a callback cannot wait for a password's hash.
-#pragma clang diagnostic push
-#pragma clang diagnostic ignored "-Wdeprecated-declarations"
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
 Offer offerOf(ssh_message request) {
   Offer offer;
   const int method = ::ssh_message_subtype(request);
@@ -36,7 +36,7 @@ Offer offerOf(ssh_message request) {
   ::ssh_string_free_char(text);
   return offer;
 }
-#pragma clang diagnostic pop
+#pragma GCC diagnostic pop
 
 void sendBanner(ssh_session ssh, const std::string& line) {
   const ssh_string text = ::ssh_string_from_char(("cairn-gateway: " + line + '\n').c_str());

@@ -47,9 +47,10 @@ Task<Outcome<Reply>> Exchange::sendRange(Reply head, File file, gateway::ByteRan
   // The first piece is read before the reply begins, so that its failure gets a status.
   do {
     Result<std::vector<Buffer>> pieces;
-    if (range.length != 0)
-      pieces = co_await (exact ? gateway::readPiece(tree.fs, file, file->attr, range)
-                               : gateway::readPiece(tree.fs, file, range));
+    if (range.length != 0 && exact)
+      pieces = co_await gateway::readPiece(tree.fs, file, file->attr, range);
+    else if (range.length != 0)
+      pieces = co_await gateway::readPiece(tree.fs, file, range);
     CO_TRY(pieces);
     if (!http.replying()) http.beginReply(head.status, head.fields, length);
     std::vector<iovec> data;

@@ -12,7 +12,7 @@ using namespace cairn::osd;
 using namespace cairn::osd::test;
 
 TEST_CASE("stripes: reads and writes go on with as many gone as there is parity") {
-  for (const auto [a, b] : {std::pair{1, 2}, {5, 6}, {1, 6}, {2, 4}}) {
+  for (const auto& [a, b] : {std::pair{1, 2}, {5, 6}, {1, 6}, {2, 4}}) {
     CAPTURE(a);
     CAPTURE(b);
     TestCluster c(kSix);

@@ -52,7 +52,7 @@ inline constexpr uint64_t kCompressible = uint64_t{1} << 60;
 // Fills a block with a pattern derived from `tag`. Tag 0 gives zeros.
 // Sanitizers do not instrument the loop, because it runs for millions of blocks. They still check
 // the memcpy().
-[[clang::disable_sanitizer_instrumentation]] inline void fillBlock(uint64_t tag, MutBytes block) {
+[[gnu::no_sanitize("address", "undefined")]] inline void fillBlock(uint64_t tag, MutBytes block) {
   uint64_t words[kBlockSize / sizeof(uint64_t)];
   const size_t filled = tag == 0 ? 0 : (tag & kCompressible) != 0 ? 840 : kBlockSize;
   uint64_t x = 0;

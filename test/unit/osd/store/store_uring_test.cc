@@ -80,7 +80,8 @@ Task<void> body(Host& h) {
     std::vector<Task<Result<void>>> writes;
     for (uint64_t c = 1; c <= 40; ++c)
       writes.push_back(writeOne(h, **store, c, round * 100 + c, c % 3 == 0 ? 200 : c % 15 + 1));
-    for (auto& r : co_await whenAll(*h.reactor, std::move(writes))) CHECK(r);
+    auto results = co_await whenAll(*h.reactor, std::move(writes));
+    for (auto& r : results) CHECK(r);
     // Many small ones, so that the log goes round with checkpoints.
     for (uint64_t i = 0; i < 600; ++i)
       CHECK((co_await writeOne(h, **store, 100 + i % 7, i + 1, 1)));

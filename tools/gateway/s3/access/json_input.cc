@@ -58,7 +58,7 @@ Result<Json> parseJsonObject(std::string_view text) {
   return parsed;
 }
 
-const Json& memberOf(const Json& object, const std::string& name) {
+const Json& memberOf(const Json& object, std::string_view name) {
   static const Json kNull;
   const auto found = object.find(name);
   return found == object.end() ? kNull : *found;

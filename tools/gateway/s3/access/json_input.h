@@ -2,6 +2,7 @@
 #pragma once
 
 #include <nlohmann/json.hpp>
+#include <string_view>
 
 #include "common/base/result.h"
 
@@ -14,7 +15,7 @@ using Json = nlohmann::json;
 Result<Json> parseJsonObject(std::string_view text);
 
 // Returns null if `object` is not an object, or has no such member.
-const Json& memberOf(const Json& object, const std::string& name);
+const Json& memberOf(const Json& object, std::string_view name);
 // Returns an empty text if the member is not a string.
 std::string stringIn(const Json& object, const std::string& name);
 // Converts a string, a number, a boolean, or an array of those. Anything else gives an empty list.
