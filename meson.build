@@ -3,7 +3,8 @@ project('cairn', 'cpp',
   license: 'Apache-2.0',
   meson_version: '>=1.0',
   default_options: [
-    'buildtype=release',
+    'debug=false',
+    'optimization=2',
     # The sources of a target make one translation unit, so headers and templates are compiled once for all of them.
     # It is the default, so that users and packages build what tools/check has built.
     'unity=on',
@@ -15,27 +16,31 @@ project('cairn', 'cpp',
   ])
 
 compiler = meson.get_compiler('cpp')
-if compiler.get_id() != 'clang' or compiler.version().version_compare('<19')
-  error('Cairn needs clang 19 (GCC 12 miscompiles some coroutines): meson setup --native-file tools/native.ini build')
+# clang serves only tools/fuzz, because GCC has no libFuzzer.
+is_gcc = compiler.get_id() == 'gcc'
+if compiler.version().version_compare(is_gcc ? '<16' : '<22')
+  error('Cairn needs GCC 16 or later, but found @0@ @1@; set CXX, see cairn-install(7)'.format(compiler.get_id(), compiler.version()))
 endif
 
 add_project_arguments(
-  '-std=c++23',  # Meson 1.0 does not know the name for clang 19
-  '-Wno-unused-parameter', '-Wno-gnu-zero-variadic-macro-arguments', '-Wno-c99-extensions',
-  '-Wshadow-uncaptured-local', '-Wnon-virtual-dtor', '-Woverloaded-virtual', '-Wthread-safety',
+  '-std=c++23',  # Meson 1.0 does not know this name
+  '-Wno-unused-parameter', '-Wnon-virtual-dtor', '-Woverloaded-virtual',
   '-D_FILE_OFFSET_BITS=64', '-D_GNU_SOURCE', '-fno-omit-frame-pointer',
-  '-fpch-instantiate-templates',  # once for a precompiled header, not in each unit that uses it
   language: 'cpp')
 
-# The default of 250 mostly copies string and container code into paths that rarely run (ARCHITECTURE.md, "Inlining").
-add_project_arguments('-mllvm=-inline-threshold=50', language: 'cpp')
+if is_gcc
+  add_project_arguments(
+    '-Wno-subobject-linkage',  # takes the sources of a unity build for headers
+    '-Wno-maybe-uninitialized',  # fires on the cleanup after an exception in an initializer
+    '-fno-inline-functions', '-fno-inline-functions-called-once',  # see "Inlining" in ARCHITECTURE.md
+    language: 'cpp')
+endif
 
 # Sanitized builds: -Db_sanitize=address,undefined or -Db_sanitize=thread.
 if get_option('b_sanitize') != 'none'
   # Sizes of objects are looked at by the address sanitizer; as undefined behaviour they take a fifth of the compiler's time.
   add_project_arguments('-fno-sanitize-recover=all', '-fno-sanitize=vptr,object-size', language: 'cpp')
 endif
-add_project_link_arguments('-fuse-ld=lld-19', language: 'cpp')
 
 root_inc = include_directories('.')
 
@@ -67,6 +72,7 @@ dep_threads = dependency('threads')
 dep_doctest = declare_dependency()  # header only: doctest/doctest.h
 
 
+subdir('tools/await_guard')
 subdir('common')
 subdir('mds')
 subdir('osd')

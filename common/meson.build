@@ -2,10 +2,9 @@ subdir('schema')
 
 # Meson would precompile the header again for each target. Instead, all targets of one optimisation level share the
 # header of an empty library. A target chooses its level with `kwargs:`.
-# With a precompiled header, libstdc++ 12's std::stable_sort and std::stable_partition warn of a deprecated function.
 pch_name = get_option('unity') == 'on' ? 'unity_pch.h' : 'common_pch.h'
 compiled_at = {}
-foreach level : [get_option('optimization'), 's', '0']
+foreach level : [get_option('optimization'), 'g']
   if level in compiled_at
     continue
   endif
@@ -13,16 +12,16 @@ foreach level : [get_option('optimization'), 's', '0']
   carrier = static_library('pch_' + level, 'pch/carrier.cc', cpp_pch: 'pch' / pch_name, pic: true,
     dependencies: [dep_schema, dep_json, dep_threads], override_options: level_options, build_by_default: false)
   # Each unit includes this empty file, so Ninja compiles the unit after the header, and again after each change.
-  stamp = custom_target('pch_stamp_' + level, input: carrier, output: 'pch_' + level + '.h', command: ['touch', '@OUTPUT@'])
-  pch_args = ['-fPIC', '-pthread', '-include-pch', carrier.full_path() + '.p' / pch_name + '.pch', '-include' + stamp.full_path()]
+  stamp = custom_target('pch_stamp_' + level, input: carrier, depends: await_guard, output: 'pch_' + level + '.h', command: ['touch', '@OUTPUT@'])
+  pch_args = ['-fPIC', '-pthread', '-include' + carrier.full_path() + '.p' / pch_name, '-include' + stamp.full_path()]
   if not get_option('b_pch')
     pch_args = ['-include' + meson.current_source_dir() / 'pch/common_pch.h']
   endif
-  compiled_at += {level: {'sources': stamp, 'override_options': level_options, 'cpp_args': pch_args}}
+  compiled_at += {level: {'sources': stamp, 'override_options': level_options, 'cpp_args': pch_args + await_guard_args}}
 endforeach
 core_code = compiled_at[get_option('optimization')]
 # Tools and views. Under sanitizers, optimising them takes longer than it saves in their tests.
-edge_code = get_option('b_sanitize') == 'none' ? core_code : compiled_at['0']
+edge_code = meson.get_external_property('optimize_edge', true) and get_option('b_sanitize') == 'none' ? core_code : compiled_at['g']
 
 common_sources = files('base/base.cc', 'base/buffer.cc', 'base/interval_set.cc', 'base/text.cc', 'base/utc.cc')
 subdir('reactor')

@@ -9,9 +9,9 @@ subdir('tls')
 subdir('gateway')
 subdir('nbd')
 
-# The commands wait for servers most of the time, and -O3 would almost double their compilation.
-# The code of a mount is in libraries, which keep -O3.
-command_code = get_option('optimization') == '3' ? compiled_at['s'] : edge_code
+# The commands wait for servers most of the time, and -O2 would double their compilation.
+# The code of a mount is in libraries, which keep -O2.
+command_code = compiled_at['g']
 
 cairn_sources = files(
   'cairn/main.cc', 'cairn/command.cc', 'cairn/output.cc', 'cairn/embedded.cc', 'cairn/find_cluster.cc', 'cairn/daemon_process.cc', 'cairn/spawn.cc',

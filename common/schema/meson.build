@@ -12,18 +12,18 @@ foreach name : ['types', 'rpc', 'osd', 'mds', 'tiering', 'group', 'handover']
 endforeach
 
 # Not our code: no warnings are asked of it.
+generated_args = ['-w', '-include', meson.current_source_dir() / 'kj_fix.h']
 schema_lib = static_library('cairn_schema', schema_generated,
   include_directories: root_inc, dependencies: dep_capnp,
-  cpp_args: ['-w', '-include', meson.current_source_dir() / 'kj_fix.h'])
+  cpp_args: generated_args)
 schema_headers = []
 foreach t : schema_generated
   schema_headers += t[1]
 endforeach
-# Everyone who includes a generated header needs kj_fix.h before it: say so once, here.
+# A generated header needs kj_fix.h before it. The precompiled header includes that (common/meson.build).
 dep_schema = declare_dependency(link_with: schema_lib, sources: schema_headers,
-  compile_args: ['-include', meson.current_source_dir() / 'kj_fix.h'],
   include_directories: root_inc, dependencies: dep_capnp)
 
 # Not a part of dep_schema, so that a change does not rebuild the precompiled headers, and with them everything.
 load_schema = custom_target('schema_load', input: 'load.capnp', output: ['load.capnp.c++', 'load.capnp.h'], command: capnp_command)
-load_schema_lib = static_library('cairn_load_schema', load_schema, dependencies: dep_schema, cpp_args: '-w')
+load_schema_lib = static_library('cairn_load_schema', load_schema, dependencies: dep_schema, cpp_args: generated_args)

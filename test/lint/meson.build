@@ -8,3 +8,4 @@ test('python', find_program('env'), args: ['pyflakes3', 'test', 'packaging/helm'
   workdir: meson.project_source_root(), suite: 'lint')
 test('perl', find_program('env'), args: ['perlcritic', '--profile', 'tools/proxmox/perlcriticrc', 'tools/proxmox', 'test/system/proxmox_node'],
   workdir: meson.project_source_root(), suite: 'lint')
+test('awaits', python, args: ['-B', files('awaits.py'), compiler.cmd_array(), await_guard_args], depends: await_guard, suite: 'lint')

@@ -44,7 +44,7 @@ cluster_sim = executable('test_cluster_sim',
   'view_stores_sim_test.cc',
   dependencies: [dep_mds_group, dep_osd, dep_client, dep_tierd, dep_client_views],
   build_by_default: sim_by_default,
-  kwargs: test_program + core_code + {'cpp_args': core_code['cpp_args'] + [fast_asserts]})
+  kwargs: test_program)
 if sim_by_default
   test('cluster_sim', cluster_sim, timeout: 900, priority: 2)  # the longest of all, so it begins early
 endif

@@ -22,6 +22,7 @@ BUILD = os.path.abspath(sys.argv[1]) if len(sys.argv) > 1 else os.path.abspath("
 CAIRN = os.path.join(BUILD, "tools/cairn")
 CAIRN_OSD = os.path.join(BUILD, "osd/cairn-osd")
 CAIRN_MDS = os.path.join(BUILD, "mds/cairn-mds")
+CC = os.environ.get("CC", "gcc").split()
 
 # Built with -Db_sanitize: the programs are several times slower.
 with open(os.path.join(BUILD, "meson-info/intro-buildoptions.json"), encoding="utf-8") as _file:

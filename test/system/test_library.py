@@ -19,7 +19,7 @@ from errno import EBADF, EFAULT, EINTR, ENOTCONN, ERANGE
 from pathlib import Path
 from typing import IO
 
-from harness import Cluster, check, need, say, sh, skip
+from harness import CC, Cluster, check, need, say, sh, skip
 from library_random import Comparison, outcome
 from library_tools import ENVIRONMENT, LIBRARY_DIR, ROOT, cairn, libcairn
 
@@ -201,7 +201,7 @@ def c_interface() -> None:
             equal(locking.result(30), -EINTR)
     equal(libcairn.cairn_disconnect(handle), -ENOTCONN)
     exported = sh(["nm", "-Dj", "--defined-only", "--without-symbol-versions", f"{LIBRARY_DIR}/libcairn.so.0"])
-    equal(set(exported.split()), set(re.findall(r"(cairn_\w+)\(", Path(ROOT, "client/api/cairn.h").read_text())))
+    equal(set(exported.split()) - {"CAIRN_0"}, set(re.findall(r"(cairn_\w+)\(", Path(ROOT, "client/api/cairn.h").read_text())))
 
 
 def failed_connections() -> None:
@@ -216,7 +216,7 @@ def failed_connections() -> None:
 def manual() -> None:
     page = Path(ROOT, "man/libcairn.3").read_text().replace("\\-", "-").replace("\\&", "").replace("\\e", "\\")
     in_c, in_python = re.findall(r"\.SH (?:EXAMPLE|PYTHON)\n.*?\.EX\n(.*?)\.EE", page, re.S)
-    sh(["clang-19", "-std=c99", "-pedantic", "-Wall", "-Wextra", "-Werror", f"-I{ROOT}/client/api", "-xc", "-",
+    sh([*CC, "-std=c99", "-pedantic", "-Wall", "-Wextra", "-Werror", f"-I{ROOT}/client/api", "-xc", "-",
         f"-L{LIBRARY_DIR}", "-lcairn", "-o", f"{c.root}/example"], input=in_c)
     check("hello 6\n" in sh([f"{c.root}/example", mds], env=ENVIRONMENT, timeout=60), "the example lists its file")
     equal(python(in_python), "loss.csv 16\n")
@@ -236,7 +236,7 @@ def killed_daemons() -> None:
     equal(((mount / "survivor").read_bytes(), (mount / "meanwhile").read_bytes()), (data * 2, data))
 
 
-need("clang-19", "nm")
+need(CC[0], "nm")
 if os.geteuid() != 0:
     skip("needs root, because the library checks no permissions")
 with Cluster("library", osds=2, replicas=2) as c:

@@ -6,7 +6,7 @@ import signal
 import subprocess
 from pathlib import Path
 
-from harness import SETTINGS, Cluster, check, eventually, need, say, write
+from harness import CC, SETTINGS, Cluster, check, eventually, need, say, write
 
 # The size of the file SLEPT is the suspended time in seconds. The size of SLEPT.pid is a process in which the machine
 # is suspended during each execve.
@@ -41,12 +41,12 @@ def waits(fd: int) -> bool:
     return False
 
 
-need("clang-19")
+need(CC[0])
 c = Cluster("suspend", osds=1, replicas=1, osd_size="512MiB",
             settings=SETTINGS.replace("[mds]", '[mds]\nclient_lease = "30s"'))
 slept, library = f"{c.root}/slept", f"{c.root}/clock.so"
 write(slept, b"")
-subprocess.run(["clang-19", "-shared", "-fPIC", f'-DSLEPT="{slept}"', "-xc", "-", "-o", library], input=LIBRARY, check=True)
+subprocess.run([*CC, "-std=gnu23", "-shared", "-fPIC", f'-DSLEPT="{slept}"', "-xc", "-", "-o", library], input=LIBRARY, check=True)
 os.environ["LD_PRELOAD"] = library
 with c:
     say("a cluster on the suspended machine keeps its sessions")

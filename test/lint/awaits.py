@@ -1,0 +1,73 @@
+#!/usr/bin/env python3
+"""Keeps out the uses of co_await that GCC 16 miscompiles; see common/reactor/task.h.
+
+The compiler, with tools/await_guard, must refuse each risky statement below, or compile it correctly.
+usage: awaits.py COMPILER [ARGUMENT...]
+"""
+import re
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator
+
+import tree
+
+PROGRAM = """
+#include <coroutine>
+int evaluated = 0;
+struct Task {
+  struct promise_type {
+    Task get_return_object() { return {}; }
+    std::suspend_never initial_suspend() { return {}; }
+    std::suspend_never final_suspend() noexcept { return {}; }
+    void return_value(bool) {}
+    void unhandled_exception() {}
+  };
+};
+struct Ready : std::suspend_never { bool await_resume() { return true; } };
+struct Never : Ready { bool await_ready() { return ++evaluated; } };
+struct Unwanted { int n = ++evaluated; ~Unwanted() {} };
+Ready use(const Unwanted&) { return {}; }
+Task run(bool no) { %s; co_return true; }
+int main() { run(false); return evaluated; }
+"""
+ALLOWED = ["if (no && co_await Never()) co_return false",
+           "auto done = no ? co_await use(Unwanted()) : co_await Ready()"]
+RISKY = ["co_return no && co_await Never()",
+         "while (no && co_await Never()) break",
+         "co_await (no ? use(Unwanted()) : Ready())"]
+# clang-format gives both ends of the loop the same indentation.
+DO_LOOP = re.compile(r"(?ms)^( +)do \{$(?P<body>.*?)^\1\} while (?P<condition>[^;]*);")
+
+
+
+def loop_heads(text: str) -> Iterator[tuple[int, str]]:
+    """Yields the line of each `for`, and the text between its parentheses."""
+    for loop in re.finditer(r"\bfor \(", text):
+        depth = 1
+        for bracket in re.compile(r"[()]").finditer(text, loop.end()):
+            depth += 1 if bracket[0] == "(" else -1
+            if depth == 0:
+                yield text.count("\n", 0, loop.start()) + 1, text[loop.end():bracket.start()]
+                break
+
+
+faults = []
+for path in tree.files(".cc", ".h"):
+    text = tree.text(path)
+    faults += [f"{path}:{line}: GCC miscompiles a co_await in the range of a for; use a variable"
+               for line, head in loop_heads(text) if re.search(r"(?s) :\s.*co_await", head)]
+    for loop in DO_LOOP.finditer(text):
+        if "co_await" in loop["condition"] and re.search(r"\bcontinue;", loop["body"]):
+            line = text.count("\n", 0, loop.start()) + 1
+            faults.append(f"{path}:{line}: GCC miscompiles a continue in a do whose condition awaits; use an if")
+with tempfile.TemporaryDirectory() as directory:
+    for statement in ALLOWED + RISKY:
+        built = subprocess.run([*sys.argv[1:], "-std=c++23", "-xc++", "-", "-o", directory + "/run"],
+                               input=PROGRAM % statement, text=True, capture_output=True, check=False)
+        if built.returncode != 0:
+            if statement in ALLOWED or "before its condition" not in built.stderr:
+                faults.append(f"{statement}: does not compile:\n{built.stderr}")
+        elif subprocess.run(directory + "/run", check=False).returncode != 0:
+            faults.append(f"{statement}: is miscompiled; install GCC's headers for plugins, and set the build up again")
+tree.finish(faults, "no known use of co_await is miscompiled")
