@@ -14,8 +14,10 @@
 //   - A coroutine takes its arguments by value, or by reference to an object that outlives the
 //     coroutine. A capturing lambda must not be a coroutine: the captures live in the lambda
 //     object, not in the coroutine's frame, so they may be destroyed while the coroutine runs.
-//   - Keep ?:, && and || out of a statement with a co_await, unless the operator is the outermost
-//     one of an `if` or of an initializer. GCC 16 miscompiles the others (tools/await_guard).
+//   - GCC 16 miscompiles most statements that have both a co_await and ?:, && or ||; the build
+//     refuses those (tools/await_guard). `auto r = c ? co_await a : co_await b` is safe.
+//   - In a statement with a co_await, GCC 16 builds temporaries first, even within braces or
+//     captures. So do not both use and move an object there. No tool checks this.
 //   - Do not await the range of a `for`: GCC 16 destroys the task twice. Do not use `continue` in a
 //     `do` whose condition awaits: GCC 16 skips the condition. test/lint/awaits.py checks both.
 //

@@ -21,7 +21,7 @@ FILL = ("mkdir -p py/lib && cp -aL /usr/lib/python3.11 py/lib && cp -a /usr/incl
         "cd git && git init -q && git add . && git -c user.name=bench -c user.email= commit -qm all && git gc -q")
 WORK = {
     "Python imports": "PYTHONHOME=$PWD/py /usr/bin/python3 -Bc 'import asyncio, http.server, json, pydoc, sqlite3, unittest'",
-    "clang -M": "clang++-19 -Ic++ -M -include bits/stdc++.h -x c++ /dev/null",
+    "clang -M": "clang++-22 -Ic++ -M -include bits/stdc++.h -x c++ /dev/null",
     "git status": "git -C git status",
     "cat in random order": "xargs cat < list > /dev/null",
 }

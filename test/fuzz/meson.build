@@ -15,5 +15,6 @@ foreach name, parser : {
   'virtqueue_fuzz': dep_nbd,
 }
   executable(name, name + '.cc', include_directories: root_inc, dependencies: [parser, dep_common],
-    cpp_args: '-fsanitize=fuzzer', link_args: '-fsanitize=fuzzer', build_by_default: false)
+    cpp_args: ['-fsanitize=fuzzer', '-include' + meson.project_source_root() / 'common/schema/kj_fix.h'],
+    link_args: '-fsanitize=fuzzer', build_by_default: false)
 endforeach

@@ -46,7 +46,7 @@ c = Cluster("suspend", osds=1, replicas=1, osd_size="512MiB",
             settings=SETTINGS.replace("[mds]", '[mds]\nclient_lease = "30s"'))
 slept, library = f"{c.root}/slept", f"{c.root}/clock.so"
 write(slept, b"")
-subprocess.run([*CC, "-std=gnu23", "-shared", "-fPIC", f'-DSLEPT="{slept}"', "-xc", "-", "-o", library], input=LIBRARY, check=True)
+subprocess.run([*CC, "-shared", "-fPIC", f'-DSLEPT="{slept}"', "-xc", "-", "-o", library], input=LIBRARY, check=True)
 os.environ["LD_PRELOAD"] = library
 with c:
     say("a cluster on the suspended machine keeps its sessions")
