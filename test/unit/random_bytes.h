@@ -10,12 +10,13 @@ namespace cairn::test {
 // `generator.next()` must return 64 random bits.
 template <class Generator>
 void fillRandom(Generator& generator, void* into, size_t size) {
-  using Word [[gnu::aligned(1), gnu::may_alias]] = uint64_t;
-  auto* words = static_cast<Word*>(into);
-  const size_t whole = size / sizeof(Word);
-  for (size_t i = 0; i < whole; ++i) words[i] = generator.next();
-  const uint64_t last = generator.next();
-  if (size % sizeof(Word) != 0) std::memcpy(words + whole, &last, size % sizeof(Word));
+  auto* bytes = static_cast<char*>(into);
+  uint64_t word = generator.next();
+  for (; size >= sizeof word; bytes += sizeof word, size -= sizeof word) {
+    std::memcpy(bytes, &word, sizeof word);
+    word = generator.next();
+  }
+  if (size != 0) std::memcpy(bytes, &word, size);
 }
 
 }  // namespace cairn::test
