@@ -40,6 +40,10 @@ endif
 if get_option('b_sanitize') != 'none'
   # Sizes of objects are looked at by the address sanitizer; as undefined behaviour they take a fifth of the compiler's time.
   add_project_arguments('-fno-sanitize-recover=all', '-fno-sanitize=vptr,object-size', language: 'cpp')
+  # GCC's shared runtimes refuse to start behind LD_PRELOAD, and the shared UBSan ignores log_path beside ASan.
+  if is_gcc
+    add_project_link_arguments('-static-libasan', '-static-libubsan', language: 'cpp')
+  endif
 endif
 
 root_inc = include_directories('.')
