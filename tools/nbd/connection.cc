@@ -13,7 +13,6 @@ namespace {
 // The minimum charge per request, which also bounds the number of requests without data.
 constexpr uint64_t kLeastCharge = 4 * kKiB;
 constexpr uint64_t kRoom = kMaxPayload;
-constexpr size_t kMaxParts = 1000;  // iovecs per system call
 
 Status statusOf(Errc code) {
   switch (code) {
@@ -61,12 +60,6 @@ struct Connection::Request {
   [[nodiscard]] uint64_t end() const { return offset + length; }
 };
 
-struct Connection::Reply {
-  uint64_t charge = 0;
-  std::string head;
-  std::vector<Buffer> data;
-};
-
 Connection::Connection(Env& env, Volume& volume, Stream& stream, const Secured* secured,
                        Export what, const uint64_t& arrivals,
                        std::function<Task<void>(const Connection&)> beforeServing)
@@ -77,7 +70,7 @@ Connection::Connection(Env& env, Volume& volume, Stream& stream, const Secured* 
       export_(std::move(what)),
       beforeServing_(std::move(beforeServing)),
       in_(stream, env.buffers),
-      room_(env.reactor, kRoom),
+      out_(env.reactor, stream, kRoom),
       remote_(secured != nullptr && isTcp(secured->socket)),
       arrivals_(arrivals),
       asking_(env.reactor),
@@ -180,7 +173,7 @@ Task<Result<void>> Connection::transmit() {
       co_return fail(Errc::kBadMessage, "a write of more than 32 MiB");
     const bool moves = hasData || r.command == Command::kRead;
     r.charge = std::clamp<uint64_t>(moves ? r.length : 0, kLeastCharge, kRoom);
-    co_await room_.acquire(r.charge);
+    co_await out_.room().acquire(r.charge);
     if (hasData) {
       r.data = env_.buffers.get(r.length);
       CO_TRY(co_await in_.fill(r.data.bytes()));
@@ -254,7 +247,7 @@ Task<void> Connection::answer(Request r) {
     if (r.changes() && r.length != 0)
       order = co_await volume_.order().lock(r.offset, r.end(), true);
     if (remote_ && r.changes() && r.arrivals > openAt_ && !co_await stillOpen(r.arrivals)) {
-      room_.release(r.charge);
+      out_.room().release(r.charge);
       co_return;
     }
     done = co_await perform(r, reply);
@@ -264,7 +257,7 @@ Task<void> Connection::answer(Request r) {
   // After a lost session the outcome is unknown. Send no reply, so that the client resends it.
   if (volume_.lost()) {
     shutdown();
-    room_.release(r.charge);
+    out_.room().release(r.charge);
     co_return;
   }
   if (!done) {
@@ -340,32 +333,9 @@ Task<Result<void>> Connection::perform(Request& r, Reply& reply) {
   co_return fail(Errc::kInvalid, "an unknown command");
 }
 
-// Sends the queued replies together in one system call.
 Task<void> Connection::send(Reply reply) {
-  outgoing_.push_back(std::move(reply));
-  if (std::exchange(sending_, true)) co_return;
-  while (!outgoing_.empty()) {
-    std::vector<Reply> batch;
-    std::vector<iovec> parts;
-    uint64_t charge = 0;
-    while (!outgoing_.empty() &&
-           (parts.empty() || parts.size() + 1 + outgoing_.front().data.size() <= kMaxParts)) {
-      Reply& next = batch.emplace_back(std::move(outgoing_.front()));
-      outgoing_.pop_front();
-      charge += next.charge;
-      parts.push_back({});  // the header, set below: its string moves when `batch` grows
-      for (const Buffer& b : next.data) parts.push_back(b.iov());
-    }
-    size_t at = 0;
-    for (Reply& r : batch) {
-      parts[at] = {r.head.data(), r.head.size()};
-      at += 1 + r.data.size();
-    }
-    const auto sent = co_await stream_.write(parts);
-    room_.release(charge);
-    if (!sent) shutdown();  // the remaining replies fail too, and are dropped
-  }
-  sending_ = false;
+  const bool intact = co_await out_.send(std::move(reply));
+  if (!intact) shutdown();
 }
 
 }  // namespace cairn::nbd

@@ -4,7 +4,6 @@
 #pragma once
 
 #include <array>
-#include <deque>
 #include <functional>
 #include <memory>
 
@@ -12,6 +11,7 @@
 #include "common/net/stream_reader.h"
 #include "tools/nbd/gate.h"
 #include "tools/nbd/handshake.h"
+#include "tools/nbd/outbox.h"
 #include "tools/nbd/volume.h"
 
 namespace cairn::nbd {
@@ -41,7 +41,7 @@ class Connection {
 
  private:
   struct Request;
-  struct Reply;
+  using Reply = Outbox::Message;
   Task<Result<bool>> negotiate(Handshake& handshake);
   Task<Result<void>> transmit();
   Task<void> handle(Request request);
@@ -65,9 +65,7 @@ class Connection {
   bool structured_ = false, allocation_ = false;
   bool over_ = false;
   size_t begun_ = 0;  // requests in progress
-  Semaphore room_;    // limits the bytes of requests and of unsent replies
-  std::deque<Reply> outgoing_;
-  bool sending_ = false;
+  Outbox out_;
 
   // For stillOpen(), which only TLS over TCP uses.
   const bool remote_;

@@ -1,6 +1,5 @@
 #include "tools/nbd/gate.h"
 
-#include "common/logging/log.h"
 #include "common/net/stream_socket.h"
 #include "tools/nbd/deadline.h"
 #include "tools/nbd/handshake.h"
@@ -8,9 +7,6 @@
 namespace cairn::nbd {
 
 namespace {
-
-constexpr size_t kMaxStrangers = 128;
-constexpr size_t kRefusalsLoggedPerMinute = 30;
 
 // Does not read ahead: whatever follows NBD_OPT_STARTTLS must pass through TLS.
 Task<Result<void>> readExactly(Stream& stream, MutBytes into) {
@@ -65,7 +61,7 @@ Task<std::optional<Secured>> Gate::admit(std::unique_ptr<Stream> stream) {
   if (proved.error().code == Errc::kCanceled)
     reason = deadline.passed() ? "the client has not started TLS in time"
                                : "too many connections wait to start TLS";
-  logRefusal(plain.peer(), secured.stream ? secured.stream->client() : "", reason);
+  refusals_.add(plain.peer(), secured.stream ? secured.stream->client() : "", reason);
   co_return std::nullopt;
 }
 
@@ -73,20 +69,6 @@ void Gate::close() {
   closed_ = true;
   while (lobby_.evictOne(env_.reactor.now())) {
   }
-}
-
-// Strangers must not be able to fill the disk with the log.
-void Gate::logRefusal(const std::string& peer, const std::string& client,
-                      const std::string& reason) {
-  if (const TimePoint now = env_.reactor.now(); now >= minuteEnds_) {
-    minuteEnds_ = now + 60s;
-    refusals_ = 0;
-  }
-  if (++refusals_ <= kRefusalsLoggedPerMinute)
-    env_.log.warning("a client was refused",
-                     {{"peer", peer}, {"client", client}, {"reason", reason}});
-  if (refusals_ == kRefusalsLoggedPerMinute)
-    env_.log.warning("further refusals of this minute are not logged");
 }
 
 }  // namespace cairn::nbd

@@ -10,6 +10,7 @@
 
 #include "common/base/env.h"
 #include "common/net/lobby.h"
+#include "tools/nbd/refusal_log.h"
 #include "tools/tls/acceptor.h"
 
 namespace cairn::nbd {
@@ -23,7 +24,8 @@ struct Secured {
 
 class Gate {
  public:
-  Gate(Env& env, tls::Acceptor acceptor) : env_(env), acceptor_(std::move(acceptor)) {}
+  Gate(Env& env, tls::Acceptor acceptor)
+      : env_(env), acceptor_(std::move(acceptor)), refusals_(env) {}
 
   // Returns nullopt if the client is refused, and logs the reason.
   Task<std::optional<Secured>> admit(std::unique_ptr<Stream> stream);
@@ -32,14 +34,12 @@ class Gate {
 
  private:
   Task<Result<bool>> awaitStartTls(Stream& stream);
-  void logRefusal(const std::string& peer, const std::string& client, const std::string& reason);
 
   Env& env_;
   tls::Acceptor acceptor_;
   Lobby lobby_;
   bool closed_ = false;
-  TimePoint minuteEnds_;
-  size_t refusals_ = 0;  // in the minute that ends at `minuteEnds_`
+  RefusalLog refusals_;
 };
 
 }  // namespace cairn::nbd

@@ -2,7 +2,7 @@
 nbd_lib = static_library('cairn_nbd',
   files('handshake.cc', 'connection.cc', 'credentials.cc', 'gate.cc', 'listen.cc', 'owner.cc', 'receipt.cc', 'server.cc',
     'uri.cc', 'volume.cc', 'vhost/block_request.cc', 'vhost/channel.cc', 'vhost/disk.cc', 'vhost/guest_memory.cc',
-    'vhost/hypervisor.cc', 'vhost/record_file.cc', 'vhost/shared_file.cc', 'vhost/virtqueue.cc'),
+    'vhost/hypervisor.cc', 'vhost/record_file.cc', 'vhost/shared_file.cc', 'vhost/virtqueue.cc', 'outbox.cc'),
   kwargs: edge_code,
   include_directories: root_inc, dependencies: [dep_client, dep_tls])
 dep_nbd = declare_dependency(link_with: nbd_lib, dependencies: [dep_client, dep_tls])
