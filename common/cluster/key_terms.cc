@@ -38,8 +38,8 @@ const ClientKey* validOrExpiredKey(const ClientKeys& keys, std::string_view name
 
 Result<void> checkKeyTerms(const KeyTerms& terms) {
   if (terms.networks.size() > kMaxKeyNetworks)
-    return fail(Errc::kInvalid, "a key has at most " + std::to_string(kMaxKeyNetworks) +
-                                    " networks; use larger networks, or several keys");
+    return fail(Errc::kInvalid, "at most " + std::to_string(kMaxKeyNetworks) +
+                                    " networks can be listed; use larger networks");
   for (const std::string& network : terms.networks) TRY(checkKeyNetwork(network));
   return {};
 }

@@ -41,6 +41,12 @@ bool Subnet::contains(const SocketAddress& address) const {
   return true;
 }
 
+std::string asNetwork(std::string text) {
+  if (SocketAddress one; literalAddress({text, 0}, one))
+    text += one.family() == AF_INET ? "/32" : "/128";
+  return text;
+}
+
 std::string Subnet::ownAddress() const {
   ifaddrs* list = nullptr;
   if (::getifaddrs(&list) != 0) return {};

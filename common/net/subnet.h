@@ -22,4 +22,7 @@ class Subnet {
   size_t bits_ = 0;
 };
 
+// Turns a single address into the network that has only this address. Other text is unchanged.
+std::string asNetwork(std::string text);
+
 }  // namespace cairn

@@ -6,7 +6,7 @@
 #include "common/base/utc.h"
 #include "common/cluster/key_terms.h"
 #include "common/config/config.h"
-#include "common/net/socket_address.h"
+#include "common/net/subnet.h"
 
 namespace cairn::tools {
 namespace {
@@ -44,11 +44,7 @@ Result<KeyTerms> KeyTermOptions::appliedTo(KeyTerms terms, WallNs now) const {
   if (from.empty()) return terms;
   terms.networks.clear();
   if (from.size() == 1 && from.front() == "any") return terms;
-  for (std::string network : from) {
-    if (SocketAddress one; literalAddress({network, 0}, one))
-      network += one.family() == AF_INET ? "/32" : "/128";
-    terms.networks.push_back(std::move(network));
-  }
+  for (const std::string& network : from) terms.networks.push_back(asNetwork(network));
   TRY(checkKeyTerms(terms));
   return terms;
 }
