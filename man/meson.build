@@ -1,7 +1,7 @@
 # Hand-written pages, and cairn.conf(5), which the tables of settings write themselves.
 install_man('cairn.1', 'cairn-audit.7', 'cairn-batch.7', 'cairn-parallel.7', 'cairn-cache.7', 'cairn-cloud.7', 'cairn-compression.7', 'cairn-dedupe.7', 'cairn-encryption.7', 'cairn-posix.7', 'cairn-timeseries.7', 'cairn-mds.8', 'cairn-osd.8')
 install_man('cairn-history.7', 'cairn-notify.7')
-install_man('cairn-iscsi.7', 'cairn-vhost.7', 'cairn-virtiofs.7', 'cairn-volume-backup.7')
+install_man('cairn-iscsi.7', 'cairn-nvme.7', 'cairn-vhost.7', 'cairn-virtiofs.7', 'cairn-volume-backup.7')
 install_man('cairn-kerberos.7', 'cairn-ldap.7', 'cairn-sftp.7')
 install_man('cairn-hadoop.7', 'cairn-inotify.7', 'cairn-mirror.7', 'cairn-monitoring.7', 'cairn-shares.7', 'cairn-watch.7', 'cairn-webdav.7')
 install_man('cairn-keys.7', 'cairn-proof.7', 'cairn-protection.7', 'cairn-s3-access.7', 'cairn-s3-events.7', 'cairn-s3-website.7', 'cairn-user-keys.7')

@@ -281,8 +281,8 @@ constexpr Setting kNbd[] = {
     {"nbd.name", "Name of the export. Unset: the last part of nbd.file.", Unit::kText, ""},
     {"nbd.protocol",
      "How clients reach the volume. With vhost-user, one QEMU on this machine shares its guest's "
-     "memory with the daemon, which is faster.",
-     Unit::kChoice, "nbd", 0, 0, "nbd|vhost-user"},
+     "memory with the daemon, which is faster. With nvme-tcp, other machines see an NVMe disk.",
+     Unit::kChoice, "nbd", 0, 0, "nbd|vhost-user|nvme-tcp"},
     {"nbd.socket",
      "Unix socket on which clients are served. Not used when the service manager hands over a "
      "socket.",
@@ -292,7 +292,8 @@ constexpr Setting kNbd[] = {
      "read and write the volume. Unset: only the daemon's user may.",
      Unit::kText, ""},
     {"nbd.listen",
-     "Address and port where clients are served instead of on the socket. Without TLS it must be a "
+     "Address and port where clients are served instead of on the socket. Without TLS, "
+     "nbd.nvme_secrets or nbd.nvme_networks it must be a "
      "loopback address, and every user of the machine can read and write the volume.",
      Unit::kEndpoint, ""},
     {"nbd.tls_psk",
@@ -303,6 +304,14 @@ constexpr Setting kNbd[] = {
      "Directory with ca-cert.pem, server-cert.pem, server-key.pem and optionally ca-crl.pem. "
      "Clients must use TLS, and show a certificate of that authority.",
      Unit::kPath, ""},
+    {"nbd.nvme_secrets",
+     "File with one secret of DH-HMAC-CHAP a line. NVMe hosts must prove one of them. See "
+     "cairn-nvme(7).",
+     Unit::kPath, ""},
+    {"nbd.nvme_networks",
+     "Networks or addresses from which NVMe hosts may connect, with commas between them. Unset: "
+     "any.",
+     Unit::kText, ""},
     {"nbd.read_only",
      "Clients cannot change the volume. Several hosts may export it read-only at once.",
      Unit::kBool, "false"},

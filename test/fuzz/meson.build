@@ -6,6 +6,7 @@ foreach name, parser : {
   'frame_fuzz': dep_common,
   'header_fuzz': dep_common,
   'nbd_fuzz': dep_nbd,
+  'nvme_fuzz': dep_nbd,
   'proof_fuzz': dep_proof,
   's3_access_fuzz': dep_s3,
   's3_fuzz': dep_s3,

@@ -443,7 +443,8 @@ Task<Result<void>> list(Session s, const VolumeCommand& o) {
     std::string attached = confined ? "?" : "";
     auto owners = confined ? nlohmann::json() : nlohmann::json::array();
     for (const auto& c : view->clients) {
-      const bool hasUri = c.mount.starts_with(withUri + "nbds://");
+      const bool hasUri =
+          c.mount.starts_with(withUri + "nbds://") || c.mount.starts_with(withUri + "nvme+tcp://");
       if (c.mount != mount && !hasUri) continue;
       attached += (attached.empty() ? "" : ", ") + c.host + " (" + std::to_string(c.pid) + ")";
       owners.push_back({{"host", c.host}, {"pid", c.pid}, {"uri", nullptr}, {"device", nullptr}});

@@ -29,6 +29,7 @@
 #include "tools/cairn/limit.h"
 #include "tools/cairn/volume.h"
 #include "tools/nbd/credentials.h"
+#include "tools/nbd/nvme/access.h"
 
 namespace cairn::tools::volume {
 
@@ -39,8 +40,8 @@ constexpr int kDetachSec = 60;
 
 struct ExportCommand {
   Target target;
-  std::string what, socket, group, listen, tlsPsk, tlsCertificates;
-  bool readOnly = false, shared = false, vhost = false;
+  std::string what, socket, group, listen, tlsPsk, tlsCertificates, secrets, from;
+  bool readOnly = false, shared = false, vhost = false, nvme = false;
   LimitFlags limits;
 };
 
@@ -213,6 +214,9 @@ Result<void> writeConfig(const Exported& e, const ExportCommand& o,
     text += "tls_certificates = " + quoted(normalPath(o.tlsCertificates)) + "\n";
   if (!o.group.empty()) text += "socket_group = " + quoted(o.group) + "\n";
   if (o.vhost) text += "protocol = \"vhost-user\"\n";
+  if (o.nvme) text += "protocol = \"nvme-tcp\"\n";
+  if (!o.secrets.empty()) text += "nvme_secrets = " + quoted(normalPath(o.secrets)) + "\n";
+  if (!o.from.empty()) text += "nvme_networks = " + quoted(o.from) + "\n";
   if (o.readOnly) text += "read_only = true\n";
   if (o.shared) text += "shared = true\n";
   for (const auto& [key, limit] : {std::pair{"read_limit", limits.readBytesPerSec},
@@ -257,22 +261,25 @@ Result<void> startWith(const Exported& e, const ExportCommand& o,
   return started;
 }
 
-// Creates a missing file of keys. Checks the credentials before they replace an export's settings.
-Result<void> prepareTls(const ExportCommand& o) {
-  if (o.tlsPsk.empty() && o.tlsCertificates.empty()) return {};
+// Creates a missing file of keys or secrets. Checks the credentials before they replace an export's
+// settings.
+Result<void> prepareCredentials(const ExportCommand& o) {
+  if (o.tlsPsk.empty() && o.tlsCertificates.empty() && !o.nvme) return {};
   auto at = parseEndpoint(o.listen);
   TRY(at);
   if (at->port == 0)
-    return fail(Errc::kInvalid,
-                "--listen " + o.listen + ": clients need a fixed port; choose one, such as 10809");
-  if (!o.tlsPsk.empty()) {
-    auto created = nbd::ensureKeys(o.tlsPsk);
+    return fail(Errc::kInvalid, "--listen " + o.listen +
+                                    ": clients need a fixed port; choose one, such as " +
+                                    (o.nvme ? "4420" : "10809"));
+  if (const std::string& file = o.nvme ? o.secrets : o.tlsPsk; !file.empty()) {
+    auto created = o.nvme ? nbd::nvme::ensureSecrets(file) : nbd::ensureKeys(file);
     TRY(created);
     if (*created)
-      std::cerr << "note: " << quotedName(o.tlsPsk)
-                << " was created with a new key; copy it to the clients\n";
+      std::cerr << "note: " << quotedName(file) << " was created with a new "
+                << (o.nvme ? "secret" : "key") << "; copy it to the clients\n";
   }
   TRY(nbd::loadCredentials(o.tlsPsk, o.tlsCertificates));
+  TRY(nbd::nvme::Access::make(o.secrets, o.from));
   return {};
 }
 
@@ -321,7 +328,7 @@ Result<void> exportIt(const ExportCommand& o) {
                     o.what);
   if (!running) {
     // A killed export restarts with its previous settings.
-    TRY(prepareTls(o));
+    TRY(prepareCredentials(o));
     TRY(!known || otherwise ? startWith(*e, o, *limits) : startExport(*e, true));
   }
   auto config = Config::load(nbdSettings(), e->config());
@@ -380,17 +387,16 @@ void addExportCommands(CLI::App& volume, int& exitCode) {
   auto e = std::make_shared<ExportCommand>();
   auto* c = volume.add_subcommand(
       "export",
-      "Serve a volume on this machine; prints its NBD URI or socket, and how clients attach it");
+      "Serve a volume on this machine; prints its URI or socket, and how clients attach it");
   addTargetOptions(*c, e->target);
   c->add_option("NAME", e->what, "The volume, or the path of any other file")->required();
   auto* socket =
       c->add_option("--socket", e->socket, "Unix socket for its clients")->type_name("PATH");
-  auto* listen =
-      c->add_option(
-           "--listen", e->listen,
-           "Listen on HOST:PORT instead. Without TLS: only 127.0.0.1, open to all local users")
-          ->type_name("ADDR")
-          ->excludes(socket);
+  auto* listen = c->add_option("--listen", e->listen,
+                               "Listen on HOST:PORT instead. Without TLS, --secrets or --from: "
+                               "only 127.0.0.1, open to all local users")
+                     ->type_name("ADDR")
+                     ->excludes(socket);
   const auto named = [](const std::string& path) {
     return path.empty() ? "the path is empty" : "";
   };
@@ -399,13 +405,15 @@ void addExportCommands(CLI::App& volume, int& exitCode) {
                   ->type_name("FILE")
                   ->check(named)
                   ->needs(listen);
-  c->add_option("--tls-certificates", e->tlsCertificates,
-                "Require TLS and a client certificate; DIR has ca-cert.pem, server-cert.pem and "
-                "server-key.pem")
-      ->type_name("DIR")
-      ->check(named)
-      ->needs(listen)
-      ->excludes(psk);
+  auto* certificates =
+      c->add_option(
+           "--tls-certificates", e->tlsCertificates,
+           "Require TLS and a client certificate; DIR has ca-cert.pem, server-cert.pem and "
+           "server-key.pem")
+          ->type_name("DIR")
+          ->check(named)
+          ->needs(listen)
+          ->excludes(psk);
   c->add_option("--group", e->group, "Members of this group may use the socket too")
       ->type_name("NAME")
       ->excludes(listen);
@@ -413,8 +421,20 @@ void addExportCommands(CLI::App& volume, int& exitCode) {
               "Serve one QEMU on this machine through shared memory (vhost-user) instead of NBD")
       ->excludes(listen);
   c->add_flag("--read-only", e->readOnly, "Clients cannot change the volume");
-  c->add_flag("--shared", e->shared,
-              "Other machines may attach the volume too, for a live migration");
+  auto* shared = c->add_flag("--shared", e->shared,
+                             "Other machines may attach the volume too, for a live migration");
+  auto* nvme = c->add_flag("--nvme", e->nvme, "Serve NVMe over TCP instead of NBD")
+                   ->needs(listen)
+                   ->excludes(psk, certificates, shared);
+  c->add_option("--secrets", e->secrets,
+                "NVMe hosts must prove a secret of this file; a missing file is created")
+      ->type_name("FILE")
+      ->check(named)
+      ->needs(nvme);
+  c->add_option("--from", e->from, "NVMe hosts must connect from these networks or addresses")
+      ->type_name("NETWORK,...")
+      ->check([](const std::string& list) { return list.empty() ? "the list is empty" : ""; })
+      ->needs(nvme);
   addLimitFlags(*c, e->limits, "-limit");
   c->callback([e, &exitCode] { exitCode = exitCodeOf(exportIt(*e)); });
   auto u = std::make_shared<ExportCommand>();

@@ -5,9 +5,12 @@
 #include <iostream>
 
 #include "common/base/text.h"
+#include "common/daemon/daemon.h"
 #include "tools/cairn/volume.h"
 #include "tools/nbd/credentials.h"
+#include "tools/nbd/nvme/identity.h"
 #include "tools/nbd/uri.h"
+#include "tools/nbd/volume.h"
 
 namespace cairn::tools::volume {
 
@@ -121,9 +124,47 @@ void printVhostUse(const std::string& name, const std::string& socket) {
                "<access mode='shared'/></memoryBacking>\n";
 }
 
+// The subsystem's name follows from the volume's file.
+Task<Result<void>> printNvmeUse(Env& env, const std::string& name, const Config& config) {
+  const auto mds = parseEndpoints(config.text("nbd.mds"));
+  CO_TRY(mds);
+  const auto listen = parseEndpoint(config.text("nbd.listen"));
+  CO_TRY(listen);
+  client::Options options;
+  options.mds = *mds;
+  auto fs = co_await client::Filesystem::mount(env, options,
+                                               {"cairn volume", Daemon::hostName(), Daemon::pid()});
+  CO_TRY(fs);
+  const auto file = co_await nbd::findFile(**fs, config.text("nbd.file"));
+  CO_TRY(co_await (*fs)->unmount());
+  CO_TRY(file);
+  const std::string nqn = nbd::nvme::Identity(name, *file).nqn;
+  const std::string& secrets = config.text("nbd.nvme_secrets");
+  const Endpoint at = nbd::publicAddress(*listen);
+  std::cout << nbd::nvmeUri(at) << "/" << nqn
+            << "\nLinux: nvme connect --transport=tcp --traddr=" << at.host
+            << " --trsvcid=" << at.port << " --nqn=" << nqn
+            << " --ctrl-loss-tmo=-1 --reconnect-delay=1 --hdr-digest --data-digest"
+            << (secrets.empty()
+                    ? ""
+                    : " --dhchap-secret=SECRET\nSECRET is a secret of " + quotedName(secrets) + ".")
+            << "\n";
+  co_return {};
+}
+
 }  // namespace
 
 Result<void> printUse(const std::string& name, const Config& config) {
+  if (config.text("nbd.protocol") == "nvme-tcp") {
+    if (runInWorld([&](Env& env, UringReactor&) { return printNvmeUse(env, name, config); },
+                   config.text("nbd.key")) == 0)
+      return {};
+    return fail(
+        Errc::kUnavailable,
+        name +
+            ": is exported, but its NQN could not be read; to see it, run: cairn volume export " +
+            name);
+  }
   if (config.text("nbd.protocol") == "vhost-user") {
     printVhostUse(name, config.text("nbd.socket"));
     return {};

@@ -86,7 +86,8 @@ Result<void> openToGroup(const std::string& socket, const std::string& name) {
 
 }  // namespace
 
-Result<std::unique_ptr<Door>> Door::open(UringNetwork& network, const Config& config, bool tls) {
+Result<std::unique_ptr<Door>> Door::open(UringNetwork& network, const Config& config,
+                                         const std::string& unguarded) {
   std::unique_ptr<Door> door(new Door);
   const std::string &path = config.text("nbd.socket"), &listen = config.text("nbd.listen");
   if (wasPassedSocket()) {
@@ -96,12 +97,10 @@ Result<std::unique_ptr<Door>> Door::open(UringNetwork& network, const Config& co
   } else if (!listen.empty()) {
     auto at = parseEndpoint(listen);
     TRY(at);
-    if (!tls && !isLoopback(*at))
-      return fail(Errc::kInvalid,
-                  "nbd.listen = " + listen +
-                      ": other machines reach this address, and NBD without TLS has no access "
-                      "control; set nbd.tls_psk or nbd.tls_certificates (cairn volume export: "
-                      "--tls-psk or --tls-certificates), or choose 127.0.0.1:PORT");
+    if (!unguarded.empty() && !isLoopback(*at))
+      return fail(Errc::kInvalid, "nbd.listen = " + listen +
+                                      ": other machines reach this address, and " + unguarded +
+                                      ", or choose 127.0.0.1:PORT");
     auto listener = network.listen(*at);
     TRY(listener);
     door->listener_ = std::move(*listener);

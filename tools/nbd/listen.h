@@ -15,8 +15,9 @@ namespace cairn::nbd {
 class Door {
  public:
   // Errors: kInvalid if no address is configured, or if nbd.listen is not a loopback address
-  // and `tls` is false.
-  static Result<std::unique_ptr<Door>> open(UringNetwork& network, const Config& config, bool tls);
+  // and `unguarded` is not empty. That text says how to keep strangers out.
+  static Result<std::unique_ptr<Door>> open(UringNetwork& network, const Config& config,
+                                            const std::string& unguarded);
   ~Door();  // removes the Unix socket if show() was not called
   Door(const Door&) = delete;
   Door& operator=(const Door&) = delete;

@@ -46,14 +46,46 @@ Result<VolumeOptions> volumeOptions(const Config& config) {
   return o;
 }
 
-Result<Protocol> protocolOf(const Config& config, const Door& door, bool tls) {
-  if (config.text("nbd.protocol") == "nbd") return Protocol::kNbd;
-  if (tls || door.address())
+Result<Protocol> protocolOf(const Config& config, bool tls, const nvme::Access& hosts) {
+  const std::string& name = config.text("nbd.protocol");
+  if (name != "nvme-tcp" && !hosts.open())
     return fail(Errc::kInvalid,
-                "nbd.protocol = vhost-user: it shares memory, so it needs a Unix socket without "
-                "TLS; set nbd.socket, and neither nbd.listen nor nbd.tls_psk or "
-                "nbd.tls_certificates");
-  return Protocol::kVhostUser;
+                "nbd.nvme_secrets and nbd.nvme_networks do not apply to nbd.protocol = " + name +
+                    "; remove them, or set nbd.protocol = nvme-tcp");
+  if (name != "nbd" && tls)
+    return fail(Errc::kInvalid,
+                "nbd.protocol = " + name +
+                    ": it works only without TLS; remove nbd.tls_psk and nbd.tls_certificates");
+  if (name == "nbd") return Protocol::kNbd;
+  if (name == "vhost-user") return Protocol::kVhostUser;
+  if (config.boolean("nbd.shared"))
+    return fail(
+        Errc::kInvalid,
+        "nbd.protocol = nvme-tcp: hosts would take several daemons for paths to one disk, but "
+        "daemons keep no order among them; remove nbd.shared, and connect all hosts to one daemon");
+  return Protocol::kNvme;
+}
+
+// Says that every client is admitted, and how to change that. Empty if clients are checked.
+std::string unguarded(Protocol protocol, bool tls, const nvme::Access& hosts) {
+  if (tls || !hosts.open()) return "";
+  if (protocol == Protocol::kNvme)
+    return "every NVMe host would be admitted; set nbd.nvme_secrets or nbd.nvme_networks (cairn "
+           "volume export: --secrets or --from)";
+  return "NBD without TLS has no access control; set nbd.tls_psk or nbd.tls_certificates (cairn "
+         "volume export: --tls-psk or --tls-certificates)";
+}
+
+Result<void> checkDoor(Protocol protocol, const Door& door) {
+  if (protocol == Protocol::kVhostUser && door.address())
+    return fail(Errc::kInvalid,
+                "nbd.protocol = vhost-user: it shares memory, so it needs a Unix socket; set "
+                "nbd.socket instead of nbd.listen");
+  if (protocol == Protocol::kNvme && !door.address())
+    return fail(Errc::kInvalid,
+                "nbd.protocol = nvme-tcp: it needs a TCP port; set nbd.listen, or ListenStream in "
+                "the socket's unit");
+  return {};
 }
 
 Task<Result<int>> serve(Daemon& daemon, bool takeOver) {
@@ -63,23 +95,27 @@ Task<Result<int>> serve(Daemon& daemon, bool takeOver) {
   options->takeOver = takeOver;
   auto tls = loadCredentials(config.text("nbd.tls_psk"), config.text("nbd.tls_certificates"));
   CO_TRY(tls);
-  // runDaemon() makes the real network.
-  auto door =
-      Door::open(static_cast<UringNetwork&>(daemon.env().network), config, tls->has_value());
-  CO_TRY(door);
-  const auto protocol = protocolOf(config, **door, tls->has_value());
+  auto hosts =
+      nvme::Access::make(config.text("nbd.nvme_secrets"), config.text("nbd.nvme_networks"));
+  CO_TRY(hosts);
+  const auto protocol = protocolOf(config, tls->has_value(), *hosts);
   CO_TRY(protocol);
+  const std::string risk = unguarded(*protocol, tls->has_value(), *hosts);
+  // runDaemon() makes the real network.
+  auto door = Door::open(static_cast<UringNetwork&>(daemon.env().network), config, risk);
+  CO_TRY(door);
+  CO_TRY(checkDoor(*protocol, **door));
   // Only an inherited socket gets here. Its unit may limit the peers, which this daemon cannot see.
-  if (!*tls && (*door)->reachable())
+  if (!risk.empty() && (*door)->reachable())
     daemon.env().log.warning("every machine that reaches the socket can read and write the volume",
-                             {{"address", (*door)->address()->text()},
-                              {"remedy", "set nbd.tls_psk or nbd.tls_certificates"}});
+                             {{"address", (*door)->address()->text()}, {"remedy", risk}});
   const std::string& file = options->file;
   const std::string name =
       config.isSet("nbd.name") ? config.text("nbd.name") : file.substr(file.rfind('/') + 1);
   if (*tls && (*door)->address()) options->uri = tlsUri(*(*door)->address(), name);
+  if (*protocol == Protocol::kNvme) options->uri = nvmeUri(*(*door)->address());
   Server server(daemon.env(), *options, name, (*door)->listener(), *protocol, std::move(*tls),
-                daemon.stopping());
+                std::move(*hosts), daemon.stopping());
   daemon.setHealth([&server] { return server.health(); });
   Result<void> shown;
   auto served = co_await server.run([&] {
@@ -92,7 +128,10 @@ Task<Result<int>> serve(Daemon& daemon, bool takeOver) {
   daemon.setHealth({});
   CO_TRY(shown);
   if (!served && served.error().code == Errc::kStale) {
-    std::fprintf(stderr, "cairn-nbd: %s\n", served.error().message.c_str());
+    std::fprintf(stderr, "cairn-nbd: %s%s\n", served.error().message.c_str(),
+                 *protocol == Protocol::kNvme ? ". With NVMe, the guests are the hosts that wait "
+                                                "to reconnect: run nvme disconnect there first"
+                                              : "");
     co_return kMustNotResume;
   }
   CO_TRY(served);
@@ -107,7 +146,7 @@ int main(int argc, char** argv) {
   DaemonSpec spec;
   spec.program = "cairn-nbd";
   spec.description =
-      "Serves one file of a Cairn cluster as a block device, over NBD or vhost-user.";
+      "Serves one file of a Cairn cluster as a block device, over NBD, vhost-user or NVMe/TCP.";
   spec.section = "nbd";
   spec.settings = nbdSettings();
   bool takeOver = false;

@@ -7,6 +7,7 @@
 #include "common/logging/log.h"
 #include "common/net/stream_socket.h"
 #include "tools/nbd/deadline.h"
+#include "tools/nbd/nvme/subsystem.h"
 #include "tools/nbd/vhost/hypervisor.h"
 
 namespace cairn::nbd {
@@ -27,12 +28,14 @@ Task<void> warnIfSilent(Env& env, Event& spoke) {
 }  // namespace
 
 Server::Server(Env& env, VolumeOptions options, std::string name, Listener& listener,
-               Protocol protocol, std::optional<tls::Acceptor> tls, Event& stopping)
+               Protocol protocol, std::optional<tls::Acceptor> tls, nvme::Access hosts,
+               Event& stopping)
     : env_(env),
       options_(std::move(options)),
       name_(std::move(name)),
       listener_(listener),
       protocol_(protocol),
+      hosts_(std::move(hosts)),
       stopping_(stopping),
       opening_(env.reactor),
       news_(env.reactor),
@@ -92,6 +95,11 @@ Result<void> Server::health() const {
 Task<Result<void>> Server::serveVolume() {
   volume_->onLost = [this] { news_.fire(); };
   attached_ = true;
+  if (protocol_ == Protocol::kNvme) {
+    subsystem_ =
+        std::make_shared<nvme::Subsystem>(env_, *volume_, name_, options_.readOnly, hosts_);
+    scope_.spawn(runSubsystem());
+  }
   news_.fire();
   while (!volume_->lost() && !stopping_.isSet()) co_await news_.wait();
   attached_ = false;
@@ -99,6 +107,7 @@ Task<Result<void>> Server::serveVolume() {
   if (volume_->lost()) env_.log.warning("the session was lost: the volume is attached again");
   for (Connection* c : clients_) volume_->lost() ? c->shutdown() : c->finish();
   if (borrower_ != nullptr) borrower_->pause();
+  if (subsystem_) subsystem_->close();
   Event none(env_.reactor);
   TaskScope watch(env_.reactor);
   watch.spawn(awaitNone(none));
@@ -116,8 +125,14 @@ Task<Result<void>> Server::serveVolume() {
   co_return detached;
 }
 
+Task<void> Server::runSubsystem() {
+  co_await subsystem_->run();
+  subsystem_.reset();
+  news_.fire();
+}
+
 Task<void> Server::awaitNone(Event& none) {
-  while (!clients_.empty() || borrower_ != nullptr) co_await news_.wait();
+  while (!clients_.empty() || borrower_ != nullptr || subsystem_) co_await news_.wait();
   none.set();
 }
 
@@ -155,6 +170,10 @@ Task<void> Server::acceptClients() {
 
 Task<void> Server::admit(std::unique_ptr<Stream> stream) {
   if (protocol_ == Protocol::kVhostUser) co_return co_await serveHypervisor(*stream);
+  if (protocol_ == Protocol::kNvme) {
+    if (subsystem_) co_await subsystem_->serve(*stream);
+    co_return;
+  }
   if (!gate_) co_return co_await serve(*stream, nullptr);
   const auto secured = co_await gate_->admit(std::move(stream));
   if (!secured) co_return;

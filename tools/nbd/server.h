@@ -1,8 +1,8 @@
-// Serves one volume to the clients of a listening socket: NBD clients, or one hypervisor that
-// speaks vhost-user. The server first *attaches* the volume: it opens and locks the volume's file.
-// If the session with the MDS is lost, the server closes the NBD connections, and attaches the
-// volume again in a new session. New clients, and the requests of a hypervisor's guest, wait
-// meanwhile.
+// Serves one volume to the clients of a listening socket: NBD clients, NVMe hosts, or one
+// hypervisor that speaks vhost-user. The server first *attaches* the volume: it opens and locks the
+// volume's file. If the session with the MDS is lost, the server closes the connections of NBD and
+// NVMe, and attaches the volume again in a new session. Meanwhile new NBD clients, and the requests
+// of a hypervisor's guest, wait. NVMe hosts are turned away, and try again.
 // One reactor thread. All references passed to the server must outlive it.
 #pragma once
 
@@ -12,6 +12,7 @@
 
 #include "common/reactor/pulse.h"
 #include "tools/nbd/connection.h"
+#include "tools/nbd/nvme/access.h"
 
 namespace cairn::nbd {
 
@@ -20,13 +21,18 @@ class Disk;
 class Hypervisor;
 }  // namespace vhost
 
-enum class Protocol : uint8_t { kNbd, kVhostUser };
+namespace nvme {
+class Subsystem;
+}
+
+enum class Protocol : uint8_t { kNbd, kVhostUser, kNvme };
 
 class Server {
  public:
   // `name`: the name of the export. With `tls`, every client must use TLS; it needs kNbd.
+  // `hosts` is for kNvme.
   Server(Env& env, VolumeOptions options, std::string name, Listener& listener, Protocol protocol,
-         std::optional<tls::Acceptor> tls, Event& stopping);
+         std::optional<tls::Acceptor> tls, nvme::Access hosts, Event& stopping);
   Server(const Server&) = delete;
   Server& operator=(const Server&) = delete;
 
@@ -46,6 +52,7 @@ class Server {
   Task<void> awaitFirstMessage(Stream& stream);
   Task<void> serveHypervisor(Stream& stream);
   Task<void> lendVolume(vhost::Disk& disk);
+  Task<void> runSubsystem();
   Task<void> awaitNone(Event& none);
   Task<void> endGone(const Connection& newcomer);
 
@@ -55,6 +62,7 @@ class Server {
   Listener& listener_;
   const Protocol protocol_;
   std::optional<Gate> gate_;
+  const nvme::Access hosts_;
   Event& stopping_;
   Event opening_;  // the volume was attached for the first time, or the server stops
   std::unique_ptr<Volume> volume_;
@@ -64,6 +72,7 @@ class Server {
   std::list<Stream*> silent_;  // clients of vhost-user that have sent nothing yet
   vhost::Hypervisor* hypervisor_ = nullptr;
   vhost::Disk* borrower_ = nullptr;  // the hypervisor's disk, while it uses the volume
+  std::shared_ptr<nvme::Subsystem> subsystem_;  // while it uses the volume
   Pulse news_;                       // signals a change of the fields above, or of `stopping`
   uint64_t arrivals_ = 0;            // how many clients have completed the negotiation so far
   TaskScope scope_;

@@ -15,4 +15,8 @@ std::string tlsUri(const Endpoint& listen, const std::string& name, const std::s
          percentEncoded(publicAddress(listen).text(), "[]:") + "/" + percentEncoded(name);
 }
 
+std::string nvmeUri(const Endpoint& listen) {
+  return "nvme+tcp://" + percentEncoded(publicAddress(listen).text(), "[]:");
+}
+
 }  // namespace cairn::nbd

@@ -17,8 +17,19 @@ namespace cairn::nbd {
 namespace {
 constexpr Duration kEndWithin = 30s;
 
-// Does not follow symbolic links: a volume's path must keep referring to the same file.
-Task<Result<client::Attr>> find(client::Filesystem& fs, std::string path) {
+Error mustNotResume(const std::string& file, const std::string& reason) {
+  return Error{Errc::kStale, quotedName(file) + ": " + reason +
+                                 "; a guest on this host must not resume with it. Kill that guest. "
+                                 "Then, to start again with the current data: cairn volume export"};
+}
+
+// Bounds the shutdown, so that unreachable servers cannot keep the daemon from exiting.
+Task<void> endInTime(client::Filesystem& fs, Event& ended) {
+  if (!co_await ended.waitFor(kEndWithin)) co_await fs.abandon();
+}
+}  // namespace
+
+Task<Result<client::Attr>> findFile(client::Filesystem& fs, std::string path) {
   auto at = co_await fs.getattr(fs.root());
   CO_TRY(at);
   for (size_t from = 0; from < path.size();) {
@@ -34,18 +45,6 @@ Task<Result<client::Attr>> find(client::Filesystem& fs, std::string path) {
   if (!S_ISREG(at->mode)) co_return fail(Errc::kInvalid, quotedName(path) + ": not a regular file");
   co_return at;
 }
-
-Error mustNotResume(const std::string& file, const std::string& reason) {
-  return Error{Errc::kStale, quotedName(file) + ": " + reason +
-                                 "; a guest on this host must not resume with it. Kill that guest. "
-                                 "Then, to start again with the current data: cairn volume export"};
-}
-
-// Bounds the shutdown, so that unreachable servers cannot keep the daemon from exiting.
-Task<void> endInTime(client::Filesystem& fs, Event& ended) {
-  if (!co_await ended.waitFor(kEndWithin)) co_await fs.abandon();
-}
-}  // namespace
 
 Volume::Volume(Env& env, VolumeOptions options)
     : env_(env), options_(std::move(options)), order_(env.reactor) {}
@@ -71,7 +70,7 @@ Task<Result<std::unique_ptr<Volume>>> Volume::attach(Env& env, VolumeOptions opt
 }
 
 Task<Result<void>> Volume::open() {
-  auto file = co_await find(*fs_, options_.file);
+  auto file = co_await findFile(*fs_, options_.file);
   CO_TRY(file);
   ino_ = file->ino;
   auto opened = co_await fs_->open(ino_, options_.readOnly ? O_RDONLY : O_WRONLY | O_DIRECT, false,

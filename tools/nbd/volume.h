@@ -38,6 +38,10 @@ struct Extent {
   bool hole = false;  // reads as zeros and takes no space
 };
 
+// The regular file at a path in the cluster. Does not follow symbolic links: a volume's path must
+// keep referring to the same file.
+Task<Result<client::Attr>> findFile(client::Filesystem& fs, std::string path);
+
 class Volume {
  public:
   // Opens the file and locks it. Errors:

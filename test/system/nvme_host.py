@@ -1,0 +1,140 @@
+"""A small NVMe/TCP host. test/torture/nvme_hosts.py uses Linux's own, which needs a virtual machine."""
+import base64
+import hmac
+import socket
+import struct
+from typing import NamedTuple
+
+COMMAND, RESPONSE, HOST_DATA, DATA, READY = 4, 5, 6, 7, 9
+FLUSH, WRITE, READ, ZERO, TRIM = 0, 1, 2, 8, 9
+LOG, IDENTIFY, SET_FEATURE, EVENT, KEEP_ALIVE, FABRICS = 2, 6, 9, 0xc, 0x18, 0x7f
+SET_PROPERTY, CONNECT, AUTH_SEND, AUTH_RECEIVE = 0, 1, 5, 6
+DISCOVERY = "nqn.2014-08.org.nvmexpress.discovery"
+IN_CAPSULE_BYTES = 16384
+
+
+def crc32c(data: bytes) -> bytes:
+    crc = 0xffffffff
+    for byte in data:
+        crc ^= byte
+        for _ in range(8):
+            crc = crc >> 1 ^ (0x82f63b78 if crc & 1 else 0)
+    return struct.pack("<I", crc ^ 0xffffffff)
+
+
+class Reply(NamedTuple):
+    status: int  # without the bit "do not retry"
+    result: int
+    data: bytes
+
+
+class Queue:
+    """One connection. A call raises ConnectionError if the target has closed it."""
+
+    def __init__(self, port: int, digests: bool = False, source: str = "127.0.0.1") -> None:
+        self.socket = socket.create_connection(("127.0.0.1", port), 120, (source, 0))
+        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self.digests, self.commands = digests, 0
+        self.unsent: dict[int, bytes] = {}
+        self.socket.sendall(struct.pack("<BBBBIHBB116x", 0, 0, 128, 0, 128, 0, 0, 3 * digests))
+        self.take(128)
+
+    def take(self, size: int) -> bytes:
+        data = b""
+        while len(data) < size:
+            if not (more := self.socket.recv(size - len(data))):
+                raise ConnectionError("the target closed the connection")
+            data += more
+        return data
+
+    def digest(self, data: bytes) -> bytes:
+        return crc32c(data) if self.digests and data else b""
+
+    def pdu(self, kind: int, fields: bytes, data: bytes = b"") -> bytes:
+        end, tail = 8 + len(fields) + 4 * self.digests, data + self.digest(data)
+        flags = (3 if data else 1) * self.digests
+        head = struct.pack("<BBBBI", kind, flags, 8 + len(fields), end if data else 0, end + len(tail)) + fields
+        return head + self.digest(head) + tail
+
+    def command(self, opcode: int, nsid: int, *words: int, data: bytes = b"", wants: int = 0) -> bytes:
+        """The bytes of a command. `words` begin with the tenth."""
+        self.commands += 1
+        inside = data if len(data) <= IN_CAPSULE_BYTES else b""
+        self.unsent[self.commands] = data
+        fields = struct.pack("<BBHI24xI3xB6I", opcode, 0x40, self.commands, nsid, len(data) or wants,
+                             1 if inside else 0x5a, *words, *[0] * (6 - len(words)))
+        return self.pdu(COMMAND, fields, inside)
+
+    def reply(self) -> Reply:
+        """Waits for the next reply, and meanwhile sends the data that the target asks for."""
+        data = b""
+        while True:
+            pdu = self.take(8)
+            kind, _, head, offset, total = struct.unpack("<BBBBI", pdu)
+            pdu += self.take(total - 8)
+            assert pdu[head:].startswith(self.digest(pdu[:head])), "the header matches its digest"
+            if kind == RESPONSE:
+                result, status = struct.unpack_from("<Q6xH", pdu, 8)
+                return Reply(status >> 1 & 0x7ff, result, data)
+            command, tag, _, length = struct.unpack_from("<HHII", pdu, 8)
+            if kind == DATA:
+                data = pdu[offset:offset + length]
+                assert pdu[offset + length:] == self.digest(data), "the data matches its digest"
+                continue
+            for at in range(0, length, 20480):
+                piece = self.unsent[command][at:at + 20480]
+                self.socket.sendall(self.pdu(HOST_DATA, struct.pack("<HHII4x", command, tag, at, len(piece)), piece))
+
+    def ask(self, opcode: int, nsid: int, *words: int, data: bytes = b"", wants: int = 0) -> Reply:
+        self.socket.sendall(self.command(opcode, nsid, *words, data=data, wants=wants))
+        return self.reply()
+
+    def connect(self, nqn: str, host: str, number: int = 0, controller: int = 0xffff, keep_alive_ms: int = 0) -> Reply:
+        data = struct.pack("<16sH238x256s256s256x", b"id", controller, nqn.encode(), host.encode())
+        return self.ask(FABRICS, CONNECT, number << 16, 127, keep_alive_ms, data=data)
+
+    def prove(self, nqn: str, host: str, secret: str) -> bool:
+        """DH-HMAC-CHAP with SHA-256 and an untransformed secret."""
+        offer = struct.pack("<BBxxHBB4B30s30s", 0, 0, 7, 0, 1, 1, 0, 1, 1, b"\1", b"\0")
+        self.ask(FABRICS, AUTH_SEND, 0, len(offer), data=offer)
+        challenge = self.ask(FABRICS, AUTH_RECEIVE, 0, 4096, wants=4096).data
+        text = challenge[16:48] + challenge[12:16] + f"\7\0\0HostHost{host}\0{nqn}".encode()
+        proof = hmac.digest(base64.b64decode(secret.split(":")[2])[:-4], text, "sha256")
+        answer = struct.pack("<BBxxHB9x64s", 1, 2, 7, 32, proof)
+        self.ask(FABRICS, AUTH_SEND, 0, len(answer), data=answer)
+        return self.ask(FABRICS, AUTH_RECEIVE, 0, 4096, wants=4096).data[:2] == b"\1\3"
+
+    def enable(self) -> None:
+        assert self.ask(FABRICS, SET_PROPERTY, 0, 0x14, 1).status == 0, "the controller is enabled"
+
+    def closed(self) -> bool:
+        """Waits for the next byte; true if the connection ends instead."""
+        try:
+            return self.socket.recv(1) == b""
+        except ConnectionError:
+            return True
+
+
+class Host:
+    """A controller with one I/O queue."""
+
+    def __init__(self, port: int, nqn: str, secret: str, name: str = "nqn.host", digests: bool = False, keep_alive_ms: int = 0) -> None:
+        self.admin, self.io = Queue(port, digests), Queue(port, digests)
+        self.controller = self.admin.connect(nqn, name, keep_alive_ms=keep_alive_ms).result & 0xffff
+        assert not secret or self.admin.prove(nqn, name, secret), "the secret is accepted"
+        self.admin.enable()
+        assert self.io.connect(nqn, name, 1, self.controller).status == 0, "the I/O queue is connected"
+        assert not secret or self.io.prove(nqn, name, secret), "the secret is accepted again"
+
+    def write_command(self, sector: int, data: bytes) -> bytes:
+        return self.io.command(WRITE, 1, sector, 0, len(data) // 512 - 1, data=data)
+
+    def write(self, sector: int, data: bytes) -> int:
+        self.io.socket.sendall(self.write_command(sector, data))
+        return self.io.reply().status
+
+    def read(self, sector: int, size: int) -> bytes:
+        return self.io.ask(READ, 1, sector, 0, size // 512 - 1, wants=size).data
+
+    def sectors(self) -> int:
+        return int.from_bytes(self.admin.ask(IDENTIFY, 1, 0, wants=4096).data[:8], "little")
