@@ -12,30 +12,14 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../system"))
-from harness import BUILD, Cluster, check, eventually, say, sh  # noqa: E402
+from harness import BUILD, Cluster, check, eventually, say  # noqa: E402
 from linux_guest import Guest, boot_options  # noqa: E402
+from living_disk import check_snapshot, goes_on, start_load  # noqa: E402
 from qemu import vhost_options  # noqa: E402
 
 if len(sys.argv) < 3:
     sys.exit(__doc__)
 ROUNDS = int(sys.argv[3]) if len(sys.argv) > 3 else 2
-FIO = ("/opt/fio --name=load --directory=/mnt --thread --numjobs=2 --size=24M --ioengine=libaio --direct=1 --iodepth=32 "
-       "--rw=randwrite --bsrange=512-128k --verify=crc32c --verify_backlog=64 --verify_fatal=1 --time_based --runtime=1d")
-FILES = "while cp -a /lib /mnt/lib && sync && echo 1 >/proc/sys/vm/drop_caches && diff -r /lib /mnt/lib; do rm -r /mnt/lib; done"
-
-
-def goes_on(guest: Guest) -> None:
-    def writes() -> int:
-        return int(guest.run("cat /sys/block/vda/stat").split()[4])
-    before = writes()
-    eventually(lambda: writes() > before + 1000, "the guest writes", 120)
-    guest.run("cat /tmp/*.log; [ ! -e /tmp/failed ] && ! dmesg | grep -i -E 'I/O error|not a head|EXT4-fs error'")
-
-
-def check_snapshot(name: str) -> None:
-    c.cairn("snapshot", "create", f"{c.mount}/.volumes", name)
-    sh(f"cp {c.mount}/.volumes/.snap/{name}/vm1 image && e2fsck -p -E journal_only image && e2fsck -fn image", cwd=c.root)
-    c.cairn("snapshot", "rm", f"{c.mount}/.volumes", name)
 
 
 def migrate(source: Guest, printed: str) -> Guest:
@@ -54,9 +38,7 @@ with Cluster("guests", replicas=2, osd_size="2GiB") as c:
     boot = [*boot_options(sys.argv[2], c.root, ["fio", "mke2fs", "resize2fs"]), "-smp", "2"]
     guest = Guest([*boot, *vhost_options(here)])
     say(guest.run("cd /sys/block/vda; grep . serial size queue/physical_block_size queue/discard_granularity; ls mq"))
-    guest.run("/opt/mke2fs -q -t ext4 -b 4096 /dev/vda && mount -o discard /dev/vda /mnt")
-    guest.run(f"({FIO}; touch /tmp/failed) >/tmp/fio.log 2>&1 & ({FILES}; touch /tmp/failed) >/tmp/files.log 2>&1 &")
-    goes_on(guest)
+    start_load(guest, "vda")
 
     say("the volume grows")
     c.admin("volume", "resize", "vm1", "512MiB")
@@ -83,6 +65,6 @@ with Cluster("guests", replicas=2, osd_size="2GiB") as c:
                     goes_on(guest)
             finally:
                 other.terminate()
-        check_snapshot(f"round{number}")
+        check_snapshot(c, f"round{number}")
     guest.kill()
     say("all is well")
