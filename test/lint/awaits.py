@@ -27,6 +27,8 @@ struct Task {
 struct Ready : std::suspend_never { bool await_resume() { return true; } };
 struct Never : Ready { bool await_ready() { return ++evaluated; } };
 struct Unwanted { int n = ++evaluated; ~Unwanted() {} };
+[[gnu::noipa]] void aligned(void* p, unsigned long to) { evaluated += ((unsigned long)p & (to - 1)) != 0; }
+struct alignas(4096) Page {};
 Ready use(const Unwanted&) { return {}; }
 Task run(bool no) { %s; co_return true; }
 int main() { run(false); return evaluated; }
@@ -35,10 +37,11 @@ ALLOWED = ["if (no && co_await Never()) co_return false",
            "auto done = no ? co_await use(Unwanted()) : co_await Ready()"]
 RISKY = ["co_return no && co_await Never()",
          "while (no && co_await Never()) break",
-         "co_await (no ? use(Unwanted()) : Ready())"]
+         "co_await (no ? use(Unwanted()) : Ready())",
+         "char odd[2]; alignas(8) char a[9], b[9]; co_await Ready(); aligned(a, 8); aligned(b, 8); aligned(odd, 1)",
+         "Page page; co_await Ready(); aligned(&page, 4096)"]
 # clang-format gives both ends of the loop the same indentation.
 DO_LOOP = re.compile(r"(?ms)^( +)do \{$(?P<body>.*?)^\1\} while (?P<condition>[^;]*);")
-
 
 
 def loop_heads(text: str) -> Iterator[tuple[int, str]]:
@@ -66,7 +69,7 @@ with tempfile.TemporaryDirectory() as directory:
         built = subprocess.run([*sys.argv[1:], "-std=c++23", "-xc++", "-", "-o", directory + "/run"],
                                input=PROGRAM % statement, text=True, capture_output=True, check=False)
         if built.returncode != 0:
-            if statement in ALLOWED or "before its condition" not in built.stderr:
+            if statement in ALLOWED or "GCC would" not in built.stderr:
                 faults.append(f"{statement}: does not compile:\n{built.stderr}")
         elif subprocess.run(directory + "/run", check=False).returncode != 0:
             faults.append(f"{statement}: is miscompiled; install GCC's headers for plugins, and set the build up again")

@@ -4,6 +4,9 @@
 // It often initializes them before the ?:, && or || that guards them. For example,
 // `co_return a && co_await b` awaits b even if a is false. The plugin inspects each coroutine after
 // that rewriting, and reports such a variable if a branch uses it, but has not initialized it.
+//
+// The frame also ignores `alignas` on a variable, and is itself only as aligned as `new` makes it.
+// The plugin reports the variables that need more.
 
 // clang-format off
 #define INCLUDE_SET
@@ -58,10 +61,22 @@ bool hasBranches(tree node) {
          !strstr(nameOf(TREE_OPERAND(node, 0)), "_guard");
 }
 
+void checkAlignments(tree block) {
+  for (tree v = BIND_EXPR_VARS(block); v; v = DECL_CHAIN(v)) {
+    if (!VAR_P(v) || TREE_STATIC(v)) continue;
+    const unsigned ofType = TYPE_ALIGN(TREE_TYPE(v));
+    if (ofType > malloc_alignment() || (DECL_USER_ALIGN(v) && DECL_ALIGN(v) > ofType))
+      error_at(
+          DECL_SOURCE_LOCATION(v),
+          "GCC would misalign this variable of a coroutine; use an ordinary function, or the heap");
+  }
+}
+
 tree visitCoroutine(tree* node, int*, void* data) {
   auto& coroutine = *static_cast<Coroutine*>(data);
   if (EXPR_HAS_LOCATION(*node)) coroutine.where = EXPR_LOCATION(*node);
   noteInitialization(*node, coroutine.initialized);
+  if (TREE_CODE(*node) == BIND_EXPR) checkAlignments(*node);
   if (!hasBranches(*node)) return NULL_TREE;
   for (int i = 1; i < TREE_OPERAND_LENGTH(*node); ++i) {
     Branch branch;

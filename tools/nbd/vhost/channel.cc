@@ -24,7 +24,7 @@ void collectFds(msghdr& received, std::vector<SharedFd>& fds) {
 Task<Result<void>> receiveExactly(UringReactor& reactor, int socket, MutBytes into,
                                   std::vector<SharedFd>& fds) {
   while (!into.empty()) {
-    alignas(cmsghdr) char control[CMSG_SPACE(kMaxRegions * sizeof(int))];
+    size_t control[CMSG_SPACE(kMaxRegions * sizeof(int)) / sizeof(size_t)];  // aligned for cmsghdr
     iovec part{into.data(), into.size()};
     msghdr received{};
     received.msg_iov = &part;
