@@ -1,4 +1,6 @@
 # libFuzzer targets. tools/fuzz builds and runs them.
+# GCC has no libFuzzer, but tools/check compiles recently changed sources with it.
+fuzzer_args = is_gcc ? [] : ['-fsanitize=fuzzer']
 foreach name, parser : {
   'dav_fuzz': [dep_dav, dep_hdfs, dep_sftp],
   'disk_cache_fuzz': declare_dependency(sources: files('../../client/disk_cache/summary.cc'), dependencies: dep_xxhash),
@@ -16,6 +18,6 @@ foreach name, parser : {
   'virtqueue_fuzz': dep_nbd,
 }
   executable(name, name + '.cc', include_directories: root_inc, dependencies: [parser, dep_common],
-    cpp_args: ['-fsanitize=fuzzer', '-include' + meson.project_source_root() / 'common/schema/kj_fix.h'],
-    link_args: '-fsanitize=fuzzer', build_by_default: false)
+    cpp_args: fuzzer_args + ['-include' + meson.project_source_root() / 'common/schema/kj_fix.h'],
+    link_args: fuzzer_args, build_by_default: false)
 endforeach
