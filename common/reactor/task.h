@@ -20,8 +20,8 @@
 //     captures. So do not both use and move an object there. No tool checks this.
 //   - Do not await the range of a `for`: GCC 16 destroys the task twice. Do not use `continue` in a
 //     `do` whose condition awaits: GCC 16 skips the condition. test/lint/awaits.py checks both.
-//   - A coroutine's frame ignores `alignas` on a variable, and aligns no type to more than 16 bytes.
-//     The build refuses such variables.
+//   - A coroutine's frame ignores `alignas` on a variable, and aligns no type to more than 16
+//     bytes. The build refuses such variables.
 //
 // Some functions are `noinline`: inlining them at each co_await and co_return would slow the build.
 #pragma once

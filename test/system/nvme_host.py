@@ -93,15 +93,19 @@ class Queue:
         data = struct.pack("<16sH238x256s256s256x", b"id", controller, nqn.encode(), host.encode())
         return self.ask(FABRICS, CONNECT, number << 16, 127, keep_alive_ms, data=data)
 
-    def prove(self, nqn: str, host: str, secret: str) -> bool:
-        """DH-HMAC-CHAP with SHA-256 and an untransformed secret."""
+    def send_proof(self, nqn: str, host: str, secret: str) -> None:
+        """DH-HMAC-CHAP with SHA-256 and an untransformed secret. Does not wait for the proof's reply."""
         offer = struct.pack("<BBxxHBB4B30s30s", 0, 0, 7, 0, 1, 1, 0, 1, 1, b"\1", b"\0")
         self.ask(FABRICS, AUTH_SEND, 0, len(offer), data=offer)
         challenge = self.ask(FABRICS, AUTH_RECEIVE, 0, 4096, wants=4096).data
         text = challenge[16:48] + challenge[12:16] + f"\7\0\0HostHost{host}\0{nqn}".encode()
         proof = hmac.digest(base64.b64decode(secret.split(":")[2])[:-4], text, "sha256")
         answer = struct.pack("<BBxxHB9x64s", 1, 2, 7, 32, proof)
-        self.ask(FABRICS, AUTH_SEND, 0, len(answer), data=answer)
+        self.socket.sendall(self.command(FABRICS, AUTH_SEND, 0, len(answer), data=answer))
+
+    def prove(self, nqn: str, host: str, secret: str) -> bool:
+        self.send_proof(nqn, host, secret)
+        self.reply()
         return self.ask(FABRICS, AUTH_RECEIVE, 0, 4096, wants=4096).data[:2] == b"\1\3"
 
     def enable(self) -> None:

@@ -2,6 +2,7 @@
 """Volumes over NVMe/TCP: only admitted hosts reach the disk, and a host's old writes never follow its new ones."""
 import json
 import os
+import select
 import signal
 import socket
 import struct
@@ -133,16 +134,12 @@ with Cluster("nvme", osds=2, replicas=2, settings=SHORT_LEASE) as c:
             check(host.admin.closed(), "the first host has left")
         again = Queue(port)
         again.connect(nqn, successor)
-        again.socket.settimeout(1)
-        try:
-            again.prove(nqn, successor, secret)
-            check(False, "the new controller starts while an old write runs")
-        except TimeoutError:
-            check(host.admin.closed() and host.io.closed(), "the old connections are closed")
+        again.send_proof(nqn, successor, secret)
+        check(host.admin.closed() and host.io.closed(), "the old connections are closed")
+        check(not select.select([again.socket], [], [], 1)[0], "the new controller waits while an old write runs")
         error_of(host.io.socket.sendall, late[100:])
         for name in c.osd_names():
             c.kill(name, signal.SIGCONT)
-        again.socket.settimeout(120)
         check(again.reply().status == 0, "then the new controller starts")
         host = Host(port, nqn, secret, successor)
         check(host.read(0, 512) == byte * 512 and host.read(8, 512) == b"a" * 512, "only the write that had begun has run")
