@@ -16,7 +16,8 @@ namespace {
 Task<bool> serve(Env& env, Stream& stream) {
   const Namespace disk{{"vm1", {}}, false, kMiB};
   Controller controller(env, disk, {});
-  Authentication authentication({{.host = {1, std::string(32, 'k')}}}, "host", "vm1", env.random);
+  Authentication authentication({{{1, std::string(32, 'k')}, std::nullopt}}, "host", "vm1",
+                                env.random);
   Link link(env, stream);
   const auto greeted = co_await link.greet();
   while (greeted) {
