@@ -292,9 +292,9 @@ constexpr Setting kNbd[] = {
      "read and write the volume. Unset: only the daemon's user may.",
      Unit::kText, ""},
     {"nbd.listen",
-     "Address and port where clients are served instead of on the socket. Without TLS, "
-     "nbd.nvme_secrets or nbd.nvme_networks it must be a "
-     "loopback address, and every user of the machine can read and write the volume.",
+     "Address and port where clients are served instead of on the socket. By default it must be a "
+     "loopback address, and every user of the machine can read and write the volume. TLS, "
+     "nbd.nvme_secrets and nbd.nvme_networks allow other addresses.",
      Unit::kEndpoint, ""},
     {"nbd.tls_psk",
      "File with lines USER:KEY, as psktool(1) writes them. Clients must use TLS, and have one of "

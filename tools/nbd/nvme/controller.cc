@@ -27,7 +27,7 @@ Controller::Controller(Env& env, const Namespace& disk, Origin origin)
       lastHeard_(env.reactor.now()),
       toldSizeBytes_(disk.sizeBytes) {}
 
-// Twice the time, because Linux sends its keep-alive only just before the time is over.
+// Twice the time, so that a busy host or daemon does not end the connection.
 bool Controller::silent() const {
   return origin_.keepAliveMs != 0 && env_.reactor.now() - lastHeard_ > origin_.keepAliveMs * 2ms;
 }

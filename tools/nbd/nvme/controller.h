@@ -1,6 +1,6 @@
 // The state that the connections of one host share: registers, features and pending events. It
-// answers the commands of the admin queue, and none of them waits. A *discovery* controller only
-// tells the subsystem's name. One reactor thread. The references must outlive the controller.
+// answers the commands of the admin queue, and none of them waits. A *discovery* controller names
+// the subsystem, but has no disk. One reactor thread. The references must outlive the controller.
 #pragma once
 
 #include <memory>

@@ -44,7 +44,7 @@ std::string controllerPage(const Namespace& disk, uint16_t id, bool discovery) {
   // request after five attempts.
   page.cmic = NVME_CTRL_CMIC_MULTI_CTRL;
   page.oaes = NVME_CTRL_OAES_NA;
-  page.ctratt = NVME_CTRL_CTRATT_128_ID | NVME_CTRL_CTRATT_TBKAS;
+  page.ctratt = NVME_CTRL_CTRATT_128_ID;
   page.frmw = 3;  // one slot, read-only
   page.sqes = 0x66;
   page.cqes = 0x44;

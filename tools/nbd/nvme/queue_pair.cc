@@ -9,6 +9,8 @@ namespace cairn::nbd::nvme {
 
 namespace {
 constexpr Duration kWatchHostEvery = 500ms;
+// Long enough for `nvme connect-all`, which connects the subsystem meanwhile.
+constexpr Duration kDiscoverWithin = 60s;
 constexpr uint32_t kMustAuthenticate = 1 << 17;  // in the result of Connect
 // The result of a refused Connect is the offset of the wrong field, in the command or in its data.
 constexpr uint32_t kInConnectData = 1 << 16;
@@ -197,7 +199,7 @@ Answer QueuePair::connect(const Capsule& capsule) {
   }
   id_ = id;
   link_.setQueue(id, static_cast<uint16_t>(entries));
-  if (discovery) deadline_.disarm();  // it stays in the lobby
+  if (discovery) deadline_.arm(env_.reactor.now() + kDiscoverWithin);
   const bool mustProve = !discovery && !subsystem_.access_.secretsFile.empty();
   return {.result = controller_->origin().id | (mustProve ? kMustAuthenticate : 0)};
 }

@@ -29,7 +29,7 @@ class QueuePair {
   [[nodiscard]] std::string peer() const { return stream_.peer(); }
   // True once the connection has proved its right to the disk.
   [[nodiscard]] bool trusted() const { return trusted_; }
-  // True if `other` is an older connection for this host and this queue. Requires: trusted().
+  // True if `other` is another connection for this host and this queue. Requires: trusted().
   [[nodiscard]] bool replaces(const QueuePair& other) const {
     return &other != this && other.trusted_ && other.id_ == id_ && other.hostNqn_ == hostNqn_;
   }
