@@ -68,7 +68,7 @@ def boot_options(kernel_dir: str, scratch: str, programs: list[str], modules: It
     check(kernels, f"{kernel_dir} has boot/vmlinuz-*")
     return ["-machine", f"accel={os.environ.get('CAIRN_ACCEL', 'kvm:tcg')}",
             "-kernel", kernels[0], "-initrd", f"{root}.cpio", "-serial", "chardev:lines",
-            "-append", "console=ttyS0 quiet mitigations=off"]
+            "-no-reboot", "-append", "console=ttyS0 quiet mitigations=off panic=-1"]  # a panic ends QEMU, so it is shown
 
 
 class Guest(Qemu):
