@@ -26,6 +26,7 @@ add_project_arguments(
   '-std=c++23',  # Meson 1.0 does not know this name
   '-Wno-unused-parameter', '-Wnon-virtual-dtor', '-Woverloaded-virtual',
   '-D_FILE_OFFSET_BITS=64', '-D_GNU_SOURCE', '-fno-omit-frame-pointer',
+  '-fPIC',  # for programs too, so that they can share a precompiled header with libraries
   language: 'cpp')
 
 if is_gcc

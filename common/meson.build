@@ -9,11 +9,11 @@ foreach level : [get_option('optimization'), 'g']
     continue
   endif
   level_options = ['optimization=' + level]
-  carrier = static_library('pch_' + level, 'pch/carrier.cc', cpp_pch: 'pch' / pch_name, pic: true,
+  carrier = static_library('pch_' + level, 'pch/carrier.cc', cpp_pch: 'pch' / pch_name,
     dependencies: [dep_schema, dep_json, dep_threads], override_options: level_options, build_by_default: false)
   # Each unit includes this empty file, so Ninja compiles the unit after the header, and again after each change.
   stamp = custom_target('pch_stamp_' + level, input: carrier, depends: await_guard, output: 'pch_' + level + '.h', command: ['touch', '@OUTPUT@'])
-  pch_args = ['-fPIC', '-pthread', '-include' + carrier.full_path() + '.p' / pch_name, '-include' + stamp.full_path()]
+  pch_args = ['-pthread', '-include' + carrier.full_path() + '.p' / pch_name, '-include' + stamp.full_path()]
   if not get_option('b_pch')
     pch_args = ['-include' + meson.current_source_dir() / 'pch/common_pch.h']
   endif
