@@ -1,7 +1,7 @@
 // The table of mount options. For each option it gives the effect on a mount and on a remount, and
 // the text for mount.cairn(8). man/generate.cc copies that text into the man page. The settings of
 // the configuration file's [client] section can be given as mount options too, but are declared in
-// common/config/tables.cc.
+// common/config/client_table.cc.
 #pragma once
 
 #include <sys/mount.h>

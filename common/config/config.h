@@ -94,7 +94,7 @@ std::string formatDuration(Duration duration);  // "250ms", exact
 // "1 to 7", "0 or more" or "ssd, hdd". Returns "" if the setting's unit has no bounds, as for text.
 std::string formatBounds(const Setting& setting);
 
-// Each program's table of settings. The tables are defined in tables.cc and osd_table.cc.
+// Each program's table of settings. table_parts.h says how to add one.
 std::span<const Setting> mdsSettings();
 std::span<const Setting> osdSettings();
 std::span<const Setting> clientSettings();

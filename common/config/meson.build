@@ -1,1 +1,2 @@
-common_sources += files('config.cc', 'daily_hours.cc', 'live_config.cc', 'osd_table.cc', 'tables.cc', 'units.cc')
+common_sources += files('config.cc', 'daily_hours.cc', 'live_config.cc', 'units.cc',
+  'client_table.cc', 'gateway_table.cc', 'mds_table.cc', 'nbd_table.cc', 'osd_table.cc', 'tierd_table.cc')

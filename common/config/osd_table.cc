@@ -1,4 +1,4 @@
-// The settings of cairn-osd. See tables.cc.
+// The settings of cairn-osd. See table_parts.h.
 #include "common/config/table_parts.h"
 
 namespace cairn {

@@ -1,4 +1,8 @@
-// Constants and entries that the tables of settings share.
+// Constants and entries that the tables of settings share. Each program has its table in a file
+// PROGRAM_table.cc. The tables are the single source of the accepted settings, of their bounds and
+// defaults, and of cairn.conf(5). To add a setting, add a line; the man page and its test follow.
+//
+// Descriptions are whole sentences without the unit or the bounds: the page prints those itself.
 #pragma once
 
 #include "common/config/config.h"
@@ -32,6 +36,41 @@ constexpr Setting pollSetting(std::string_view name) {
           "300us",
           0,
           10 * kMs};
+}
+
+constexpr Setting readLimitSetting(std::string_view name) {
+  return {name,
+          "Bytes a second that may be read from the OSDs, at least 64KiB; see cairn-limits(7). 0: "
+          "no limit.",
+          Unit::kBytes,
+          "0",
+          0,
+          kTi};
+}
+
+constexpr Setting writeLimitSetting(std::string_view name) {
+  return {name,
+          "Bytes a second that may be written to the OSDs, at least 64KiB. 0: no limit.",
+          Unit::kBytes,
+          "0",
+          0,
+          kTi};
+}
+
+constexpr Setting iopsLimitSetting(std::string_view name) {
+  return {name,
+          "Requests a second that may be sent to the OSDs. 0: no limit.",
+          Unit::kCount,
+          "0",
+          0,
+          1'000'000'000};
+}
+
+constexpr Setting readNearSetting(std::string_view name) {
+  return {name,
+          "Where this client is, so that it can read from the nearest copy: auto (this host), "
+          "host:NAME or rack:NAME; see mount.cairn(8). off: all data comes from the primaries.",
+          Unit::kText, "off"};
 }
 
 }  // namespace cairn::table_parts

@@ -148,13 +148,13 @@ def check_readers(settings):
     """A setting that no code reads would be a promise that nobody keeps."""
     run = subprocess.run([settings, "--names"], check=True, capture_output=True, text=True)
     code = "".join(tree.text(p) for p in tree.files(".cc", ".h", under=("common", "mds", "osd", "client", "tools"))
-                   if p.name != "tables.cc")
+                   if not (p.parent.name == "config" and p.name.endswith("_table.cc")))
     # What all daemons have is read by the code they share, which adds the section.
     shared = "".join(tree.text(p) for p in tree.files(".cc", under=("common",)) if "daemon" in p.parts)
     for name in run.stdout.split():
         section, key = name.split(".", 1)
         if f'"{name}"' not in code and not (section in ("mds", "osd", "nbd", "gateway", "tierd") and f'".{key}"' in shared):
-            yield f"common/config/tables.cc: nothing reads {name}"
+            yield f"common/config/{section}_table.cc: nothing reads {name}"
 
 
 def check_groff(page):
