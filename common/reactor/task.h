@@ -17,7 +17,10 @@
 //   - GCC 16 miscompiles most statements that have both a co_await and ?:, && or ||; the build
 //     refuses those (tools/await_guard). `auto r = c ? co_await a : co_await b` is safe.
 //   - In a statement with a co_await, GCC 16 builds temporaries first, even within braces or
-//     captures. So do not both use and move an object there. No tool checks this.
+//     captures. So do not rely on the order of its parts. The build refuses a statement that would
+//     use an object after such a temporary has moved from it, but misses a use through its owner.
+//   - GCC 16 loses some temporaries that are made before a co_await in the same statement, as in
+//     `a() << co_await b`. The build refuses those too.
 //   - Do not await the range of a `for`: GCC 16 destroys the task twice. Do not use `continue` in a
 //     `do` whose condition awaits: GCC 16 skips the condition. test/lint/awaits.py checks both.
 //   - A coroutine's frame ignores `alignas` on a variable, and aligns no type to more than 16
