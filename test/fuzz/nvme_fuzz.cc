@@ -1,5 +1,5 @@
 // A hostile NVMe host: whatever it sends, each command gets an answer, and none reaches past the
-// disk or passes the authentication. The same bytes also serve as a file of secrets.
+// disk or passes the authentication. The same bytes also serve as keys, and as an identity.
 #include "common/sim/sim_node.h"
 #include "common/sim/sim_world.h"
 #include "test/unit/common/wire/byte_stream.h"
@@ -7,6 +7,7 @@
 #include "tools/nbd/nvme/block_command.h"
 #include "tools/nbd/nvme/controller.h"
 #include "tools/nbd/nvme/link.h"
+#include "tools/nbd/nvme/tls_keys.h"
 
 using namespace cairn;
 using namespace cairn::nbd::nvme;
@@ -48,5 +49,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   test::ByteStream stream(greeting + input.substr(std::min<size_t>(size, 2)), 1 + size % 300);
   test::runNow(serve(env, stream));
   (void)parseSecrets(input);
+  (void)parseTlsKeys(input);
+  CAIRN_ASSERT(!findTlsKey({{{1, std::string(32, 'k')}, ""}}, "NVMe1R01 " + input),
+               "an identity cannot be guessed");
   return 0;
 }

@@ -8,7 +8,8 @@ FILES = "while cp -a /lib /mnt/lib && sync && echo 1 >/proc/sys/vm/drop_caches &
 
 
 def start_load(guest: Guest, disk: str) -> None:
-    guest.run(f"/opt/mke2fs -q -t ext4 -b 4096 /dev/{disk} && mount -o discard /dev/{disk} /mnt")
+    # With an orphan file, which newer versions add, e2fsck would find fault with each snapshot of the mounted disk.
+    guest.run(f"/opt/mke2fs -q -O ^orphan_file -t ext4 -b 4096 /dev/{disk} && mount -o discard /dev/{disk} /mnt")
     guest.run(f"({FIO}; touch /tmp/failed) >/tmp/fio.log 2>&1 & ({FILES}; touch /tmp/failed) >/tmp/files.log 2>&1 &")
     goes_on(guest)
 

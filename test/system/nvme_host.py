@@ -3,6 +3,7 @@ import base64
 import hmac
 import socket
 import struct
+import subprocess
 from typing import NamedTuple
 
 COMMAND, RESPONSE, HOST_DATA, DATA, READY = 4, 5, 6, 7, 9
@@ -22,6 +23,43 @@ def crc32c(data: bytes) -> bytes:
     return struct.pack("<I", crc ^ 0xffffffff)
 
 
+class Key(NamedTuple):
+    """A key of TLS, as a host derives it from a line of the file of keys."""
+    identity: str
+    secret: bytes
+
+    @staticmethod
+    def derive(text: str, nqn: str, host: str) -> "Key":
+        def expand(key: bytes, label: str, context: str) -> bytes:
+            info = f"\0\x20{chr(6 + len(label))}tls13 {label}{chr(len(context))}{context}\1"
+            return hmac.digest(hmac.digest(bytes(32), key, "sha256"), info.encode(), "sha256")
+        retained = expand(base64.b64decode(text.split(":")[2])[:-4], "HostNQN", host)
+        digest = base64.b64encode(hmac.digest(retained, f"{host} {nqn} NVMe-over-Fabrics".encode(), "sha256")).decode()
+        return Key(f"NVMe1R01 {host} {nqn} {digest}", expand(retained, "nvme-tls-psk", "01 " + digest))
+
+    def connect(self, port: int) -> socket.socket:
+        """Python's own TLS has no pre-shared keys before 3.13. The helper ends with the socket."""
+        mine, its = socket.socketpair()
+        mine.settimeout(120)
+        with its:
+            subprocess.Popen(["openssl", "s_client", "-quiet", "-no_ign_eof", "-nocommands", "-connect", f"127.0.0.1:{port}",
+                              "-ciphersuites", "TLS_AES_128_GCM_SHA256", "-psk", self.secret.hex(), "-psk_identity", self.identity],
+                             stdin=its, stdout=its, stderr=subprocess.DEVNULL)
+        return mine
+
+
+def hello_with(identities: list[str]) -> bytes:
+    """The first record of a TLS 1.3 client that offers these identities, but has no keys."""
+    def counted(width: int, data: bytes) -> bytes:
+        return len(data).to_bytes(width, "big") + data
+    offers = counted(2, b"".join(counted(2, name.encode()) + bytes(4) for name in identities))
+    offers += counted(2, counted(1, bytes(32)) * len(identities))
+    # The version, the group X25519, its key share, the mode with that share, and the offers.
+    extensions = {43: b"\2\3\4", 10: b"\0\2\0\x1d", 51: counted(2, b"\0\x1d" + counted(2, b"\x09" * 32)), 45: b"\1\1", 41: offers}
+    hello = b"\3\3" + bytes(33) + b"\0\2\x13\1\1\0" + counted(2, b"".join(bytes([0, n]) + counted(2, e) for n, e in extensions.items()))
+    return b"\x16\3\1" + counted(2, b"\1" + counted(3, hello))
+
+
 class Reply(NamedTuple):
     status: int  # without the bit "do not retry"
     result: int
@@ -31,9 +69,12 @@ class Reply(NamedTuple):
 class Queue:
     """One connection. A call raises ConnectionError if the target has closed it."""
 
-    def __init__(self, port: int, digests: bool = False, source: str = "127.0.0.1") -> None:
-        self.socket = socket.create_connection(("127.0.0.1", port), 120, (source, 0))
-        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    def __init__(self, port: int, digests: bool = False, source: str = "127.0.0.1", key: Key | None = None) -> None:
+        if key:
+            self.socket = key.connect(port)
+        else:
+            self.socket = socket.create_connection(("127.0.0.1", port), 120, (source, 0))
+            self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.digests, self.commands = digests, 0
         self.unsent: dict[int, bytes] = {}
         self.socket.sendall(struct.pack("<BBBBIHBB116x", 0, 0, 128, 0, 128, 0, 0, 3 * digests))
@@ -122,8 +163,9 @@ class Queue:
 class Host:
     """A controller with one I/O queue."""
 
-    def __init__(self, port: int, nqn: str, secret: str, name: str = "nqn.host", digests: bool = False, keep_alive_ms: int = 0) -> None:
-        self.admin, self.io = Queue(port, digests), Queue(port, digests)
+    def __init__(self, port: int, nqn: str, secret: str, name: str = "nqn.host", digests: bool = False, keep_alive_ms: int = 0,
+                 key: Key | None = None) -> None:
+        self.admin, self.io = Queue(port, digests, key=key), Queue(port, digests, key=key)
         self.controller = self.admin.connect(nqn, name, keep_alive_ms=keep_alive_ms).result & 0xffff
         assert not secret or self.admin.prove(nqn, name, secret), "the secret is accepted"
         self.admin.enable()

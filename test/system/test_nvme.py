@@ -11,7 +11,7 @@ from collections.abc import Callable
 
 import nvme_host as nvme
 from harness import CAIRN, SHORT_LEASE, Cluster, check, error_of, eventually, fails, reserved_port, say, sh, write
-from nvme_host import Host, Queue
+from nvme_host import Host, Key, Queue
 
 MIB = 1 << 20
 OUT_OF_RANGE, PROTECTED, DAMAGED, BAD_CONNECT, NOT_PROVED = 0x80, 0x20, 0x22, 0x182, 0x191
@@ -156,6 +156,42 @@ with Cluster("nvme", osds=2, replicas=2, settings=SHORT_LEASE) as c:
     check(host.io.closed(), "the connection ends")
     eventually(lambda: not is_cut(lambda: Host(port, nqn, secret)), "a host is admitted")
     check(Host(port, nqn, secret).read(0, 512).startswith(b"mp"), "it reads the present data")
+    c.admin("volume", "unexport", "vm1")
+
+    say("with TLS, only the hosts with a key are admitted")
+    keys = f"{c.root}/keys"
+    fails(f"{start} 127.0.0.1:{port} --tls-psk {secrets}", "line 1 is not a key of the form NVMeTLSkey-1:01:")
+    check("--tls --tls-key=KEY" in c.admin("volume", "export", "vm1", "--nvme", "--listen", f"0.0.0.0:{port}", "--tls-psk", keys),
+          "a key allows any address")
+    text = sh(["cat", keys]).strip()
+    key = Key.derive(text, nqn, "nqn.host")
+    host = Host(port, nqn, "", key=key)
+    check(host.write(2048, data[:MIB]) == 0 and host.read(2048, MIB) == data[:MIB], "a host reads what it wrote")
+    check(is_cut(lambda: Queue(port)), "plain text is refused")
+    logged("the host needs --tls")
+    check(is_cut(lambda: Queue(port, key=Key.derive(OTHER_SECRET, nqn, "nqn.host"))), "another key is refused")
+    logged("is not in the file of keys")
+    check(is_cut(lambda: Queue(port, key=Key(key.identity, bytes(32)))), "an overheard identity is of no use")
+    with socket.create_connection(("127.0.0.1", port), 120) as stranger:
+        stranger.sendall(nvme.hello_with([f"NVMe1R01 nqn.try{n} {nqn} x" for n in range(100)]))
+        check(stranger.recv(1) == b"\x15", "many identities get an alert")
+    logged("nqn.try3 ")  # the last one that was looked at
+    finder = Queue(port, key=Key.derive(text, nvme.DISCOVERY, "nqn.host"))
+    finder.connect(nvme.DISCOVERY, "nqn.host")
+    finder.enable()
+    entry = finder.ask(nvme.LOG, 0, 0x70 | 511 << 16, wants=2048).data[1024:]
+    check((entry[3], entry[768]) == (1, 2), "discovery says that TLS 1.3 is required")
+
+    say("a key can be reserved for one host, or withdrawn")
+    write(keys, f"{text} nqn.second\r\n".encode())
+    check(is_cut(lambda: Queue(port, key=key)), "the first host cannot connect again")
+    logged("reserves this key for nqn.second")
+    second = Key.derive(text, nqn, "nqn.second")
+    check(Queue(port, key=second).connect(nqn, "nqn.host").status == BAD_CONNECT, "the second cannot take the first one's name")
+    check(Host(port, nqn, "", "nqn.second", key=second).read(2048, 512) == data[:512] == host.read(2048, 512), "both read")
+    write(keys, b"# none\n")
+    check(is_cut(lambda: Queue(port, key=second)), "an invalid file admits no host")
+    logged("has no key")
     c.admin("volume", "unexport", "vm1")
 
     say("a read-only export")

@@ -3,7 +3,8 @@
 
 `fio` verifies what the guest writes to ext4. A snapshot of each round must pass `e2fsck` after its journal is replayed.
 A kernel that can authenticate uses secrets; another one is admitted by its address. Needs the package nvme-cli.
-linux_guest.py says how to get KERNEL-DIR.
+If the kernel can use TLS, and the guest's system has tlshd (ktls-utils of Debian 13), the export requires TLS too.
+linux_guest.py says how to get KERNEL-DIR, and another system.
 
 usage: test/torture/nvme_hosts.py BUILD-DIR KERNEL-DIR [ROUNDS]
 """
@@ -13,14 +14,16 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../system"))
 from harness import Cluster, check, eventually, need, say, sh, write  # noqa: E402
-from linux_guest import NVME_MODULES, Guest, boot_options, private_network  # noqa: E402
+from linux_guest import NVME_MODULES, TLS_MODULES, Guest, boot_options, private_network, program_path  # noqa: E402
 from living_disk import check_snapshot, goes_on, start_load  # noqa: E402
+from nvme_host import DISCOVERY  # noqa: E402
 
 if len(sys.argv) < 3:
     sys.exit(__doc__)
 need("nvme")
 ROUNDS = int(sys.argv[3]) if len(sys.argv) > 3 else 1
 AUTHENTICATES = sh(f"grep -hE 'CONFIG_NVME_(HOST_)?AUTH=y' {sys.argv[2]}/boot/config-* || true") != ""
+ENCRYPTS = sh(f"grep -h CONFIG_NVME_TCP_TLS=y {sys.argv[2]}/boot/config-* || true") and program_path("tlshd")
 TARGET = "--transport=tcp --traddr=192.0.2.1 --trsvcid=4420"
 network = private_network()
 
@@ -35,10 +38,20 @@ with Cluster("nvme_hosts", replicas=2, osd_size="2GiB") as c:
     write(f"{c.root}/secrets", f"{mine} {its}\n".encode())
     os.chmod(f"{c.root}/secrets", 0o600)
     guard = ["--secrets", f"{c.root}/secrets"] if AUTHENTICATES else ["--from", "192.0.2.2"]
+    programs, key = ["fio", "mke2fs", "resize2fs", "nvme"], ""
+    if ENCRYPTS:
+        guard += ["--tls-psk", f"{c.root}/keys"]
+        programs.append("tlshd")
     printed = c.admin("volume", "export", "vm1", "--nvme", "--listen", "192.0.2.1:4420", *guard)
-    guest = Guest([*boot_options(sys.argv[2], c.root, ["fio", "mke2fs", "resize2fs", "nvme"], NVME_MODULES), "-smp", "2", *network])
-    guest.connect_nvme(printed, f"{mine} --dhchap-ctrl-secret={its}")
+    if ENCRYPTS:
+        key = sh(["cat", f"{c.root}/keys"]).strip()
+        TARGET += " --tls"
+    guest = Guest([*boot_options(sys.argv[2], c.root, programs, NVME_MODULES + TLS_MODULES), "-smp", "2", *network])
+    guest.connect_nvme(printed, f"{mine} --dhchap-ctrl-secret={its}", key)
+    say(f"secrets: {AUTHENTICATES}, TLS: {bool(ENCRYPTS)}")
     say(guest.run("uname -r; dmesg | grep nvme; /opt/nvme list; cd /sys/block/nvme0n1; grep . wwid queue/write_cache queue/*_size"))
+    if ENCRYPTS:
+        guest.run(f"/opt/nvme check-tls-key --insert --identity=1 --keydata={key} --subsysnqn={DISCOVERY}")
     check(printed.split()[0].split("/")[-1] in guest.run(f"/opt/nvme discover {TARGET}"), "discovery names the subsystem")
 
     say("zeros and trims")

@@ -271,15 +271,22 @@ Result<void> prepareCredentials(const ExportCommand& o) {
     return fail(Errc::kInvalid, "--listen " + o.listen +
                                     ": clients need a fixed port; choose one, such as " +
                                     (o.nvme ? "4420" : "10809"));
-  if (const std::string& file = o.nvme ? o.secrets : o.tlsPsk; !file.empty()) {
-    auto created = o.nvme ? nbd::nvme::ensureSecrets(file) : nbd::ensureKeys(file);
-    TRY(created);
-    if (*created)
-      std::cerr << "note: " << quotedName(file) << " was created with a new "
-                << (o.nvme ? "secret" : "key") << "; copy it to the clients\n";
-  }
-  TRY(nbd::loadCredentials(o.tlsPsk, o.tlsCertificates));
-  TRY(nbd::nvme::Access::make(o.secrets, o.from));
+  namespace nvme = nbd::nvme;
+  const auto announce = [](const Result<bool>& created, const std::string& file, const char* what) {
+    if (created.value_or(false))
+      std::cerr << "note: " << quotedName(file) << " was created with a new " << what
+                << "; copy it to the clients\n";
+    return created;
+  };
+  if (!o.secrets.empty())
+    TRY(announce(nvme::ensureKeyFile(nvme::kChapSecrets, o.secrets), o.secrets, "secret"));
+  if (!o.tlsPsk.empty())
+    TRY(announce(o.nvme ? nvme::ensureKeyFile(nvme::kTlsKeys, o.tlsPsk) : nbd::ensureKeys(o.tlsPsk),
+                 o.tlsPsk, "key"));
+  if (o.nvme)
+    TRY(nvme::Access::make(o.tlsPsk, o.secrets, o.from));
+  else
+    TRY(nbd::loadCredentials(o.tlsPsk, o.tlsCertificates));
   return {};
 }
 
@@ -425,7 +432,7 @@ void addExportCommands(CLI::App& volume, int& exitCode) {
                              "Other machines may attach the volume too, for a live migration");
   auto* nvme = c->add_flag("--nvme", e->nvme, "Serve NVMe over TCP instead of NBD")
                    ->needs(listen)
-                   ->excludes(psk, certificates, shared);
+                   ->excludes(certificates, shared);
   c->add_option("--secrets", e->secrets,
                 "NVMe hosts must prove a secret of this file; a missing file is created")
       ->type_name("FILE")

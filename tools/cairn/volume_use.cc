@@ -140,15 +140,17 @@ Task<Result<void>> printNvmeUse(Env& env, const std::string& name, const Config&
   CO_TRY(file);
   const std::string nqn = nbd::nvme::Identity(name, *file).nqn;
   const std::string& secrets = config.text("nbd.nvme_secrets");
+  const std::string& keys = config.text("nbd.tls_psk");
   const Endpoint at = nbd::publicAddress(*listen);
   std::cout << nbd::nvmeUri(at) << "/" << nqn
             << "\nLinux: nvme connect --transport=tcp --traddr=" << at.host
             << " --trsvcid=" << at.port << " --nqn=" << nqn
-            << " --ctrl-loss-tmo=-1 --reconnect-delay=1 --hdr-digest --data-digest"
-            << (secrets.empty()
-                    ? ""
-                    : " --dhchap-secret=SECRET\nSECRET is a secret of " + quotedName(secrets) + ".")
-            << "\n";
+            << " --ctrl-loss-tmo=-1 --reconnect-delay=1"
+            << (keys.empty() ? " --hdr-digest --data-digest" : " --tls --tls-key=KEY")
+            << (secrets.empty() ? "" : " --dhchap-secret=SECRET") << "\n";
+  if (!keys.empty())
+    std::cout << "KEY is a key of " << quotedName(keys) << ". The host must run tlshd.\n";
+  if (!secrets.empty()) std::cout << "SECRET is a secret of " << quotedName(secrets) << ".\n";
   co_return {};
 }
 

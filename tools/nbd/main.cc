@@ -46,18 +46,23 @@ Result<VolumeOptions> volumeOptions(const Config& config) {
   return o;
 }
 
-Result<Protocol> protocolOf(const Config& config, bool tls, const nvme::Access& hosts) {
+Result<Protocol> protocolOf(const Config& config) {
   const std::string& name = config.text("nbd.protocol");
-  if (name != "nvme-tcp" && !hosts.open())
+  const auto given = [&](std::string_view key) { return !config.text(key).empty(); };
+  if (name != "nvme-tcp" && (given("nbd.nvme_secrets") || given("nbd.nvme_networks")))
     return fail(Errc::kInvalid,
                 "nbd.nvme_secrets and nbd.nvme_networks do not apply to nbd.protocol = " + name +
                     "; remove them, or set nbd.protocol = nvme-tcp");
-  if (name != "nbd" && tls)
+  if (name == "vhost-user" && (given("nbd.tls_psk") || given("nbd.tls_certificates")))
     return fail(Errc::kInvalid,
-                "nbd.protocol = " + name +
-                    ": it works only without TLS; remove nbd.tls_psk and nbd.tls_certificates");
+                "nbd.protocol = vhost-user: it works only without TLS; remove nbd.tls_psk and "
+                "nbd.tls_certificates");
   if (name == "nbd") return Protocol::kNbd;
   if (name == "vhost-user") return Protocol::kVhostUser;
+  if (given("nbd.tls_certificates"))
+    return fail(Errc::kInvalid,
+                "nbd.protocol = nvme-tcp: NVMe has no certificates; set nbd.tls_psk instead of "
+                "nbd.tls_certificates");
   if (config.boolean("nbd.shared"))
     return fail(
         Errc::kInvalid,
@@ -70,8 +75,8 @@ Result<Protocol> protocolOf(const Config& config, bool tls, const nvme::Access& 
 std::string unguarded(Protocol protocol, bool tls, const nvme::Access& hosts) {
   if (tls || !hosts.open()) return "";
   if (protocol == Protocol::kNvme)
-    return "every NVMe host would be admitted; set nbd.nvme_secrets or nbd.nvme_networks (cairn "
-           "volume export: --secrets or --from)";
+    return "every NVMe host would be admitted; set nbd.tls_psk, nbd.nvme_secrets or "
+           "nbd.nvme_networks (cairn volume export: --tls-psk, --secrets or --from)";
   return "NBD without TLS has no access control; set nbd.tls_psk or nbd.tls_certificates (cairn "
          "volume export: --tls-psk or --tls-certificates)";
 }
@@ -93,13 +98,15 @@ Task<Result<int>> serve(Daemon& daemon, bool takeOver) {
   auto options = volumeOptions(config);
   CO_TRY(options);
   options->takeOver = takeOver;
-  auto tls = loadCredentials(config.text("nbd.tls_psk"), config.text("nbd.tls_certificates"));
-  CO_TRY(tls);
-  auto hosts =
-      nvme::Access::make(config.text("nbd.nvme_secrets"), config.text("nbd.nvme_networks"));
-  CO_TRY(hosts);
-  const auto protocol = protocolOf(config, tls->has_value(), *hosts);
+  const auto protocol = protocolOf(config);
   CO_TRY(protocol);
+  const bool isNvme = *protocol == Protocol::kNvme;
+  const std::string& keys = config.text("nbd.tls_psk");
+  auto tls = loadCredentials(isNvme ? "" : keys, config.text("nbd.tls_certificates"));
+  CO_TRY(tls);
+  auto hosts = nvme::Access::make(isNvme ? keys : "", config.text("nbd.nvme_secrets"),
+                                  config.text("nbd.nvme_networks"));
+  CO_TRY(hosts);
   const std::string risk = unguarded(*protocol, tls->has_value(), *hosts);
   // runDaemon() makes the real network.
   auto door = Door::open(static_cast<UringNetwork&>(daemon.env().network), config, risk);
@@ -113,7 +120,7 @@ Task<Result<int>> serve(Daemon& daemon, bool takeOver) {
   const std::string name =
       config.isSet("nbd.name") ? config.text("nbd.name") : file.substr(file.rfind('/') + 1);
   if (*tls && (*door)->address()) options->uri = tlsUri(*(*door)->address(), name);
-  if (*protocol == Protocol::kNvme) options->uri = nvmeUri(*(*door)->address());
+  if (isNvme) options->uri = nvmeUri(*(*door)->address());
   Server server(daemon.env(), *options, name, (*door)->listener(), *protocol, std::move(*tls),
                 std::move(*hosts), daemon.stopping());
   daemon.setHealth([&server] { return server.health(); });
@@ -129,9 +136,9 @@ Task<Result<int>> serve(Daemon& daemon, bool takeOver) {
   CO_TRY(shown);
   if (!served && served.error().code == Errc::kStale) {
     std::fprintf(stderr, "cairn-nbd: %s%s\n", served.error().message.c_str(),
-                 *protocol == Protocol::kNvme ? ". With NVMe, the guests are the hosts that wait "
-                                                "to reconnect: run nvme disconnect there first"
-                                              : "");
+                 isNvme ? ". With NVMe, the guests are the hosts that wait "
+                          "to reconnect: run nvme disconnect there first"
+                        : "");
     co_return kMustNotResume;
   }
   CO_TRY(served);

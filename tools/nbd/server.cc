@@ -171,7 +171,7 @@ Task<void> Server::acceptClients() {
 Task<void> Server::admit(std::unique_ptr<Stream> stream) {
   if (protocol_ == Protocol::kVhostUser) co_return co_await serveHypervisor(*stream);
   if (protocol_ == Protocol::kNvme) {
-    if (subsystem_) co_await subsystem_->serve(*stream);
+    if (subsystem_) co_await subsystem_->serve(std::move(stream));
     co_return;
   }
   if (!gate_) co_return co_await serve(*stream, nullptr);

@@ -62,7 +62,7 @@ class Server {
   Listener& listener_;
   const Protocol protocol_;
   std::optional<Gate> gate_;
-  const nvme::Access hosts_;
+  nvme::Access hosts_;
   Event& stopping_;
   Event opening_;  // the volume was attached for the first time, or the server stops
   std::unique_ptr<Volume> volume_;

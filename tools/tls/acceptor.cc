@@ -6,6 +6,7 @@
 
 #include <cerrno>
 #include <cstring>
+#include <utility>
 
 #include "common/base/assert.h"
 
@@ -14,6 +15,10 @@ namespace cairn::tls {
 namespace {
 
 using SharedContext = std::shared_ptr<SSL_CTX>;
+// A stranger's identity goes into the log. A valid one of NVMe has at most 521 bytes.
+constexpr size_t kMaxIdentityBytes = 600;
+// A stranger could offer thousands of identities, and the search for each blocks the reactor.
+constexpr size_t kMaxIdentities = 4;
 
 std::string fileStamp(const std::string& path) {
   struct stat st{};
@@ -83,16 +88,54 @@ unsigned findKey(SSL* ssl, const char* user, unsigned char* key, unsigned room) 
 }
 
 // The context has no certificate, so a handshake can succeed only with a key.
-SharedContext sharedKeyContext(SharedKeys keys) {
-  const auto kept = std::make_shared<SharedKeys>(std::move(keys));
+template <class Keys>
+SharedContext keyContext(Keys keys) {
+  const auto kept = std::make_shared<Keys>(std::move(keys));
   SharedContext owner(newContext(), [kept](SSL_CTX* context) { SSL_CTX_free(context); });
+  forbidResumption(owner.get());
+  SSL_CTX_set_app_data(owner.get(), kept.get());
+  return owner;
+}
+
+SharedContext sharedKeyContext(SharedKeys keys) {
+  SharedContext owner = keyContext(std::move(keys));
   SSL_CTX* context = owner.get();
-  forbidResumption(context);
-  SSL_CTX_set_app_data(context, kept.get());
   SSL_CTX_set_psk_server_callback(context, findKey);
   // TLS 1.3 ties a key to one hash, by default SHA-256. For TLS 1.2: only with forward secrecy.
   SSL_CTX_set_ciphersuites(context, "TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256");
   SSL_CTX_set_cipher_list(context, "ECDHE-PSK-CHACHA20-POLY1305:ECDHE-PSK-AES128-CBC-SHA");
+  return owner;
+}
+
+// OpenSSL wants a key of TLS 1.3 as a session. It stops at the first identity that it can use.
+int findSession(SSL* ssl, const unsigned char* identity, size_t size, SSL_SESSION** session) {
+  const auto& find = *static_cast<KeyFinder*>(SSL_CTX_get_app_data(SSL_get_SSL_CTX(ssl)));
+  auto& stream = *static_cast<ServerStream*>(SSL_get_app_data(ssl));
+  *session = nullptr;
+  if (stream.usersNamed() >= kMaxIdentities) return 0;
+  const std::string name(reinterpret_cast<const char*>(identity), size);
+  auto key = find(name);
+  // OpenSSL has chosen the cipher already, and would ignore a key for another hash.
+  const EVP_MD* hash = SSL_CIPHER_get_handshake_digest(SSL_get_pending_cipher(ssl));
+  if (key && std::cmp_not_equal(key->size(), EVP_MD_get_size(hash)))
+    key = fail(Errc::kPermission, "the client prefers a cipher that does not fit its key's hash");
+  stream.setUser(name.substr(0, kMaxIdentityBytes), key ? "" : key.error().message);
+  if (!key) return 1;
+  const auto* bytes = reinterpret_cast<const unsigned char*>(key->data());
+  *session = SSL_SESSION_new();
+  const bool made = *session && SSL_SESSION_set1_master_key(*session, bytes, key->size()) &&
+                    SSL_SESSION_set_cipher(*session, SSL_get_pending_cipher(ssl)) &&
+                    SSL_SESSION_set_protocol_version(*session, TLS1_3_VERSION);
+  CAIRN_ASSERT(made, "memory for a TLS session");
+  return 1;
+}
+
+SharedContext keyFinderContext(KeyFinder finder) {
+  SharedContext owner = keyContext(std::move(finder));
+  SSL_CTX* context = owner.get();
+  SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION);
+  SSL_CTX_set_psk_find_session_callback(context, findSession);
+  SSL_CTX_set_ciphersuites(context, "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384");
   return owner;
 }
 
@@ -114,11 +157,12 @@ Result<Acceptor> Acceptor::withCertificate(CertificateFiles files) {
 
 Result<Acceptor> Acceptor::withSharedKeys(std::string file,
                                           Result<SharedKeys> (*read)(const std::string&)) {
-  return make({file}, [file, read]() -> Result<Context> {
-    auto keys = read(file);
-    TRY(keys);
-    return sharedKeyContext(std::move(*keys));
-  });
+  return make({file}, [file, read] { return read(file).transform(sharedKeyContext); });
+}
+
+Result<Acceptor> Acceptor::withKeyFinder(std::string file,
+                                         Result<KeyFinder> (*read)(const std::string&)) {
+  return make({file}, [file, read] { return read(file).transform(keyFinderContext); });
 }
 
 Result<void> Acceptor::refresh() {

@@ -15,6 +15,10 @@ namespace cairn::tls {
 using SharedKeys = std::map<std::string, std::string, std::less<>>;
 inline constexpr size_t kMaxUserBytes = 128, kMaxKeyBytes = 256;
 
+// Gives the key for the identity that a client names: 32 bytes for SHA-256, or 48 for SHA-384.
+// Otherwise the error's message says why the client is refused.
+using KeyFinder = std::function<Result<std::string>(std::string_view identity)>;
+
 // Paths of PEM files.
 struct CertificateFiles {
   std::string certificates, privateKey;
@@ -31,6 +35,9 @@ class Acceptor {
   // Each client must have one of the keys that `read` finds in `file`. Errors: those of `read`.
   static Result<Acceptor> withSharedKeys(std::string file,
                                          Result<SharedKeys> (*read)(const std::string& file));
+  // The same for keys that are derived from their identities. Clients need TLS 1.3.
+  static Result<Acceptor> withKeyFinder(std::string file,
+                                        Result<KeyFinder> (*read)(const std::string& file));
 
   // Reads the files again if one has changed, so that new credentials need no restart. If the files
   // are invalid, the previous credentials stay in use. The next call tries again.

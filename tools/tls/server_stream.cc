@@ -81,6 +81,7 @@ std::string ServerStream::client() const {
 
 std::string ServerStream::failureReason() const {
   std::string reason = "TLS: " + opensslReason();
+  if (!refusal_.empty()) return "TLS: " + refusal_;
   if (const long verdict = SSL_get_verify_result(ssl_.get()); verdict != X509_V_OK)
     reason += std::string(": ") + X509_verify_cert_error_string(verdict);
   return reason;

@@ -30,8 +30,14 @@ class ServerStream final : public Stream {
   Task<void> sayGoodbye();
   // The user of the pre-shared key, or the subject of the client's certificate; else empty.
   [[nodiscard]] std::string client() const;
-  // The acceptor calls this during the handshake, with the user that the client names.
-  void setUser(std::string user) { user_ = std::move(user); }
+  // The acceptor calls this during the handshake, with the user that the client names. If it
+  // has no key for the user, it may give the reason.
+  void setUser(std::string user, std::string refusal = {}) {
+    user_ = std::move(user);
+    refusal_ = std::move(refusal);
+    ++usersNamed_;
+  }
+  [[nodiscard]] size_t usersNamed() const { return usersNamed_; }
 
   Task<Result<size_t>> read(std::span<const iovec> parts) override;
   Task<Result<void>> write(std::span<const iovec> parts) override;
@@ -49,7 +55,8 @@ class ServerStream final : public Stream {
   const std::shared_ptr<ssl_ctx_st> context_;
   const std::unique_ptr<Stream> below_;
   const std::unique_ptr<ssl_st, void (*)(ssl_st*)> ssl_;
-  std::string user_;
+  std::string user_, refusal_;
+  size_t usersNamed_ = 0;
   std::string failure_;  // why OpenSSL has failed; once this is set, OpenSSL must not be called
 
   std::vector<uint8_t> in_;

@@ -1,6 +1,6 @@
 test('tools', executable('test_tools', 'chunk_findings_test.cc', 'erasure_code_test.cc', 'looks_test.cc', 'proof_test.cc',
   'second_look_test.cc', 'nbd/credentials_test.cc', 'nbd/handshake_test.cc', 'nbd/vhost/virtqueue_test.cc',
-  'nbd/nvme/access_test.cc', 'nbd/nvme/block_command_test.cc', 'nbd/nvme/identity_test.cc',
+  'nbd/nvme/access_test.cc', 'nbd/nvme/block_command_test.cc', 'nbd/nvme/identity_test.cc', 'nbd/nvme/tls_keys_test.cc',
   meson.project_source_root() / 'tools/cairn/second_look.cc',
   meson.project_source_root() / 'tools/cairn/chunk_findings.cc',
   meson.project_source_root() / 'tools/cairn/erasure_code.cc',

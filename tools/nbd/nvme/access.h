@@ -1,5 +1,5 @@
-// The rules by which an NVMe export admits hosts: their addresses and their secrets. Calls that
-// name a file block.
+// The rules by which an NVMe export admits hosts: their addresses, their keys for TLS and their
+// secrets. Calls that name a file block.
 #pragma once
 
 #include <optional>
@@ -7,16 +7,12 @@
 #include <vector>
 
 #include "common/cluster/client_keys.h"
+#include "tools/nbd/nvme/key_file.h"
+#include "tools/tls/acceptor.h"
 
 namespace cairn::nbd::nvme {
 
-// A secret of DH-HMAC-CHAP, as `nvme gen-dhchap-key` prints it: DHHC-1:HASH:BASE64:
-struct Secret {
-  uint8_t hash = 0;  // if not 0, the key is transformed with this hash before use
-  std::string key;
-};
-
-// One line of a file of secrets.
+// One line of a file of secrets for DH-HMAC-CHAP.
 struct Credential {
   Secret host;
   std::optional<Secret> controller;  // for a host that wants the target to prove itself too
@@ -24,17 +20,16 @@ struct Credential {
 
 // Errors: kInvalid; the message begins with the line's number, and shows no secret.
 Result<std::vector<Credential>> parseSecrets(std::string_view text);
-// Errors: those of parseSecrets(); kInvalid if the file has no secret; kAccess if other users can
-// read it.
+// Errors: those of parseSecrets() and readKeyFile().
 Result<std::vector<Credential>> readSecrets(const std::string& file);
-// Creates `file` with one random secret, unless it exists. Returns true if it has created the file.
-Result<bool> ensureSecrets(const std::string& file);
 
 struct Access {
-  // `networks` is a list with commas. Either argument may be empty. Checks the file too.
-  static Result<Access> make(const std::string& secretsFile, std::string_view networks);
-  [[nodiscard]] bool open() const { return secretsFile.empty() && from.networks.empty(); }
+  // `networks` is a list with commas. Each argument may be empty. Checks the files too.
+  static Result<Access> make(const std::string& tlsKeysFile, const std::string& secretsFile,
+                             std::string_view networks);
+  [[nodiscard]] bool open() const { return !tls && secretsFile.empty() && from.networks.empty(); }
 
+  std::optional<tls::Acceptor> tls;
   std::string secretsFile;
   KeyTerms from;  // only its networks count
 };

@@ -2,11 +2,9 @@
 
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
-#include <openssl/hmac.h>
 
 #include <algorithm>
 
-#include "common/base/assert.h"
 #include "tools/nbd/nvme/protocol.h"
 
 namespace cairn::nbd::nvme {
@@ -42,21 +40,6 @@ static_assert(sizeof(Offer) == 64);
 constexpr uint8_t kChapProtocol = 1, kNoGroup = 0;
 constexpr size_t kOffersAt = 8, kProofAt = 16;
 
-const EVP_MD* digestOf(uint8_t hash) {
-  return hash == 1 ? EVP_sha256() : hash == 2 ? EVP_sha384() : hash == 3 ? EVP_sha512() : nullptr;
-}
-
-std::string hmacOf(uint8_t hash, std::string_view key, std::string_view text) {
-  std::string out(EVP_MAX_MD_SIZE, '\0');
-  unsigned length = 0;
-  const bool made =
-      ::HMAC(digestOf(hash), key.data(), static_cast<int>(key.size()), asBytes(text).data(),
-             text.size(), reinterpret_cast<uint8_t*>(out.data()), &length) != nullptr;
-  CAIRN_ASSERT(made, "OpenSSL computes an HMAC");
-  out.resize(length);
-  return out;
-}
-
 bool is(Bytes message, MessageType type, MessageId id) {
   return message.size() >= 8 && message[0] == type && message[1] == id;
 }
@@ -90,7 +73,10 @@ void Authentication::take(Bytes message) {
 
 void Authentication::negotiate(Bytes message) {
   transaction_ = load<uint16_t>(message, 4);
-  if (message[6] != 0) return refuse(kNoSecureChannel, "the host wants TLS, which is not offered");
+  if (message[6] != 0)
+    return refuse(
+        kNoSecureChannel,
+        "the host wants a key for TLS from its secret (--concat); give it --tls-key instead");
   const size_t end = kOffersAt + message[7] * sizeof(Offer);
   if (end > message.size()) return refuse(kWrongPayload, "the host's offer is incomplete");
   for (size_t at = kOffersAt; at < end; at += sizeof(Offer)) {
@@ -98,12 +84,12 @@ void Authentication::negotiate(Bytes message) {
     if (offer.protocol != kChapProtocol) continue;
     const auto hashes = Bytes(offer.hashes).first(std::min<size_t>(offer.hashCount, 30));
     const auto groups = Bytes(offer.groups).first(std::min<size_t>(offer.groupCount, 30));
-    const auto known = std::ranges::find_if(hashes, digestOf);
+    const auto known = std::ranges::find_if(hashes, hashBytes);
     if (known == hashes.end()) return refuse(kUnusableHash, "the host offers no SHA-2 hash");
     if (!std::ranges::contains(groups, kNoGroup))
       return refuse(kUnusableGroup, "the host requires a Diffie-Hellman group; allow it none");
     hash_ = *known;
-    challenge_.resize(static_cast<size_t>(EVP_MD_get_size(digestOf(hash_))));
+    challenge_.resize(hashBytes(hash_));
     const uint8_t fields[6] = {static_cast<uint8_t>(challenge_.size()), 0, hash_, kNoGroup};
     answer_ = start(kChapMessage, kChallenge) + bytesOf(fields) + bytesOf(sequence_) + challenge_;
     step_ = Step::kChallenged;

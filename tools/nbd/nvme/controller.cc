@@ -128,7 +128,7 @@ Answer Controller::getLog(const Command& command) {
   std::string log;
   switch (which) {
     case NVME_LOG_LID_DISCOVER:
-      log = discoveryLog(disk_, origin_.reached);
+      log = discoveryLog(disk_, origin_.reached, origin_.tls);
       break;
     case NVME_LOG_LID_ERROR:  // a status never refers to this log, so it is empty
       break;

@@ -21,6 +21,7 @@ class Controller {
     bool discovery = false;
     std::string hostNqn, hostId;
     Endpoint reached;
+    bool tls = false;
     uint32_t keepAliveMs = 0;  // 0: no limit
   };
   Controller(Env& env, const Namespace& disk, Origin origin);

@@ -101,7 +101,7 @@ Task<Result<void>> Link::greet() {
   const auto header = load<Header>(raw);
   if (header.type != kInitialize || header.headerBytes != raw.size() ||
       header.totalBytes != raw.size())
-    co_return violation("the client does not speak NVMe/TCP, or it uses TLS");
+    co_return violation("the client does not speak NVMe/TCP, or it uses TLS without nbd.tls_psk");
   CO_TRY(co_await in_.fill(std::span(raw).subspan(sizeof(Header))));
   const auto asked = load<Greeting>(raw, sizeof(Header));
   if (asked.version != 0 || asked.alignment > 31)

@@ -101,11 +101,15 @@ std::string firmwareLog() {
   return bytesOf(log);
 }
 
-std::string discoveryLog(const Namespace& disk, const Endpoint& at) {
+std::string discoveryLog(const Namespace& disk, const Endpoint& at, bool tls) {
   nvmf_disc_log_entry entry{};
   entry.trtype = NVMF_TRTYPE_TCP;
   entry.adrfam = at.host.contains(':') ? NVMF_ADDR_FAMILY_IP6 : NVMF_ADDR_FAMILY_IP4;
   entry.subtype = NVME_NQN_NVME;
+  if (tls) {
+    entry.treq = NVMF_TREQ_REQUIRED;
+    entry.tsas.tcp.sectype = NVMF_TCP_SECTYPE_TLS13;
+  }
   entry.portid = 1;
   entry.cntlid = kAnyController;
   entry.asqsz = kMaxQueueEntries;

@@ -25,6 +25,6 @@ std::string namespaceNamesPage(const Namespace& disk);
 std::string healthLog(const Namespace& disk);
 std::string firmwareLog();
 // `at`: the numeric address that the host has reached.
-std::string discoveryLog(const Namespace& disk, const Endpoint& at);
+std::string discoveryLog(const Namespace& disk, const Endpoint& at, bool tls);
 
 }  // namespace cairn::nbd::nvme

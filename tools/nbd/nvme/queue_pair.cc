@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/text.h"
+#include "tools/nbd/nvme/tls_keys.h"
 
 namespace cairn::nbd::nvme {
 
@@ -26,10 +27,11 @@ bool isAuthentication(const Command& command) {
 }
 }  // namespace
 
-QueuePair::QueuePair(Subsystem& subsystem, Stream& stream)
+QueuePair::QueuePair(Subsystem& subsystem, Stream& stream, tls::ServerStream* tls)
     : subsystem_(subsystem),
       env_(subsystem.env_),
       stream_(stream),
+      tls_(tls),
       link_(env_, stream),
       guest_(subsystem.lobby_, stream.peer(), [this] { close(); }),
       deadline_(env_.reactor, stream),
@@ -54,13 +56,15 @@ Task<void> QueuePair::run() {
     refusal_ = why.message;
   if (refusal_.empty() && awaitsProof() && !subsystem_.closed_.isSet())
     refusal_ = "the host has not proved a secret; it needs --dhchap-secret, and a kernel for that";
-  if (!refusal_.empty()) subsystem_.refusals_.add(stream_.peer(), hostNqn_, refusal_);
+  if (!refusal_.empty())
+    subsystem_.refusals_.add(stream_.peer(), tls_ ? tls_->client() : hostNqn_, refusal_);
   co_await scope_.join();
   if (leadsHost()) co_await subsystem_.retire(*this);
 }
 
 // Always fails, with the reason for the end.
 Task<Result<void>> QueuePair::converse() {
+  if (tls_) CO_TRY(co_await startTls());
   CO_TRY(co_await link_.greet());
   while (true) {
     auto capsule = co_await link_.next();
@@ -81,6 +85,14 @@ Task<Result<void>> QueuePair::converse() {
     const uint64_t charge = co_await link_.charge(capsule->command);
     co_await finish(capsule->command.id, std::move(answer), charge);
   }
+}
+
+Task<Result<void>> QueuePair::startTls() {
+  const auto proved = co_await tls_->handshake();
+  if (proved || proved.error().code == Errc::kCanceled) co_return proved;
+  refusal_ = proved.error().message;
+  if (tls_->client().empty()) refusal_ += "; the host needs --tls, --tls-key and a running tlshd";
+  co_return proved;
 }
 
 bool QueuePair::awaitsProof() const {
@@ -183,9 +195,13 @@ Answer QueuePair::connect(const Capsule& capsule) {
   if (const std::string& nqn = subsystem_.disk_.identity.nqn; !discovery && wanted != nqn)
     return refuse("the host asks for " + quotedName(wanted) + ", but this volume is " + nqn,
                   kInConnectData | offsetof(nvmf_connect_data, subsysnqn));
+  if (tls_ && !identityNames(tls_->client(), hostNqn_, wanted))
+    return refuse("the TLS key was not derived for " + quotedName(hostNqn_) + " and this subsystem",
+                  kInConnectData | offsetof(nvmf_connect_data, hostnqn));
   if (id == 0) {
     const Endpoint reached = parseEndpoint(stream_.local()).value_or(Endpoint{});
-    controller_ = subsystem_.newController({0, discovery, hostNqn_, hostId, reached, command.dw12});
+    controller_ = subsystem_.newController(
+        {0, discovery, hostNqn_, hostId, reached, tls_ != nullptr, command.dw12});
   } else if (auto c = subsystem_.controller(data.cntlid); c && c->reader && c->ready() &&
                                                           c->origin().hostNqn == hostNqn_ &&
                                                           c->origin().hostId == hostId) {

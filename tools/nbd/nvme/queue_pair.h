@@ -15,7 +15,8 @@ namespace cairn::nbd::nvme {
 
 class QueuePair {
  public:
-  QueuePair(Subsystem& subsystem, Stream& stream);
+  // `tls` is null, or the same object as `stream` before its handshake.
+  QueuePair(Subsystem& subsystem, Stream& stream, tls::ServerStream* tls);
 
   // Serves until the connection ends. Then waits for the commands that it has started; an admin
   // queue waits for its I/O queues too.
@@ -40,6 +41,7 @@ class QueuePair {
 
  private:
   Task<Result<void>> converse();
+  Task<Result<void>> startTls();
   [[nodiscard]] bool awaitsProof() const;
   Task<Result<void>> enter();
   Task<void> watchController();
@@ -54,6 +56,7 @@ class QueuePair {
   Subsystem& subsystem_;
   Env& env_;
   Stream& stream_;
+  tls::ServerStream* const tls_;
   Link link_;
   Lobby::Guest guest_;
   Deadline deadline_;

@@ -30,7 +30,7 @@ Status statusFor(const Error& error, bool reading) {
 }  // namespace
 
 Subsystem::Subsystem(Env& env, Volume& volume, const std::string& name, bool readOnly,
-                     const Access& access)
+                     Access& access)
     : env_(env),
       volume_(volume),
       access_(access),
@@ -42,6 +42,7 @@ Subsystem::Subsystem(Env& env, Volume& volume, const std::string& name, bool rea
       refusals_(env) {}
 
 Task<void> Subsystem::run() {
+  env_.log.info("hosts may connect", {{"nqn", disk_.identity.nqn}});
   while (!co_await closed_.waitFor(kWatchSizeEvery))
     // After a failure, hosts keep the size that they know.
     if (std::ranges::any_of(queues_, &QueuePair::leadsHost)) (void)co_await readSize();
@@ -60,13 +61,24 @@ void Subsystem::close() {
   for (QueuePair* queue : queues_) queue->close();
 }
 
-Task<void> Subsystem::serve(Stream& stream) {
+Task<void> Subsystem::serve(std::unique_ptr<Stream> stream) {
   if (closed_.isSet()) co_return;
-  if (!allowsAddress(access_.from, stream.peer())) {
-    refusals_.add(stream.peer(), "", "its address is not in nbd.nvme_networks");
+  if (!allowsAddress(access_.from, stream->peer())) {
+    refusals_.add(stream->peer(), "", "its address is not in nbd.nvme_networks");
     co_return;
   }
-  QueuePair queue(*this, stream);
+  tls::ServerStream* secured = nullptr;
+  if (access_.tls) {
+    // An invalid file admits no host: the previous one may have a key that was to be withdrawn.
+    if (const auto fresh = access_.tls->refresh(); !fresh) {
+      refusals_.add(stream->peer(), "", fresh.error().message);
+      co_return;
+    }
+    auto wrapped = access_.tls->accept(env_.reactor, std::move(stream));
+    secured = wrapped.get();
+    stream = std::move(wrapped);
+  }
+  QueuePair queue(*this, *stream, secured);
   const auto at = queues_.insert(queues_.end(), &queue);
   co_await queue.run();
   queues_.erase(at);

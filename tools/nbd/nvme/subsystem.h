@@ -23,12 +23,12 @@ class QueuePair;
 
 class Subsystem {
  public:
-  Subsystem(Env& env, Volume& volume, const std::string& name, bool readOnly, const Access& access);
+  Subsystem(Env& env, Volume& volume, const std::string& name, bool readOnly, Access& access);
 
   // Watches the volume's size. Returns after close(), when all calls of serve() have returned.
   Task<void> run();
   // Serves one connection until it has ended, and none of its commands runs.
-  Task<void> serve(Stream& stream);
+  Task<void> serve(std::unique_ptr<Stream> stream);
   // Closes all connections. Running commands get no reply, so the hosts send them again.
   void close();
 
@@ -46,7 +46,7 @@ class Subsystem {
 
   Env& env_;
   Volume& volume_;
-  const Access& access_;
+  Access& access_;
   Namespace disk_;
   std::array<OpMetrics*, 5> ops_;  // by BlockCommand::Kind
   std::list<QueuePair*> queues_;

@@ -1,0 +1,113 @@
+#include "tools/nbd/nvme/key_file.h"
+
+#include <isa-l/crc.h>
+#include <openssl/hmac.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <format>
+#include <ranges>
+#include <sstream>
+
+#include "common/base/assert.h"
+#include "common/base/text.h"
+#include "common/crypto/secret_file.h"
+#include "tools/nbd/nvme/protocol.h"
+
+namespace cairn::nbd::nvme {
+
+namespace {
+
+// A stranger's attempt costs a few HMACs for each line.
+constexpr size_t kMaxKeyLines = 256;
+
+// The text of a key has this checksum after the key.
+std::string checksumOf(std::string_view key) {
+  return bytesOf(uint32_t{crc32_gzip_refl(0, asBytes(key).data(), key.size())});
+}
+
+const EVP_MD* digestOf(uint8_t hash) {
+  return hash == 1 ? EVP_sha256() : hash == 2 ? EVP_sha384() : hash == 3 ? EVP_sha512() : nullptr;
+}
+
+}  // namespace
+
+size_t hashBytes(uint8_t hash) {
+  return digestOf(hash) ? static_cast<size_t>(EVP_MD_get_size(digestOf(hash))) : 0;
+}
+
+std::string hmacOf(uint8_t hash, std::string_view key, std::string_view text) {
+  std::string out(hashBytes(hash), '\0');
+  const bool made =
+      ::HMAC(digestOf(hash), key.data(), static_cast<int>(key.size()), asBytes(text).data(),
+             text.size(), reinterpret_cast<uint8_t*>(out.data()), nullptr) != nullptr;
+  CAIRN_ASSERT(made, "OpenSSL computes an HMAC");
+  return out;
+}
+
+std::unexpected<Error> KeyLine::invalid(const std::string& fault) const {
+  return fail(Errc::kInvalid, "line " + std::to_string(number) + " " + fault);
+}
+
+Result<Secret> KeyLine::parse(const KeyFormat& format, std::string_view word) const {
+  const size_t at = format.prefix.size() + 1;  // of the hash's second digit
+  if (word.size() < at + 3 || !word.starts_with(format.prefix) || word[at - 1] != '0' ||
+      word[at] < '0' || word[at] > '3' || word[at + 1] != ':' || !word.ends_with(':'))
+    return invalid(std::format("is not a {} of the form {}0{}:...: in ASCII; {} makes one",
+                               format.noun, format.prefix, format.newHash, format.maker));
+  const std::string raw = fromBase64(word.substr(at + 2, word.size() - at - 3)).value_or("");
+  const size_t keyBytes = raw.size() - 4;
+  if ((keyBytes != 32 && keyBytes != 48 && keyBytes != 64) ||
+      !raw.ends_with(checksumOf(raw.substr(0, keyBytes))))
+    return invalid("has a " + std::string(format.noun) +
+                   " with a wrong length or checksum; copy it again");
+  return Secret{static_cast<uint8_t>(word[at] - '0'), raw.substr(0, keyBytes)};
+}
+
+Result<std::vector<KeyLine>> parseKeyLines(const KeyFormat& format, std::string_view text) {
+  if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);
+  std::vector<KeyLine> all;
+  size_t number = 0;
+  for (const auto range : text | std::views::split('\n')) {
+    const std::string_view whole(range);
+    std::istringstream words{std::string(whole.substr(0, whole.find('#')))};
+    KeyLine line{++number, {}, {}};
+    std::string word;
+    if (!(words >> word)) continue;
+    auto first = line.parse(format, word);
+    TRY(first);
+    line.first = std::move(*first);
+    while (words >> word) line.rest.push_back(word);
+    if (all.size() == kMaxKeyLines)
+      return line.invalid("exceeds the limit of 256 lines; remove the unused ones");
+    all.push_back(std::move(line));
+  }
+  if (all.empty())
+    return fail(Errc::kInvalid,
+                std::format("has no {}; add the output of {}", format.noun, format.maker));
+  return all;
+}
+
+Result<std::string> readKeyFile(const KeyFormat& format, const std::string& file) {
+  const auto invalid = [&](const std::string& why) {
+    return fail(Errc::kInvalid, quotedName(file) + ": " + why);
+  };
+  if (struct stat st{}; ::stat(file.c_str(), &st) == 0 && !S_ISREG(st.st_mode))
+    return invalid("not a regular file; name a file of " + std::string(format.noun) + "s");
+  auto text = readSecretFile(file);
+  if (!text && text.error().code == Errc::kNotFound)
+    return invalid("there is no such file; restore it, or create one with " +
+                   std::string(format.maker));
+  return text;
+}
+
+Result<bool> ensureKeyFile(const KeyFormat& format, const std::string& file) {
+  if (::access(file.c_str(), F_OK) == 0) return false;
+  const std::string key = *fromHex(randomHex(64));
+  TRY(ensureSecretFile(
+      file, format.option,
+      std::format("{}0{}:{}:\n", format.prefix, format.newHash, toBase64(key + checksumOf(key)))));
+  return ::access(file.c_str(), F_OK) == 0;
+}
+
+}  // namespace cairn::nbd::nvme
