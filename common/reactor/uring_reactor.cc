@@ -160,13 +160,14 @@ void UringReactor::pollThenWait() {
     if (ring_->hasResults()) return ring_->submit();  // this was not a wait
     now = clock_.now();
     const TimePoint end = timers_.empty() ? until : std::min(until, timers_.begin()->first);
-    for (bool alone = true; alone && !ring_->hasResults() && now < end;) {
+    bool alone = true;
+    while (alone && !ring_->hasResults() && now < end) {
       const TimePoint before = clock_.now();
       ::sched_yield();
       now = clock_.now();
       alone = now - before < kLongYield;
     }
-    polling_.polled(until, now);
+    polling_.polled(until, now, !alone);
   }
   submitAndWait(!ring_->hasResults(), now);
   polling_.waited(clock_.now() - start);
