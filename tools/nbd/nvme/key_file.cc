@@ -5,7 +5,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <format>
 #include <ranges>
 #include <sstream>
 
@@ -24,6 +23,11 @@ constexpr size_t kMaxKeyLines = 256;
 // The text of a key has this checksum after the key.
 std::string checksumOf(std::string_view key) {
   return bytesOf(uint32_t{crc32_gzip_refl(0, asBytes(key).data(), key.size())});
+}
+
+// The text of a new key, up to its Base64.
+std::string headOf(const KeyFormat& format) {
+  return std::string(format.prefix) + "0" + std::to_string(format.newHash) + ":";
 }
 
 const EVP_MD* digestOf(uint8_t hash) {
@@ -53,8 +57,8 @@ Result<Secret> KeyLine::parse(const KeyFormat& format, std::string_view word) co
   const size_t at = format.prefix.size() + 1;  // of the hash's second digit
   if (word.size() < at + 3 || !word.starts_with(format.prefix) || word[at - 1] != '0' ||
       word[at] < '0' || word[at] > '3' || word[at + 1] != ':' || !word.ends_with(':'))
-    return invalid(std::format("is not a {} of the form {}0{}:...: in ASCII; {} makes one",
-                               format.noun, format.prefix, format.newHash, format.maker));
+    return invalid("is not a " + std::string(format.noun) + " of the form " + headOf(format) +
+                   "...: in ASCII; " + std::string(format.maker) + " makes one");
   const std::string raw = fromBase64(word.substr(at + 2, word.size() - at - 3)).value_or("");
   const size_t keyBytes = raw.size() - 4;
   if ((keyBytes != 32 && keyBytes != 48 && keyBytes != 64) ||
@@ -83,8 +87,8 @@ Result<std::vector<KeyLine>> parseKeyLines(const KeyFormat& format, std::string_
     all.push_back(std::move(line));
   }
   if (all.empty())
-    return fail(Errc::kInvalid,
-                std::format("has no {}; add the output of {}", format.noun, format.maker));
+    return fail(Errc::kInvalid, "has no " + std::string(format.noun) + "; add the output of " +
+                                    std::string(format.maker));
   return all;
 }
 
@@ -104,9 +108,8 @@ Result<std::string> readKeyFile(const KeyFormat& format, const std::string& file
 Result<bool> ensureKeyFile(const KeyFormat& format, const std::string& file) {
   if (::access(file.c_str(), F_OK) == 0) return false;
   const std::string key = *fromHex(randomHex(64));
-  TRY(ensureSecretFile(
-      file, format.option,
-      std::format("{}0{}:{}:\n", format.prefix, format.newHash, toBase64(key + checksumOf(key)))));
+  TRY(ensureSecretFile(file, format.option,
+                       headOf(format) + toBase64(key + checksumOf(key)) + ":\n"));
   return ::access(file.c_str(), F_OK) == 0;
 }
 
