@@ -18,7 +18,8 @@
 //     refuses those (tools/await_guard). `auto r = c ? co_await a : co_await b` is safe.
 //   - In a statement with a co_await, GCC 16 builds temporaries first, even within braces or
 //     captures. So do not rely on the order of its parts. The build refuses a statement that would
-//     use an object after such a temporary has moved from it, but misses a use through its owner.
+//     use an object after such a temporary has moved from it. It misses `h.size()` beside
+//     `std::move(h.member)`.
 //   - GCC 16 loses some temporaries that are made before a co_await in the same statement, as in
 //     `a() << co_await b`. The build refuses those too.
 //   - Do not await the range of a `for`: GCC 16 destroys the task twice. Do not use `continue` in a
