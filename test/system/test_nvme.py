@@ -163,6 +163,7 @@ with Cluster("nvme", osds=2, replicas=2, settings=SHORT_LEASE) as c:
     fails(f"{start} 127.0.0.1:{port} --tls-psk {secrets}", "line 1 is not a key of the form NVMeTLSkey-1:01:")
     check("--tls --tls-key=KEY" in c.admin("volume", "export", "vm1", "--nvme", "--listen", f"0.0.0.0:{port}", "--tls-psk", keys),
           "a key allows any address")
+    silent = socket.create_connection(("127.0.0.1", port), 120)
     text = sh(["cat", keys]).strip()
     key = Key.derive(text, nqn, "nqn.host")
     host = Host(port, nqn, "", key=key)
@@ -185,13 +186,15 @@ with Cluster("nvme", osds=2, replicas=2, settings=SHORT_LEASE) as c:
     say("a key can be reserved for one host, or withdrawn")
     write(keys, f"{text} nqn.second\r\n".encode())
     check(is_cut(lambda: Queue(port, key=key)), "the first host cannot connect again")
-    logged("reserves this key for nqn.second")
     second = Key.derive(text, nqn, "nqn.second")
     check(Queue(port, key=second).connect(nqn, "nqn.host").status == BAD_CONNECT, "the second cannot take the first one's name")
     check(Host(port, nqn, "", "nqn.second", key=second).read(2048, 512) == data[:512] == host.read(2048, 512), "both read")
     write(keys, b"# none\n")
     check(is_cut(lambda: Queue(port, key=second)), "an invalid file admits no host")
     logged("has no key")
+    with silent:
+        check(silent.recv(1) == b"", "a silent connection is closed")
+    logged("has not started TLS in time")
     c.admin("volume", "unexport", "vm1")
 
     say("a read-only export")

@@ -30,6 +30,8 @@ class ServerStream final : public Stream {
   Task<void> sayGoodbye();
   // The user of the pre-shared key, or the subject of the client's certificate; else empty.
   [[nodiscard]] std::string client() const;
+  // Why TLS itself has failed, for example over a damaged record; else empty.
+  [[nodiscard]] const std::string& failure() const { return failure_; }
   // The acceptor calls this during the handshake, with the user that the client names. If it
   // has no key for the user, it may give the reason.
   void setUser(std::string user, std::string refusal = {}) {

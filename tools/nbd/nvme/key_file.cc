@@ -5,7 +5,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <ranges>
 #include <sstream>
 
 #include "common/base/assert.h"
@@ -72,16 +71,20 @@ Result<std::vector<KeyLine>> parseKeyLines(const KeyFormat& format, std::string_
   if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);
   std::vector<KeyLine> all;
   size_t number = 0;
-  for (const auto range : text | std::views::split('\n')) {
-    const std::string_view whole(range);
-    std::istringstream words{std::string(whole.substr(0, whole.find('#')))};
+  while (!text.empty()) {
+    const std::string whole(text.substr(0, text.find_first_of("\r\n")));
+    text.remove_prefix(whole.size());
+    if (!text.empty()) text.remove_prefix(text.starts_with("\r\n") ? 2 : 1);
+    std::istringstream words(whole);
     KeyLine line{++number, {}, {}};
     std::string word;
-    if (!(words >> word)) continue;
+    // Inside a word, '#' can be part of an NQN.
+    const auto nextWord = [&] { return words >> word && word[0] != '#'; };
+    if (!nextWord()) continue;
     auto first = line.parse(format, word);
     TRY(first);
     line.first = std::move(*first);
-    while (words >> word) line.rest.push_back(word);
+    while (nextWord()) line.rest.push_back(word);
     if (all.size() == kMaxKeyLines)
       return line.invalid("exceeds the limit of 256 lines; remove the unused ones");
     all.push_back(std::move(line));

@@ -54,6 +54,7 @@ Task<void> QueuePair::run() {
   const Error& why = ended.error();
   if (refusal_.empty() && why.code != Errc::kUnavailable && why.code != Errc::kCanceled)
     refusal_ = why.message;
+  if (refusal_.empty() && tls_) refusal_ = tls_->failure();
   if (refusal_.empty() && awaitsProof() && !subsystem_.closed_.isSet())
     refusal_ = "the host has not proved a secret; it needs --dhchap-secret, and a kernel for that";
   if (!refusal_.empty())
@@ -89,8 +90,12 @@ Task<Result<void>> QueuePair::converse() {
 
 Task<Result<void>> QueuePair::startTls() {
   const auto proved = co_await tls_->handshake();
-  if (proved || proved.error().code == Errc::kCanceled) co_return proved;
-  refusal_ = proved.error().message;
+  if (proved || subsystem_.closed_.isSet()) co_return proved;
+  if (proved.error().code == Errc::kCanceled && !deadline_.passed()) {
+    refusal_ = "too many connections wait to start TLS";
+    co_return proved;
+  }
+  refusal_ = deadline_.passed() ? "the host has not started TLS in time" : proved.error().message;
   if (tls_->client().empty()) refusal_ += "; the host needs --tls, --tls-key and a running tlshd";
   co_return proved;
 }

@@ -2,6 +2,7 @@
 
 #include <openssl/crypto.h>
 
+#include <algorithm>
 #include <optional>
 #include <ranges>
 
@@ -21,7 +22,7 @@ struct PskIdentity {
 std::optional<PskIdentity> parseIdentity(std::string_view text) {
   const auto words = text | std::views::split(' ') | std::ranges::to<std::vector<std::string>>();
   if (words.size() != 4 || (words[0] != "NVMe1R01" && words[0] != "NVMe1R02") ||
-      words[1].size() > kMaxNqnBytes)
+      words[1].size() > kMaxNqnBytes || words[2].size() > kMaxNqnBytes)
     return std::nullopt;
   return PskIdentity{static_cast<uint8_t>(words[0].back() - '0'), words[1], words[2], words[3]};
 }
@@ -64,7 +65,11 @@ Result<std::vector<TlsKey>> parseTlsKeys(std::string_view text) {
       return line.invalid("has a key with an unusable hash; make one with nvme gen-tls-key -m 1");
     if (line.rest.size() > 1 || (!line.rest.empty() && !line.rest[0].starts_with("nqn.")))
       return line.invalid("may have only a host's NQN after its key; give each key its own line");
-    keys.push_back({line.first, line.rest.empty() ? "" : line.rest[0]});
+    std::string host = line.rest.empty() ? "" : line.rest[0];
+    // An NQN that was copied from a web page can hide a blank, and would then match no host.
+    if (host.size() > kMaxNqnBytes || std::ranges::any_of(host, [](uint8_t c) { return c > '~'; }))
+      return line.invalid("has an NQN that is too long or not ASCII; copy /etc/nvme/hostnqn again");
+    keys.push_back({line.first, std::move(host)});
   }
   return keys;
 }
@@ -75,16 +80,15 @@ Result<std::string> findTlsKey(const std::vector<TlsKey>& keys, std::string_view
     return fail(Errc::kPermission,
                 "the key's identity does not begin with NVMe1R01 or NVMe1R02; use nvme connect "
                 "--tls-key, or insert the key with --identity=1");
-  std::string reason = "the host's key is not in the file of keys";
   for (const TlsKey& key : keys) {
-    if (key.secret.hash != id->hash) continue;
-    for (const Labels labels : {Labels::kStandard, Labels::kOldLibnvme}) {
-      auto found = keyFor(*id, key.secret, labels);
-      if (found && (key.hostNqn.empty() || key.hostNqn == id->hostNqn)) return std::move(*found);
-      if (found) reason = "the file of keys reserves this key for " + key.hostNqn;
-    }
+    // The peer has proved nothing yet, so it must not cost an HMAC for each other host.
+    if (key.secret.hash != id->hash || (!key.hostNqn.empty() && key.hostNqn != id->hostNqn))
+      continue;
+    for (const Labels labels : {Labels::kStandard, Labels::kOldLibnvme})
+      if (auto found = keyFor(*id, key.secret, labels)) return std::move(*found);
   }
-  return fail(Errc::kPermission, std::move(reason));
+  return fail(Errc::kPermission,
+              "the host's key is not in the file of keys, or is reserved there for another NQN");
 }
 
 bool identityNames(std::string_view identity, std::string_view hostNqn,

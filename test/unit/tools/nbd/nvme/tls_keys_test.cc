@@ -52,9 +52,17 @@ TEST_CASE("a key of TLS serves only the names that its identity was made for") {
 
 TEST_CASE("a key of TLS can be reserved for several hosts, a line for each") {
   const std::string other = kShortTlsKey + " nqn.other\n";
-  CHECK(tlsKeyFor(other, kShortIdentity).ends_with("reserves this key for nqn.other"));
+  CHECK(tlsKeyFor(other, kShortIdentity).ends_with("reserved there for another NQN"));
   CHECK(tlsKeyFor(other + kShortTlsKey + "\tnqn.host # db1\r\n", kShortIdentity) ==
         tlsKeyFor(kShortTlsKey, kShortIdentity));
+}
+
+TEST_CASE("a comment in a file of keys begins with a word, and ends with any kind of line end") {
+  const auto keys = nbd::nvme::parseTlsKeys(kShortTlsKey + " nqn.rack#2 # db1\r" + kLongTlsKey);
+  REQUIRE(keys);
+  REQUIRE(keys->size() == 2);
+  CHECK(keys->front().hostNqn == "nqn.rack#2");
+  CHECK(tlsKeyFor("#\r\n#\r#\nx", "").starts_with("line 4 "));
 }
 
 TEST_CASE("a file with an unusable key of TLS is refused with its line") {
@@ -62,5 +70,6 @@ TEST_CASE("a file with an unusable key of TLS is refused with its line") {
   unhashed[14] = '0';
   CHECK(tlsKeyFor("\n" + unhashed, "").starts_with("line 2 has a key with an unusable hash"));
   CHECK(tlsKeyFor(kShortTlsKey + " " + kLongTlsKey, "").starts_with("line 1 may have only"));
+  CHECK(tlsKeyFor(kShortTlsKey + " nqn.host\u00a0", "").starts_with("line 1 has an NQN that"));
   CHECK(tlsKeyFor("qemu:0123", "").starts_with("line 1 is not a key of the form NVMeTLSkey-1:01:"));
 }
