@@ -82,8 +82,10 @@ c = Cluster("monitoring", osds=2, replicas=1, osd_size="512MiB")
 c.options.append("--metrics")
 with c:
     usual, elsewhere = Path(c.data, "targets.json"), Path(c.root, "local.json")
+    c.admin("volume", "create", "disk", "1MiB")
+    c.admin("volume", "export", "disk", "--socket", f"{c.root}/disk.sock")
     first = targets(usual)
-    check(sorted(first) == ["mds", "mount", "osd1", "osd2", "tierd"], f"all daemons are listed: {first}")
+    check(sorted(first) == ["mds", "mount", "nbd-disk", "osd1", "osd2", "tierd"], f"all daemons are listed: {first}")
     check(all(group["targets"][0].startswith("127.0.0.1:") for group in first.values()), "they listen on loopback")
 
     say("the daemons serve all that the alerts and the dashboard name")
@@ -94,16 +96,13 @@ with c:
     c.cairn("tier", "set", f"{c.mount}/old", "--stage", "pool=default", "--stage", "pool=cold,after=1d,by=mtime")
     os.mkdir(f"{c.mount}/source")
     os.mkdir(f"{c.mount}/s3")
-    write(f"{c.mount}/disk", bytes(4096))
     mirror = [f"{c.mount}/source", f"{c.mount}/copy", "--name=far"]
     c.cairn("mirror", "set", *mirror)
     mds = c.status()["mds"][0]["addr"]
     with contextlib.ExitStack() as processes:
-        groups = list(first.values())
-        for kind, settings in (("nbd", ["file=/disk", f"socket={c.root}/disk.sock"]),
-                               ("gateway", ["s3_root=/s3", "s3_listen=127.0.0.1:0", f"s3_keys={c.root}/keys"])):
-            words = [f"--set={kind}.{s}" for s in (*settings, f"mds={mds}", "log_level=error", "metrics_listen=")]
-            groups.append(start(processes, kind, f"{BUILD}/tools/{kind}/cairn-{kind}", *words))
+        settings = ("s3_root=/s3", "s3_listen=127.0.0.1:0", f"s3_keys={c.root}/keys", f"mds={mds}", "log_level=error", "metrics_listen=")
+        gateway = start(processes, "gateway", f"{BUILD}/tools/gateway/cairn-gateway", *(f"--set=gateway.{s}" for s in settings))
+        groups = [*first.values(), gateway]
         with contextlib.closing(Client(f"{c.root}/disk.sock", "disk")) as volume:
             volume.write(0, bytes(4096))
         runner = start(processes, "mirror", CAIRN, "mirror", "run", *mirror, "--metrics-listen=")
@@ -137,6 +136,23 @@ with c:
     refused(c, "--metrics-targets", str(elsewhere), why="does not list this cluster")
     elsewhere.unlink()
     check(targets(usual) == first, "the targets are as before")
+
+    say("only a running export without an address of its own is listed")
+    c.admin("volume", "create", "other", "1MiB")
+    export = [CAIRN, "volume", "export", "--data", c.data]
+    for words, why in ((["missing"], "missing"), (["other", "--metrics-listen", first["mds"]["targets"][0]], "in use"),
+                       (["other", "--metrics-listen", "127.0.0.1:0"], "fixed port"),
+                       (["disk", "--metrics-listen", "127.0.0.1:1"], "exported already")):
+        failed = subprocess.run(export + words, capture_output=True, text=True, timeout=60, check=False)
+        check(failed.returncode != 0 and why in failed.stderr and targets(usual) == first, str(failed))
+    own = {"targets": [f"127.0.0.1:{reserved_port()}"], "labels": {}}
+    c.admin("volume", "export", "other", "--metrics-listen", own["targets"][0])
+    check(values(own, "cairn_healthy") == [1] and targets(usual) == first, "its own address wins")
+    c.admin("volume", "unexport", "other")
+    c.admin("volume", "export", "other")
+    check(values(targets(usual)["nbd-other"], "cairn_healthy") == [1], "a new export is listed")
+    c.admin("volume", "unexport", "other")
+    check(targets(usual) == first, "and forgotten")
 
     say("the targets move, and follow `osd add`, `osd rm` and a restart")
     c.admin("up", "--metrics-targets", str(elsewhere))

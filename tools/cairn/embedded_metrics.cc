@@ -16,6 +16,7 @@
 #include "common/daemon/daemon.h"
 #include "tools/cairn/metrics_port.h"
 #include "tools/cairn/output.h"
+#include "tools/cairn/volume.h"
 #include "tools/cairn/whole_file.h"
 
 namespace cairn::tools {
@@ -72,6 +73,7 @@ std::map<std::string, std::string> daemonKinds(const Embedded& e) {
   for (const std::string& name : e.mdsNames()) kinds[name] = "mds";
   for (const EmbeddedOsd& osd : e.osds) kinds["osd" + std::to_string(osd.number)] = "osd";
   if (!e.mount.empty()) kinds["mount"] = "mount";
+  for (const std::string& name : volume::exportsWithoutMetrics(e)) kinds[name] = "nbd";
   return kinds;
 }
 
@@ -142,8 +144,13 @@ Result<MetricsPlan> askedPlan(const Embedded& e, MetricsPlan plan, const Metrics
 // A daemon keeps its port, unless the cluster has since chosen that port for a new daemon.
 Result<void> assignPorts(const Embedded& e, MetricsPlan& plan) {
   auto kinds = daemonKinds(e);
-  // A mount that an older release has started serves no metrics. Listing it would fire an alert.
-  if (!plan.ports.contains("mount") && DaemonProcess(e, "mount").running()) kinds.erase("mount");
+  // A mount or export that an older release has started serves no metrics. Listing it would fire
+  // an alert.
+  std::erase_if(kinds, [&](const auto& entry) {
+    const auto& [name, kind] = entry;
+    return (kind == "mount" || kind == "nbd") && !plan.ports.contains(name) &&
+           DaemonProcess(e, name).running();
+  });
   std::set<uint16_t> taken(e.mdsPorts.begin(), e.mdsPorts.end());
   for (const EmbeddedOsd& osd : e.osds) taken.insert(osd.port);
   std::erase_if(plan.ports, [&](const auto& entry) {

@@ -15,8 +15,8 @@ struct MetricsOptions {
 };
 
 // Applies `asked`, and gives a port to each daemon of `e` that has none. Call it after each change
-// of embedded.json, before a new daemon starts. If `asked` is empty, a failure to write the targets
-// is only printed. Errors: kBusy if running daemons would need another address.
+// of embedded.json or of the exports, before a new daemon starts. If `asked` is empty, a failure to
+// write the targets is only printed. Errors: kBusy if running daemons would need another address.
 Result<void> updateMetrics(const Embedded& e, const MetricsOptions& asked = {});
 
 // The value of `metrics_listen` for the daemon called `name`; empty if the metrics are off.

@@ -34,5 +34,7 @@ Result<void> printUse(const std::string& name, const Config& config);
 // calls stopExports().
 std::vector<std::string> startExports(const Embedded& cluster);
 Result<void> stopExports(const Embedded& cluster);
+// The process names of those exports that have no `--metrics-listen` of their own.
+std::vector<std::string> exportsWithoutMetrics(const Embedded& cluster);
 
 }  // namespace cairn::tools::volume

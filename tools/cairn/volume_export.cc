@@ -26,6 +26,7 @@
 #include "common/config/config.h"
 #include "common/crc/crc32c.h"
 #include "common/wire/cluster_key.h"
+#include "tools/cairn/embedded_metrics.h"
 #include "tools/cairn/limit.h"
 #include "tools/cairn/volume.h"
 #include "tools/nbd/credentials.h"
@@ -40,7 +41,7 @@ constexpr int kDetachSec = 60;
 
 struct ExportCommand {
   Target target;
-  std::string what, socket, group, listen, tlsPsk, tlsCertificates, secrets, from;
+  std::string what, socket, group, listen, tlsPsk, tlsCertificates, secrets, from, metrics;
   bool readOnly = false, shared = false, vhost = false, nvme = false;
   LimitFlags limits;
 };
@@ -49,7 +50,8 @@ struct ExportCommand {
 struct Exported {
   std::string name, file, base, mds, key;
   [[nodiscard]] std::string config() const { return base + "/nbd/" + name + ".conf"; }
-  [[nodiscard]] DaemonProcess process() const { return {Embedded::make(base), "nbd-" + name}; }
+  [[nodiscard]] std::string processName() const { return "nbd-" + name; }
+  [[nodiscard]] DaemonProcess process() const { return {Embedded::make(base), processName()}; }
 };
 
 // The path within the cluster of a file on a mount, and the servers of that mount.
@@ -217,6 +219,7 @@ Result<void> writeConfig(const Exported& e, const ExportCommand& o,
   if (o.nvme) text += "protocol = \"nvme-tcp\"\n";
   if (!o.secrets.empty()) text += "nvme_secrets = " + quoted(normalPath(o.secrets)) + "\n";
   if (!o.from.empty()) text += "nvme_networks = " + quoted(o.from) + "\n";
+  if (!o.metrics.empty()) text += "metrics_listen = " + quoted(o.metrics) + "\n";
   if (o.readOnly) text += "read_only = true\n";
   if (o.shared) text += "shared = true\n";
   for (const auto& [key, limit] : {std::pair{"read_limit", limits.readBytesPerSec},
@@ -233,11 +236,23 @@ Result<void> writeConfig(const Exported& e, const ExportCommand& o,
   return {};
 }
 
+// Updates the targets of an embedded cluster with `cairn up --metrics`. Returns the address that
+// they list for the export, if any.
+Result<std::string> updateTargets(const Exported& e) {
+  const auto cluster = Embedded::load(e.base);
+  if (!cluster) return "";
+  TRY(updateMetrics(*cluster));
+  return metricsListen(*cluster, e.processName());
+}
+
 // `takeOver` is set on a user's request. An automatic start must not take over from another host.
 Result<void> startExport(const Exported& e, bool takeOver) {
   auto binary = siblingBinary("cairn-nbd");
   TRY(binary);
   std::vector<std::string> command = {*binary, "--config", e.config()};
+  const auto metrics = updateTargets(e);
+  TRY(metrics);
+  if (!metrics->empty()) command.push_back("--set=nbd.metrics_listen=" + *metrics);
   if (takeOver) command.emplace_back("--take-over");
   return e.process().start(command, kAttachSec);
 }
@@ -258,6 +273,7 @@ Result<void> startWith(const Exported& e, const ExportCommand& o,
                                           "; rename that file to " + quotedName(file));
   }
   ::unlink(previous.c_str());
+  if (!started) (void)updateTargets(e);  // the first error matters more
   return started;
 }
 
@@ -323,12 +339,15 @@ Result<void> exportIt(const ExportCommand& o) {
     if (wasShared) otherwise = otherOptions;  // --shared alone keeps the other options
   }
   if (!o.socket.empty()) TRY(checkSocketFree(*e, o.socket));
-  // Limits or a group alone must not replace the stored settings, such as read_only.
-  const bool newGroup =
-      !o.group.empty() && !(stored && stored->text("nbd.socket_group") == o.group);
-  const bool newLimits = o.limits.any() && !(stored && limitsIn(*stored) == *limits);
+  // These options alone must not replace the stored settings, such as read_only.
+  const auto differs = [&](const std::string& given, const char* setting) {
+    return !given.empty() && !(stored && stored->text(setting) == given);
+  };
+  const bool newDetails = differs(o.group, "nbd.socket_group") ||
+                          differs(o.metrics, "nbd.metrics_listen") ||
+                          (o.limits.any() && !(stored && limitsIn(*stored) == *limits));
   const bool known = ::access(e->config().c_str(), F_OK) == 0;
-  if ((running && otherwise) || (known && !otherwise && (newLimits || newGroup)))
+  if ((running && otherwise) || (known && !otherwise && newDetails))
     return fail(Errc::kBusy,
                 e->name +
                     ": exported already; to change the options, first run: cairn volume unexport " +
@@ -360,6 +379,7 @@ Result<void> unexportIt(const ExportCommand& o) {
     ::unlink(stored->text("nbd.socket").c_str());
   if (::unlink(e->config().c_str()) != 0 && errno != ENOENT)
     return fail(errnoError(errno, e->config()));
+  TRY(updateTargets(*e));
   return {};
 }
 
@@ -388,6 +408,15 @@ Result<void> stopExports(const Embedded& cluster) {
     TRY(e.process().stop(SIGTERM, kDetachSec));
   }
   return {};
+}
+
+std::vector<std::string> exportsWithoutMetrics(const Embedded& cluster) {
+  std::vector<std::string> names;
+  for (const Exported& e : exportsIn(cluster.directory))
+    if (const auto stored = Config::load(nbdSettings(), e.config());
+        !stored || stored->text("nbd.metrics_listen").empty())
+      names.push_back(e.processName());
+  return names;
 }
 
 void addExportCommands(CLI::App& volume, int& exitCode) {
@@ -442,6 +471,14 @@ void addExportCommands(CLI::App& volume, int& exitCode) {
       ->type_name("NETWORK,...")
       ->check([](const std::string& list) { return list.empty() ? "the list is empty" : ""; })
       ->needs(nvme);
+  c->add_option("--metrics-listen", e->metrics,
+                "Serve metrics for Prometheus here; `cairn up --metrics` needs no such option")
+      ->type_name("HOST:PORT")
+      ->check([](const std::string& text) {
+        const auto at = parseEndpoint(text);
+        if (!at) return at.error().message;
+        return std::string(at->port == 0 ? "Prometheus needs a fixed port; choose one" : "");
+      });
   addLimitFlags(*c, e->limits, "-limit");
   c->callback([e, &exitCode] { exitCode = exitCodeOf(exportIt(*e)); });
   auto u = std::make_shared<ExportCommand>();
