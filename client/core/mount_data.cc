@@ -116,8 +116,8 @@ Task<Result<std::vector<Buffer>>> Mount::read(std::shared_ptr<Handle> h, uint64_
   }
   if (how.intoPages && h->file->mapped()) leases_.pageShown(h->file->ino());
   if (parts && !how.quiet) access_.read(h->file->attr());
-  for (const Buffer& part : parts ? *parts : std::vector<Buffer>())
-    core_.stats.readBytes += part.size();
+  if (parts)
+    for (const Buffer& part : *parts) core_.stats.readBytes += part.size();
   co_return parts;
 }
 

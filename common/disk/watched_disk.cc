@@ -69,7 +69,7 @@ class WatchedDisk::Watched final : public File {
           worth_(worth(durable, bytes)),
           onMain_(device == disk.main_) {
       disk_.look();
-      at_ = disk_.began_.insert(disk_.began_.end(), {disk_.clock_.now(), device});
+      at_ = disk_.began_.insert(disk_.began_.end(), {disk_.lookedAt_, device});
       if (onMain_) ++disk_.mainInFlight_;
     }
     UnderWay(const UnderWay&) = delete;

@@ -8,7 +8,7 @@ namespace cairn::detail {
 
 namespace {
 
-constexpr size_t kFrameStep = 64, kLargestFrame = 4096, kCachedBytesPerSize = 128 * 1024;
+constexpr size_t kFrameStep = 64, kLargestFrame = 8192, kCachedBytesPerSize = 128 * 1024;
 
 using Frames = std::vector<void*>;  // cached frames of one size; never grows past its capacity
 
@@ -30,7 +30,7 @@ struct FrameCache {
 };
 
 // Returns null if frames of this size are not cached.
-Frames* cachedFrames(size_t size) {
+inline Frames* cachedFrames(size_t size) {
   if (__has_feature(address_sanitizer) || size > kLargestFrame || frameCacheDestroyed)
     return nullptr;
   thread_local FrameCache cache;

@@ -218,6 +218,8 @@ struct TaskScope::Detached {
     std::suspend_never final_suspend() noexcept { return {}; }
     void return_void() {}
     void unhandled_exception() { std::terminate(); }
+    static void* operator new(size_t size) { return detail::allocateFrame(size); }
+    static void operator delete(void* p, size_t size) noexcept { detail::freeFrame(p, size); }
   };
   std::coroutine_handle<promise_type> handle;
 };

@@ -151,7 +151,8 @@ void UringReactor::runReady() {
 }
 
 // The poll yields, because the thread that it waits for may be queued on this CPU. It ends once a
-// yield has run another thread: pollers that share a CPU only delay each other.
+// yield has run another thread: pollers that share a CPU only delay each other. It counts as
+// displaced even if that thread has brought the event; an exception for that gained nothing.
 void UringReactor::pollThenWait() {
   const TimePoint start = clock_.now(), until = polling_.until(start);
   TimePoint now = start;

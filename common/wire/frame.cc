@@ -69,6 +69,7 @@ Task<Result<void>> writeFrames(Stream& stream, std::deque<OutMessage>& messages)
   std::vector<Preamble> preambles;
   preambles.reserve(messages.size());  // parts point into it
   std::vector<iovec> parts;
+  parts.reserve(std::min(3 * messages.size(), kMaxPartsPerWrite));
   for (auto& m : messages) {
     if (parts.size() + 2 + m.payload().size() > kMaxPartsPerWrite && !parts.empty()) {
       CO_TRY(co_await stream.write(parts));

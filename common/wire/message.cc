@@ -3,17 +3,31 @@
 #include <algorithm>
 
 #include "common/base/assert.h"
+#include "common/reactor/frame_memory.h"
 
 namespace cairn {
 
 namespace {
+
 // Most headers fit. A larger one grows into several segments, which are merged when it is sent.
 constexpr unsigned kFirstSegmentWords = 96;
+
+struct FirstSegment {
+  capnp::word words[kFirstSegmentWords]{};
+};
+
+// One cached allocation holds the builder and its first segment. Cap'n Proto would get the segment
+// from calloc(3), which has no fast path in glibc.
+struct Builder final : private FirstSegment, capnp::MallocMessageBuilder {
+  Builder() : MallocMessageBuilder(kj::arrayPtr(words, kFirstSegmentWords)) {}
+  static void* operator new(size_t size) { return detail::allocateFrame(size); }
+  static void operator delete(void* p, size_t size) noexcept { detail::freeFrame(p, size); }
+};
+
 }  // namespace
 
 OutMessage::OutMessage()
-    : builder_(std::make_unique<capnp::MallocMessageBuilder>(kFirstSegmentWords)),
-      header_(builder_->initRoot<schema::RpcHeader>()) {
+    : builder_(std::make_unique<Builder>()), header_(builder_->initRoot<schema::RpcHeader>()) {
   header_.setKind(schema::RpcHeader::Kind::REQUEST);  // the default is HELLO (zero)
 }
 

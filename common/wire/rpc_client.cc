@@ -392,12 +392,14 @@ Task<void> RpcClient::readLoop(std::shared_ptr<Connection> conn) {
 }
 
 Task<void> RpcClient::writeLoop(std::shared_ptr<Connection> conn) {
+  std::deque<OutMessage> batch;  // outside the loop, because even an empty deque allocates
   while (true) {
     co_await conn->wake.wait();
     if (conn->dead.isSet()) break;
     conn->wake.reset();
-    std::deque<OutMessage> batch = std::exchange(conn->out, {});
+    batch.swap(conn->out);
     auto sent = co_await writeFrames(*conn->stream, batch);
+    batch.clear();
     if (!sent)
       broken(*conn, Error(Errc::kUnavailable, options_.to.text() + ": " + sent.error().message));
   }

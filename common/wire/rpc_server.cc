@@ -440,6 +440,7 @@ Task<void> RpcServer::handleOne(std::shared_ptr<Conn> conn, InMessage request) {
 }
 
 Task<void> RpcServer::writeLoop(std::shared_ptr<Conn> conn) {
+  std::deque<OutMessage> batch;  // outside the loop, because even an empty deque allocates
   while (true) {
     co_await conn->wake.wait();
     if (conn->dead.isSet()) break;
@@ -448,13 +449,14 @@ Task<void> RpcServer::writeLoop(std::shared_ptr<Conn> conn) {
       holding_ = true;
       continue;
     }
-    std::deque<OutMessage> batch = std::exchange(conn->out, {});
+    batch.swap(conn->out);
     if (!co_await writeFrames(*conn->stream, batch)) conn->disconnect();
     for (auto& m : batch) {
       conn->outBytes -= m.payloadBytes();
       if (m.header().getKind() == schema::RpcHeader::Kind::RESPONSE && conn->requests > 0)
         --conn->requests;
     }
+    batch.clear();
     conn->room.set();
   }
 }

@@ -35,26 +35,28 @@ size_t MapState::spare(PoolId pool, PgIndex pg) const {
 }
 
 Result<Placement> MapState::check(const Target& target, Need need) const {
-  const std::string us = "osd." + std::to_string(self_.value);
-  if (!leased())
-    return fail(Errc::kUnavailable,
-                us + ": has no lease on the cluster map: it cannot reach the MDS; try again");
-  auto stale = [&](const std::string& why) {
-    return fail(Errc::kStaleEpoch, us + ": " + why + " in map epoch " +
-                                       std::to_string(map_->epoch.value) + "; fetch the map");
+  const auto refuse = [&](Errc code, const std::string& why) {
+    return fail(code, "osd." + std::to_string(self_.value) + ": " + why);
   };
-  const std::string where =
-      "group " + std::to_string(target.pool.value) + "." + std::to_string(target.pg.value);
+  if (!leased())
+    return refuse(Errc::kUnavailable,
+                  "has no lease on the cluster map: it cannot reach the MDS; try again");
+  const auto stale = [&](const std::string& before, const std::string& after = "") {
+    return refuse(Errc::kStaleEpoch, before + "group " + std::to_string(target.pool.value) + "." +
+                                         std::to_string(target.pg.value) + after +
+                                         " in map epoch " + std::to_string(map_->epoch.value) +
+                                         "; fetch the map");
+  };
   auto found = map_->group(target.pool, target.pg);
-  if (!found) return stale("no " + where);
+  if (!found) return stale("no ");
   const PlacementGroup* group = *found;
   if (target.epoch != group->epoch)
-    return stale(where + " has epoch " + std::to_string(group->epoch.value) + ", not " +
-                 std::to_string(target.epoch.value) + ",");
+    return stale("", " has epoch " + std::to_string(group->epoch.value) + ", not " +
+                         std::to_string(target.epoch.value) + ",");
   const bool first = !group->osds.empty() && group->osds.front() == self_;
-  if (need == Need::kPrimary && !first) return stale("not the primary of " + where);
+  if (need == Need::kPrimary && !first) return stale("not the primary of ");
   if (std::ranges::count(group->osds, self_) + std::ranges::count(group->joining, self_) == 0)
-    return stale("not a member of " + where);
+    return stale("not a member of ");
   return Placement{map_, group};
 }
 

@@ -155,7 +155,7 @@ Result<Served> RequestGate::recheck(const Context& ctx, Need need, std::optional
 // Other OSDs learn of our registration before we have stored our first map. If we refused their
 // requests in that time, each primary would exclude us from its groups.
 bool RequestGate::isBehind(const Context& ctx) const {
-  return (map_.leased() || !map_.map()) && std::max(ctx.target.epoch, ctx.mapEpoch) > map_.epoch();
+  return std::max(ctx.target.epoch, ctx.mapEpoch) > map_.epoch() && (map_.leased() || !map_.map());
 }
 
 Task<Result<void>> RequestGate::catchUp(const Context& ctx) {
@@ -176,14 +176,14 @@ Task<Result<Served>> RequestGate::admit(const Context& ctx, Need need,
   if (need == Need::kMember && !ctx.session && map_.map() && !map_.leased())
     (void)co_await source_.refresh(MapEpoch{map_.epoch().value + 1});
   if (isBehind(ctx)) CO_TRY(co_await catchUp(ctx));
-  if (need == Need::kPrimary) {
+  const auto activating = [&] {
+    GroupRef group = groups_.find({ctx.target.pool, ctx.target.pg});
+    return group && !group->committable && map_.check(ctx.target, need) ? group : nullptr;
+  };
+  if (GroupRef group = need == Need::kPrimary ? activating() : nullptr) {
     const TimePoint until = std::min(ctx.deadline, env_.reactor.now() + kActivation);
-    const GroupId id{ctx.target.pool, ctx.target.pg};
-    while (env_.reactor.now() < until) {
-      GroupRef group = groups_.find(id);
-      if (!group || group->committable || !map_.check(ctx.target, need)) break;
+    for (; group && env_.reactor.now() < until; group = activating())
       (void)co_await group->changed.event().waitFor(until - env_.reactor.now());
-    }
   }
   co_return recheck(ctx, need, chunk);
 }

@@ -1,6 +1,5 @@
 #include "tools/nbd/outbox.h"
 
-#include <ranges>
 #include <utility>
 
 namespace cairn::nbd {
@@ -10,17 +9,17 @@ Task<bool> Outbox::send(Message message) {
   if (std::exchange(sending_, true)) co_return true;
   bool intact = true;
   while (!queued_.empty()) {
-    std::vector<Message> batch(std::from_range, std::views::as_rvalue(queued_));
-    queued_.clear();
-    std::vector<iovec> parts;
+    batch_.swap(queued_);
     uint64_t charge = 0;
-    for (Message& m : batch) {
+    for (Message& m : batch_) {
       charge += m.charge;
-      parts.push_back({m.head.data(), m.head.size()});
-      for (const Buffer& b : m.data) parts.push_back(b.iov());
-      if (!m.tail.empty()) parts.push_back({m.tail.data(), m.tail.size()});
+      parts_.push_back({m.head.data(), m.head.size()});
+      for (const Buffer& b : m.data) parts_.push_back(b.iov());
+      if (!m.tail.empty()) parts_.push_back({m.tail.data(), m.tail.size()});
     }
-    const auto sent = co_await stream_.write(parts);
+    const auto sent = co_await stream_.write(parts_);
+    parts_.clear();
+    batch_.clear();
     room_.release(charge);
     if (sent) continue;
     intact = false;

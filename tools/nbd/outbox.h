@@ -2,7 +2,6 @@
 // send leave together in the next one. One reactor thread. The stream must outlive the outbox.
 #pragma once
 
-#include <deque>
 #include <string>
 #include <vector>
 
@@ -33,7 +32,8 @@ class Outbox {
  private:
   Stream& stream_;
   Semaphore room_;
-  std::deque<Message> queued_;
+  std::vector<Message> queued_, batch_;  // `batch_` is being sent
+  std::vector<iovec> parts_;             // of `batch_`
   bool sending_ = false;
 };
 
