@@ -232,12 +232,46 @@ def a_waiting_mount_hides_no_volume() -> None:
     eventually(lambda: not [*Path(a.state.name).glob("uses/*"), *home.glob("uses/*")], "the abandoned use ends")
 
 
+def abandon(call: str, **fields: object) -> None:
+    """The engine gives up while the mount of host a does not answer. Returns after the plugin has ended the call."""
+    c.kill("mount", signal.SIGSTOP)
+    try:
+        a.send(call, **fields).close()
+        a.call("Capabilities")  # the plugin accepts connections in order
+    finally:
+        c.kill("mount", signal.SIGCONT)
+    a.process.terminate()
+    a.process.wait()
+    a.start()
+
+
+def an_abandoned_removal_gives_up() -> None:
+    a.create("v")
+    abandon("Remove", Name="v")
+    check(b.names() == ["v"], "an old request takes effect")
+
+
+def a_failed_copy_leaves_the_use_of_its_container() -> None:
+    """`docker cp` repeats the container's ID, and sends Unmount even if its Mount has failed."""
+    a.create("v")
+    data = a.mount("v")
+    os.rename(data, data + ".away")
+    fails("No such file", lambda: a.mount("v"))
+    os.rename(data + ".away", data)
+    a.unmount("v")
+    fails("in use on a", lambda: b.remove("v"))
+    abandon("Mount", Name="v", ID="1")
+    a.unmount("v")
+    fails("in use on a", lambda: b.remove("v"))
+    a.unmount("v")
+
+
 def nothing_goes_to_the_local_disk() -> None:
     b.create("v")
     b.create("w")
     a.mount("v")
     c.kill("mount")
-    fails("mount it again", lambda: a.mount("v"))
+    fails("mount it again", lambda: a.mount("v", "2"))
     sh(["umount", "-l", c.mount])
     a.kill()
     a.start()
@@ -263,7 +297,8 @@ with Cluster("docker", osds=1, replicas=1) as c, another_mount(c, "second") as s
     a, b = Host("a", c.mount), Host("b", second)
     for case in (volumes_are_shared_and_limited, bad_requests_change_nothing, a_volume_in_use_stays,
                  either_mount_or_remove_wins, a_host_can_be_released, a_reboot_ends_the_uses_of_its_host,
-                 an_interrupted_clone_is_not_mounted, a_waiting_mount_hides_no_volume, nothing_goes_to_the_local_disk,
+                 an_interrupted_clone_is_not_mounted, a_waiting_mount_hides_no_volume, an_abandoned_removal_gives_up,
+                 a_failed_copy_leaves_the_use_of_its_container, nothing_goes_to_the_local_disk,
                  a_backup_does_not_protect_its_volume, options_are_documented):
         say(case.__name__.replace("_", " "))
         case()

@@ -5,7 +5,7 @@ import logging
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TypeVar
 
 from cairn_csi.errors import Code, Failure, NotMounted
@@ -28,6 +28,8 @@ class Request:
     name: str
     caller: str
     options: dict[str, str]
+    check_caller: Callable[[], None]  # raises a Failure if the engine has given up
+    if_undelivered: list[Callable[[], None]] = field(default_factory=list)  # run if the engine misses a successful reply
 
 
 @contextlib.contextmanager
@@ -81,16 +83,17 @@ class Plugin:
 
     def _remove(self, request: Request) -> Reply:
         name = parse_name(request.name)
-        self._run(lambda store: volumes.remove(store, name))
+        self._run(lambda store: volumes.remove(store, name, request.check_caller))
         self._known.discard([name])
         return {}
 
     def _mount(self, request: Request) -> Reply:
         use = self._uses.begin(parse_name(request.name), request.caller)
+        request.if_undelivered.extend([lambda: self._uses.abandon(use), self.synchronize])
         try:
             return {"Mountpoint": self._directory(self._run(lambda store: volumes.acquire(store, use)))}
         except Failure:
-            self._uses.end(use)
+            self._uses.abandon(use)
             raise
 
     def _unmount(self, request: Request) -> Reply:

@@ -4,6 +4,7 @@ import fcntl
 import json
 import logging
 import os
+import select
 import socket
 import socketserver
 from http import HTTPStatus
@@ -77,9 +78,9 @@ class _Handler(BaseHTTPRequestHandler):
         delivered = self._send(status, reply)
         if self.path.endswith(_CHANGES):
             logging.info("%s %r: %s", self.path[1:], request.name, reply.get("Err", "done"))
-        if self.path == "/VolumeDriver.Mount" and status == HTTPStatus.OK and not delivered:
-            # The engine has given up. It starts no container, and sends no Unmount.
-            self.server.plugin.calls["/VolumeDriver.Unmount"](request)
+        if status == HTTPStatus.OK and not delivered:
+            for action in request.if_undelivered:
+                action()
 
     def log_message(self, format: str, *args: object) -> None:
         """The base class would log each call, with an IP address."""
@@ -92,8 +93,14 @@ class _Handler(BaseHTTPRequestHandler):
         if isinstance(fields, dict):
             name, caller, options = fields.get("Name", ""), fields.get("ID", ""), fields.get("Opts") or {}
             if isinstance(options, dict) and all(isinstance(each, str) for each in (name, caller, *options.values())):
-                return Request(name, caller, options)
+                return Request(name, caller, options, self._check_caller)
         raise ValueError("it must be an object in which Name, ID and the values of Opts are strings")
+
+    def _check_caller(self) -> None:
+        poll = select.poll()
+        poll.register(self.connection, select.POLLHUP)
+        if poll.poll(0):
+            raise Failure(Code.ABORTED, "the engine has stopped waiting, so nothing was changed; repeat the command")
 
     def _send(self, status: HTTPStatus, reply: Reply) -> bool:
         """False if the caller has closed the connection."""

@@ -78,14 +78,29 @@ class HostUses:
     def end(self, use: Use) -> None:
         self._active.move(str(use), self._ended)
 
+    def abandon(self, use: Use) -> None:
+        """For a Mount that has failed for the engine, which may or may not send Unmount.
+
+        If the caller has another use, this one stays, so that such an Unmount does not end the other.
+        """
+        with self._mutex:
+            uses = self._of_caller(use.volume, use.caller)
+            if use not in uses:  # the Unmount came first, and the Mount may have reached the cluster after it
+                self._ended.add([str(use)])
+            elif uses == [use]:
+                self.end(use)
+
     def end_newest(self, volume: str, caller: str) -> None:
         """An administrator may have released the older uses of this caller."""
-        wanted = (volume, self._boot, _digest(caller))
         with self._mutex:
-            if uses := [use for use in map(_parse, self._active.read()) if (use.volume, use.boot, use.caller) == wanted]:
+            if uses := self._of_caller(volume, _digest(caller)):
                 self.end(max(uses, key=lambda use: use.serial))
 
     def withdraw_ended(self, store: Store) -> None:
         if ended := self._ended.read():
             ClusterUses(store).names.discard(ended)
             self._ended.discard(ended)
+
+    def _of_caller(self, volume: str, digest: str) -> list[Use]:
+        wanted = (volume, self._boot, digest)
+        return [use for use in map(_parse, self._active.read()) if (use.volume, use.boot, use.caller) == wanted]

@@ -1,5 +1,6 @@
 """Operations on volumes. A volume's name is its key in the store. Each change waits for the locks that it needs."""
 import os
+from collections.abc import Callable
 
 from cairn_csi.errors import Code, Failure
 from cairn_csi.records import Record, key_of_id, new_id
@@ -77,8 +78,9 @@ def _remove_unused(store: Store, name: str, volume: Record) -> None:
     store.remove_volume(volume)
 
 
-def remove(store: Store, name: str) -> None:
+def remove(store: Store, name: str, check_caller: Callable[[], None]) -> None:
     store.lock(store.volumes, name, wait=True)
+    check_caller()  # after a long wait, the name may belong to a new volume
     if volume := store.volumes.read(name):
         _remove_unused(store, name, volume)
 
