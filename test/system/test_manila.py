@@ -248,6 +248,26 @@ def snapshots_clones_and_reverts_survive_kills() -> None:
     check(limit(share) == GIB, "not the snapshot's size")
 
 
+def a_revert_keeps_the_snapshots_of_an_administrator() -> None:
+    def roll_back_by_hand() -> None:
+        write(data(share) / "file", b"precious")
+        c.cairn("snapshot", "rollback", str(data(share)), name)
+        write(data(share) / "file", b"unwanted")
+
+    share = create()
+    driver.create_snapshot(None, snapshot := snapshot_of(share))
+    name, = os.listdir(data(share) / ".snap")
+    roll_back_by_hand()
+    (program := Path(c.root, "killer")).write_text(f'#!/bin/sh\n{CAIRN} "$@" || exit\n[ $2 != rollback ] || kill -9 $PPID\n')
+    program.chmod(0o755)
+    with helper("--cairn", str(program)):
+        refused("", driver.revert_to_snapshot, None, snapshot, [], [])
+    roll_back_by_hand()
+    driver.revert_to_snapshot(None, snapshot, [], [])
+    kept = [file.read_bytes() for file in data(share).glob(".snap/before-rollback-*/file")]
+    check(kept == [b"precious"] * 2, f"the snapshots hold {kept}")
+
+
 def a_revert_copes_with_the_quota() -> None:
     share = create(size=3)
     sh(["truncate", "--size=2049M", str(file := data(share) / "file")])
@@ -390,7 +410,8 @@ cairn_pools = default, fast
     a.await_start()
     b.await_start()
     for case in (a_share_has_a_size_and_a_pool, rules_are_in_force_on_return, a_tenant_stays_in_its_share,
-                 snapshots_clones_and_reverts_survive_kills, a_revert_copes_with_the_quota, a_share_leaves_and_returns,
+                 snapshots_clones_and_reverts_survive_kills, a_revert_keeps_the_snapshots_of_an_administrator,
+                 a_revert_copes_with_the_quota, a_share_leaves_and_returns,
                  nothing_goes_to_the_local_disk, a_helper_without_a_caller_gives_up, a_damaged_share_stops_no_other,
                  a_removal_needs_no_record_and_no_room, a_path_can_get_another_export_id, no_server_keeps_an_old_rule,
                  options_are_documented):

@@ -35,7 +35,7 @@ def _open(directory: int, name: str, flags: int = 0) -> contextlib.AbstractConte
     return closing(os.open(name, flags | os.O_NOFOLLOW, 0o600, dir_fd=directory))
 
 
-def _read(file: int) -> dict[str, Any]:
+def read_fields(file: int) -> dict[str, Any]:
     """Empty if nothing was written yet. Errors: ValueError, TypeError."""
     try:
         fields = dict(json.loads(os.getxattr(file, _ATTRIBUTE)))
@@ -48,7 +48,7 @@ def _read(file: int) -> dict[str, Any]:
     return fields
 
 
-def _write(file: int, **fields: object) -> None:
+def write_fields(file: int, **fields: object) -> None:
     os.setxattr(file, _ATTRIBUTE, json.dumps({"format": _FORMAT, **fields}).encode())
     os.fsync(file)
 
@@ -66,7 +66,7 @@ class Exports:
         """The result is safe to put into Ganesha's configuration."""
         try:
             with _open(self._directory, key) as file:
-                if not (fields := _read(file)):
+                if not (fields := read_fields(file)):
                     return None
             export = Export(**fields)
             if key_of_id(export.tree) != key or export.id not in range(1, _MOST_IDS + 1):
@@ -83,7 +83,7 @@ class Exports:
 
     def serial(self) -> int:
         with contextlib.suppress(FileNotFoundError), _open(self._directory, _SERIAL) as file:
-            return int(_read(file).get("serial", 0))
+            return int(read_fields(file).get("serial", 0))
         return 0
 
     def put(self, tree: str, rules: Rules) -> int:
@@ -95,7 +95,7 @@ class Exports:
             old = self.read(key)
             export = Export(old.id if old else self._free_id(serial), tree, rules)
             with _open(self._directory, key, os.O_CREAT) as file:
-                _write(file, **vars(export))
+                write_fields(file, **vars(export))
         return serial
 
     def remove(self, key: str) -> int:
@@ -112,7 +112,7 @@ class Exports:
             serial = self.serial() + 1
             yield serial
             is_locked(file, 0, 1)  # fails if the lock went with the mount's session
-            _write(file, serial=serial)
+            write_fields(file, serial=serial)
 
     def _free_id(self, serial: int) -> int:
         """The search begins at the serial number, so that the id of a removed export is not soon used again."""
@@ -129,7 +129,7 @@ class Exports:
 
 def report(file: int, serial: int, failed: list[str]) -> None:
     """`file` is the server's file in `servers`. `failed` has the keys of the exports that it does not serve."""
-    _write(file, serial=serial, failed=failed)
+    write_fields(file, serial=serial, failed=failed)
 
 
 def await_servers(servers: int, serial: int, seconds: float) -> dict[str, list[str]]:
@@ -139,7 +139,7 @@ def await_servers(servers: int, serial: int, seconds: float) -> dict[str, list[s
     for name in sorted(os.listdir(servers)):
         with contextlib.suppress(FileNotFoundError), _open(servers, name, os.O_RDWR) as file:
             while is_locked(file, 0, 1):
-                if (fields := _read(file)).get("serial", -1) >= serial:
+                if (fields := read_fields(file)).get("serial", -1) >= serial:
                     failed[name] = fields["failed"]
                     break
                 if time.monotonic() > end:

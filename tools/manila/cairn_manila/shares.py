@@ -12,13 +12,14 @@ from collections.abc import Callable
 from typing import Any
 
 from cairn_csi.errors import Code, Failure
-from cairn_csi.mounts import open_below
+from cairn_csi.mounts import closing, open_below
 from cairn_csi.records import Record, Records, new_id
 from cairn_csi.site import Site
 from cairn_csi.store import Store
 
 from .access import Rules, client_blocks
 from .exports import Exports, await_servers
+from .reverts import Reverts
 
 OPERATIONS = ("capacity", "create", "delete", "resize", "set_access", "snapshot", "delete_snapshot", "revert", "manage",
               "unmanage", "usage", "missing", "has_snapshot")
@@ -126,15 +127,19 @@ class Shares(Store):
         source = self._take_ready(self.snapshots, snapshot, shared=True)
         if source.from_volume != volume.id:
             raise Failure(Code.INVALID_ARGUMENT, f"{snapshot} is no snapshot of the share {share}; choose one of its own")
+        record = self._stack.enter_context(closing(os.open(share, os.O_NOFOLLOW, dir_fd=self.subdirectory("volumes"))))
+        reverts = Reverts(record, self.open_data(volume))
         # The snapshot can hold more than its size; see LIMITS in cairn-quota(7).
         self._set_quota(dataclasses.replace(volume, size=max(volume.size, 2 * source.size)))
         try:
-            self._cairn("snapshot", "rollback", self._data_path(volume), source.id)
+            with reverts.attempt():
+                self._cairn("snapshot", "rollback", self._data_path(volume), source.id)
         except Failure:
             self._set_quota(volume)
             raise
-        # Manila would not know this snapshot, so it would hold space for good.
-        self._remove_snapshots(volume.id + "/data", lambda name: name.startswith("before-rollback-"))
+        own = reverts.own()  # Manila does not know these snapshots, so they would hold space for good
+        self._remove_snapshots(volume.id + "/data", lambda name: name in own)
+        reverts.forget()
         self.resize_volume(volume, source.size)
 
     def manage(self, share: str, name: str, pool: str) -> int:
