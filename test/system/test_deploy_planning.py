@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""cairn-deploy refuses wrong floating addresses, exports and shares, and orders their steps. The hosts are imitated."""
+"""cairn-deploy refuses wrong floating addresses, exports and shares, and orders its steps. The hosts are imitated."""
 # mypy: allow-untyped-calls
 import json
 import pathlib
@@ -7,18 +7,21 @@ import sys
 import tempfile
 import types
 from typing import Any, cast
+from unittest import mock
 
 from harness import check, say
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tools/deploy"))
 
-from cairn_deploy import spec  # noqa: E402
+from cairn_deploy import etcd, metadata, power, spec  # noqa: E402
 from cairn_deploy.addresses import Addresses  # noqa: E402
 from cairn_deploy.clients import Clients  # noqa: E402
+from cairn_deploy.disks import Disk  # noqa: E402
 from cairn_deploy.holder import HOLDS, STANDS_BY  # noqa: E402
-from cairn_deploy.host import Done, Host  # noqa: E402
+from cairn_deploy.host import NOTES, Done, Host  # noqa: E402
 from cairn_deploy.md4 import md4  # noqa: E402
+from cairn_deploy.service import HEADER, Service  # noqa: E402
 from cairn_deploy.steps import Failure  # noqa: E402
 
 CLUSTER = '[gateway]\ns3_listen = "0.0.0.0:7712"\n' + "".join(f'[hosts.{name}]\nroles = ["mds", "gateway"]\n' for name in "abc")
@@ -59,7 +62,7 @@ class ImitatedHost(Host):
         return Done(0, "", "")
 
     def call(self, name: str, *arguments: object) -> Any:
-        return {"read": self.files, "outdated_units": [], "arp_owner": ""}[name]
+        return {"read": self.files, "outdated_units": [], "arp_owner": "", "entries": ["member"]}[name]
 
 
 class Site:
@@ -211,6 +214,48 @@ def shares() -> None:
     check(set(details) == {"/etc/cairn/addresses/s3/smbpasswd: a new secret"}, f"the plan shows no hash: {details}")
 
 
+def a_new_machine_with_an_old_name() -> None:
+    def matches(old: dict[str, str], new: dict[str, str]) -> list[bool]:
+        return [Disk("0", old, new, Service(host, "osd")).is_listed_as(osd) for osd in osds]
+
+    host = ImitatedHost("a", 1)
+    host.hostname, host.statuses["osd"] = "s3", "runs"
+    osds = [{"host": "s3", "addr": f"192.0.2.{number}:7800"} for number in (1, 2)]
+    first, second = ({"host": "s3", "advertise": osd["addr"]} for osd in osds)
+    check(matches(first, {}) == [True, False], "the retired disk is only the OSD of the old machine")
+    check(matches({}, second) == [False, True], "the new disk is only the OSD of the new machine")
+    check(matches(first, second)[0], "an OSD is found before its address changes")
+    check(matches({"data": "/srv/osd"}, second)[0], "an OSD that was set up by hand is found")
+    host.files[f"{NOTES}/osd"] = "1"
+    check(matches(second, second)[0], "an OSD is found before it has read its new address")
+
+
+def stop_and_start_with_retired_servers() -> None:
+    """The file moves the role mds from b and c to d and e. Without b and c, a has no majority."""
+    wanted = spec.parse("".join(f'[hosts.{name}]\nroles = {["mds"] * (name in "ade")}\n' for name in "abcde").encode(), "/")
+    hosts = [ImitatedHost(name, number) for number, name in enumerate("abcde", 1)]
+    for host, table in zip(hosts, wanted.hosts):
+        host.spec, host.hostname = table, host.name
+    for host in hosts[:3]:
+        host.files = {etcd.SETTINGS: HEADER, metadata.CONF: HEADER + f'[mds]\ngroup = "main"\netcd = "{etcd.URL}"\n'
+                      f'data = "/var/lib/cairn/mds"\nadvertise = "{host.name}:7700"\n'}
+        host.statuses = {etcd.UNIT: "runs", metadata.UNIT: "runs"}
+    stand_in: Any = types.SimpleNamespace
+    members = [hosts[0], *hosts[3:]]
+    cluster = stand_in(spec=wanted, hosts=hosts, admin=hosts[0], mds_hosts=members, etcd_hosts=members)
+    none = stand_in(services=[], mounts=[], daemons=[], disks=[], retired=[], stops=list)
+    with mock.patch.object(metadata, "check_directory"):
+        plan = stand_in(cluster=cluster, metadata=metadata.Metadata(cluster), etcd=etcd.Etcd(cluster),
+                        clients=none, addresses=none, notify=none, web=none, storage=none)
+    stops = [f"{step.where} {step.text}" for step in power.stop_steps(plan)[1:]]
+    check(stops == [f"{name} stop {unit}" for unit in (metadata.UNIT, etcd.UNIT) for name in "abc"], f"all stop: {stops}")
+    for host in hosts:
+        host.statuses = {}
+    for part in (plan.etcd, plan.metadata):
+        starts = [step.where for step in part.steps(none) if step.text.startswith("start")]
+        check(starts == list("bca"), f"all start again: {starts}")
+
+
 def main() -> None:
     wrong_addresses()
     order_of_steps()
@@ -218,6 +263,8 @@ def main() -> None:
     exports()
     wrong_shares()
     shares()
+    a_new_machine_with_an_old_name()
+    stop_and_start_with_retired_servers()
     say("ok")
 
 

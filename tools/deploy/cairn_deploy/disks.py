@@ -44,9 +44,13 @@ class Disk:
     def is_listed_as(self, osd: Settings) -> bool:
         """Whether `osd`, from `cairn status`, is this disk's OSD before or after its restart."""
         for settings in filter(None, (self.old, self.new)):
-            same_host = osd["host"] == settings.get("host", self.service.host.hostname)
-            if osd["addr"] == settings.get("advertise") or (same_host and osd["addr"].endswith(f":{port_of(settings, 7800)}")):
+            if osd["addr"] == settings.get("advertise"):
                 return True
+            same_host = osd["host"] == settings.get("host", self.service.host.hostname)
+            # A new machine can have the name and the port of a retired one. So they count only if the address is unknown.
+            if same_host and osd["addr"].endswith(f":{port_of(settings, 7800)}"):
+                if "advertise" not in settings or (self.old and self.new and not self.service.has_read_files()):
+                    return True
         return False
 
 

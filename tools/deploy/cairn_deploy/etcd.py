@@ -70,6 +70,7 @@ class Etcd:
         wanted = [service.host for service in self.services]
         self.present = [host for host in cluster.hosts if SETTINGS in host.files and host.call("entries", DATA + "/wal")]
         self.retired = [host for host in cluster.hosts if SETTINGS in host.files and host not in wanted]
+        self.retired_services = [Service(host, UNIT) for host in self.retired]
         # Changes of the membership go through this host.
         self.anchor = max(wanted, key=lambda host: host in self.present, default=cluster.admin)
         # A setup that failed half-way may have left etcd without a majority. While it is unused, it can begin anew.
@@ -171,6 +172,8 @@ class Etcd:
             raise Failure(f"etcd on {self.anchor.name} is not a member as {peer_url(self.anchor)}; restore the host's address")
         # A host that returns after its removal has data, but is no member.
         members = [s for s in self.services if s.host in self.present and (not listed or peer_url(s.host) in listed)]
+        if not running:
+            yield from (s.revival_step("etcd") for s in self.retired_services if s.host in self.present and not s.runs())
         for service in members:
             if service.host not in running:
                 yield service.start_step("start etcd", service.start)

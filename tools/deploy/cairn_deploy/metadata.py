@@ -54,6 +54,7 @@ class Metadata:
         self.is_group = len(cluster.mds_hosts) > 1
         self.services = [self.service_on(host) for host in cluster.mds_hosts]
         self.retired = [host for host in cluster.hosts if CONF in host.files and host not in cluster.mds_hosts]
+        self.retired_services = [Service(host, UNIT) for host in self.retired]
         filled = [host for host in cluster.mds_hosts + self.retired if self.has_data(host)]
         # Data without settings is that of a former member, unless it is the only data: then it was restored.
         self.holders = [host for host in filled if CONF in host.files] or filled
@@ -161,6 +162,9 @@ class Metadata:
         named = {host.spec.mds_endpoint for host in self.cluster.mds_hosts} | set(map(old_endpoint, self.retired))
         leaders = [member["addr"] for member in listed if member["role"] == "leader"]
         old = sorted((s for s in self.services if s.host in self.holders), key=lambda s: s.host.spec.mds_endpoint in leaders)
+        if not any(service.runs() for service in old):
+            yield from (service.revival_step("the metadata server") for service in self.retired_services
+                        if service.host in self.holders and not service.runs())
         restarts = []
         for service in old:
             if not service.runs():

@@ -41,9 +41,10 @@ def stop_steps(plan: Plan) -> list[Step]:
     steps = [Step(s.host.name, f"unmount {s.host.spec.mount}", partial(unmount, s)) for s in plan.clients.mounts if s.runs()]
     steps += plan.addresses.stops()
     steps += stops(plan.notify.services + plan.web.services + plan.clients.daemons)
-    if metadata := stops(plan.metadata.services):
+    if metadata := stops(plan.metadata.services + plan.metadata.retired_services):
         steps += [Step("cluster", "check that no client is left", partial(check_unused, plan.cluster)), *metadata]
-    return steps + stops([disk.service for disk in plan.storage.disks + plan.storage.retired] + plan.etcd.services)
+    steps += stops([disk.service for disk in plan.storage.disks + plan.storage.retired])
+    return steps + stops(plan.etcd.services + plan.etcd.retired_services)
 
 
 def wait_for_boot(host: Host, old_boot: str) -> None:

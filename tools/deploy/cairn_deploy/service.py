@@ -135,6 +135,10 @@ class Service:
     def start_step(self, text: str, run: Callable[[], object]) -> Step:
         return Step(self.host.name, text, run, self.differences(), resumes=not self.changed_files())
 
+    def revival_step(self, what: str) -> Step:
+        """Starts a retired member of a stopped group, whose majority may need it. The unit's files do not change."""
+        return self.start_step(f"start {what} until its removal", lambda: self.host.attempt("systemctl", "start", self.unit))
+
     def configure(self) -> None:
         """Writes the files, and enables the unit. Call configured() when the unit has read them."""
         self.host.write(f"{NOTES}/{self.unit}", self.state()["InvocationID"])
