@@ -49,6 +49,16 @@ kj::ArrayPtr<const kj::byte> bytesOf(std::string_view text) {
   return {reinterpret_cast<const kj::byte*>(text.data()), text.size()};
 }
 
+bool isBeingRestored(StateMachine& state, const Snapshot& snapshot) {
+  const auto ledgers = state.lookup(kRootInode, kLedgers);
+  if (!ledgers) return false;
+  const auto names = state.listxattr(ledgers->ino);
+  return names && std::ranges::any_of(*names, [&](const std::string& name) {
+           return name.starts_with(kRestoringPrefix) &&
+                  state.getxattr(ledgers->ino, name) == std::to_string(snapshot.number);
+         });
+}
+
 }  // namespace
 
 // Refuses a wrong request before writers are held up. Returns the directory or file to be kept.
@@ -458,7 +468,7 @@ Task<Result<void>> Server::pruneSnapshots(InodeId dir) {
   std::erase_if(taken,
                 [dir](const Snapshot& s) { return s.source != dir || !s.scheduled || s.removed; });
   for (const Snapshot& s : notKept(*retention, std::move(taken))) {
-    if (s.lockedAt(env_.reactor.wallNow())) continue;
+    if (s.lockedAt(env_.reactor.wallNow()) || isBeingRestored(state_, s)) continue;
     Draft draft(64 + s.name.size() / 8);
     auto remove = draft.mutation().initSnapshotRemove();
     remove.setDir(dir.value);

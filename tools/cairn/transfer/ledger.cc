@@ -152,7 +152,21 @@ Task<Result<FlagMap>> Ledger::notedFlags(uint64_t snapshot) {
   co_return flags;
 }
 
+Task<uint64_t> Ledger::pinSnapshot(uint64_t number) {
+  auto all = co_await site.fs.lookup(kRootInode, kLedgers);
+  if (!all) co_return 0;
+  const std::string name = kRestoringPrefix + ledgerName(dir.ino);
+  auto previous = co_await site.fs.getxattr(all->ino, name);
+  if (number != 0)
+    (void)co_await site.fs.setxattr(all->ino, name, std::to_string(number), 0, false,
+                                    client::ownCaller());
+  else if (previous)
+    (void)co_await site.fs.removexattr(all->ino, name, client::ownCaller());
+  co_return previous ? std::strtoull(previous->c_str(), nullptr, 10) : 0;
+}
+
 Task<Result<void>> Ledger::markFinished() {
+  co_await pinSnapshot(0);
   CO_TRY(co_await set(kUnfinished, ""));
   CO_TRY(co_await set(kRollingBackNote, ""));
   co_return co_await set(kProtecting, "");

@@ -228,7 +228,9 @@ Task<Result<Touched>> restoreTree(Ledger& ledger, const Snapshot& snapshot) {
   CO_TRY(earlierNote);
   auto tree = co_await site.fs.statfs(ledger.dir.ino);
   CO_TRY(tree);
+  const uint64_t earlierPin = co_await ledger.pinSnapshot(snapshot.number);
   auto present = co_await keepPresent(ledger);
+  if (!present) co_await ledger.pinSnapshot(earlierPin);
   CO_TRY(present);
   // The note makes snapshot schedules wait. A writable tree gets none, because work can go on there
   // after an interruption.
@@ -242,6 +244,7 @@ Task<Result<Touched>> restoreTree(Ledger& ledger, const Snapshot& snapshot) {
   if (done) done = co_await settings.finish();
   if (!done && !applied.began) {
     (void)co_await ledger.set(kRollingBackNote, *earlierNote);
+    co_await ledger.pinSnapshot(earlierPin);
     if (co_await dropSnapshot(site, ledger.dir.ino, present->name))
       std::cerr << "cairn: nothing was rolled back, so that snapshot is removed again\n";
     co_return fail(done.error());

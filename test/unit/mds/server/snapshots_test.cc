@@ -1,4 +1,5 @@
 // Taking a snapshot: it includes all earlier writes, and blocks clients no longer than necessary.
+#include "common/mirror/ledger_names.h"
 #include "mds/state/versions.h"
 #include "test/unit/mds/server/lease_world.h"
 
@@ -119,6 +120,24 @@ TEST_CASE("a schedule removes a snapshot only after its lock has ended") {
   w.rig.world.run(2s);
   CHECK(w.rig.state().snapshots().front().number == 5);
   CHECK(w.rig.state().verify().empty());
+}
+
+TEST_CASE("a schedule keeps the snapshot of an unfinished rollback") {
+  World w;
+  const InodeId ledgers = inoOf(w.b.makeDirectory(kRootInode, kLedgers));
+  const auto restore = [&](const std::string& number) {
+    const auto set =
+        w.b.mutate(changes::setxattr(ledgers, kRestoringPrefix + ledgerName(w.dir), number));
+    REQUIRE(set.code() == Errc::kOk);
+  };
+  restore("2");
+  w.schedule(10, "1y");
+  REQUIRE(w.rig.until([&] { return !w.rig.state().snapshots().empty() && w.newest() == 4; }, 2min));
+  w.rig.world.run(2s);
+  CHECK(w.rig.state().snapshots().front().number == 2);
+  restore("0");
+  w.rig.world.run(12s);
+  CHECK(w.rig.state().snapshots().front().number == 5);
 }
 
 TEST_CASE("a snapshot of one file leaves the other files of its directory alone") {
