@@ -168,18 +168,46 @@ def refused_removals() -> None:
         check(before == (os.listdir(f"{top}/.snap"), fingerprint(top)), "a refusal has left traces")
 
 
+def rollback_after(script: str) -> bytes:
+    """Runs the script when the rollback has taken its snapshot: a full pipe stops it at that message."""
+    reader, writer = os.pipe()
+    os.write(writer, bytes(fcntl.fcntl(writer, fcntl.F_GETPIPE_SZ)))
+    snapshots = len(os.listdir("src/.snap"))
+    with subprocess.Popen([CAIRN, "snapshot", "rollback", "src", "a"], stderr=writer), open(reader, "rb") as messages:
+        os.close(writer)
+        eventually(lambda: len(os.listdir("src/.snap")) > snapshots, "the rollback takes its snapshot")
+        sh(script, cwd="src")
+        return messages.read().lstrip(b"\0")
+
+
 def late_writers() -> None:
-    """A full pipe stops the rollback at the message about its snapshot."""
     sh("echo a >src/changed; mkdir src/.snap/a; echo b | tee src/changed src/added")
     for name, script in (("changed", "echo late >changed"), ("added", "echo late >added"), ("added", "echo late >n; mv n added")):
-        reader, writer = os.pipe()
-        os.write(writer, bytes(fcntl.fcntl(writer, fcntl.F_GETPIPE_SZ)))
-        with subprocess.Popen([CAIRN, "snapshot", "rollback", "src", "a"], stderr=writer), open(reader, "rb") as messages:
-            os.close(writer)
-            eventually(lambda: len(os.listdir("src/.snap")) == 2, "the rollback takes its snapshot")
-            sh(script, cwd="src")
-            told = messages.read().lstrip(b"\0")
+        told = rollback_after(script)
         check(b"another program" in told and sh(f"cat src/{name}") == "late\n", f"{script}: the write is lost: {told}")
+
+
+def rollback_pins_its_snapshot() -> None:
+    sh("echo a >src/f; mkdir src/.snap/a; echo b >src/f")
+    pin = f"trusted.restoring.{os.stat('src').st_ino}"
+    rollback_after(f"getfattr -n {pin} {near.mount}/.transfers")
+    check(pin not in os.listxattr(f"{near.mount}/.transfers"), "the pin outlasts the rollback")
+
+
+def late_renames() -> None:
+    sh("""mkdir src/app next; echo a >src/app/conf; mkdir src/.snap/a
+          echo b | tee src/app/conf src/app/added; echo next | tee next/conf next/added""")
+    told = rollback_after("mv app ../old; mv ../next app")
+    check(b"another program" in told and sh("cat src/app/*") == "next\n" * 2, f"files from outside are lost: {told}")
+
+    sh("cd src; mkdir many; touch $(seq -f many/%g 1000); mkdir .snap/b; rm many/*")
+    with subprocess.Popen([CAIRN, "snapshot", "rollback", "src", "b"], stderr=subprocess.PIPE) as rollback:
+        while rollback.poll() is None and not os.listdir("src/many"):
+            time.sleep(0.002)
+        os.rename("src/many", "src/moved")
+        told = rollback.communicate()[1]
+    snapshot("rollback src b")  # if the rename came after the end, this undoes it
+    check(os.path.isdir("src/many") and not os.path.exists("src/moved"), f"a rename is missed: {told}")
 
 
 def writers_during_receive() -> None:
@@ -451,11 +479,11 @@ def run_parts(parts: list[Callable[[], None]]) -> None:
             part()
 
 
-need("setfacl")
+need("setfacl", "getfattr")
 with quick_cluster("send_near") as near:
     say(f"seed {SEED} (CAIRN_SEED), {ROUNDS} rounds (CAIRN_ROUNDS)")
     with quick_cluster("send_far") as far:
-        run_parts([all_kinds, shared_blocks, views, refusals, refused_removals, late_writers, full_quota, quota_rollback,
-                   quota_receive, ill_formed, writers_during_receive, random_history, killed_receiver, killed_writer])
+        run_parts([all_kinds, shared_blocks, views, refusals, refused_removals, late_writers, late_renames,
+                   rollback_pins_its_snapshot, full_quota, quota_rollback, quota_receive, ill_formed, writers_during_receive, random_history, killed_receiver, killed_writer])
     with quick_cluster("send_held", lease="30s") as far:  # a paused mount must keep its leases
         run_parts([writers_between_steps, close_between_steps, failed_receive_is_dropped, full_pool])

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 
+#include <algorithm>
 #include <set>
 
 #include "client/core/foreign_writes.h"
@@ -15,6 +16,7 @@
 #include "tools/cairn/transfer/flag_changes.h"
 #include "tools/cairn/transfer/quota_plan.h"
 #include "tools/cairn/transfer/view_states.h"
+#include "tools/nbd/owner.h"
 
 namespace cairn::tools::transfer {
 
@@ -25,6 +27,10 @@ constexpr const char* kSlotDirPrefix = ".cairn-moving.";
 
 std::unexpected<Error> writtenMeanwhile() {
   return fail(Errc::kBusy, "another program has written the file meanwhile; stop it");
+}
+
+std::string rolledBackMark() {
+  return std::string(nbd::kNoMachine) + "the volume was rolled back since its last export";
 }
 
 class Applier {
@@ -252,6 +258,9 @@ class Applier {
       auto original = co_await fs_.lookup(node.parent->original, node.name);
       CO_TRY(original);
       node.original = original->ino;
+      // The steps were planned for that inode, or for the one by which a rollback has replaced it.
+      if (liveOf(original->ino) != attr->ino && !applied_.finished.contains(attr->ino))
+        co_return fail(Errc::kBusy, "another program has replaced it meanwhile; stop it");
     }
     // All finds come first, so a refusal leaves the tree unchanged.
     CO_TRY(co_await flags_.admit(number, *attr, node.original, pathOf(&node)));
@@ -333,10 +342,17 @@ class Applier {
                                   caller_);
   }
 
+  void notePlace(InodeId dir, const std::string& name, InodeId ino) {
+    if (before_) applied_.placed[{dir, name}] = ino;
+  }
+
   Task<Result<void>> attach(const Step& step, InodeId dir) {
     if (step.name == kViewStateName) CO_TRY(co_await views_.dropOld(dir));
-    CO_TRY(co_await fs_.rename(slotDir_, std::to_string(step.node), dir, step.name,
-                               RENAME_NOREPLACE, caller_));
+    const std::string slot = std::to_string(step.node);
+    auto parked = co_await fs_.lookup(slotDir_, slot);
+    CO_TRY(parked);
+    CO_TRY(co_await fs_.rename(slotDir_, slot, dir, step.name, RENAME_NOREPLACE, caller_));
+    notePlace(dir, step.name, parked->ino);
     if (!slots_.empty()) co_return {};
     co_await exemptFromTrash(site_, std::exchange(slotDir_, {}));
     co_return co_await fs_.rmdir(top_.ino, slotDirName_, caller_);
@@ -353,6 +369,7 @@ class Applier {
     }
     auto attr = co_await fs_.link(ino, dir, step.name, caller_);
     CO_TRY(attr);
+    notePlace(dir, step.name, ino);
     if (before_) applied_.ctimesNs[ino] = attr->ctimeNs;
     co_return {};
   }
@@ -384,6 +401,7 @@ class Applier {
       made = co_await fs_.mknod(dir.ino, step.name, node.type | 0600, step.rdev, ownMaker());
     }
     CO_TRY(made);
+    notePlace(dir.ino, step.name, made->ino);
     node.attr = *made;
     node.unfinished = true;
     if (otherPool) {
@@ -481,6 +499,10 @@ class Applier {
     auto xattrs = std::exchange(node.xattrs, {});
     auto present = co_await fs_.listxattr(ino);
     CO_TRY(present);
+    // The server of a volume may be stopped or cut off. Its guest must not go on with older data.
+    if (settings_ && node.file &&
+        (xattrs.contains(nbd::kAttachedBy) || std::ranges::contains(*present, nbd::kAttachedBy)))
+      xattrs[nbd::kAttachedBy] = rolledBackMark();
     for (const std::string& name : *present)
       if (!xattrs.contains(name)) CO_TRY(co_await fs_.removexattr(ino, name, caller_));
     CO_TRY(co_await views_.dropOld(ino));
@@ -569,6 +591,7 @@ Task<Result<void>> checkSameAttributes(Site& site, InodeId original, InodeId liv
   for (const std::string& name : *names) {
     auto value = co_await site.fs.getxattr(live, name);
     CO_TRY(value);
+    if (name == nbd::kAttachedBy && *value == rolledBackMark()) continue;
     auto old = co_await site.fs.getxattr(original, name);
     if (!failedWith(old, Errc::kNoAttribute)) CO_TRY(old);
     if (!old || *old != *value) co_return fail(changed);

@@ -36,6 +36,9 @@ struct Applied {
   std::map<InodeId, Stat> finished;
   // The ctime of each finished inode after its last step. Not filled for a new tree.
   std::map<InodeId, int64_t> ctimesNs;
+  // The names that the steps have given. Not filled for a new tree. The caller adds those that an
+  // earlier rollback has restored.
+  std::map<DiffEntry::Place, InodeId> placed;
   // The last known state of the files that were checked or shortened, until a step opens them. The
   // caller adds the files that an earlier rollback has restored.
   std::map<InodeId, WriteMarks> unwritten;
@@ -70,7 +73,8 @@ Task<Result<void>> applySteps(Site& site, Directory top, StepSource source, Appl
                               SettingsRestorer* settings = nullptr);
 
 // Fails with kBusy if `live` has another mode, owner or extended attribute than `original`.
-// A missing extended attribute is accepted, because a write drops capabilities.
+// A missing extended attribute is accepted, because a write drops capabilities. So is the mark
+// that a rollback leaves on a volume.
 Task<Result<void>> checkSameAttributes(Site& site, InodeId original, InodeId live);
 
 // Sets the pool of a directory or of an empty file. Does nothing if the pool no longer exists.

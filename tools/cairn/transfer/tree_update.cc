@@ -96,6 +96,13 @@ bool isWritten(const DiffEntry& now, const Applied& applied) {
   return known != applied.unwritten.end() && WriteMarks::of(now).writtenSince(known->second);
 }
 
+// True if the entry has a new name that no step has given to it. kFinish hides the rename's ctime.
+bool isMisplaced(const EntryPair& pair, const Applied& applied) {
+  if (pair.before && pair.before->place == pair.after->place) return false;
+  const auto given = applied.placed.find(pair.after->place);
+  return given == applied.placed.end() || given->second != liveOf(pair.after->ino);
+}
+
 // Fails if `state` differs from `since` by a change that the steps did not make.
 Task<Result<void>> checkResult(Ledger& ledger, const Snapshot& since, InodeId state,
                                const Applied& applied) {
@@ -108,7 +115,7 @@ Task<Result<void>> checkResult(Ledger& ledger, const Snapshot& since, InodeId st
     const bool explained = wanted == applied.finished.end()
                                ? isOnlyLifted(pair) && applied.flags.contains(ino)
                                : wanted->second == statOf(*pair.after);
-    if (!explained || isWritten(*pair.after, applied) ||
+    if (!explained || isMisplaced(pair, applied) || isWritten(*pair.after, applied) ||
         flagsIn(applied.flags, ino).flags != pair.after->protection.flags ||
         (ctime != applied.ctimesNs.end() && ctime->second != pair.after->ctimeNs))
       co_return fail(Errc::kBusy,
@@ -306,7 +313,10 @@ Task<Result<void>> applySaved(Ledger& ledger, const Snapshot& base, const Spool&
   FlagRules rules{.liftsBase = true,
                   .note = std::bind_front(&Ledger::noteFlags, &ledger, base.number)};
   for (const EntryPair& pair : *touched) {
-    if (pair.differs) applied.finished[pair.after->ino] = statOf(*pair.after);
+    if (pair.differs) {
+      applied.finished[pair.after->ino] = statOf(*pair.after);
+      applied.placed[pair.after->place] = pair.after->ino;
+    }
     if (S_ISREG(pair.after->mode)) applied.unwritten[pair.after->ino] = WriteMarks::of(*pair.after);
     const Protection flags = (isOnlyLifted(pair) ? pair.before : pair.after)->protection;
     if (!flags.any()) continue;
