@@ -234,6 +234,13 @@ def deletes_with_care() -> None:
     done = cp("--delete", "m/moved/way/left", "m/moved", code=1)
     check((done["errors"], done["deleted"]) == (3, 1), f"{done}")
     check(here("cd m/moved && cat file dir/f .volumes/v") == "only\n" * 3, "a volume and data that was moved by hand stay")
+    for target in ("m/moved/.volumes", "m/moved/.volumes/."):
+        check(cp("--delete", "--max-delete", "9", "void", target, code=1)["deleted"] == 0, f"so does a volume in {target}")
+    here("mkdir -p root/.transfers m/.transfers && echo ours >m/.transfers/1 && echo theirs | tee root/.transfers/1 root/.transfers/2")
+    spared = [word for name in os.listdir(c.mount) if name != ".transfers" for word in ("--exclude", f"/{name}")]
+    cp("--delete", *spared, "root", "m")
+    cp("--delete", "--max-delete", "9", *spared, "void", "m")
+    check(here("cat m/.transfers/*; rm -r m/.transfers") == "ours\n", "and the records of mirrors")
 
     here("rm u/fixed/b")
     for mode in ("700", "744"):

@@ -8,6 +8,7 @@
 #include "client/fuse/control.h"
 #include "common/base/text.h"
 #include "common/config/config.h"
+#include "common/mirror/ledger_names.h"
 #include "tools/cairn/bulk/copy_attributes.h"
 #include "tools/cairn/bulk/copy_data.h"
 #include "tools/cairn/bulk/exclusion.h"
@@ -81,10 +82,17 @@ bool Copier::begin(TreeEntry& top) {
 }
 
 bool Copier::listed(TreeEntry& entry) {
-  if (options_.excluded.empty()) return true;
-  if (!isExcluded(options_.excluded, below(entry), entry.type == DT_DIR)) return true;
-  ++counts.excluded;
-  return false;
+  const bool excluded =
+      replacesLedgers(entry) || (!options_.excluded.empty() &&
+                                 isExcluded(options_.excluded, below(entry), entry.type == DT_DIR));
+  if (excluded) ++counts.excluded;
+  return !excluded;
+}
+
+bool Copier::replacesLedgers(const TreeEntry& entry) {
+  if (entry.name != kLedgers) return false;
+  const std::optional<Node>& copy = directoryOf(*entry.parent).copy;
+  return copy && isLedgers(copy->fd(), entry.name);
 }
 
 Copier::Directory& Copier::directoryOf(const TreeEntry& entry) {

@@ -60,6 +60,7 @@ class Copier : public TreeVisitor {
 
   [[nodiscard]] std::string below(const TreeEntry& entry) const;
   [[nodiscard]] std::string targetPath(const TreeEntry& entry) const;
+  bool replacesLedgers(const TreeEntry& entry);
   Directory& directoryOf(const TreeEntry& entry);
   // Opens the entry's present counterpart in the target into `old`, if there is one.
   Result<Place> findPlace(const TreeEntry& entry, std::optional<Node>& old);

@@ -13,6 +13,7 @@
 #include "client/views/views.h"
 #include "common/base/snapshot_inodes.h"
 #include "common/base/text.h"
+#include "common/mirror/ledger_names.h"
 #include "tools/cairn/bulk/exclusion.h"
 #include "tools/cairn/bulk/layer_files.h"
 #include "tools/cairn/command.h"
@@ -161,6 +162,12 @@ bool isInSnapshots(const Node& node) {
 
 bool isOnCairn(const Node& node) {
   return isOnCairn(node.status);
+}
+
+bool isLedgers(int directory, const std::string& name) {
+  if (name != kLedgers) return false;
+  const Node in(directory, ".");
+  return in.error == 0 && in.status.stx_ino == kRootInode.value && isOnCairn(in);
 }
 
 bool isView(const Node& directory) {

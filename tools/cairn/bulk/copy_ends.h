@@ -16,6 +16,9 @@ struct CopyEnds {
 Result<CopyEnds> findEnds(std::string source, std::string target);
 
 bool isOnCairn(const Node& node);
+// True if the name in `directory` is where a Cairn filesystem records its mirrors and received
+// snapshots. Those records refer to its inode numbers, so a copy must leave them alone.
+bool isLedgers(int directory, const std::string& name);
 // True if `directory` is a Cairn view. Always false on a mount with the option noviews.
 bool isView(const Node& directory);
 // Also true if two mounts of one cluster show the same inode.

@@ -45,7 +45,7 @@ class Pruner : public TreeVisitor {
 
   bool listed(TreeEntry& entry) override {
     const bool directory = entry.type == DT_DIR;
-    if (excluded(entry, directory)) return keep(entry);
+    if (excluded(entry, directory) || isLedgers(entry.at(), entry.name)) return keep(entry);
     if ((entry.parent->note & kSurplus) == 0) {
       const Original& in = originalOf(*entry.parent);
       const auto known = in.types.find(entry.name);
@@ -65,7 +65,7 @@ class Pruner : public TreeVisitor {
         return keep(entry, errnoError(source.error, "cannot look for its source").message);
       }
     }
-    if (entry.parent->name == kVolumesName && isOnCairn(Node(entry.at(), ".")))
+    if (holdsVolumes(*entry.parent, entry.at()))
       return keep(entry, "is a volume; use cairn volume rm, or --exclude");
     entry.note |= kSurplus;
     return true;
@@ -112,6 +112,17 @@ class Pruner : public TreeVisitor {
 
   [[nodiscard]] std::string progress() const override {
     return std::to_string(deleted_) + (mode_ == Mode::kRemove ? " deleted" : " to delete");
+  }
+
+  // `fd` is the open `directory`. The user may have given the top another name, such as ".".
+  [[nodiscard]] bool holdsVolumes(const TreeEntry& directory, int fd) const {
+    return (directory.parent ? directory.name : topName_) == kVolumesName &&
+           isOnCairn(Node(fd, "."));
+  }
+
+  static std::string realName(const std::string& path) {
+    std::error_code ignored;
+    return std::filesystem::canonical(path, ignored).filename();
   }
 
   // Returns 0 or an errno, as does removeName().
@@ -200,6 +211,7 @@ class Pruner : public TreeVisitor {
   const ChangeSink& onChange_;
   const Mode mode_;
   const std::string top_ = ends_.parent->path() + "/" + ends_.name;
+  const std::string topName_ = realName(top_);
   std::atomic<uint64_t> attempts_ = 0, deleted_ = 0, errors_ = 0;
 
   std::mutex mutex_;                                                 // guards the members below
