@@ -59,6 +59,10 @@ with Cluster("data_views", osds=1, replicas=1) as c:
                         *((f"{CAIRN} readonly set {kept}/{d}", f"{CAIRN} readonly unset {kept}/{d}") for d in "ac")):
             sh(f"{on} && ! {CAIRN} view rm --delete {kept} && {off}")
             equal([load(f"{kept}/{d}/1.json") for d in ".abc"], [[]] * 4)
+        sh(f"{CAIRN} view create documents ../other; echo [] >../other/1.json; mkdir m; mount --bind ../other m", cwd=kept)
+        sh(f"! {CAIRN} view rm --delete {kept}; refused=$?; umount m; rmdir m; exit $refused", cwd=kept)
+        sh(f"test -f other/1.json && {CAIRN} view rm --delete other", cwd=f"{a}/kept")
+        sh(f"{CAIRN} snapshot create v s && ! {CAIRN} view rm v/.snap/s && {CAIRN} snapshot rm v s", cwd=f"{a}/kept")
         sh(f"ln -s v ../link && ! {CAIRN} view rm --delete ../link && ! {CAIRN} view rm --delete . && rm ../link 1.json", cwd=kept)
         sh(f"{CAIRN} view rm --delete {kept} && rmdir {a}/kept")
 

@@ -1,6 +1,7 @@
 // `cairn view`: directories that show data as files.
 #include "tools/cairn/view.h"
 
+#include <fcntl.h>
 #include <linux/limits.h>
 #include <sys/stat.h>
 #include <sys/xattr.h>
@@ -15,6 +16,7 @@
 #include <nlohmann/json.hpp>
 
 #include "client/views/views.h"
+#include "common/base/snapshot_inodes.h"
 #include "common/base/text.h"
 #include "tools/cairn/command.h"
 #include "tools/cairn/output.h"
@@ -67,7 +69,12 @@ Result<void> checkMayDelete(const std::string& directory) {
   if (::removexattr(directory.c_str(), "user.cairn-probe") != 0)
     if (const Error error = errnoError(errno, quotedName(directory)); isRefusal(error))
       return fail(error);
-  for (const std::string& path : collectionsOf(directory)) TRY(checkMayDelete(path));
+  for (const std::string& path : collectionsOf(directory)) {
+    if (struct statx st{}; ::statx(AT_FDCWD, path.c_str(), 0, 0, &st) == 0 &&
+                           (st.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0)
+      return fail(Errc::kBusy, quotedName(path) + ": another view is mounted here; unmount it");
+    TRY(checkMayDelete(path));
+  }
   return {};
 }
 
@@ -126,6 +133,10 @@ Result<void> remove(const ViewOptions& o) {
   const std::string& dir = o.directory;
   struct stat st{};
   if (::stat(dir.c_str(), &st) != 0) return fail(errnoError(errno, quotedName(dir)));
+  // rmdir(2) of a snapshot's top would remove the snapshot, with its data.
+  if (isView(dir) && inSnapshot(InodeId(st.st_ino)))
+    return fail(Errc::kReadOnly,
+                quotedName(dir) + ": is in a snapshot; cairn snapshot rm removes a snapshot");
   if (::getxattr(dir.c_str(), kMark, nullptr, 0) < 0 && errno == EACCES)
     return fail(Errc::kAccess, quotedName(dir) +
                                    ": permission denied; run this as its owner, on a mount "
