@@ -137,10 +137,20 @@ Task<Result<void>> startScrubs(OsdCalls& calls, const ClusterMap& map,
   co_return Result<void>{};
 }
 
+// A finding also disappears if an OSD that takes part in it goes down. `before` is the map at the
+// start of the repair.
+bool allAnswer(const Finding& f, const ClusterMap& before, const ClusterMap& now) {
+  std::vector<OsdId> osds;
+  if (const auto group = before.group(f.pool, f.pg); group && f.trouble == Trouble::kDiffers)
+    osds = (*group)->osds;
+  for (const StoredChunk& s : f.stored) osds.push_back(s.osd);
+  return std::ranges::all_of(osds, [&](OsdId id) { return now.osd(id) && now.osd(id)->up; });
+}
+
 // Waits until all findings in `waiting` are gone, or nothing has improved for kNoProgress.
 Task<Result<void>> awaitThem(Env& env, MdsConnection& connection, OsdCalls& calls,
-                             const std::vector<Finding>& findings, std::vector<Repair>& repairs,
-                             std::vector<size_t> waiting) {
+                             const ClusterMap& before, const std::vector<Finding>& findings,
+                             std::vector<Repair>& repairs, std::vector<size_t> waiting) {
   uint64_t groupsLeft = UINT64_MAX;
   TimePoint better = env.reactor.now();
   while (!waiting.empty() && env.reactor.now() - better < kNoProgress) {
@@ -157,7 +167,7 @@ Task<Result<void>> awaitThem(Env& env, MdsConnection& connection, OsdCalls& call
     for (size_t i : waiting) {
       auto found = co_await findAgain(env, calls, map, findings[i]);
       if (!found && !found.error().retryable()) co_return fail(std::move(found).error());
-      if (!found || !found->empty())
+      if (!found || !found->empty() || !allAnswer(findings[i], before, map))
         still.push_back(i);
       else
         repairs[i] = {true, findings[i].trouble == Trouble::kStray
@@ -184,7 +194,7 @@ Task<Result<std::vector<Repair>>> repairAll(Env& env, MdsConnection& connection,
   if (all) CO_TRY(co_await startScrubs(calls, *map, findings, repairs, waiting));
   for (size_t i = 0; i < findings.size(); ++i)
     if (findings[i].trouble == Trouble::kStray) waiting.push_back(i);
-  CO_TRY(co_await awaitThem(env, connection, calls, findings, repairs, std::move(waiting)));
+  CO_TRY(co_await awaitThem(env, connection, calls, *map, findings, repairs, std::move(waiting)));
   co_return repairs;
 }
 
