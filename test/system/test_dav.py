@@ -210,6 +210,21 @@ def replacing_loses_no_tree() -> None:
         check(any(len(os.listdir(tree)) == 40 for tree in both.iterdir()), f"a tree survives an opposite {method} of another gateway")
 
 
+def moved_trees_stay() -> None:
+    top = directory("moved", "mkdir -p d/a d/b src live/site staged/site; touch staged/site/f; seq -f src/%g 600 | xargs touch")
+    first, second = (top / "d" / name for name in os.listdir(top / "d"))
+    sh(f"seq -f {first}/%g 600 | xargs touch; touch {second}/f")
+    with one.begin("DELETE", "/moved/d") as deletion:
+        eventually(lambda: len(os.listdir(first)) < 600, "the deletion begins")
+        second.rename(top / "saved")
+        deletion.getresponse()
+    check((top / "saved/f").exists(), "a DELETE spares a directory that has left its tree")
+    with one.begin("COPY", "/moved/src", Destination="/moved/live/site") as copy:
+        eventually(lambda: len(os.listdir(top / "live")) == 2, "the copy begins")
+        sh("mv live old; mv staged live", cwd=top)
+        check(copy.getresponse().status == 409 and (top / "live/site/f").exists(), "a COPY spares a tree that has come to its destination")
+
+
 def failed_uploads_store_nothing() -> None:
     top = directory("quota", "echo old >f")
     c.cairn("quota", "set", str(top), "--size", "1MiB", "--inodes", "10")
@@ -250,6 +265,6 @@ with Cluster("dav", osds=1, replicas=1) as c:
         expect = one.expect
         for test in (files_go_both_ways, overwriting_keeps_attributes, trees, permissions_apply, requests_stay_in_the_share,
                      snapshots_and_trash, locks_exclude, conditions_hold_between_gateways, failed_uploads_store_nothing,
-                     replacing_loses_no_tree, pages_are_sorted, rclone_copies_a_tree, wrong_settings):
+                     replacing_loses_no_tree, moved_trees_stay, pages_are_sorted, rclone_copies_a_tree, wrong_settings):
             say(test.__name__)
             test()

@@ -137,9 +137,11 @@ Task<Result<void>> renameTo(Call& call, const Resource& from, const Resource& to
 }
 
 // Looks the path up again: another gateway may have moved the directory away, and must keep it.
-Task<Outcome<void>> removePath(Call& call, std::string path) {
-  auto victim = co_await call.tree.find(std::move(path));
+Task<Outcome<void>> removePath(Call& call, const Resource& place) {
+  auto victim = co_await call.tree.find(place.path);
   CO_TRY(victim);
+  if (!victim->parent || victim->parent->ino != place.parent->ino)
+    co_return refuse(409, shown(parentOf(place.path)) + " was moved meanwhile");
   Walk walk(call);
   if (victim->attr) CO_TRY(co_await walk.remove(*victim));
   co_return walk.firstFailure();
@@ -147,7 +149,7 @@ Task<Outcome<void>> removePath(Call& call, std::string path) {
 
 Task<Outcome<Reply>> replaceWith(Call& call, const Resource& replacement, Resource to) {
   to.attr.reset();
-  Outcome<void> done = co_await removePath(call, to.path);
+  Outcome<void> done = co_await removePath(call, to);
   if (done) {
     auto renamed = co_await renameTo(call, replacement, to);
     if (renamed) co_return Reply{204};
@@ -186,7 +188,7 @@ Task<Outcome<Reply>> copyResource(Call& call) {
   auto copied = co_await walk.copy(from, replacement, transfer->deep);
   if (copied) copied = walk.firstFailure();
   if (copied) co_return co_await replaceWith(call, replacement, to);
-  if (!co_await removePath(call, replacement.path))
+  if (!co_await removePath(call, replacement))
     copied.error().message += "; delete the partial copy " + shown(replacement.path);
   co_return fail(copied.error());
 }

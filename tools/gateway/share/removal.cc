@@ -48,6 +48,11 @@ Task<Outcome<void>> Removal::mayRemoveAll(Resource victim) {
 Task<Outcome<void>> Removal::removeEntries(const Resource& directory) {
   // The size of a directory counts its entries. An empty one need not be readable.
   for (Tree::Page page; directory.attr->size != 0 && !page.last && !givenUp();) {
+    // The directory was listed long ago. If it has been moved away since, it must keep its entries.
+    auto named = co_await tree_.fs.lookup(directory.parent->ino, directory.name());
+    CO_TRY(named);
+    if (named->ino != directory.attr->ino)
+      co_return refuse(404, shown(directory.path) + " was replaced meanwhile");
     CO_TRY(co_await tree_.list(directory, page));
     for (const Resource& entry : page.entries) {
       auto removed = co_await remove(entry);
