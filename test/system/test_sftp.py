@@ -5,8 +5,10 @@ import json
 import logging
 import os
 import shlex
+import signal
 import socket
 import struct
+import subprocess
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -198,6 +200,32 @@ def a_full_quota_is_explained() -> None:
     check((share / "quota/f").read_bytes() == DATA, "the upload resumes")
 
 
+def a_cut_connection_writes_no_more() -> None:
+    """`reput` appends at the size that it has found, so a stalled write must not follow."""
+    sh(f"head -c 40M /dev/urandom >{c.root}/large")
+    with gateway(c, access_log=str(log), write_buffer_bytes="16MiB") as two:
+        watcher, sizes = session(two, "owner"), [0]
+
+        def stalled() -> bool:
+            sizes.append(watcher.stat("cut").st_size)
+            return sizes[-3:] == [sizes[-1] or -1] * 3
+
+        (share / "cut").touch()
+        os.chmod(share / "cut", 0o666)
+        c.kill("osd1", signal.SIGSTOP)
+        try:
+            with subprocess.Popen(two.sftp("put large cut"), shell=True, stdout=subprocess.DEVNULL, start_new_session=True) as put:
+                try:
+                    eventually(stalled, "the buffer fills")
+                finally:
+                    os.killpg(put.pid, signal.SIGKILL)
+            found = session(two, "owner").stat("cut").st_size
+        finally:
+            c.kill("osd1", signal.SIGCONT)
+        logged(operation="write", path="/cut")
+        check((share / "cut").stat().st_size == found, "the file has grown after its connection was cut")
+
+
 def a_closed_file_survives_a_crash() -> None:
     owner.put(f"{c.root}/part", "durable", confirm=False)
     one.process.kill()
@@ -234,6 +262,7 @@ with untyped.Cluster("sftp", osds=1, replicas=1, osd_size="512MiB") as c:
         owner = session(one, "owner")
         for test in (files_go_both_ways, requests_keep_their_order, permissions_apply, users_stay_in_their_directory,
                      only_sftp_is_served, tiny_packets_end_the_connection, buffers_have_a_common_limit, signing_in,
-                     a_full_quota_is_explained, a_closed_file_survives_a_crash, a_stop_waits_for_open_files):
+                     a_full_quota_is_explained, a_cut_connection_writes_no_more, a_closed_file_survives_a_crash,
+                     a_stop_waits_for_open_files):
             untyped.say(test.__name__)
             test()

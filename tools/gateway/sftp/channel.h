@@ -21,7 +21,7 @@ class Channel {
   Task<void> write(std::string bytes);
   // Queues a line for the client's standard error, unless another one is waiting.
   void tell(const std::string& line);
-  [[nodiscard]] bool isCut() const { return cut_; }
+  [[nodiscard]] const bool& isCut() const { return cut_; }  // also a flag for Task::unless()
   bool busy = false;        // a request is running, or a file is open
   size_t sessionBytes = 0;  // the memory of the current packet and of the open handles
 

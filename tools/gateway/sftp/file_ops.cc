@@ -109,9 +109,11 @@ Answer writeFile(Call& call) {
   CO_TRY(checkWritable(handle));
   if (call.data.empty()) co_return Reply();
   const auto at = reinterpret_cast<const uint8_t*>(call.data.data()) - call.packet.data();
-  const auto written = co_await call.tree.fs.write(handle.file->handle, call.numbers[0],
-                                                   call.packet.slice(at, call.data.size()),
-                                                   {.clearSuid = true, .dropCapability = true});
+  // The client of a cut connection may resume with appends. A late write would shift them.
+  auto write = call.tree.fs.write(handle.file->handle, call.numbers[0],
+                                  call.packet.slice(at, call.data.size()),
+                                  {.clearSuid = true, .dropCapability = true});
+  const auto written = co_await std::move(write).unless(call.session.channel.isCut());
   if (!written) co_return remember(handle.written, written.error());
   handle.record.receivedBytes += call.data.size();
   co_return Reply();
