@@ -33,6 +33,18 @@ const EVP_MD* digestOf(uint8_t hash) {
   return hash == 1 ? EVP_sha256() : hash == 2 ? EVP_sha384() : hash == 3 ? EVP_sha512() : nullptr;
 }
 
+// A '#' begins a comment, except inside an NQN.
+std::vector<std::string> wordsBeforeComment(const std::string& line) {
+  std::vector<std::string> words;
+  std::istringstream in(line);
+  for (std::string word; in >> word;) {
+    const size_t comment = word.starts_with("nqn.") ? word.npos : word.find('#');
+    if (comment != 0) words.push_back(word.substr(0, comment));
+    if (comment != word.npos) break;
+  }
+  return words;
+}
+
 }  // namespace
 
 size_t hashBytes(uint8_t hash) {
@@ -75,16 +87,13 @@ Result<std::vector<KeyLine>> parseKeyLines(const KeyFormat& format, std::string_
     const std::string whole(text.substr(0, text.find_first_of("\r\n")));
     text.remove_prefix(whole.size());
     if (!text.empty()) text.remove_prefix(text.starts_with("\r\n") ? 2 : 1);
-    std::istringstream words(whole);
+    const std::vector<std::string> words = wordsBeforeComment(whole);
     KeyLine line{++number, {}, {}};
-    std::string word;
-    // Inside a word, '#' can be part of an NQN.
-    const auto nextWord = [&] { return words >> word && word[0] != '#'; };
-    if (!nextWord()) continue;
-    auto first = line.parse(format, word);
+    if (words.empty()) continue;
+    auto first = line.parse(format, words[0]);
     TRY(first);
     line.first = std::move(*first);
-    while (nextWord()) line.rest.push_back(word);
+    line.rest.assign(words.begin() + 1, words.end());
     if (all.size() == kMaxKeyLines)
       return line.invalid("exceeds the limit of 256 lines; remove the unused ones");
     all.push_back(std::move(line));

@@ -57,8 +57,9 @@ TEST_CASE("a key of TLS can be reserved for several hosts, a line for each") {
         tlsKeyFor(kShortTlsKey, kShortIdentity));
 }
 
-TEST_CASE("a comment in a file of keys begins with a word, and ends with any kind of line end") {
-  const auto keys = nbd::nvme::parseTlsKeys(kShortTlsKey + " nqn.rack#2 # db1\r" + kLongTlsKey);
+TEST_CASE("a comment in a file of keys begins outside an NQN, and ends with any line end") {
+  const auto keys =
+      nbd::nvme::parseTlsKeys(kShortTlsKey + " nqn.rack#2 # db1\r" + kLongTlsKey + "#a b");
   REQUIRE(keys);
   REQUIRE(keys->size() == 2);
   CHECK(keys->front().hostNqn == "nqn.rack#2");
