@@ -28,6 +28,8 @@ Task<Result<Attr>> File::setattr(AttrChange change) {
     CO_TRY(co_await sync(false));
     if (co_await unwanted()) co_return fail(Errc::kCanceled, "the calling process was killed");
     if (change.through) CO_TRY(change.through->usable());
+    if (change.onlyGrows && *change.size < size())
+      co_return fail(Errc::kBusy, "another program has enlarged it meanwhile");
     if (change.through && *change.size > size())
       CO_TRY(errors_.allowsExtending(change.through->seen));
     auto attr = co_await resize(change, session);

@@ -144,6 +144,7 @@ struct AttrChange {
   bool clearSuid = false;
   Caller caller = {};
   std::shared_ptr<Handle> through = {};  // the open file of an ftruncate(2)
+  bool onlyGrows = false;                // fail with kBusy if the file is larger than `size`
 };
 
 // The creator of a new inode. The umask applies unless the directory has a default ACL.

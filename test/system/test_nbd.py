@@ -1,11 +1,13 @@
 #!/usr/bin/env python3
 """Block volumes: NBD's own clients read what they wrote, one owner at a time, and no answered write is lost with its server."""
+import fcntl
 import json
 import os
 import random
 import signal
 import subprocess
 import threading
+from socket import AF_UNIX, create_server
 
 from harness import BUILD, Cluster, alive, check, eventually, need, say, sh, write
 from nbd_client import Client
@@ -103,6 +105,8 @@ with Cluster("nbd", osds=3, replicas=2) as c:
     small = [cairn, "volume", "export", "small", *here]
     check("not a socket" in refused([*small, "--socket", precious]) and sh(["cat", precious]) == "precious", "a file stays")
     check("vm1 uses" in refused([*small, "--socket", export("vm1")[1]]), "so does the socket of another export")
+    with create_server(f"{c.root}/foreign.sock", family=AF_UNIX):
+        check("another server" in refused([*small, "--socket", f"{c.root}/foreign.sock"]), "and that of another server")
     check("no such group" in refused([*small, "--group", "no-such-group"]), "an unknown group is named")
     shared = sh([*small, "--shared", "--socket", f"{c.root}/small.sock", "--group", "daemon"])
     check(sh(["stat", "-c", "%G %a", f"{c.root}/small.sock"]) == "daemon 660\n", "the group may use the socket")
@@ -176,11 +180,35 @@ with Cluster("nbd", osds=3, replicas=2) as c:
     with open(f"{c.data}/log/nbd-vm1.log", encoding="utf-8") as log:
         check("has attached the volume since" in log.read(), "it says why")
     client.close()
-    export("vm1")
+    check("--take-over" in refused([cairn, "volume", "export", "vm1", *here]), "a plain restart does not revive the guest")
+    c.admin("volume", "export", "vm1", "--take-over")
     check(client.read(0, 5) == b"there", "who asks for it goes on with what is there")
     client.close()
     c.admin("volume", "unexport", "vm1")
     check(not os.path.exists(socket), "its socket goes with it")
+
+    say("a guest whose server stood still does not go on after a rollback, a shrink, or, if it only reads, a write")
+    names = ("rolled", "shrunk", "read")
+    for name in names:
+        c.admin("volume", "create", name, "2MiB")
+    export("shrunk")
+    c.cairn("snapshot", "create", f"{c.mount}/.volumes", "empty")
+    sh(["qemu-io", "-f", "raw", "-cwrite 0 4k", export("rolled")[0]])
+    c.admin("volume", "export", "read", "--read-only")
+    pids = {name: c.pid(f"nbd-{name}") for name in names}
+    for pid in pids.values():
+        os.kill(pid, signal.SIGSTOP)
+    c.cairn("snapshot", "rollback", f"{c.mount}/.volumes", "empty")
+    c.admin("volume", "resize", "shrunk", "1MiB")
+    with open(f"{c.mount}/.volumes/read", "r+b") as owned:
+        fcntl.lockf(owned, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        owned.write(b"new")
+    for name, why in zip(names, ("was rolled back", "has shrunk", "was written")):
+        os.kill(pids[name], signal.SIGCONT)
+        eventually(lambda pid=pids[name]: not alive(pid), f"the server of {name} ends")
+        check(why in sh(["cat", f"{c.data}/log/nbd-{name}.log"]), f"its log says: {why}")
+        c.admin("volume", "unexport", name)
+        c.admin("volume", "rm", name)
 
     say("a volume's snapshot can be exported by its path")
     old = f"{c.mount}/.volumes/.snap/before/vm1"

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <filesystem>
 #include <fstream>
+#include <iostream>
 #include <map>
 #include <nlohmann/json.hpp>
 #include <set>
@@ -57,14 +58,15 @@ std::string textOfFile(const std::string& path) {
 }
 
 // Prometheus usually runs as another user, so everybody may read the file.
-Result<void> publishJson(const std::string& path, const nlohmann::json& content) {
+Result<void> publishJson(const std::string& path, const nlohmann::json& content,
+                         WholeFile::Name name) {
   const std::string text = content.dump(2) + "\n";
   if (textOfFile(path) == text) return {};
   WholeFile file(path);
   TRY(file.open(WholeFile::IfExists::kReplace));
   if (::chmod((path + ".new").c_str(), 0644) != 0) return fail(errnoError(errno, quotedName(path)));
   TRY(file.append(text));
-  return file.finish();
+  return file.finish(name);
 }
 
 // The kind of each daemon that can serve metrics, by its name.
@@ -78,7 +80,7 @@ std::map<std::string, std::string> daemonKinds(const Embedded& e) {
 }
 
 std::string clusterLabel(const Embedded& e) {
-  return closestUtf8(Daemon::hostName() + ":" + e.directory);
+  return closestUtf8(Daemon::hostName() + ":" + normalPath(e.directory));
 }
 
 nlohmann::json targetsOf(const Embedded& e, const MetricsPlan& plan) {
@@ -181,16 +183,18 @@ Result<void> updateMetrics(const Embedded& e, const MetricsOptions& asked) {
   }
   TRY(assignPorts(e, *plan));
   const bool byUser = !asked.address.empty() || !asked.targets.empty();
-  if (auto written = publishJson(targets, targetsOf(e, *plan)); !written) {
+  // A sync can take long, and `cairn up` makes the other updates again after a power cut.
+  const auto name = byUser ? WholeFile::Name::kDurable : WholeFile::Name::kUnsynced;
+  if (auto written = publishJson(targets, targetsOf(e, *plan), name); !written) {
     const std::string why =
         "the targets for Prometheus cannot be written: " + written.error().message +
         "; name another file with --metrics-targets";
     if (byUser) return fail(Errc::kInvalid, why);
-    step(why);
+    std::cerr << "note: " << printable(why) << "\n";
   }
   nlohmann::json j = {{"address", plan->address}, {"ports", plan->ports}};
   setName(j, "targets", plan->targets);
-  TRY(publishJson(file, j));
+  TRY(publishJson(file, j, name));
   if (!before->address.empty() && before->targets != plan->targets)
     ::unlink(before->targetsPath(e).c_str());
   if (byUser) step("the targets for Prometheus are in " + quotedName(targets));

@@ -5,6 +5,7 @@
 
 #include <set>
 
+#include "common/base/data_version.h"
 #include "common/base/protection.h"
 #include "tools/cairn/command.h"
 
@@ -25,12 +26,6 @@ struct TreeChange {
 // sorted by path. Errors: kStale if a snapshot is removed during the call.
 Task<Result<std::vector<TreeChange>>> compareTrees(MdsConnection& mds, InodeId before,
                                                    InodeId after, std::string only);
-
-// True if a file's data has changed between two of its states. A commit that reports no write,
-// as when a writer announces itself, raises the data version but keeps the ctime.
-bool dataDiffers(const auto& a, const auto& b) {
-  return a.dataVersion != b.dataVersion && a.ctimeNs != b.ctimeNs;
-}
 
 // One name of an inode, in one of the two states.
 struct DiffEntry {

@@ -295,14 +295,14 @@ auto viaMount(Session s, Work work) -> Task<decltype(work())> {
 }
 
 // The guest of an earlier export may still wait for its server. It must not resume on a disk that
-// a mapping has changed.
-Task<Result<void>> forbidResume(Filesystem& fs, InodeId ino) {
+// this command has changed. `change` is a participle, such as "mapped".
+Task<Result<void>> forbidResume(Filesystem& fs, InodeId ino, const char* change) {
   auto last = co_await fs.getxattr(ino, nbd::kAttachedBy);
   if (!last && last.error().code == Errc::kNoAttribute) co_return {};
   CO_TRY(last);
   if (last->starts_with(nbd::kNoMachine)) co_return {};
   const std::string reason =
-      "host " + Daemon::hostName() + " has mapped the volume since its last export";
+      "host " + Daemon::hostName() + " has " + change + " the volume since its last export";
   co_return co_await fs.setxattr(ino, nbd::kAttachedBy, std::string(nbd::kNoMachine) + reason, 0,
                                  false);
 }
@@ -321,7 +321,7 @@ Task<Result<void>> lockOnMount(LockedVolume& locked, Session s, const VolumeComm
   if (!file) co_return nbd::failFor(o.name, file.error());
   locked = {o.name, found->file, std::move(*file), o.readOnly};
   Result<void> marked;  // before the device exists, because this command can be killed
-  if (!o.readOnly) marked = co_await forbidResume(s.fs, ino);
+  if (!o.readOnly) marked = co_await forbidResume(s.fs, ino, "mapped");
   if (!marked) co_return nbd::failFor(o.name, marked.error());
   co_return {};
 }
@@ -341,6 +341,18 @@ Result<void> mapVolume(const LockedVolume& locked) {
   return {};
 }
 
+// Shrinks the file only while `alone` holds its lock.
+Task<Result<void>> setSize(Filesystem& fs, InodeId ino, uint64_t size,
+                           std::shared_ptr<client::Handle> alone) {
+  client::AttrChange change;
+  change.size = size;
+  change.caller = client::ownCaller();
+  change.onlyGrows = !alone;
+  change.through = std::move(alone);
+  CO_TRY(co_await fs.setattr(ino, change));
+  co_return {};
+}
+
 Task<Result<void>> resize(Session s, const VolumeCommand& o) {
   auto size = parseSize(o.size);
   CO_TRY(size);
@@ -352,10 +364,9 @@ Task<Result<void>> resize(Session s, const VolumeCommand& o) {
     CO_TRY(taken);
     alone = *taken;
   }
-  client::AttrChange change;
-  change.size = *size;
-  change.caller = client::ownCaller();
-  auto done = co_await s.fs.setattr(found->file.ino, change);
+  Result<void> done;
+  if (alone) done = co_await forbidResume(s.fs, found->file.ino, "shrunk");
+  if (done) done = co_await setSize(s.fs, found->file.ino, *size, alone);
   if (alone) co_await s.fs.release(alone);
   if (!done) co_return nbd::failFor(o.name, done.error());
   auto grown = co_await viaMount(s, [&] { return growMapping(s.mds, o.name, found->file.ino); });
@@ -370,12 +381,21 @@ Task<Result<void>> resize(Session s, const VolumeCommand& o) {
   co_return Result<void>{};
 }
 
+// The wait for a lock can take seconds, in which the name may pass to another volume.
+Task<Result<void>> unlinkVolume(Filesystem& fs, const std::string& name, InodeId locked) {
+  auto found = co_await find(fs, name);
+  CO_TRY(found);
+  if (found->file.ino != locked)
+    co_return fail(Errc::kBusy, quotedName(name) + ": was replaced meanwhile; nothing was removed");
+  co_return co_await fs.unlink(found->directory, name, client::ownCaller());
+}
+
 Task<Result<void>> remove(Session s, const VolumeCommand& o) {
   auto found = co_await find(s.fs, o.name);
   CO_TRY(found);
   auto alone = co_await take(s, o.name, found->file.ino);
   CO_TRY(alone);
-  auto done = co_await s.fs.unlink(found->directory, o.name, client::ownCaller());
+  auto done = co_await unlinkVolume(s.fs, o.name, found->file.ino);
   co_await s.fs.release(*alone);
   if (!done && done.error().code == Errc::kPermission)
     done.error().message.insert(0, "/.volumes/" + shownName(o.name) + " or its directory: ");

@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <grp.h>
 #include <signal.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -27,6 +28,7 @@
 #include "common/crc/crc32c.h"
 #include "common/wire/cluster_key.h"
 #include "tools/cairn/embedded_metrics.h"
+#include "tools/cairn/embedded_ports.h"
 #include "tools/cairn/limit.h"
 #include "tools/cairn/volume.h"
 #include "tools/nbd/credentials.h"
@@ -42,7 +44,7 @@ constexpr int kDetachSec = 60;
 struct ExportCommand {
   Target target;
   std::string what, socket, group, listen, tlsPsk, tlsCertificates, secrets, from, metrics;
-  bool readOnly = false, shared = false, vhost = false, nvme = false;
+  bool readOnly = false, shared = false, vhost = false, nvme = false, takeOver = false;
   LimitFlags limits;
 };
 
@@ -124,7 +126,7 @@ Result<Exported> locate(const ExportCommand& o) {
   e.base = machineBase();
   e.key = o.target.keyFile();
   if (const std::string data = o.target.embedded(); !data.empty())
-    if (auto embedded = Embedded::load(std::filesystem::absolute(data).lexically_normal().string());
+    if (auto embedded = Embedded::load(normalPath(data));
         embedded && (endpointsText(embedded->mdsEndpoints()) + ",").starts_with(e.mds + ",")) {
       e.base = embedded->directory;
       if (o.target.key.empty()) e.key = embedded->keyFile();
@@ -165,6 +167,19 @@ Result<void> checkSameFile(const Exported& e, const Config& stored) {
                                  (isVolume ? e.name : quotedName(file)) + target);
 }
 
+bool isListenedOn(const std::string& socket) {
+  sockaddr_un address{};
+  address.sun_family = AF_UNIX;
+  socket.copy(address.sun_path, sizeof address.sun_path - 1);
+  const int fd = ::socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+  if (fd < 0) return false;
+  const bool listens =
+      ::connect(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0 ||
+      errno == EAGAIN;
+  ::close(fd);
+  return listens;
+}
+
 // Clients of the other export would reconnect to the wrong file.
 Result<void> checkSocketFree(const Exported& e, const std::string& socket) {
   std::error_code ec;
@@ -175,6 +190,11 @@ Result<void> checkSocketFree(const Exported& e, const std::string& socket) {
         std::filesystem::weakly_canonical(config->text("nbd.socket"), ec) == wanted && !ec)
       return fail(Errc::kBusy, quotedName(socket) + ": the export " + other.name +
                                    " uses this socket; choose another path");
+  const auto own = Config::load(nbdSettings(), e.config());
+  if (!(own && std::filesystem::equivalent(own->text("nbd.socket"), socket, ec)) &&
+      isListenedOn(socket))
+    return fail(Errc::kBusy,
+                quotedName(socket) + ": another server listens there; choose another path");
   return {};
 }
 
@@ -237,24 +257,34 @@ Result<void> writeConfig(const Exported& e, const ExportCommand& o,
 }
 
 // Updates the targets of an embedded cluster with `cairn up --metrics`. Returns the address that
-// they list for the export, if any.
-Result<std::string> updateTargets(const Exported& e) {
+// they list for the export, if any. A failure is only printed: a volume must work without metrics.
+std::string updateTargets(const Exported& e) {
   const auto cluster = Embedded::load(e.base);
   if (!cluster) return "";
-  TRY(updateMetrics(*cluster));
-  return metricsListen(*cluster, e.processName());
+  const auto address =
+      updateMetrics(*cluster).and_then([&] { return metricsListen(*cluster, e.processName()); });
+  if (!address)
+    std::cerr << "note: the metrics were not updated: " << address.error().message << "\n";
+  return address.value_or("");
 }
 
-// `takeOver` is set on a user's request. An automatic start must not take over from another host.
+// Without `takeOver`, the start fails if a guest of this machine must not resume on the volume.
 Result<void> startExport(const Exported& e, bool takeOver) {
   auto binary = siblingBinary("cairn-nbd");
   TRY(binary);
   std::vector<std::string> command = {*binary, "--config", e.config()};
-  const auto metrics = updateTargets(e);
-  TRY(metrics);
-  if (!metrics->empty()) command.push_back("--set=nbd.metrics_listen=" + *metrics);
+  const std::string metrics = updateTargets(e);
+  if (!metrics.empty()) command.push_back("--set=nbd.metrics_listen=" + metrics);
   if (takeOver) command.emplace_back("--take-over");
-  return e.process().start(command, kAttachSec);
+  TRY(e.process().start(command, kAttachSec));
+  if (const auto cluster = Embedded::load(e.base); cluster && !metrics.empty())
+    reservePorts(*cluster);
+  return {};
+}
+
+// An export is `known` if it has stopped without an `unexport`. Its guest may still wait for it.
+bool mayTakeOver(const ExportCommand& o, bool known) {
+  return !known || o.takeOver || o.shared;
 }
 
 // Stores new settings. If the export does not start with them, its previous settings return.
@@ -265,7 +295,7 @@ Result<void> startWith(const Exported& e, const ExportCommand& o,
   const bool known = ::link(file.c_str(), previous.c_str()) == 0;
   if (!known && errno != ENOENT) return fail(errnoError(errno, quotedName(previous)));
   auto started = writeConfig(e, o, limits);
-  if (started) started = startExport(e, true);
+  if (started) started = startExport(e, mayTakeOver(o, known));
   if (!started && !known) ::unlink(file.c_str());
   if (!started && known && ::rename(previous.c_str(), file.c_str()) != 0) {
     const Error stuck = errnoError(errno, "cannot restore the settings in " + quotedName(previous));
@@ -273,7 +303,7 @@ Result<void> startWith(const Exported& e, const ExportCommand& o,
                                           "; rename that file to " + quotedName(file));
   }
   ::unlink(previous.c_str());
-  if (!started) (void)updateTargets(e);  // the first error matters more
+  if (!started) updateTargets(e);
   return started;
 }
 
@@ -355,7 +385,7 @@ Result<void> exportIt(const ExportCommand& o) {
   if (!running) {
     // A killed export restarts with its previous settings.
     TRY(prepareCredentials(o));
-    TRY(!known || otherwise ? startWith(*e, o, *limits) : startExport(*e, true));
+    TRY(!known || otherwise ? startWith(*e, o, *limits) : startExport(*e, mayTakeOver(o, known)));
   }
   auto config = Config::load(nbdSettings(), e->config());
   TRY(config);
@@ -379,7 +409,7 @@ Result<void> unexportIt(const ExportCommand& o) {
     ::unlink(stored->text("nbd.socket").c_str());
   if (::unlink(e->config().c_str()) != 0 && errno != ENOENT)
     return fail(errnoError(errno, e->config()));
-  TRY(updateTargets(*e));
+  updateTargets(*e);
   return {};
 }
 
@@ -459,6 +489,8 @@ void addExportCommands(CLI::App& volume, int& exitCode) {
   c->add_flag("--read-only", e->readOnly, "Clients cannot change the volume");
   auto* shared = c->add_flag("--shared", e->shared,
                              "Other machines may attach the volume too, for a live migration");
+  c->add_flag("--take-over", e->takeOver,
+              "Restart a stopped export although the volume has changed; kill its guest first");
   auto* nvme = c->add_flag("--nvme", e->nvme, "Serve NVMe over TCP instead of NBD")
                    ->needs(listen)
                    ->excludes(certificates, shared);
@@ -471,8 +503,7 @@ void addExportCommands(CLI::App& volume, int& exitCode) {
       ->type_name("NETWORK,...")
       ->check([](const std::string& list) { return list.empty() ? "the list is empty" : ""; })
       ->needs(nvme);
-  c->add_option("--metrics-listen", e->metrics,
-                "Serve metrics for Prometheus here; `cairn up --metrics` needs no such option")
+  c->add_option("--metrics-listen", e->metrics, "Serve metrics for Prometheus at this address")
       ->type_name("HOST:PORT")
       ->check([](const std::string& text) {
         const auto at = parseEndpoint(text);

@@ -7,6 +7,7 @@
 #include <algorithm>
 
 #include "client/core/throttle.h"
+#include "common/base/data_version.h"
 #include "common/base/text.h"
 #include "common/logging/log.h"
 #include "tools/nbd/owner.h"
@@ -18,9 +19,10 @@ namespace {
 constexpr Duration kEndWithin = 30s;
 
 Error mustNotResume(const std::string& file, const std::string& reason) {
-  return Error{Errc::kStale, quotedName(file) + ": " + reason +
-                                 "; a guest on this host must not resume with it. Kill that guest. "
-                                 "Then, to start again with the current data: cairn volume export"};
+  return Error{Errc::kStale,
+               quotedName(file) + ": " + reason +
+                   "; a guest on this host must not resume with it. Kill that guest. "
+                   "Then, to start again with the current data: cairn volume export --take-over"};
 }
 
 // Bounds the shutdown, so that unreachable servers cannot keep the daemon from exiting.
@@ -80,7 +82,13 @@ Task<Result<void>> Volume::open() {
   auto locked = co_await own(env_, *fs_, options_.filesystem.mds, ino_, handle_,
                              options_.shared || options_.readOnly);
   if (!locked) co_return failFor(options_.file, locked.error());
-  std::string reason = discontinuity(opened->attr);
+  // The wait for the lock can take seconds, in which its holder may change or remove the file.
+  file = co_await findFile(*fs_, options_.file);
+  CO_TRY(file);
+  if (file->ino != ino_)
+    co_return fail(Errc::kUnavailable,
+                   quotedName(options_.file) + ": was replaced during the attach; try again");
+  std::string reason = discontinuity(*file);
   if (!options_.readOnly) co_return co_await claim(std::move(reason));
   if (!reason.empty()) co_return fail(mustNotResume(options_.file, reason));
   co_return Result<void>{};
@@ -92,6 +100,9 @@ std::string Volume::discontinuity(const client::Attr& now) const {
   if (now.ino != options_.before->ino) return "the file was replaced while it was exported";
   if (now.dataVersion < options_.before->dataVersion)
     return "older metadata was restored while the volume was exported, so it may lack writes";
+  // A read-only export leaves no mark on the file, so claim() cannot protect its guest.
+  if (options_.readOnly && !options_.shared && dataDiffers(*options_.before, now))
+    return "the volume was written while this read-only export had lost its lock";
   return "";
 }
 

@@ -48,7 +48,7 @@ class Volume {
   //   - kBusy: the volume is attached elsewhere; the message names the owner.
   //   - kStale: another machine was the last to attach the volume for writing, and `takeOver` is
   //     not set. Or, compared with `options.before`, the file has a different inode number or an
-  //     older data version.
+  //     older data version. Or the export is read-only and not shared, and the data has changed.
   static Task<Result<std::unique_ptr<Volume>>> attach(Env& env, VolumeOptions options);
   ~Volume();  // requires: detach() was called
   Volume(const Volume&) = delete;
