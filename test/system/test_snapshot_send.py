@@ -202,8 +202,7 @@ def late_renames() -> None:
 
     sh("cd src; mkdir many; touch $(seq -f many/%g 1000); mkdir .snap/b; rm many/*")
     with subprocess.Popen([CAIRN, "snapshot", "rollback", "src", "b"], stderr=subprocess.PIPE) as rollback:
-        while rollback.poll() is None and not os.listdir("src/many"):
-            time.sleep(0.002)
+        eventually(lambda: os.listdir("src/many"), "the rollback begins to restore files")
         os.rename("src/many", "src/moved")
         told = rollback.communicate()[1]
     snapshot("rollback src b")  # if the rename came after the end, this undoes it

@@ -4,6 +4,8 @@
 
 #include <set>
 
+#include <iostream>
+
 #include "client/views/state_directory.h"
 #include "common/base/codec.h"
 #include "common/base/text.h"
@@ -157,11 +159,15 @@ Task<uint64_t> Ledger::pinSnapshot(uint64_t number) {
   if (!all) co_return 0;
   const std::string name = kRestoringPrefix + ledgerName(dir.ino);
   auto previous = co_await site.fs.getxattr(all->ino, name);
+  const client::Caller& caller = client::ownCaller();
+  Result<void> done;
   if (number != 0)
-    (void)co_await site.fs.setxattr(all->ino, name, std::to_string(number), 0, false,
-                                    client::ownCaller());
+    done = co_await site.fs.setxattr(all->ino, name, std::to_string(number), 0, false, caller);
   else if (previous)
-    (void)co_await site.fs.removexattr(all->ino, name, client::ownCaller());
+    done = co_await site.fs.removexattr(all->ino, name, caller);
+  if (!done)
+    std::cerr << "cairn: warning: a schedule may " << (number != 0 ? "remove" : "keep")
+              << " the snapshot of this rollback: " << done.error().text() << "\n";
   co_return previous ? std::strtoull(previous->c_str(), nullptr, 10) : 0;
 }
 

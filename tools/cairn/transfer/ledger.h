@@ -38,8 +38,8 @@ class Ledger {
   // that snapshot. Durable when it returns.
   Task<Result<void>> noteFlags(uint64_t snapshot, FlagMap flags);
   Task<Result<FlagMap>> notedFlags(uint64_t snapshot);
-  // Keeps schedules from removing the snapshot with this number; 0 ends that. Failures are ignored,
-  // because they must not stop a rollback. Returns the previous number.
+  // Keeps schedules from removing the snapshot with this number; 0 ends that. A failure only warns,
+  // because it must not stop a rollback. Returns the previous number.
   Task<uint64_t> pinSnapshot(uint64_t number);
   // Removes kUnfinished, kRollingBackNote, the pin and the noted flags.
   Task<Result<void>> markFinished();
