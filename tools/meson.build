@@ -22,7 +22,8 @@ cairn_sources = files(
   'cairn/key_clients.cc', 'cairn/key_options.cc', 'cairn/whole_file.cc',
   'cairn/second_look.cc', 'cairn/snapshot_list.cc', 'cairn/fsck.cc', 'cairn/key.cc', 'cairn/mds.cc', 'cairn/view.cc')
 cairn_sources += files('cairn/quota.cc', 'cairn/quota_owners.cc', 'cairn/quota_report.cc')
-cairn_sources += files('cairn/volume.cc', 'cairn/volume_export.cc', 'cairn/volume_use.cc')
+cairn_sources += files('cairn/volume.cc', 'cairn/volume_export.cc', 'cairn/volume_list.cc',
+  'cairn/volume_session.cc', 'cairn/volume_use.cc')
 # The parts of the commands that need no CLI11. They form a second unit, which compiles beside the first.
 work_sources = files('cairn/loop_device.cc', 'cairn/volume_holders.cc', 'cairn/volume_map.cc')
 work_sources += files('cairn/iscsi/target.cc', 'cairn/iscsi/tgtd.cc')

@@ -1,8 +1,7 @@
-// `cairn volume create`, `clone`, `ls`, `resize`, `rm`, `map`, `unmap`, `iscsi`: volumes as files.
+// `cairn volume create`, `clone`, `resize`, `rm`, `map`, `unmap`, `iscsi`: volumes as files.
 #include "tools/cairn/volume.h"
 #include "tools/cairn/output.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <linux/falloc.h>
 #include <sys/stat.h>
@@ -11,7 +10,6 @@
 #include <algorithm>
 #include <iostream>
 #include <memory>
-#include <nlohmann/json.hpp>
 
 #include "common/base/snapshot_inodes.h"
 #include "common/base/text.h"
@@ -25,10 +23,10 @@
 #include "tools/cairn/speed/stop_signals.h"
 #include "tools/cairn/transfer/file_changes.h"
 #include "tools/cairn/tree_diff.h"
-#include "tools/cairn/volume_holders.h"
+#include "tools/cairn/volume_list.h"
 #include "tools/cairn/volume_map.h"
+#include "tools/cairn/volume_session.h"
 #include "tools/nbd/owner.h"
-#include "tools/nbd/uri.h"
 
 namespace cairn::tools::volume {
 
@@ -43,12 +41,6 @@ struct VolumeCommand {
   Target target;
   std::string name, size, pool, source;
   bool json = false, readOnly = false;
-};
-
-struct Session {
-  Env& env;
-  Filesystem& fs;
-  const std::vector<Endpoint>& mds;
 };
 
 using Body = std::function<Task<Result<void>>(Session, const VolumeCommand&)>;
@@ -80,14 +72,6 @@ Result<uint64_t> parseSize(const std::string& text) {
   if (*bytes == 0 || *bytes % kSizeUnit != 0)
     return fail(Errc::kInvalid, text + ": the size of a volume must be a multiple of 4 KiB");
   return *bytes;
-}
-
-Task<Result<InodeId>> findDirectory(Filesystem& fs) {
-  auto found = co_await fs.lookup(fs.root(), std::string(kDirectory));
-  CO_TRY(found);
-  if (!S_ISDIR(found->mode))
-    co_return fail(Errc::kNotDirectory, "/.volumes is not a directory; rename it to keep volumes");
-  co_return found->ino;
 }
 
 // A new file belongs to the caller if the caller owns `directory`, as in a user's own cluster.
@@ -127,14 +111,6 @@ Task<Result<Found>> find(Filesystem& fs, const std::string& name) {
   }
   co_return fail(Errc::kNotFound,
                  quotedName(name) + ": there is no such volume; cairn volume ls lists the volumes");
-}
-
-Task<Result<ClusterMap>> fetchMap(Session s) {
-  MdsConnection connection(s.env, s.mds);
-  auto reply = co_await connection.ask([](schema::MdsRequest::Builder b) { b.setMap(0); });
-  co_await connection.close();
-  CO_TRY(reply);
-  co_return ClusterMap::read(reply->body<schema::MdsReply>().getMap().getMap());
 }
 
 // Sets the size of a new file, and its pool unless `pool` is empty.
@@ -402,100 +378,8 @@ Task<Result<void>> remove(Session s, const VolumeCommand& o) {
   co_return done;
 }
 
-Task<Result<std::vector<client::DirEntry>>> entries(Filesystem& fs) {
-  std::vector<client::DirEntry> out;
-  auto directory = co_await findDirectory(fs);
-  if (!directory && directory.error().code == Errc::kNotFound) co_return out;
-  CO_TRY(directory);
-  constexpr uint32_t kPage = 1000;
-  for (uint64_t cookie = 0;;) {
-    auto page = co_await fs.readdir(*directory, cookie, kPage, true);
-    CO_TRY(page);
-    for (client::DirEntry& e : page->entries) {
-      cookie = e.cookie;
-      if (e.type == DT_REG) out.push_back(std::move(e));
-    }
-    if (page->end || page->entries.empty()) co_return out;
-  }
-}
-
-// The clients whose paths begin at the root of the filesystem. A confined key may not ask for them.
-Task<Result<ClusterView>> unconfinedClients(Session s) {
-  MdsConnection connection(s.env, s.mds);
-  auto reply = co_await connection.ask([](schema::MdsRequest::Builder b) { b.setStatus(); });
-  co_await connection.close();
-  CO_TRY(reply);
-  const auto status = reply->body<schema::MdsReply>().getStatus();
-  ClusterView view = ClusterView::read(status);
-  for (auto client : status.getClients())
-    if (const ClientKey* key = view.map.keys.find(KeyId{client.getKey()}); key && key->confined())
-      std::erase_if(view.clients, [&](const auto& c) { return c.id == client.getId(); });
-  co_return view;
-}
-
 Task<Result<void>> list(Session s, const VolumeCommand& o) {
-  auto map = co_await fetchMap(s);
-  CO_TRY(map);
-  const bool confined = hasConfinedKey(s.env);
-  Result<ClusterView> view;
-  if (!confined) view = co_await unconfinedClients(s);
-  CO_TRY(view);
-  auto found = co_await entries(s.fs);
-  CO_TRY(found);
-  std::set<InodeId> inodes;
-  for (const client::DirEntry& e : *found) inodes.insert(e.ino);
-  Result<MappedVolumes> mapped;
-  if (!confined) mapped = co_await findMapped(s.env, s.fs, s.mds, *view, inodes);
-  CO_TRY(mapped);
-  const std::vector<Mapping> here = confined ? std::vector<Mapping>() : mappingsOf(s.mds);
-  std::vector<std::vector<std::string>> rows = {{"NAME", "SIZE", "POOL", "ATTACHED"}};
-  auto json = nlohmann::json::array();
-  for (client::DirEntry& e : *found) {
-    if (!e.attr) {  // a mount is writing it
-      auto attr = co_await s.fs.getattr(e.ino);
-      if (!attr) continue;  // removed meanwhile
-      e.attr = *attr;
-    }
-    const Pool* pool = map->pool(e.attr->pool);
-    const std::string poolName = pool == nullptr ? "" : pool->name;
-    const std::string mount = "nbd:/" + std::string(kDirectory) + "/" + e.name;
-    const std::string withUri = mount + std::string(nbd::kBeforeUri);
-    std::string attached = confined ? "?" : "";
-    auto owners = confined ? nlohmann::json() : nlohmann::json::array();
-    for (const auto& c : view->clients) {
-      const bool hasUri =
-          c.mount.starts_with(withUri + "nbds://") || c.mount.starts_with(withUri + "nvme+tcp://");
-      if (c.mount != mount && !hasUri) continue;
-      attached += (attached.empty() ? "" : ", ") + c.host + " (" + std::to_string(c.pid) + ")";
-      owners.push_back({{"host", c.host}, {"pid", c.pid}, {"uri", nullptr}, {"device", nullptr}});
-      if (!hasUri) continue;
-      const std::string uri = printable(c.mount.substr(withUri.size()));
-      attached += " at " + uri;
-      owners.back()["uri"] = uri;
-    }
-    for (const Mapped& m : mapped->found[e.ino]) {
-      attached += (attached.empty() ? "" : ", ") + m.text();
-      owners.push_back(m.json());
-    }
-    auto lost = nlohmann::json::array();
-    for (const Mapping& m : here) {
-      if (m.volume != e.name || !mapped->isLost(m.device, e.ino)) continue;
-      if (m.mayBeConfined && loopInode(m.device) != e.ino.value) continue;  // a tenant's volume
-      attached += (attached.empty() ? "" : ", ") + m.device + " (lost its lock; unmap it)";
-      lost.push_back(m.device);
-    }
-    rows.push_back({e.name, formatBytes(e.attr->size), poolName, attached});
-    json.push_back({{"name", e.name},
-                    {"size", e.attr->size},
-                    {"pool", poolName},
-                    {"attached", owners},
-                    {"lost_devices", lost}});
-  }
-  if (o.json)
-    printJson(json);
-  else
-    printTable(rows);
-  co_return Result<void>{};
+  return listVolumes(s, o.json);
 }
 
 std::shared_ptr<VolumeCommand> addCommand(CLI::App& volume, int& exitCode, const char* name,

@@ -10,7 +10,6 @@
 #include "common/base/rename_flags.h"
 #include "common/base/reserved_names.h"
 #include "common/base/snapshot_inodes.h"
-#include "tools/cairn/cluster_view.h"
 #include "tools/cairn/snapshot_list.h"
 #include "tools/cairn/transfer/dir_settings.h"
 #include "tools/cairn/transfer/flag_changes.h"
@@ -596,20 +595,6 @@ Task<Result<void>> checkSameAttributes(Site& site, InodeId original, InodeId liv
     if (!failedWith(old, Errc::kNoAttribute)) CO_TRY(old);
     if (!old || *old != *value) co_return fail(changed);
   }
-  co_return {};
-}
-
-Task<Result<void>> choosePool(Site& site, InodeId ino, PoolId pool) {
-  auto status = co_await site.mds.ask([](schema::MdsRequest::Builder b) { b.setStatus(); });
-  CO_TRY(status);
-  const ClusterView view = ClusterView::read(status->body<schema::MdsReply>().getStatus());
-  if (view.map.pool(pool) == nullptr) co_return {};
-  auto request = [&](schema::MdsRequest::Builder b) {
-    auto layout = b.initMutate().initSetLayout();
-    layout.setIno(ino.value);
-    layout.setPool(view.map.pool(pool)->name);
-  };
-  CO_TRY(co_await site.mds.ask(request, kRecallPatience));
   co_return {};
 }
 

@@ -77,7 +77,4 @@ Task<Result<void>> applySteps(Site& site, Directory top, StepSource source, Appl
 // that a rollback leaves on a volume.
 Task<Result<void>> checkSameAttributes(Site& site, InodeId original, InodeId live);
 
-// Sets the pool of a directory or of an empty file. Does nothing if the pool no longer exists.
-Task<Result<void>> choosePool(Site& site, InodeId ino, PoolId pool);
-
 }  // namespace cairn::tools::transfer

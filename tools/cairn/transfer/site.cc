@@ -8,6 +8,7 @@
 #include "common/base/text.h"
 #include "common/daemon/daemon.h"
 #include "common/wire/cluster_key.h"
+#include "tools/cairn/cluster_view.h"
 #include "tools/cairn/snapshot_list.h"
 
 namespace cairn::tools::transfer {
@@ -162,6 +163,20 @@ Task<void> exemptFromTrash(Site& site, InodeId dir) {
   // A failure only leaves a useless entry in the trash.
   (void)co_await site.mds.ask(
       [&](schema::MdsRequest::Builder b) { b.initMutate().initTrashSet().setDir(dir.value); });
+}
+
+Task<Result<void>> choosePool(Site& site, InodeId ino, PoolId pool) {
+  auto status = co_await site.mds.ask([](schema::MdsRequest::Builder b) { b.setStatus(); });
+  CO_TRY(status);
+  const ClusterView view = ClusterView::read(status->body<schema::MdsReply>().getStatus());
+  if (view.map.pool(pool) == nullptr) co_return {};
+  auto request = [&](schema::MdsRequest::Builder b) {
+    auto layout = b.initMutate().initSetLayout();
+    layout.setIno(ino.value);
+    layout.setPool(view.map.pool(pool)->name);
+  };
+  CO_TRY(co_await site.mds.ask(request, kRecallPatience));
+  co_return {};
 }
 
 Task<Result<void>> setFlags(Site& site, InodeId ino, Protection flags) {

@@ -89,6 +89,8 @@ Task<Result<void>> removeEntry(Site& site, InodeId dir, std::string name);
 // Turns the trash off for a temporary directory, including the removal of the directory itself.
 // Does nothing if the key may not change the trash.
 Task<void> exemptFromTrash(Site& site, InodeId dir);
+// Sets the pool of a directory or of an empty file. Does nothing if the pool no longer exists.
+Task<Result<void>> choosePool(Site& site, InodeId ino, PoolId pool);
 // Replaces the flags of chattr(1).
 Task<Result<void>> setFlags(Site& site, InodeId ino, Protection flags);
 // The root of the filesystem has one extended attribute for each view. Returns the name of the
