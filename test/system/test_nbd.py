@@ -10,7 +10,7 @@ import threading
 from socket import AF_UNIX, create_server
 
 from harness import BUILD, Cluster, alive, check, eventually, need, say, sh, write
-from nbd_client import Client
+from nbd_client import READ, Client, request_bytes
 
 MIB = 1 << 20
 BLOCK = 4096
@@ -194,10 +194,12 @@ with Cluster("nbd", osds=3, replicas=2) as c:
     export("shrunk")
     c.cairn("snapshot", "create", f"{c.mount}/.volumes", "empty")
     sh(["qemu-io", "-f", "raw", "-cwrite 0 4k", export("rolled")[0]])
-    c.admin("volume", "export", "read", "--read-only")
+    reader = Client(c.admin("volume", "export", "read", "--read-only").splitlines()[0].split("socket=")[1], "read")
+    reader.read(0, BLOCK)
     pids = {name: c.pid(f"nbd-{name}") for name in names}
     for pid in pids.values():
         os.kill(pid, signal.SIGSTOP)
+    reader.socket.sendall(request_bytes(READ, MIB, BLOCK))  # this read is repeated in the server's next session
     c.cairn("snapshot", "rollback", f"{c.mount}/.volumes", "empty")
     c.admin("volume", "resize", "shrunk", "1MiB")
     with open(f"{c.mount}/.volumes/read", "r+b") as owned:
@@ -209,6 +211,7 @@ with Cluster("nbd", osds=3, replicas=2) as c:
         check(why in sh(["cat", f"{c.data}/log/nbd-{name}.log"]), f"its log says: {why}")
         c.admin("volume", "unexport", name)
         c.admin("volume", "rm", name)
+    reader.close()
 
     say("a volume's snapshot can be exported by its path")
     old = f"{c.mount}/.volumes/.snap/before/vm1"

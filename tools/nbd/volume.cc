@@ -136,6 +136,8 @@ Task<Result<void>> Volume::claim(std::string discontinuity) {
 }
 
 void Volume::lose() {
+  // A running read goes on in a new session, and shows the handle what other hosts have written.
+  if (!lost_ && handle_) atLoss_ = client::lastKnownAttr(*handle_);
   lost_ = true;
   if (onLost) onLost();
 }

@@ -67,8 +67,11 @@ class Volume {
   // Called when lost() becomes true; must not wait. May be empty.
   std::function<void()> onLost;
 
-  // For VolumeOptions::before. Requires: detach() has not been called.
-  [[nodiscard]] client::Attr lastKnown() const { return client::lastKnownAttr(*handle_); }
+  // The file as it was while this object held its lock, for VolumeOptions::before.
+  // Requires: detach() has not been called.
+  [[nodiscard]] client::Attr lastKnown() const {
+    return atLoss_ ? *atLoss_ : client::lastKnownAttr(*handle_);
+  }
   // The file's current size.
   Task<Result<uint64_t>> size();
   // Opens a *reader*: a file handle for reads. Each connection has its own reader, so that
@@ -104,6 +107,7 @@ class Volume {
   InodeId ino_;
   std::shared_ptr<client::Handle> handle_;  // holds the file lock; writes use this handle
   bool lost_ = false;
+  std::optional<client::Attr> atLoss_;
   RangeLock order_;
 };
 
