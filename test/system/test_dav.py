@@ -211,14 +211,17 @@ def replacing_loses_no_tree() -> None:
 
 
 def moved_trees_stay() -> None:
-    top = directory("moved", "mkdir -p d/a d/b src live/site staged/site; touch staged/site/f; seq -f src/%g 600 | xargs touch")
-    first, second = (top / "d" / name for name in os.listdir(top / "d"))
-    sh(f"seq -f {first}/%g 600 | xargs touch; touch {second}/f")
-    with one.begin("DELETE", "/moved/d") as deletion:
-        eventually(lambda: len(os.listdir(first)) < 600, "the deletion begins")
-        second.rename(top / "saved")
-        deletion.getresponse()
-    check((top / "saved/f").exists(), "a DELETE spares a directory that has left its tree")
+    top = directory("moved", "mkdir -p src live/site staged/site; touch staged/site/f; seq -f src/%g 600 | xargs touch")
+    for what in ("a directory", "the tree below a directory"):
+        sh("rm -rf d saved; mkdir -p d/in/a d/in/b", cwd=top)
+        first, second = (top / "d/in" / name for name in os.listdir(top / "d/in"))
+        sh(f"seq -f {first}/%g 600 | xargs touch; touch {second}/f")
+        moved = second if what == "a directory" else second.parent
+        with one.begin("DELETE", "/moved/d") as deletion:
+            eventually(lambda first=first: len(os.listdir(first)) < 600, "the deletion begins")
+            moved.rename(top / "saved")
+            deletion.getresponse()
+        check((top / "saved" / second.relative_to(moved) / "f").exists(), f"a DELETE spares {what} that has been moved away")
     with one.begin("COPY", "/moved/src", Destination="/moved/live/site") as copy:
         eventually(lambda: len(os.listdir(top / "live")) == 2, "the copy begins")
         sh("mv live old; mv staged live", cwd=top)

@@ -45,19 +45,27 @@ Task<Outcome<void>> Removal::mayRemoveAll(Resource victim) {
   co_return exchange_.goOn();
 }
 
+// The directories were listed long ago. One that has been moved away since must keep its entries.
+Task<Outcome<void>> Removal::checkInPlace() {
+  for (const Resource* directory : entered_) {
+    auto named = co_await tree_.fs.lookup(directory->parent->ino, directory->name());
+    CO_TRY(named);
+    if (named->ino != directory->attr->ino)
+      co_return refuse(404, shown(directory->path) + " was replaced meanwhile");
+  }
+  co_return Outcome<void>{};
+}
+
 Task<Outcome<void>> Removal::removeEntries(const Resource& directory) {
   // The size of a directory counts its entries. An empty one need not be readable.
   for (Tree::Page page; directory.attr->size != 0 && !page.last && !givenUp();) {
-    // The directory was listed long ago. If it has been moved away since, it must keep its entries.
-    auto named = co_await tree_.fs.lookup(directory.parent->ino, directory.name());
-    CO_TRY(named);
-    if (named->ino != directory.attr->ino)
-      co_return refuse(404, shown(directory.path) + " was replaced meanwhile");
+    CO_TRY(co_await checkInPlace());
     CO_TRY(co_await tree_.list(directory, page));
     for (const Resource& entry : page.entries) {
       auto removed = co_await remove(entry);
       CO_TRY(exchange_.goOn());
       if (!removed && removed.error().status != 404) note(entry, removed);
+      if (entry.isDirectory()) CO_TRY(co_await checkInPlace());
     }
   }
   co_return Outcome<void>{};
@@ -68,7 +76,10 @@ Task<Outcome<void>> Removal::remove(Resource victim, bool exact) {
   CO_TRY(co_await mayRemove(victim));
   if (victim.isDirectory()) {
     const size_t before = failures_.size();
-    CO_TRY(co_await removeEntries(victim));
+    entered_.push_back(&victim);
+    auto emptied = co_await removeEntries(victim);
+    entered_.pop_back();
+    CO_TRY(emptied);
     if (failures_.size() != before || givenUp()) co_return Outcome<void>{};
     CO_TRY(co_await tree_.fs.rmdir(victim.parent->ino, victim.name(), caller));
   } else {

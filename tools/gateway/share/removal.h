@@ -28,10 +28,12 @@ class Removal {
 
  private:
   Task<Outcome<void>> mayRemove(Resource& victim);
+  Task<Outcome<void>> checkInPlace();
   Task<Outcome<void>> removeEntries(const Resource& directory);
 
   Exchange& exchange_;
   const std::function<void(const std::string&)> onRemoved_;
+  std::vector<const Resource*> entered_;  // the directories that are being emptied, top first
 };
 
 }  // namespace cairn::share
