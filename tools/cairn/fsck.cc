@@ -382,9 +382,9 @@ Task<Result<void>> checkAll(Env& env, MdsConnection& connection, OsdCalls& calls
   auto checked =
       co_await compare(env, connection, calls, *map, *known, {OsdId(o.rebuilt), o.sinceNs});
   CO_TRY(checked);
-  map = co_await askMap(connection);  // minutes may have passed: refresh which OSDs are up
-  CO_TRY(map);
-  auto damaged = co_await askDamaged(calls, *map, *known);
+  auto now = co_await askMap(connection);  // minutes may have passed: refresh which OSDs are up
+  CO_TRY(now);
+  auto damaged = co_await askDamaged(calls, *now, *known);
   CO_TRY(damaged);
   std::ranges::move(*damaged, std::back_inserter(checked->findings));
   auto paths = co_await pathsOf(connection, checked->findings);
@@ -392,7 +392,7 @@ Task<Result<void>> checkAll(Env& env, MdsConnection& connection, OsdCalls& calls
   if (o.repair) {
     const bool all = !checked->more && std::ranges::count(checked->findings, Trouble::kUnclear,
                                                           &Finding::trouble) == 0;
-    auto repairs = co_await repairAll(env, connection, calls, checked->findings, all);
+    auto repairs = co_await repairAll(env, connection, calls, *map, checked->findings, all);
     CO_TRY(repairs);
     checked->repairs = std::move(*repairs);
   }

@@ -138,7 +138,7 @@ Task<Result<void>> startScrubs(OsdCalls& calls, const ClusterMap& map,
 }
 
 // A finding also disappears if an OSD that takes part in it goes down. `before` is the map at the
-// start of the repair.
+// start of the check.
 bool allAnswer(const Finding& f, const ClusterMap& before, const ClusterMap& now) {
   std::vector<OsdId> osds;
   if (const auto group = before.group(f.pool, f.pg); group && f.trouble == Trouble::kDiffers)
@@ -183,6 +183,7 @@ Task<Result<void>> awaitThem(Env& env, MdsConnection& connection, OsdCalls& call
 }  // namespace
 
 Task<Result<std::vector<Repair>>> repairAll(Env& env, MdsConnection& connection, OsdCalls& calls,
+                                            const ClusterMap& checked,
                                             const std::vector<Finding>& findings, bool all) {
   std::vector<Repair> repairs;
   for (const Finding& f : findings) repairs.push_back(untouched(f.trouble));
@@ -194,7 +195,8 @@ Task<Result<std::vector<Repair>>> repairAll(Env& env, MdsConnection& connection,
   if (all) CO_TRY(co_await startScrubs(calls, *map, findings, repairs, waiting));
   for (size_t i = 0; i < findings.size(); ++i)
     if (findings[i].trouble == Trouble::kStray) waiting.push_back(i);
-  CO_TRY(co_await awaitThem(env, connection, calls, *map, findings, repairs, std::move(waiting)));
+  CO_TRY(
+      co_await awaitThem(env, connection, calls, checked, findings, repairs, std::move(waiting)));
   co_return repairs;
 }
 

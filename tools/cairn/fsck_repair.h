@@ -31,10 +31,12 @@ struct Repair {
 // Waits for the repairs and returns one outcome per finding. If an OSD cannot be asked to scrub,
 // the repairs that need this scrub are not `done`. Fails if an MDS request or a query of the
 // current state fails.
+// `checked` is the map with which the findings were made.
 // Set `all` if `findings` is complete. If `all` is false, no scrub starts. The reason is that an
 // omitted finding could be about a chunk that the primary lacks. A scrub would remove that chunk's
 // other copies.
 Task<Result<std::vector<Repair>>> repairAll(Env& env, MdsConnection& connection, OsdCalls& calls,
+                                            const ClusterMap& checked,
                                             const std::vector<Finding>& findings, bool all);
 
 }  // namespace cairn::tools
