@@ -13,6 +13,7 @@
 #include "tools/cairn/snapshot_list.h"
 #include "tools/cairn/transfer/dir_settings.h"
 #include "tools/cairn/transfer/flag_changes.h"
+#include "tools/cairn/transfer/live_attributes.h"
 #include "tools/cairn/transfer/quota_plan.h"
 #include "tools/cairn/transfer/view_states.h"
 #include "tools/nbd/owner.h"
@@ -26,10 +27,6 @@ constexpr const char* kSlotDirPrefix = ".cairn-moving.";
 
 std::unexpected<Error> writtenMeanwhile() {
   return fail(Errc::kBusy, "another program has written the file meanwhile; stop it");
-}
-
-std::string rolledBackMark() {
-  return std::string(nbd::kNoMachine) + "the volume was rolled back since its last export";
 }
 
 class Applier {
@@ -431,6 +428,7 @@ class Applier {
       node.foreignWrites = client::foreignWrites(*node.file);
       applied_.unwritten.erase(node.attr.ino);
       applied_.begun.erase(node.attr.ino);  // of a kShrink
+      if (settings_) CO_TRY(co_await markRolledBack(site_, node.attr.ino));
     }
     CO_TRY(checkSoleWriter(node));
     node.unfinished = step.kind != Step::kFinish;
@@ -498,7 +496,7 @@ class Applier {
     auto xattrs = std::exchange(node.xattrs, {});
     auto present = co_await fs_.listxattr(ino);
     CO_TRY(present);
-    // The server of a volume may be stopped or cut off. Its guest must not go on with older data.
+    // The snapshot's attribute must not replace that of markRolledBack().
     if (settings_ && node.file &&
         (xattrs.contains(nbd::kAttachedBy) || std::ranges::contains(*present, nbd::kAttachedBy)))
       xattrs[nbd::kAttachedBy] = rolledBackMark();
@@ -575,27 +573,6 @@ Task<Result<void>> applySteps(Site& site, Directory top, StepSource source, Appl
                               FlagRules rules, InodeId before, SettingsRestorer* settings) {
   co_return co_await Applier(site, std::move(top), applied, std::move(rules), before, settings)
       .run(std::move(source));
-}
-
-Task<Result<void>> checkSameAttributes(Site& site, InodeId original, InodeId live) {
-  const Error changed(Errc::kBusy, "another program has changed its attributes meanwhile; stop it");
-  auto then = co_await site.fs.getattr(original);
-  CO_TRY(then);
-  auto now = co_await site.fs.getattr(live);
-  CO_TRY(now);
-  if (now->mode != then->mode || now->uid != then->uid || now->gid != then->gid)
-    co_return fail(changed);
-  auto names = co_await site.fs.listxattr(live);
-  CO_TRY(names);
-  for (const std::string& name : *names) {
-    auto value = co_await site.fs.getxattr(live, name);
-    CO_TRY(value);
-    if (name == nbd::kAttachedBy && *value == rolledBackMark()) continue;
-    auto old = co_await site.fs.getxattr(original, name);
-    if (!failedWith(old, Errc::kNoAttribute)) CO_TRY(old);
-    if (!old || *old != *value) co_return fail(changed);
-  }
-  co_return {};
 }
 
 }  // namespace cairn::tools::transfer

@@ -72,9 +72,4 @@ Task<Result<void>> applySteps(Site& site, Directory top, StepSource source, Appl
                               FlagRules rules = {}, InodeId before = {},
                               SettingsRestorer* settings = nullptr);
 
-// Fails with kBusy if `live` has another mode, owner or extended attribute than `original`.
-// A missing extended attribute is accepted, because a write drops capabilities. So is the mark
-// that a rollback leaves on a volume.
-Task<Result<void>> checkSameAttributes(Site& site, InodeId original, InodeId live);
-
 }  // namespace cairn::tools::transfer

@@ -11,6 +11,7 @@
 #include "common/config/config.h"
 #include "tools/cairn/transfer/applier.h"
 #include "tools/cairn/transfer/dir_settings.h"
+#include "tools/cairn/transfer/live_attributes.h"
 #include "tools/cairn/transfer/spool.h"
 #include "tools/cairn/transfer/tree_changes.h"
 
