@@ -85,7 +85,7 @@ class Host:
 
     def receive(self) -> bytes:
         assert self.process.stdout
-        line = self.process.stdout.readline()
+        line: bytes = self.process.stdout.readline()
         if line.endswith(b"\n"):
             return line
         if self.process.wait() == OLD_PYTHON:

@@ -45,7 +45,7 @@ def open_cluster(site: Site) -> Iterator[Store]:
         advice = {errno.ENOTCONN: f"; the mount at {site.mount} has ended, so unmount it and mount it again",
                   errno.EROFS: "; the mount or a directory is read-only, see `cairn readonly ls`",
                   errno.EACCES: "; run cairn-docker as root"}
-        raise Failure(Code.UNAVAILABLE, str(error) + advice.get(error.errno, "")) from error
+        raise Failure(Code.UNAVAILABLE, str(error) + advice.get(error.errno or 0, "")) from error
 
 
 class Plugin:
