@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A mirror together with views, write-once files, quotas and schedules. A quota stops a round halfway."""
+"""A mirror with views, write-once files, quotas, schedules and work by hand. A quota stops a round halfway."""
 # The harness has no annotations.
 # mypy: allow-untyped-calls
 import contextlib
@@ -7,7 +7,7 @@ import json
 import os
 
 from harness import CAIRN, check, eventually, need, say, sh
-from mirrors import mirror, quick_cluster, snapshots
+from mirrors import mirror, quick_cluster, running, snapshots, status
 from view_tools import equal
 
 
@@ -120,11 +120,75 @@ def failing_rollbacks_leave_no_snapshots() -> None:
     sh(f"test -e {target}/.snap/before-rollback-*/by-hand")
 
 
+def a_promotion_keeps_a_snapshot_received_by_hand() -> None:
+    source, target = begin("carried", "echo old >f")
+    base, = snapshots(source)
+    sh(f"echo new >{source}/f; mkdir {source}/.snap/disk;"
+       f"{CAIRN} snapshot send {source}@disk --since {base} | {CAIRN} snapshot receive {target}")
+    sh(f"{CAIRN} readonly unset {target}; echo stray >{target}/f; mkdir {target}/.snap/local")
+    mirror("promote", target)
+    equal(sh(f"cat {target}/f"), "new\n")
+
+
+def a_promotion_does_not_go_back_past_a_removed_snapshot() -> None:
+    source, target = begin("removed", "echo old >f")
+    sh(f"echo new >{source}/f")
+    mirror("run", "--once", source, target)
+    c.cairn("snapshot", "rm", target, status(target)["snapshot"])
+    mirror("promote", target, fails="--as-is")
+    mirror("promote", target, "--as-is")
+    equal(sh(f"cat {target}/f"), "new\n")
+
+
+def a_promotion_does_not_undo_a_resync() -> None:
+    source, target = begin("resynced", "touch good")
+    sh(f"head -c 256K /dev/urandom >{source}/bad")
+    mirror("set", source, "--bwlimit=1KiB")
+    with running(source, target) as slow:
+        eventually(lambda: len(snapshots(source)) == 2, "the slow round takes its snapshot")
+        slow.terminate()
+        slow.wait(60)
+    mirror("promote", target)
+    sh(f"head -c 256K /dev/urandom >{target}/unsent")
+    mirror("demote", source)
+    mirror("resync", source)
+    mirror("set", target, source, "--bwlimit=1KiB")
+    with running(target, source):
+        eventually(lambda: status(target)["snapshot"], "the round rolls the old source back")
+        mirror("promote", source)
+    equal(os.listdir(source), ["good"])
+
+
+def a_source_inside_a_target_is_refused() -> None:
+    source, target = begin("outer", "mkdir -p x/db")
+    mirror("set", f"{target}/x/db", "inner", fails="CHAINS")
+    inner = f"{source}/x/db", "inner"
+    mirror("set", *inner)
+    mirror("demote", source)
+    mirror("run", "--once", *inner, fails="CHAINS")
+    mirror("promote", source)
+    mirror("run", "--once", *inner)
+
+
+def a_half_rolled_back_target_stays_in_its_mirror() -> None:
+    source, target = begin("half", "mkdir z; head -c 2M /dev/urandom >z/big")
+    sh(f"{CAIRN} readonly unset {target}; rm {target}/z/big; {CAIRN} quota set {target}/z --size 1MiB;"
+       f"{CAIRN} readonly set {target}")
+    mirror("resync", target)
+    mirror("run", "--once", source, target, fails="partly changed")
+    mirror("rm", target, fails="cairn snapshot rollback")
+    c.cairn("quota", "rm", f"{target}/z")
+    c.cairn("snapshot", "rollback", target, status(target)["snapshot"])
+    mirror("rm", target)
+
+
 need("lsattr")
 with quick_cluster("mirror_features") as c, contextlib.chdir(c.mount):
     for part in (a_view_that_was_read_survives_a_promotion, unchanged_documents_are_not_rolled_back,
                  writers_find_a_view_that_was_rolled_back, a_seal_is_sent_and_stops_no_failback,
                  a_schedule_waits_for_the_whole_round, a_schedule_waits_for_the_whole_rollback,
-                 failing_rollbacks_leave_no_snapshots):
+                 failing_rollbacks_leave_no_snapshots, a_promotion_keeps_a_snapshot_received_by_hand,
+                 a_promotion_does_not_go_back_past_a_removed_snapshot, a_promotion_does_not_undo_a_resync,
+                 a_source_inside_a_target_is_refused, a_half_rolled_back_target_stays_in_its_mirror):
         say(part.__name__)
         part()

@@ -38,32 +38,38 @@ Task<Result<void>> forgetPromotions(Ledger& ledger, Routes& routes) {
   co_return co_await store(ledger, routes.stored);
 }
 
-// Returns the name of the snapshot that the directory now equals.
-Task<Result<std::string>> restoreLastComplete(Ledger& ledger, std::string mirrorId) {
+// Returns the snapshot that the directory now equals.
+Task<Result<Snapshot>> restoreLastComplete(Ledger& ledger, std::string mirrorId) {
   auto unfinished = co_await ledger.get(Ledger::kUnfinished);
   CO_TRY(unfinished);
   auto all = co_await snapshotsOf(ledger);
   CO_TRY(all);
-  const Snapshot* newest = nullptr;
   for (const Snapshot& s : *all) {
-    if (isOwnSnapshot(mirrorId, s.name)) newest = &s;
     if (std::to_string(s.number) != *unfinished) continue;
     CO_TRY(co_await transfer::undoUnfinished(ledger, s));
-    co_return s.name;
+    co_return s;
   }
-  if (newest == nullptr)
-    co_return fail(Errc::kNotFound, quotedName(ledger.dir.path) + " has no snapshot of its mirror");
-  // After a resync, a relay may have had no newer snapshot to send than the base.
+  auto last = co_await findLastReceived(ledger, mirrorId);
+  CO_TRY(last);
   auto progress = co_await load<Progress>(ledger);
   CO_TRY(progress);
   const auto confirmed = std::ranges::find(*all, progress->snapshot, &Snapshot::name);
-  if (confirmed != all->end() && &*confirmed != newest) {
+  if (confirmed == all->end() && !progress->snapshot.empty()) {
+    // `last` may be older than the removed snapshot, so a rollback could undo complete rounds.
+    auto change = co_await transfer::findChange(ledger, *last);
+    CO_TRY(change);
+    if (!change->allowsReceive())
+      co_return fail(Errc::kNotFound, quotedName(ledger.dir.path) +
+                                          " lacks the snapshot of its last round, " +
+                                          quotedName(progress->snapshot));
+  } else if (confirmed != all->end() && confirmed->number != last->number) {
+    // A round may have noted its base, and then failed before its rollback began.
     auto change = co_await transfer::findChange(ledger, *confirmed);
     CO_TRY(change);
-    if (change->path.empty()) co_return confirmed->name;
+    if (change->path.empty()) co_return *confirmed;
   }
-  CO_TRY(co_await transfer::rollBackTree(ledger, *newest));
-  co_return newest->name;
+  CO_TRY(co_await transfer::rollBackTree(ledger, *last));
+  co_return last;
 }
 
 // Fails if the directory is read-only, and this process's key cannot change that.
@@ -117,14 +123,16 @@ Task<Result<void>> becomeSource(bool asIs, Ledger& ledger) {
   auto base = co_await newestOwnSnapshot(ledger, member->id);
   CO_TRY(base);
   if (member->role == Role::kTarget && !asIs) {
-    auto name = co_await restoreLastComplete(ledger, member->id);
-    if (!name)
-      name.error().message +=
+    auto restored = co_await restoreLastComplete(ledger, member->id);
+    if (!restored)
+      restored.error().message +=
           ". The directory accepts no more rounds. Repeat the command, or add --as-is to keep the "
           "files as they are";
-    CO_TRY(name);
-    state = "it equals the snapshot " + quotedName(*name);
-    base = name;
+    CO_TRY(restored);
+    // The next steps clear the notes of the rounds. A repeated command must choose the same state.
+    CO_TRY(co_await noteBase(ledger, *restored));
+    state = "it equals the snapshot " + quotedName(restored->name);
+    base = restored->name;
   }
   if (member->id.empty()) member->id = randomId(ledger.site);
   CO_TRY(co_await ledger.markFinished());
@@ -199,6 +207,23 @@ Task<Result<void>> resyncAt(Site& site, Directory dir) {
   co_return {};
 }
 
+Task<Result<void>> checkNotRollingBack(Ledger& ledger) {
+  auto number = co_await ledger.get(kRollingBackNote);
+  CO_TRY(number);
+  if (number->empty()) co_return {};
+  auto all = co_await snapshotsOf(ledger);
+  CO_TRY(all);
+  const std::string dir = quotedName(ledger.dir.path);
+  std::string finish;
+  for (const Snapshot& s : *all)
+    if (std::to_string(s.number) == *number)
+      finish =
+          "finish it with `cairn snapshot rollback " + dir + " " + quotedName(s.name) + "`, or ";
+  co_return fail(Errc::kBusy,
+                 dir + " holds an interrupted rollback; first " + finish +
+                     "accept the files as they are with: cairn mirror promote --as-is");
+}
+
 Task<Result<void>> forget(Ledger& ledger) {
   auto unfinished = co_await ledger.get(Ledger::kUnfinished);
   CO_TRY(unfinished);
@@ -208,11 +233,14 @@ Task<Result<void>> forget(Ledger& ledger) {
                        " holds an interrupted round; first undo it with: cairn mirror promote");
   auto member = co_await load<Membership>(ledger);
   CO_TRY(member);
-  if (member->role != Role::kSource) CO_TRY(co_await unprotect(ledger));
+  if (member->role != Role::kSource) {
+    CO_TRY(co_await checkNotRollingBack(ledger));
+    CO_TRY(co_await unprotect(ledger));
+  }
   CO_TRY(co_await transfer::discardSpool(ledger));
   CO_TRY(co_await clearRoute(ledger));
   CO_TRY(co_await clearNotes(ledger, {Settings::kNote, kResyncNote, Membership::kNote, kFenceNote,
-                                      kViaNote, kRelayNote, kOutdatedNote}));
+                                      kViaNote, kRelayNote, kOutdatedNote, kBaseNote}));
   std::cout << quotedName(ledger.dir.path)
             << " has left its mirror; its files and snapshots stay\n";
   co_return {};

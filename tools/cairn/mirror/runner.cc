@@ -256,6 +256,7 @@ class Runner {
     if (!route) co_return noSuchRoute(ledger.dir, name_);
     const Settings& settings = route->settings;
     CO_TRY(checkSettings(settings));
+    if (!routes->receives()) CO_TRY(co_await checkOutsideTargets(ledger.site, ledger.dir));
     if (stop_.isSet()) co_return fail(stopped());
     auto remote = Remote::start(args_, settings.timeout);
     CO_TRY(remote);

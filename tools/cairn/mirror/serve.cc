@@ -308,6 +308,8 @@ class TargetRound {
     }
     // Before the role: a demoted side may have a higher count of promotions than its source.
     CO_TRY(co_await storeHolds(ledger, base.name));
+    // Also before the role, because a promotion rolls a target back.
+    CO_TRY(co_await noteBase(ledger, base));
     CO_TRY(co_await join(ledger));
     if (resync->empty() && change->allowsReceive()) co_return {};
     CO_TRY(co_await transfer::rollBackTree(ledger, base));

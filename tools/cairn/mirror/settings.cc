@@ -131,8 +131,10 @@ Task<Result<void>> createSource(const Arguments& args, Ledger& ledger) {
 Task<Result<void>> setAt(const Arguments& args, Site& site, Directory dir) {
   auto member = co_await membershipOf(site, dir);
   CO_TRY(member);
-  if (member->role == Role::kNone && !args.path.empty())
+  if (member->role == Role::kNone && !args.path.empty()) {
+    CO_TRY(co_await checkOutsideTargets(site, dir));
     co_return co_await Ledger::hold(site, dir, std::bind_front(createSource, std::cref(args)));
+  }
   auto ledger = co_await openMirror(site, dir);
   CO_TRY(ledger);
   auto routes = co_await loadRoutes(*ledger);

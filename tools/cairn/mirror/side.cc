@@ -4,6 +4,8 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <ranges>
+#include <sstream>
 
 #include "common/base/snapshot_inodes.h"
 #include "common/base/text.h"
@@ -68,6 +70,23 @@ Task<Result<Ledger>> openMirror(Site& site, Directory dir) {
       quotedName(dir.path) + " belongs to no mirror; make one with: cairn mirror set DIR TARGET");
 }
 
+Task<Result<void>> checkOutsideTargets(Site& site, Directory source) {
+  for (InodeId dir = source.ino; dir != kRootInode;) {
+    auto attr = co_await site.fs.getattr(dir);
+    CO_TRY(attr);
+    dir = attr->parent;
+    auto member = co_await membershipOf(site, {"", dir});
+    CO_TRY(member);
+    if (member->role != Role::kTarget && member->role != Role::kDemoted) continue;
+    co_return fail(Errc::kBusy,
+                   quotedName(source.path) +
+                       " lies inside the target of another mirror, so its snapshots could show a "
+                       "part of a round; pass that whole target on instead (see CHAINS in "
+                       "cairn-mirror(7)), or wait until it is promoted");
+  }
+  co_return {};
+}
+
 Task<Result<void>> noteFailure(Ledger& ledger, Error error) {
   auto progress = co_await load<Progress>(ledger);
   CO_TRY(progress);
@@ -123,6 +142,33 @@ Task<Result<std::string>> newestOwnSnapshot(Ledger& ledger, std::string mirrorId
   CO_TRY(own);
   std::erase_if(*own, [&](const Snapshot& s) { return !isOwnSnapshot(mirrorId, s.name); });
   co_return own->empty() ? "" : own->back().name;
+}
+
+Task<Result<void>> noteBase(Ledger& ledger, Snapshot base) {
+  auto all = co_await snapshotsOf(ledger);
+  CO_TRY(all);
+  const uint64_t newest = all->empty() ? base.number : all->back().number;
+  co_return co_await ledger.set(kBaseNote,
+                                std::to_string(base.number) + " " + std::to_string(newest));
+}
+
+Task<Result<Snapshot>> findLastReceived(Ledger& ledger, std::string mirrorId) {
+  auto note = co_await ledger.get(kBaseNote);
+  CO_TRY(note);
+  uint64_t base = 0, undoneUpTo = 0;
+  std::istringstream(*note) >> base >> undoneUpTo;
+  auto all = co_await snapshotsOf(ledger);
+  CO_TRY(all);
+  for (const Snapshot& s : *all | std::views::reverse) {
+    if (s.revived()) continue;
+    if (s.number == base) co_return s;
+    if (s.number <= undoneUpTo) continue;
+    auto id = co_await ledger.get("id." + std::to_string(s.number));  // ../transfer/FORMAT.md
+    CO_TRY(id);
+    if (!id->empty() || isOwnSnapshot(mirrorId, s.name)) co_return s;
+  }
+  co_return fail(Errc::kNotFound,
+                 quotedName(ledger.dir.path) + " lacks the snapshot of its last round");
 }
 
 Task<Result<void>> prune(Ledger& ledger, std::string mirrorId, uint64_t keep, std::string base,

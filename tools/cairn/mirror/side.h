@@ -26,6 +26,7 @@ using transfer::Site;
 using transfer::Snapshot;
 
 // Names of notes in the ledger. The values of these notes are plain text (FORMAT.md).
+inline constexpr const char* kBaseNote = "mirror.base";
 inline constexpr const char* kFenceNote = "mirror.fence";
 inline constexpr const char* kResyncNote = "mirror.resync";
 inline constexpr const char* kSendingNote = "mirror.sending";
@@ -73,6 +74,9 @@ Task<Result<void>> store(Ledger& ledger, const Record& record) {
 Task<Result<Membership>> membershipOf(Site& site, Directory dir);
 // Opens the ledger without locking it. Errors: kNotFound if `dir` belongs to no mirror.
 Task<Result<Ledger>> openMirror(Site& site, Directory dir);
+// Errors: kBusy if a directory above `source` is a target, or was demoted. Its rounds change
+// `source` file by file, so a snapshot of `source` could show a part of a round.
+Task<Result<void>> checkOutsideTargets(Site& site, Directory source);
 // Stores the error of a round for `cairn mirror status`.
 Task<Result<void>> noteFailure(Ledger& ledger, Error error);
 
@@ -89,6 +93,11 @@ bool isOwnSnapshot(const std::string& mirrorId, const std::string& name);
 Task<Result<std::vector<Snapshot>>> snapshotsOf(Ledger& ledger);
 // Returns an empty string if the directory has no snapshot of this mirror.
 Task<Result<std::string>> newestOwnSnapshot(Ledger& ledger, std::string mirrorId);
+// Notes that the directory returns to `base`. The newer snapshots that exist now count as undone.
+Task<Result<void>> noteBase(Ledger& ledger, Snapshot base);
+// Finds the newest snapshot that a target has received since noteBase(), by a round or by hand, or
+// else the noted base. Errors: kNotFound.
+Task<Result<Snapshot>> findLastReceived(Ledger& ledger, std::string mirrorId);
 // Removes the mirror's own snapshots that are older than the snapshot `base`. The newest snapshots
 // of the mirror always stay; `keep` is their number. The held snapshots stay too.
 Task<Result<void>> prune(Ledger& ledger, std::string mirrorId, uint64_t keep, std::string base,
