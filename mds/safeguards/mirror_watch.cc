@@ -102,9 +102,13 @@ Result<std::string> MirrorWatch::problemOf(const Watched& watched, InodeId ledge
   if (duty->role == mirror::Role::kNone) return "";
   const auto progress = mirrorNote<mirror::Progress>(state_, ledger);
   TRY(progress);
-  Observed& seen = observed_[watched];
-  observe(seen, *progress);
   const bool source = duty->role == mirror::Role::kSource;
+  const auto [entry, isNew] = observed_.try_emplace(watched);
+  Observed& seen = entry->second;
+  // A target gets its ledger only at the end of the first copy, but its directory at the start.
+  if (const auto made = state_.inode(source ? ledger : watched.dir); made && isNew)
+    seen.beganNs = source && pass_ != 0 ? env_.reactor.wallNow() : made->btimeNs;
+  observe(seen, *progress);
   Duration every = progress->every;
   std::string wayOut = "end the mirror: cairn mirror rm";
   if (source) {
@@ -126,7 +130,7 @@ Result<std::string> MirrorWatch::problemOf(const Watched& watched, InodeId ledge
   // A silent source has its own alert.
   if (duty->received && mirror::isPassedOn(*progress, *duty->received)) lag = 0s;
 
-  std::string problem = lagProblem(source, every, lag);
+  std::string problem = lagProblem(source, every, seen.baseFoundAt ? now - *seen.baseFoundAt : lag);
   if (problem.empty() || !lag) seen.firstCopy.reset();
   // The next rounds carry all changes that were made during the first copy.
   const auto& first = seen.firstCopy;
@@ -141,7 +145,7 @@ Result<std::string> MirrorWatch::problemOf(const Watched& watched, InodeId ledge
     problem = "failed in its last round: " + progress->error.substr(0, kMirrorTextBytes) +
               "; see: cairn mirror status";
 
-  seen.undecided = !problem.empty() || seen.firstFailure;
+  seen.undecided = !problem.empty() || seen.firstFailure || seen.baseFoundAt == startedAt_;
   if (problem.empty() || now - startedAt_ >= kMirrorResumesWithin + slack) return problem;
   // The cluster may have been off. After a takeover, the runner must also reclaim its lock.
   const auto file = state_.inode(ledger);
@@ -151,9 +155,16 @@ Result<std::string> MirrorWatch::problemOf(const Watched& watched, InodeId ledge
 
 void MirrorWatch::observe(Observed& seen, const mirror::Progress& progress) const {
   const TimePoint now = env_.reactor.now();
-  // The first pass cannot tell a new mirror from an old one.
+  const WallNs nowNs = env_.reactor.wallNow();
+  if (seen.syncedNs > 0 && progress.syncedNs == 0) seen.beganNs = nowNs;  // a new role or address
+  // The first pass cannot tell a new mirror from an old one. A shared or relayed snapshot can be
+  // much older than its round.
   if (pass_ != 0 && seen.syncedNs == 0 && progress.syncedNs > 0)
-    seen.firstCopy = {now, Duration(env_.reactor.wallNow() - progress.syncedNs)};
+    seen.firstCopy = {now, Duration(nowNs - std::max(progress.syncedNs, seen.beganNs))};
+  if (progress.syncedNs > 0 || progress.snapshot.empty())
+    seen.baseFoundAt.reset();
+  else if (!seen.baseFoundAt)
+    seen.baseFoundAt = pass_ == 0 ? startedAt_ : now;  // startedAt_: under the previous leader
   if (progress.error.empty() || progress.syncedNs != seen.syncedNs) seen.firstFailure.reset();
   if (!progress.error.empty() && !seen.firstFailure) seen.firstFailure = now;
   if (progress.errorNs != seen.errorNs) seen.lastFailure = now;

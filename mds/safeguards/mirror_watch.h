@@ -46,6 +46,8 @@ class MirrorWatch {
   // Facts that a ledger does not store. This leader derives them from the ledger's changes.
   struct Observed {
     WallNs syncedNs = 0, errorNs = 0;       // as last read
+    WallNs beganNs = 0;                     // the first copy has begun at this time or later
+    std::optional<TimePoint> baseFoundAt;   // while the first round sends changes, and no full copy
     std::optional<FirstCopy> firstCopy;     // until the mirror has caught up
     std::optional<TimePoint> firstFailure;  // since the last successful round
     TimePoint lastFailure;

@@ -14,8 +14,10 @@ struct MirrorWatchRig : Rig {
     ledgers = inoOf(client.makeDirectory(kRootInode, kLedgers));
   }
   void add(const std::string& name, mirror::Role role) {
-    ledger =
-        inoOf(client.create(ledgers, ledgerName(inoOf(client.makeDirectory(kRootInode, name)))));
+    join(inoOf(client.makeDirectory(kRootInode, name)), role);
+  }
+  void join(InodeId dir, mirror::Role role) {
+    ledger = inoOf(client.create(ledgers, ledgerName(dir)));
     note(mirror::Membership{role});
   }
   void note(const char* name, const std::string& bytes) {
@@ -141,9 +143,13 @@ TEST_CASE_FIXTURE(MirrorWatchRig, "mirror watch: a long first copy leaves time t
   SUBCASE("source") {
     addSource();
     startRunner();
+    told();
+    CHECK(toldAfter(20min) == "");
   }
   SUBCASE("target") {
-    add("home", mirror::Role::kTarget);
+    const InodeId dir = inoOf(client.makeDirectory(kRootInode, "home"));
+    toldAfter(20min);
+    join(dir, mirror::Role::kTarget);
   }
   CHECK(toldAtLag(20min) == "");
   CHECK(toldAfter(19min) == "");
@@ -153,8 +159,52 @@ TEST_CASE_FIXTURE(MirrorWatchRig, "mirror watch: a long first copy leaves time t
 TEST_CASE_FIXTURE(MirrorWatchRig, "mirror watch: a long first copy does not hide a dead runner") {
   told();
   addSource();
-  CHECK(toldAtLag(72h) == "");
+  told();
+  toldAfter(20min);
+  CHECK(toldAtLag(20min) == "");
   CHECK(toldAfter(11min).contains("has no runner"));
+}
+
+TEST_CASE_FIXTURE(MirrorWatchRig, "mirror watch: an old first snapshot does not hide the lag") {
+  told();
+  SUBCASE("source") {
+    addSource();
+    startRunner();
+  }
+  SUBCASE("source with a new address") {
+    addSource();
+    startRunner();
+    toldAtLag(1s);
+    toldAfter(5min);
+    note(mirror::Progress());
+  }
+  SUBCASE("target") {
+    add("home", mirror::Role::kTarget);
+  }
+  told();
+  toldAfter(1min);
+  CHECK(toldAtLag(72h) == "");
+  CHECK(toldAfter(2min).contains("over 15min"));
+}
+
+TEST_CASE_FIXTURE(MirrorWatchRig, "mirror watch: a first round from a base must not stall") {
+  told();
+  addSource();
+  startRunner();
+  CHECK(toldAfter(2min) == "");
+  mirror::Progress progress;
+  progress.snapshot = "base";
+  note(progress);
+  told();
+  CHECK(toldAfter(14min) == "");
+  CHECK(health.undecided.empty());
+  CHECK(toldAfter(2min).contains("over 15min behind"));
+  const auto topic = health.alerts.at(0).topic();
+  watch.emplace(*env, state(), locks);
+  CHECK(toldAfter(1s) == "");
+  CHECK(std::ranges::count(health.undecided, topic) == 1);
+  CHECK(toldAtLag(1s) == "");
+  CHECK(health.undecided.empty());
 }
 
 TEST_CASE_FIXTURE(MirrorWatchRig, "mirror watch: a new leader leaves time for a round") {
