@@ -214,4 +214,11 @@ Task<Result<Bucket::Sizes>> Bucket::sizes(std::string prefix) {
   co_return all;
 }
 
+Task<Result<uint64_t>> Bucket::listedBytes(ObjectId id) {
+  const std::string name = nameOf(id).substr(prefix_.size());
+  auto listed = co_await sizes(name);
+  CO_TRY(listed);
+  co_return (*listed)[name];
+}
+
 }  // namespace cairn::osd

@@ -41,6 +41,8 @@ class Bucket {
   Task<Result<void>> list(std::string prefix, Visit visit);
   using Sizes = std::map<std::string, uint64_t>;  // by name
   Task<Result<Sizes>> sizes(std::string prefix);
+  // The size of a segment's object in a listing; 0 if the object is missing.
+  Task<Result<uint64_t>> listedBytes(ObjectId id);
   // Returns nullopt unless `name` is that of a segment's object.
   [[nodiscard]] std::optional<ObjectId> idOf(const std::string& name) const;
   [[nodiscard]] bool canceled() const { return objects_.canceled(); }

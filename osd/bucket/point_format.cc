@@ -57,6 +57,24 @@ Result<void> PointClaim::store(Kv& kv) const {
   return kv.write(batch);
 }
 
+Result<uint64_t> LastWholePoint::load(Kv& kv) {
+  auto stored = kv.get(kKey);
+  if (!stored && stored.error().code == Errc::kNotFound) return 0;
+  TRY(stored);
+  Decoder in(unsealValue(kKey, *stored).value_or(""));
+  const auto number = in.get<uint64_t>();
+  return in.finished() ? number : 0;  // the next point replaces a damaged record
+}
+
+Result<void> LastWholePoint::store(Kv& kv, uint64_t number) {
+  Encoder out;
+  out.put(number);
+  sealValue(kKey, out.out());
+  KvBatch batch;
+  batch.put(kKey, out.out());
+  return kv.write(batch);
+}
+
 void appendPointRecord(Encoder& part, std::string_view key, std::string_view value) {
   for (const std::string_view text : {key, value}) {
     part.put(static_cast<uint32_t>(text.size()));

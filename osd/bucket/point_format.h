@@ -38,6 +38,14 @@ struct PointClaim {
   Result<void> store(Kv& kv) const;
 };
 
+// The number of the last point that this directory has seen whole in the bucket, or 0.
+struct LastWholePoint {
+  static constexpr std::string_view kKey = "!note:point.whole";
+  static Result<uint64_t> load(Kv& kv);
+  // Durable after the next sync of `kv`.
+  static Result<void> store(Kv& kv, uint64_t number);
+};
+
 using PointDigest = std::array<uint8_t, 32>;
 
 struct PointPart {

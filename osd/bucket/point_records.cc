@@ -12,7 +12,7 @@ constexpr size_t kLargestPart = 8;  // times the average
 
 // A rebuilt store has an empty log and spool, and finds its garbage by listing the bucket.
 bool describesDirectory(std::string_view key) {
-  return key == keys::kApplied || key == PointClaim::kKey ||
+  return key == keys::kApplied || key == PointClaim::kKey || key == LastWholePoint::kKey ||
          key.starts_with(keys::kSpooledPrefix) || key.starts_with(keys::kGarbagePrefix);
 }
 

@@ -17,6 +17,14 @@ Task<Result<void>> PointWriter::checkHeads() {
                          name +
                          "; use that copy, or move this directory away and rebuild it "
                          "(cairn-cloud(7))");
+  // An upload would take the newer objects for lost, and replace them without their blocks.
+  auto whole = LastWholePoint::load(kv_);
+  CO_TRY(whole);
+  if (!heads_.empty() && PointId::parse(heads_.rbegin()->first)->number < *whole)
+    co_return fail(Errc::kStale,
+                   bucket_.url() +
+                       " is an old copy of this store's objects; correct osd.bucket. If no newer "
+                       "copy is left, move this directory away and rebuild it (cairn-cloud(7))");
   co_return {};
 }
 
@@ -93,6 +101,8 @@ Task<Result<PointId>> PointWriter::uploadHead(std::string bytes) {
   CO_TRY(alone);
   if (!heads_.contains(name))
     co_return fail(Errc::kUnavailable, "the service does not list " + bucket_.url() + name);
+  CO_TRY(LastWholePoint::store(kv_, claim->last.number));
+  CO_TRY(co_await kv_.sync());
   co_return claim->last;
 }
 

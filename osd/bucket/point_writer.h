@@ -1,7 +1,8 @@
 // Uploads the recovery points of a store, and removes the older ones (README.md). One reactor
 // thread, and one call at a time.
 //
-// Errors: kStale if another copy of the store has saved a point; those of Bucket and Kv.
+// Errors: kStale if another copy of the store has saved a point, or if the bucket is an old copy;
+// those of Bucket and Kv.
 #pragma once
 
 #include "osd/bucket/bucket.h"
@@ -16,7 +17,8 @@ class PointWriter {
   PointWriter(Env& env, Bucket& bucket, Kv& kv, const std::optional<Secret>& secret)
       : env_(env), bucket_(bucket), kv_(kv), codec_(secret) {}
 
-  // Checks that the PointClaim of the store's local directory covers all points in the bucket.
+  // Checks that the PointClaim of the store's local directory covers all points in the bucket,
+  // and that the newest of them is not older than the LastWholePoint.
   Task<Result<void>> checkHeads();
   // After a success, a rebuild uses this point. After a failure, a rebuild may use this point or an
   // older one. Requires: checkHeads() has succeeded since the last save().

@@ -275,6 +275,11 @@ Task<Result<Uploader::Image>> Uploader::gather(SegmentId segment, SegmentObject 
     if (got.value_or(0) < old.bytes()) {
       // An administrator may restore the object. Give it up only to get new data out of the spool.
       if (!entry.slot) co_return fail(Errc::kUnavailable, "the object is incomplete");
+      if (got) {  // a proxy can shorten an answer
+        auto listed = co_await bucket_.listedBytes({segment, old.tag});
+        CO_TRY(listed);
+        if (*listed > *got) co_return fail(Errc::kUnavailable, "the download was incomplete");
+      }
       env_.log.error("an object in the bucket is missing or truncated, and is replaced",
                      {{"bucket", bucket_.url()}, {"segment", segment}});
       for (uint32_t block = 0; block < kSegmentBlocks; ++block)

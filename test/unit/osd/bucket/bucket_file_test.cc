@@ -123,6 +123,16 @@ TEST_CASE_FIXTURE(BucketHost, "bucket: a damaged object gives errors until it is
   CHECK(store->reachable());
 }
 
+TEST_CASE_FIXTURE(BucketHost, "bucket: a short answer is not taken for a truncated object") {
+  REQUIRE(write(1, 0, 1000, 1, 10) == Errc::kOk);
+  reopen();  // moves the block from the log to the spool
+  const std::string old = firstObject()->first;
+  bucket.nextGetLimit = 100;
+  world.run(1min);
+  CHECK((bucket.nextGetLimit == SIZE_MAX && !bucket.objects.contains(old)));
+  CHECK((has(1) && has(4)));
+}
+
 TEST_CASE_FIXTURE(BucketHost, "bucket: an empty bucket is not taken for lost data") {
   const auto saved = std::exchange(bucket.objects, {});
   CHECK(readError(1) == Errc::kBusyTryLater);

@@ -27,7 +27,8 @@ class FakeObjects final : public ObjectStore {
     if (name == refused) co_return fail(Errc::kUnavailable, "the object is archived");
     const auto it = objects.find(name);
     if (it == objects.end()) co_return fail(Errc::kNotFound, "no such object");
-    co_return it->second.copy(reinterpret_cast<char*>(into.data()), into.size(),
+    const size_t bytes = std::min(into.size(), std::exchange(nextGetLimit, SIZE_MAX));
+    co_return it->second.copy(reinterpret_cast<char*>(into.data()), bytes,
                               std::min(offset, it->second.size()));
   }
   Task<Result<void>> put(std::string name, Buffer data) override {
@@ -73,6 +74,7 @@ class FakeObjects final : public ObjectStore {
   bool keepsObjects = false;  // refuse removals
   std::string refused;        // the name of an object that cannot be read
   Duration nextGetDelay{};
+  size_t nextGetLimit = SIZE_MAX;  // in bytes
   uint64_t gets = 0, puts = 0;
 
  private:

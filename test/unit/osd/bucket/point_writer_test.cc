@@ -247,6 +247,19 @@ TEST_CASE_FIXTURE(SavedPoint, "point: the copy that saves a point first shuts ou
   CHECK((loser->bucket.objects == winner->bucket.objects));
 }
 
+TEST_CASE_FIXTURE(SavedPoint, "point: an old copy of the bucket is refused") {
+  auto objects = first.bucket.objects;
+  REQUIRE(first.write(400, 0, 9, 1, 301) == Errc::kOk);
+  first.world.run(1min);
+  first.crash(sim::Crash::kPower);
+  std::swap(objects, first.bucket.objects);
+  CHECK(first.open() == Errc::kInvalid);
+  CHECK(first.error.message.contains("old copy"));
+  first.bucket.objects = objects;
+  first.mustOpen();
+  CHECK(first.tags(400, 0, 1) == range(9, 1));
+}
+
 TEST_CASE_FIXTURE(SavedPoint, "point: a rebuilt store registers as an old copy, but only once") {
   ClusterMap map;
   // Returns the runs that the store names when it registers.
