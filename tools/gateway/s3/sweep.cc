@@ -229,6 +229,10 @@ class BucketSweep {
     CO_TRY(notice);
     auto history = co_await History::lock(bucket_, key);
     CO_TRY(history);
+    // After a stall, these versions can be younger than the end of the rules.
+    auto document = co_await store_.attribute(bucket_.attr().ino, kLifecycleXattr);
+    CO_TRY(document);
+    if (*document != document_) co_return Outcome<void>{};
     expired = co_await expiredOf(key, history->versions());
     CO_TRY(expired);
     for (const Version& version : *expired) {
@@ -238,7 +242,7 @@ class BucketSweep {
         CO_TRY(protection);
         if (!protection->allowsRemoval(store_.nowMs(), false)) continue;
       }
-      auto done = version.current() ? co_await expireCurrent(*history, key, *notice)
+      auto done = version.current() ? co_await expireCurrent(*history, key, version.ino, *notice)
                                     : co_await expireOlder(*history, version.id, *notice);
       if (!done && done.error().code == kPreconditionFailed) break;
       CO_TRY(done);
@@ -260,13 +264,14 @@ class BucketSweep {
     co_return co_await announce(notice, kObjectExpired, {id});
   }
 
-  // Without versioning, uploads do not take the key's lock. So the condition tests the rules once
-  // more, under the name lock.
-  Task<Outcome<void>> expireCurrent(History& history, std::string key, Notice& notice) {
+  // Without versioning, uploads do not take the key's lock. So the condition tests the file and
+  // the rules once more, under the name lock.
+  Task<Outcome<void>> expireCurrent(History& history, std::string key, InodeId file,
+                                    Notice& notice) {
     Conditions conditions{.unversioned = history.versioning().off()};
-    conditions.only = [this, key](const Object& object) {
+    conditions.only = [this, key, file](const Object& object) {
       const VersionFacts facts[] = {factsOf(object)};
-      return !rules_.expired(key, facts, store_.nowMs()).empty();
+      return object.attr.ino == file && !rules_.expired(key, facts, store_.nowMs()).empty();
     };
     if (conditions.unversioned || key.ends_with('/')) {
       CO_TRY(co_await bucket_.remove(key, std::move(conditions)));
