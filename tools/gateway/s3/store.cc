@@ -79,8 +79,9 @@ Task<Outcome<bool>> Store::describe(Object& object, bool open) {
   const bool placeholder = record && record->slot && object.attr.size == 0;
   if (record && (directory || placeholder || record->stamp == stampOf(object.attr)))
     object.record = std::move(*record);
-  else if (auto examined = co_await ssec::recognize(*this, object, record); open)
-    CO_TRY(examined);  // an unreadable file can still be listed and deleted
+  else
+    object.examined = co_await ssec::recognize(*this, object, record);
+  if (open) CO_TRY(object.examined);  // an unreadable file can still be listed and deleted
   if (object.record.etag.empty()) object.record.etag = etagWithoutMd5(object.attr);
   co_return true;
 }
@@ -148,8 +149,9 @@ Task<Outcome<void>> Store::setAttribute(InodeId ino, std::string name, std::stri
 }
 
 Task<Outcome<void>> Store::rewriteRecord(Object object) {
+  CO_TRY(object.examined);
   if (!S_ISDIR(object.attr.mode)) object.record.stamp = stampOf(object.attr);
-  return setAttribute(object.attr.ino, kRecordXattr, object.record.encode());
+  co_return co_await setAttribute(object.attr.ino, kRecordXattr, object.record.encode());
 }
 
 client::Maker Store::makerIn(const Attr& directory) const {

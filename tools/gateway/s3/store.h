@@ -31,6 +31,7 @@ struct Object {
   File file;                      // null for a directory, and if the object was not opened
   std::string storageClass = {};  // empty until StorageClasses::label() sets it
   std::shared_ptr<const ssec::Contents> contents = {};  // null until ssec::unlock() sets it
+  Result<void> examined = {};  // an error if the file could not be read, so `record` is a guess
 
   // The size that clients see.
   [[nodiscard]] uint64_t size() const { return record.plainSize.value_or(attr.size); }
