@@ -106,8 +106,7 @@ class Controller:
         with open_store(self._site) as store:
             _lock(store, store.volumes, request.id)
             if volume := store.volumes.find(request.id):
-                check_unmounted(self._site, volume.id)
-                store.remove_volume(volume)
+                store.remove_volume(volume, lambda: check_unmounted(self._site, request.id))
         return m.Empty()
 
     def ControllerExpandVolume(self, request: m.ExpandVolume) -> m.Expanded:

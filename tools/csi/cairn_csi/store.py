@@ -111,10 +111,12 @@ class Store:
                 self._cairn(*words)
         self.volumes.write(volume)
 
-    def remove_volume(self, volume: Record) -> None:
+    def remove_volume(self, volume: Record, check_unused: Callable[[], None] = lambda: None) -> None:
         """If anything in the volume is protected, or a node uses its disk, fails and leaves the volume whole."""
         data = self._data_path(volume)
+        check_unused()
         scheduled = self._check_removable(volume)
+        check_unused()  # the search for protected files can take minutes
         if volume.block and volume.ready:
             with contextlib.suppress(FileNotFoundError), disks.unused(self.open_data(volume), data):
                 volume.ready = False
