@@ -1,5 +1,5 @@
-// Replaces the cluster map of restored metadata with the newest map that any OSD holds
-// (mds/server/map_search.h).
+// Replaces the cluster map of restored metadata with the newest map that the search has found
+// (mds/server/map_search.h). That may be the restored map itself.
 //
 //   - OSDs and the member lists of groups come from the newer map.
 //   - Pools are the union of both maps. A pool created since is added, because its chunks are on

@@ -25,9 +25,13 @@ Task<Result<void>> MapSearch::heartbeat(schema::Heartbeat::Reader beat,
   heard_.insert(id);
   if (beat.hasHeld()) {
     ClusterMap held = ClusterMap::read(beat.getHeld());
-    if (held.cluster == state_.map().cluster) keys_.merge(held.keys);
-    if (held.cluster == state_.map().cluster && (!newest_ || held.epoch > newest_->epoch))
-      newest_ = std::move(held);
+    const auto restored = state_.restoredGroupsEpoch();
+    CO_TRY(restored);
+    if (held.cluster == state_.map().cluster) {
+      keys_.merge(held.keys);
+      if (newest_ ? held.epoch > newest_->epoch : held.epoch >= *restored)
+        newest_ = std::move(held);
+    }
   }
   if (beat.hasHeld() || beat.getHeldEpoch() == 0) told_.insert(id);
   // Our lists are stale, so the OSD gets no lease and keeps its own map.
@@ -44,18 +48,23 @@ std::set<OsdId> MapSearch::missing() const {
   std::set<OsdId> out = heard_;
   for (const auto& [id, osd] : newest().osds)
     if (osd.up) out.insert(id);
+  for (const auto& [id, pool] : newest().pools)
+    for (const PlacementGroup& group : pool.pgs) {
+      out.insert(group.osds.begin(), group.osds.end());
+      out.insert(group.complete.begin(), group.complete.end());
+    }
   for (OsdId id : told_) out.erase(id);
   return out;
 }
 
 std::string MapSearch::problem() const {
   if (!lasts()) return {};
-  if (missing().empty())
+  const std::set<OsdId> awaited = missing();
+  if (awaited.empty())
     return "the metadata was restored: files can be read after the next heartbeat of an OSD";
   std::string names;
-  for (OsdId id : missing())
-    names += (names.empty() ? "osd." : ", osd.") + std::to_string(id.value);
-  const bool several = missing().size() > 1;
+  for (OsdId id : awaited) names += (names.empty() ? "osd." : ", osd.") + std::to_string(id.value);
+  const bool several = awaited.size() > 1;
   return "the metadata was restored: files cannot be read until " + names +
          (several ? " have" : " has") + " reported which copies are the newest. Start " +
          (several ? "them, or, for each that" : "it, or, if it") +

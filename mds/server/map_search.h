@@ -3,15 +3,21 @@
 // become the group's primary and serve old data. Each OSD stores the newest cluster map that it has
 // used. The search asks all OSDs for their maps and adopts the newest. One reactor thread.
 //
+// The restored map may itself be the newest, because the OSDs that used it may be gone. So an OSD's
+// map counts only if it includes the last change of the restored groups
+// (StateMachine::restoredGroupsEpoch()). Epochs also order the maps of different timelines: each
+// search ends with an epoch above the one that it has found.
+//
 // During the search (StateMachine::mapLost()):
 //   - no OSD holds a lease, so nothing is read or written, and requests wait;
 //   - registrations and heartbeats of OSDs change nothing; each OSD keeps its id.
-// The search waits for an answer from two kinds of OSD:
+// The search waits for an answer from three kinds of OSD:
 //   - every OSD that has sent a heartbeat during the search;
-//   - every OSD that is up in the newest map found so far.
-// The other OSDs in that map are marked down and need not answer. Such an OSD has held no lease
-// since it went down, so it cannot have used a newer map. An administrator can end the wait for an
-// OSD by marking it out (skip()).
+//   - every OSD that is up in the newest map found so far;
+//   - every OSD that is down in that map, but has all writes of a group. It may have returned and
+//     served that group while the others were away.
+// The other OSDs in that map need not answer: they can join a group only with the help of an OSD
+// that is asked. An administrator can end the wait for an OSD by marking it out (skip()).
 //
 // An OSD of an older release stores no map. Such an OSD counts as having answered.
 #pragma once

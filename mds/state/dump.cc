@@ -133,6 +133,24 @@ uint64_t inodesSince(WallNs then, WallNs now) {
   return std::min(kMost, (seconds + 1) * kASecond);
 }
 
+// See StateMachine::restoredGroupsEpoch(). The map's own epoch would not do: each start raises it,
+// also the start of an old copy.
+Result<MapEpoch> epochOfGroups(KvIterator& records) {
+  records.seek(keys::mapLost());
+  if (records.valid() && records.key() == keys::mapLost())  // dumped during a search for the map
+    return decodeMapLost(records.key(), records.value());
+  TRY(records.status());
+  MapEpoch newest;
+  const std::string prefix = keys::mapGroups();
+  for (records.seek(prefix); records.valid() && records.key().starts_with(prefix); records.next()) {
+    const auto group = decodeGroup(records.key(), records.value());
+    TRY(group);
+    newest = std::max(newest, group->epoch);
+  }
+  TRY(records.status());
+  return newest;
+}
+
 }  // namespace
 
 Result<DumpInfo> writeDump(leveldb::Env& files, const std::string& path, KvIterator& records,
@@ -222,7 +240,9 @@ Result<void> markRestored(Kv& database, WallNs then, WallNs now) {
   counters->nextChunk = std::max<uint64_t>(counters->nextChunk, 2);
   counters->stored = true;
   batch.put(keys::counters(), encodeCounters(*counters));
-  batch.put(keys::mapLost(), encodePause());
+  const auto epoch = epochOfGroups(*records);
+  TRY(epoch);
+  batch.put(keys::mapLost(), encodeNumber(epoch->value));
   return database.write(batch, true);
 }
 

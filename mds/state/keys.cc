@@ -141,6 +141,9 @@ std::string mapGroup(PoolId pool, PgIndex pg) {
 std::string mapGroups(PoolId pool) {
   return Key(kMap).sub('g').u32(pool.value).take();
 }
+std::string mapGroups() {
+  return Key(kMap).sub('g').take();
+}
 
 std::string quota(InodeId dir) {
   return Key(kQuota).sub('d').u64(dir.value).take();

@@ -59,6 +59,7 @@ std::string mapTargets(PoolId pool);
 std::string mapPool(PoolId id);
 std::string mapGroup(PoolId pool, PgIndex pg);
 std::string mapGroups(PoolId pool);  // prefix
+std::string mapGroups();             // prefix
 
 std::string quota(InodeId dir);
 std::string quotas();  // prefix

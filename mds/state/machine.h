@@ -78,6 +78,7 @@ class Machine final : public StateMachine {
     state_.inodeObserver = std::move(observer);
   }
   [[nodiscard]] bool mapLost() const override { return state_.cluster.mapLost; }
+  Result<MapEpoch> restoredGroupsEpoch() override { return state_.restoredGroupsEpoch(); }
   Result<std::unique_ptr<KvIterator>> records() override;
   Result<IntervalSet> foreignChunks() override { return state_.foreignChunks(); }
   Result<uint64_t> progressOf(OsdId id) override { return state_.progressOf(id); }

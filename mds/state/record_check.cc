@@ -31,8 +31,9 @@ Result<void> checkMap(std::string_view key, std::string_view value) {
     case 'k':
       return outcome(decodeClientKey(key, value));
     case 'r':
-    case 'w':
       return outcome(decodePause(key, value));
+    case 'w':
+      return outcome(decodeMapLost(key, value));
     case 'i':
       return outcome(decodeForeign(key, value));
     case 'l':

@@ -234,6 +234,13 @@ Result<uint64_t> decodeNumber(std::string_view key, std::string_view value) {
   return number;
 }
 
+Result<MapEpoch> decodeMapLost(std::string_view key, std::string_view value) {
+  if (value == encodePause()) return MapEpoch{};
+  const auto epoch = decodeNumber(key, value);
+  TRY(epoch);
+  return MapEpoch(*epoch);
+}
+
 Result<uint64_t> decodeForeign(std::string_view key, std::string_view value) {
   auto end = decodeNumber(key, value);
   if (end && *end <= keys::be64(key, 2)) return fail(damaged(key, kRecordVersion));

@@ -113,7 +113,7 @@ std::string encodeFence(const FenceRecord& fence);
 // There are three such flags, each with its own key:
 //   - Rebalancing is paused.
 //   - Tiering is paused.
-//   - The cluster map is older than the maps that the OSDs hold.
+//   - The cluster map is older than the maps that the OSDs hold. A restore writes a number instead.
 std::string encodePause();
 // Encodes a record that holds only one number.
 std::string encodeNumber(uint64_t number);
@@ -141,6 +141,8 @@ Result<ClientKey> decodeClientKey(std::string_view key, std::string_view value);
 Result<FenceRecord> decodeFence(std::string_view key, std::string_view value);
 Result<void> decodePause(std::string_view key, std::string_view value);
 Result<uint64_t> decodeNumber(std::string_view key, std::string_view value);
+// Returns StateMachine::restoredGroupsEpoch().
+Result<MapEpoch> decodeMapLost(std::string_view key, std::string_view value);
 // Returns the end of a range of skipped chunk ids (State::foreignChunks). The key holds the start.
 Result<uint64_t> decodeForeign(std::string_view key, std::string_view value);
 Result<std::vector<OsdId>> decodeAway(std::string_view key, std::string_view value);

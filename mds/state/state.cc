@@ -314,6 +314,13 @@ Result<uint64_t> State::timeline() {
   return decodeNumber(keys::timeline(), **value);
 }
 
+Result<MapEpoch> State::restoredGroupsEpoch() {
+  auto value = txn.get(keys::mapLost());
+  TRY(value);
+  if (!*value) return MapEpoch{};
+  return decodeMapLost(keys::mapLost(), **value);
+}
+
 Result<uint64_t> State::progressOf(OsdId id) {
   const std::string key = keys::mapProgress(id);
   auto value = txn.get(key);

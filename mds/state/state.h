@@ -135,6 +135,7 @@ struct State {
   Result<IntervalSet> foreignChunks();
   Result<uint64_t> progressOf(OsdId id);  // see StateMachine::progressOf()
   Result<uint64_t> timeline();            // see mds/ops/new_timeline.cc; 0 before the first restore
+  Result<MapEpoch> restoredGroupsEpoch();  // see StateMachine::restoredGroupsEpoch()
   Result<std::vector<std::string>> xattrNames(InodeId ino, size_t limit);
 
   // ---- changes.cc ----

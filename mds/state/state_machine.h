@@ -333,6 +333,10 @@ class StateMachine {
   // True if the cluster map comes from an old copy of the metadata. No OSD may act on such a map
   // (mds/server/map_search.h).
   [[nodiscard]] virtual bool mapLost() const = 0;
+  // While mapLost(): the epoch in which a placement group last changed before the restore. A map of
+  // a lower epoch has older member lists than this database. 0 if the database is an old copy that
+  // was started without a restore.
+  virtual Result<MapEpoch> restoredGroupsEpoch() = 0;
   // An iterator over all records as they are at the time of the call. It does not show later
   // changes. The iterator may be handed to another thread, but only one thread may use it
   // (mds/state/dump.h).

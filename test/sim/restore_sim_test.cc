@@ -1,6 +1,6 @@
 // The metadata is restored from an earlier dump, while the OSDs keep their newer data. A read then
 // returns data written to that file, or an error. It never returns the bytes of another file, or
-// zeros in place of data.
+// zeros in place of a deleted file's data.
 #include <doctest/doctest.h>
 #include <fcntl.h>
 
@@ -99,6 +99,102 @@ TEST_CASE("restore: files in the trash get their time again") {
   const auto purged = [&] { return c.metadata().trash().bins().at(kRootInode).entries == 0; };
   CHECK_FALSE(c.world.runUntil(purged, 20s));
   CHECK(c.world.runUntil(purged, 20s));
+}
+
+TEST_CASE("restore: the map of a stale OSD does not replace a newer restored map") {
+  SimCluster c(1, {.osds = 2, .replicas = 2, .clients = 1});
+  const OsdId stale(1), current(2);
+  c.mount(0);
+  done(c, writeFile(c.clientEnv(0), c.fs(0), {"file", 1}));
+  c.world.kill(c.osdNode(0));
+  c.endOsd(0);
+  done(c, rewriteFile(c.clientEnv(0), c.fs(0), {"file", 2}));
+  c.unmount(0);
+  REQUIRE(c.world.runUntil([&] { return !c.metadata().map().osd(stale)->up; }, 10s));
+  c.dumpMds("dumps/one");
+  c.endMds();
+  c.endOsd(1);
+
+  c.restoreMds("dumps/one");
+  c.startMds();
+  c.endMds();  // the search survives a restart
+  c.startMds();
+  c.startOsd(0);
+  c.world.run(3s);
+  REQUIRE(c.metadata().mapLost());
+  c.putIn(current, false);
+  REQUIRE(c.world.runUntil([&] { return !c.metadata().mapLost(); }, 10s));
+  c.world.run(5s);
+  for (const PlacementGroup& group : c.metadata().map().pool(PoolId(1))->pgs)
+    CHECK(group.osds == std::vector{current});
+  c.startDaemons();
+  c.mount(0);
+  CHECK(done(c, readFile(c.fs(0), "file")) == 2);
+  c.unmount(0);
+}
+
+TEST_CASE("restore: the search waits for OSDs that were down, but may have taken over") {
+  SimCluster c(1, {.osds = 3, .replicas = 3, .clients = 1});
+  c.mount(0);
+  done(c, writeFile(c.clientEnv(0), c.fs(0), {"file", 1}));
+  c.dumpMds("dumps/one");
+  for (size_t i : {2, 1, 0}) {  // the map of OSD 0 lists no other OSD as up
+    c.endOsd(i);
+    c.world.run(5s);
+  }
+  for (size_t i : {1, 2}) c.startOsd(i);
+  done(c, rewriteFile(c.clientEnv(0), c.fs(0), {"file", 2}));
+  c.unmount(0);
+  c.endMds();
+  for (size_t i : {1, 2}) c.endOsd(i);
+
+  c.restoreMds("dumps/one");
+  c.startMds();
+  SUBCASE("after one restore") {}
+  SUBCASE("after the restore of a dump that was made during the search") {
+    c.dumpMds("dumps/two");
+    c.endMds();
+    c.restoreMds("dumps/two");
+    c.startMds();
+  }
+  c.startOsd(0);
+  c.world.run(3s);
+  CHECK(c.metadata().mapLost());
+  c.startDaemons();
+  c.mount(0);
+  CHECK(done(c, readFile(c.fs(0), "file")) == 2);
+  c.unmount(0);
+}
+
+TEST_CASE("restore: a return to an abandoned timeline takes the groups of the latest one") {
+  SimCluster c(1, {.osds = 2, .replicas = 2, .clients = 1});
+  c.mount(0);
+  done(c, writeFile(c.clientEnv(0), c.fs(0), {"file", 1}));
+  c.unmount(0);
+  c.dumpMds("dumps/one");
+  c.endOsd(1);
+  c.world.run(5s);
+  c.dumpMds("dumps/two");  // only OSD 0 is in sync
+  c.endMds();
+
+  c.restoreMds("dumps/one");
+  c.startDaemons();
+  c.endOsd(0);
+  c.mount(0);
+  done(c, rewriteFile(c.clientEnv(0), c.fs(0), {"file", 2}));  // only OSD 1 is in sync
+  c.unmount(0);
+  c.endMds();
+  c.endOsd(1);
+
+  c.restoreMds("dumps/two");
+  c.startMds();
+  c.startOsd(0);
+  c.world.run(3s);
+  CHECK(c.metadata().mapLost());
+  c.startDaemons();
+  c.mount(0);
+  CHECK(done(c, readFile(c.fs(0), "file")) == 2);
+  c.unmount(0);
 }
 
 TEST_CASE("restore: files are as they were or fail, and the newest copies count") {
