@@ -1,5 +1,7 @@
 #include "mds/server/removed_snapshots.h"
 
+#include <algorithm>
+
 #include "common/logging/log.h"
 #include "mds/state/versions.h"
 
@@ -48,23 +50,39 @@ Task<std::vector<Snapshot>> RemovedSnapshots::journal() {
   if (done) done = co_await proposer_.shareFiles(FileArea::kMoves);
   unwritten_ = !done;
   if (!done)
-    env_.log.warning("the removal of a snapshot is not in the journal yet",
+    env_.log.warning("a restore or the removal of a snapshot is not in the journal yet",
                      {{"reason", done.error().text()}});
   co_return removed;
 }
 
+// This metadata lacks every snapshot between its own newest one and the start of this server. An
+// old copy may have taken snapshots since that start, before an OSD revealed it.
+Task<void> RemovedSnapshots::journalLoss() {
+  RestoreJournal::Loss loss{.afterNs = 0, .beforeNs = startedNs_};
+  for (const Snapshot& s : state_.snapshots())
+    if (s.timeNs < startedNs_) loss.afterNs = std::max(loss.afterNs, s.timeNs);
+  {
+    const auto turn = co_await journaling_.lock();
+    journal_.add(loss);
+    unwritten_ = true;
+  }
+  (void)co_await journal();
+  if (unwritten_) kick();
+}
+
 Task<Result<void>> RemovedSnapshots::renameRevived() {
   if (renamed_) co_return {};
-  auto removals = co_await journal_.removals();
-  CO_TRY(removals);
+  const auto dropped = co_await journal_.droppedSnapshots();
+  CO_TRY(dropped);
   for (const Snapshot& s : state_.snapshots()) {
-    if (s.removed || !removals->contains({s.number, s.timeNs})) continue;
+    if (s.removed || !dropped->contains(s.number, s.timeNs)) continue;
     env_.log.warning("a removed snapshot is back, and may show newer data: it is renamed",
                      {{"name", s.name}, {"number", s.number}});
     Draft draft;
     draft.mutation().setSnapshotRevived(s.number);
     CO_TRY(co_await proposer_.propose(std::move(draft)));
   }
+  co_await journalLoss();
   renamed_ = true;
   co_return {};
 }

@@ -7,6 +7,9 @@
 // (RestoreJournal), which is stored beside the dumps. If a restored snapshot is listed in the
 // journal, the MDS renames it to `removed.NUMBER.NAME`.
 //
+// A restore drops the snapshots that are newer than its dump, and a second restore can bring them
+// back. So the journal also records, for each restore, the period in which those were taken.
+//
 // One reactor thread. The constructor's arguments must outlive the object.
 #pragma once
 
@@ -30,18 +33,22 @@ class RemovedSnapshots {
   // Writes all removals to the journal. Call before a removal is acknowledged. If the write fails,
   // run() repeats it. Returns the removed snapshots that are not completely purged.
   Task<std::vector<Snapshot>> journal();
-  // Renames the removed snapshots that have come back. Call when the metadata has gone back to an
-  // earlier state. Once a call has succeeded, the new names are durable and later calls do nothing.
+  // Renames the removed snapshots that have come back, and journals the loss of newer snapshots.
+  // Call when the metadata has gone back to an earlier state, before any OSD gets a lease. Once a
+  // call has succeeded, the new names are durable and later calls do nothing.
   Task<Result<void>> renameRevived();
 
  private:
+  Task<void> journalLoss();
+
   Env& env_;
   StateMachine& state_;
   Proposer& proposer_;
   Leases& leases_;
   RestoreJournal& journal_;
+  const WallNs startedNs_ = env_.reactor.wallNow();
   std::set<uint64_t> journaled_;  // the numbers of snapshots that are not completely purged yet
-  bool unwritten_ = false;        // the last write of the journal has failed
+  bool unwritten_ = false;        // the journal has entries that are not written yet
   bool renamed_ = false;
   AsyncMutex journaling_{env_.reactor};
   Event work_{env_.reactor};

@@ -15,7 +15,7 @@ namespace cairn::mds {
 namespace {
 
 constexpr size_t kEntryBytes = 42, kSummedBytes = 34, kEntriesPerRedo = 1024;
-constexpr uint8_t kSwitchEntry = 1, kRemovalEntry = 2;
+constexpr uint8_t kSwitchEntry = 1, kRemovalEntry = 2, kLossEntry = 3;
 
 // 2026-01-31.moves
 std::string journalName(WallNs now) {
@@ -48,12 +48,20 @@ std::optional<RestoreJournal::Entry> decodeJournalEntry(std::string_view bytes, 
   return entry;
 }
 
-std::optional<RestoreJournal::Removal> decodeRemoval(std::string_view bytes, Uuid cluster) {
-  if (bytes.size() != kEntryBytes || bytes.front() != kRemovalEntry ||
+// Returns false if `bytes` is not an intact entry about snapshots.
+bool addDropped(RestoreJournal::DroppedSnapshots& all, std::string_view bytes, Uuid cluster) {
+  if (bytes.size() != kEntryBytes ||
+      (bytes.front() != kRemovalEntry && bytes.front() != kLossEntry) ||
       Decoder(bytes.substr(kSummedBytes)).fixed64() != entrySum(bytes, cluster))
-    return std::nullopt;
+    return false;
   Decoder in(bytes.substr(2));
-  return RestoreJournal::Removal{in.fixed64(), static_cast<int64_t>(in.fixed64())};
+  const uint64_t first = in.fixed64();
+  const auto second = static_cast<int64_t>(in.fixed64());
+  if (bytes.front() == kRemovalEntry)
+    all.removals.insert({first, second});
+  else
+    all.losses.push_back({static_cast<int64_t>(first), second});
+  return true;
 }
 
 Result<void> journalOutcome(const leveldb::Status& status) {
@@ -61,13 +69,25 @@ Result<void> journalOutcome(const leveldb::Status& status) {
   return fail(Errc::kIo, "the journal of moves: " + status.ToString() + "; check mds.backup");
 }
 
-std::vector<std::string> namesEndingIn(Env& env, const std::string& directory,
-                                       std::string_view suffix) {
+// Sorted. A missing directory has no files.
+Result<std::vector<std::string>> namesEndingIn(Env& env, const std::string& directory,
+                                               std::string_view suffix) {
   std::vector<std::string> all;
-  static_cast<void>(env.kv.files().GetChildren(directory, &all));  // no directory, no files
+  if (auto status = env.kv.files().GetChildren(directory, &all);
+      !status.ok() && !status.IsNotFound())
+    return fail(Errc::kIo, "cannot look for the journal of moves: " + status.ToString() +
+                               "; make that directory readable");
   std::erase_if(all, [suffix](const std::string& name) { return !name.ends_with(suffix); });
   std::ranges::sort(all);
   return all;
+}
+
+// The journal file to which the entries of the file `name` belong. Empty for other files.
+std::string journalOf(const std::string& name) {
+  const size_t at = name.rfind(kJournalSuffix);
+  if (at == std::string::npos) return {};
+  const size_t end = at + kJournalSuffix.size();
+  return end == name.size() || name.substr(end).contains(".replaced") ? name.substr(0, end) : "";
 }
 
 // The entries of both files, each once, ordered by their new chunks. A move's new chunk has a
@@ -92,10 +112,15 @@ std::string mergeJournals(std::string one, std::string other) {
 Result<void> adoptJournal(Env& env, const std::string& dump, const std::string& directory) {
   leveldb::Env& files = env.kv.files();
   const std::string beside = dump.substr(0, dump.rfind('/') + 1) + ".";
-  for (const std::string& name : namesEndingIn(env, beside, kJournalSuffix)) {
+  const auto names = namesEndingIn(env, beside, "");
+  TRY(names);
+  TRY(namesEndingIn(env, directory, ""));  // the MDS will have to list it
+  for (const std::string& name : *names) {
+    const std::string journal = journalOf(name);
+    if (journal.empty()) continue;
     std::string bytes;
     TRY(journalOutcome(leveldb::ReadFileToString(&files, beside + "/" + name, &bytes)));
-    const std::string path = directory + "/" + name;
+    const std::string path = directory + "/" + journal;
     std::string present;
     if (files.FileExists(path))
       TRY(journalOutcome(leveldb::ReadFileToString(&files, path, &present)));
@@ -110,6 +135,13 @@ Result<void> adoptJournal(Env& env, const std::string& dump, const std::string& 
   return {};
 }
 
+bool RestoreJournal::DroppedSnapshots::contains(uint64_t number, int64_t takenNs) const {
+  return removals.contains({number, takenNs}) ||
+         std::ranges::any_of(losses, [takenNs](const Loss& loss) {
+           return loss.afterNs < takenNs && takenNs < loss.beforeNs;
+         });
+}
+
 void RestoreJournal::add(const Entry& entry) {
   Encoder out;
   out.u8(kSwitchEntry).u8(entry.to.written ? 1 : 0).fixed64(entry.ino.value);
@@ -121,6 +153,12 @@ void RestoreJournal::add(const Removal& removal) {
   Encoder out;
   out.u8(kRemovalEntry).u8(0).fixed64(removal.number);
   addWithSum(out.fixed64(static_cast<uint64_t>(removal.takenNs)).fixed64(0).fixed64(0).take());
+}
+
+void RestoreJournal::add(const Loss& loss) {
+  Encoder out;
+  out.u8(kLossEntry).u8(0).fixed64(static_cast<uint64_t>(loss.afterNs));
+  addWithSum(out.fixed64(static_cast<uint64_t>(loss.beforeNs)).fixed64(0).fixed64(0).take());
 }
 
 void RestoreJournal::addWithSum(const std::string& bytes) {
@@ -160,14 +198,15 @@ void RestoreJournal::prune() {
   const auto dated = [](const std::string& name) {
     return name.find_first_not_of("0123456789-") == kDayEnd && name[kDayEnd] == 'T';
   };
-  if (dumps.empty() || !std::ranges::all_of(dumps, dated)) return;
-  for (const std::string& name : namesEndingIn(env_, directory_, kJournalSuffix))
-    if (name < dumps.front().substr(0, kDayEnd))
+  const auto names = namesEndingIn(env_, directory_, kJournalSuffix);
+  if (!dumps || !names || dumps->empty() || !std::ranges::all_of(*dumps, dated)) return;
+  for (const std::string& name : *names)
+    if (name < dumps->front().substr(0, kDayEnd))
       static_cast<void>(env_.kv.files().RemoveFile(directory_ + "/" + name));
 }
 
-Task<std::vector<std::string>> RestoreJournal::days() {
-  std::vector<std::string> names;
+Task<Result<std::vector<std::string>>> RestoreJournal::days() {
+  Result<std::vector<std::string>> names;
   if (!directory_.empty())
     co_await offloaded(env_.reactor,
                        [&] { names = namesEndingIn(env_, directory_, kJournalSuffix); });
@@ -184,28 +223,28 @@ Task<Result<std::string>> RestoreJournal::read(std::string day) {
   co_return bytes;
 }
 
-Task<Result<std::set<RestoreJournal::Removal>>> RestoreJournal::removals() {
-  std::set<Removal> all;
-  auto names = co_await days();
-  for (const std::string& name : names) {
+Task<Result<RestoreJournal::DroppedSnapshots>> RestoreJournal::droppedSnapshots() {
+  DroppedSnapshots all;
+  const auto names = co_await days();
+  CO_TRY(names);
+  for (const std::string& name : *names) {
     const auto bytes = co_await read(name);
     CO_TRY(bytes);
     for (size_t at = 0; at < bytes->size(); at += kEntryBytes)
-      if (auto removal =
-              decodeRemoval(std::string_view(*bytes).substr(at, kEntryBytes), state_.map().cluster))
-        all.insert(*removal);
+      addDropped(all, std::string_view(*bytes).substr(at, kEntryBytes), state_.map().cluster);
   }
   co_return all;
 }
 
 Task<Result<void>> RestoreJournal::replay(Redo redo) {
-  const std::vector<std::string> names = co_await days();
-  if (names.empty() && state_.mapLost())
+  const auto names = co_await days();
+  CO_TRY(names);
+  if (names->empty() && state_.mapLost())
     env_.log.warning(
         "no journal of moves: if tiering has moved files since the dump, restore again with the "
         "*.moves files beside it",
         {{"directory", directory_}});
-  for (const std::string& name : names) {
+  for (const std::string& name : *names) {
     const auto bytes = co_await read(name);
     CO_TRY(bytes);
     std::vector<Entry> batch;
@@ -214,7 +253,7 @@ Task<Result<void>> RestoreJournal::replay(Redo redo) {
       const auto raw = std::string_view(*bytes).substr(at, kEntryBytes);
       if (auto entry = decodeJournalEntry(raw, state_.map().cluster))
         batch.push_back(*entry);
-      else if (!decodeRemoval(raw, state_.map().cluster))
+      else if (DroppedSnapshots unused; !addDropped(unused, raw, state_.map().cluster))
         ++damaged;
       if (batch.size() == kEntriesPerRedo) CO_TRY(co_await redo(std::exchange(batch, {})));
     }

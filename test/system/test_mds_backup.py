@@ -7,7 +7,7 @@ import subprocess
 import time
 from pathlib import Path
 
-from harness import CAIRN, CAIRN_MDS, Cluster, check, eventually, fingerprint, same, say, sh, write
+from harness import CAIRN, CAIRN_MDS, Cluster, check, eventually, fingerprint, need, same, say, sh, write
 
 
 def work(name: str) -> None:
@@ -49,6 +49,14 @@ def lose(*directories: str, restore_from: str) -> None:
     same(before, fingerprint(c.mount), "after the restore")
 
 
+def new_dump() -> Path:
+    newest = max(path.name for path in Path(c.data, "backup").glob("*.dump"))
+    eventually(lambda: time.strftime("%Y-%m-%dT%H-%M-%SZ.dump", time.gmtime()) > newest, "the next dump gets a new name")
+    c.admin("mds", "dump", f"{c.root}/dump")
+    return max(Path(c.data, "backup").glob("*.dump"))
+
+
+need("setpriv")
 c = Cluster("mds-backup", osds=1, replicas=1, osd_size="512MiB")
 key, copy = f"{c.root}/disk.key", f"{c.root}/copy"
 c.cairn("key", "new", "--disk", key)
@@ -95,15 +103,34 @@ with c:
     c.admin("fsck")
 
     say("old files leave the copy only after three new dumps")
-    old = set(os.listdir(copy)) - {"cluster"}
+    old = {name for name in os.listdir(copy) if name.endswith((".dump", ".changes"))}
     last_old = max(name for name in old if name.endswith(".dump"))
     for dumps in range(3):
         check(last_old in os.listdir(copy), f"the last old dump is kept after {dumps} new ones")
-        newest = max(path.name for path in Path(copy).glob("*.dump"))
-        eventually(lambda: time.strftime("%Y-%m-%dT%H-%M-%SZ.dump", time.gmtime()) > newest, "the next dump gets a new name")
-        c.admin("mds", "dump", f"{c.root}/dump")
+        new_dump()
         c.admin("mds", "backup", copy)
     check(not old & set(os.listdir(copy)) and "fourth" in drill(), "they are gone, and the copy is whole")
+
+    say("an unreadable dump does not hold up newer ones")
+    unreadable = new_dump()
+    unreadable.unlink()
+    (unreadable / "entry").mkdir(parents=True)  # an empty directory may have the size 0
+    with subprocess.Popen([CAIRN, "mds", "backup", copy, "--follow", "--data", c.data],
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as follower:
+        try:
+            say(str(follower.stdout and follower.stdout.readline()))
+            eventually(Path(copy, new_dump().name).exists, "the next dump is copied")
+        finally:
+            follower.kill()
+    shutil.rmtree(unreadable)
+
+    say("a directory that cannot be listed may hold a journal")
+    os.mkdir(unlisted := f"{c.root}/unlisted", 0o300)
+    shutil.copy(max(Path(copy).glob("*.dump")), f"{unlisted}/dump")
+    refusal = subprocess.run(["setpriv", "--bounding-set=-dac_override,-dac_read_search", CAIRN_MDS, f"--set=mds.disk_key={key}",
+                              "--restore", f"{unlisted}/dump", f"--set=mds.data={c.root}/drill", "--set=mds.log_bytes=16MiB"],
+                             capture_output=True, text=True, check=False)
+    check(refusal.returncode == 1 and "cannot look for the journal" in refusal.stderr, f"the restore fails: {refusal}")
 
     say("the server stops although a call to the backup's disk hangs")
     c.set_mds("mds.stop_timeout=1s")

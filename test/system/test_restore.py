@@ -70,7 +70,6 @@ def clients_outlive_a_restore(cluster: Cluster, dump_file: str) -> None:
         for n in range(10):
             store(f"lost{n}", "late 2")
             equal(redis_set(f"lost{n}"), "OK")
-        check(any(Path(cluster.data, "backup").glob("*.moves")), "the first removal is in the journal")
         remove_while_the_journal_fails(cluster, f"{top}/shots/.snap/late")
         cluster.kill("mds", signal.SIGTERM)
         cluster.admin("mds", "restore", dump_file)
@@ -85,6 +84,20 @@ def clients_outlive_a_restore(cluster: Cluster, dump_file: str) -> None:
     cluster.down()
     cluster.up()
     verify()
+
+
+def restore_twice(cluster: Cluster) -> None:
+    say("a snapshot that one restore drops and the next one brings back is renamed")
+    shots = f"{cluster.mount}/shots"
+    older = os.listdir(f"{shots}/.snap")
+    cluster.admin("mds", "dump", f"{cluster.root}/without")
+    os.mkdir(f"{shots}/.snap/between")
+    cluster.admin("mds", "dump", f"{cluster.root}/with")
+    for name, newer in (("without", []), ("with", ["removed.4.between"])):
+        cluster.down()
+        cluster.admin("mds", "restore", f"{cluster.root}/{name}")
+        cluster.up()
+        equal(sorted(os.listdir(f"{shots}/.snap")), sorted(older + newer))
 
 
 need("redis-cli")
@@ -160,6 +173,7 @@ with Cluster("restore", osds=3, replicas=2, osd_size="512MiB") as c:
             check(f.read() == content("KEPT", i), f"kept{i} is read from the newest copy")
 
     clients_outlive_a_restore(c, dump)
+    restore_twice(c)
 
     say("what was stored since the dump stays")
     for words in ([], ["--repair"], []):

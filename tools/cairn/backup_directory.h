@@ -29,7 +29,7 @@ class BackupDirectory {
   // Creates the file if it is missing.
   Result<void> append(const std::string& name, std::string_view bytes);
   // Renames `name` + kUnfinished to `name`. An existing journal called `name` is kept under another
-  // name, because older dumps may need entries that a restored server lacks.
+  // name, because older dumps may need entries that a restored server lacks. A restore reads both.
   Result<void> finish(const std::string& name);
   Result<void> remove(const std::string& name);
   // Deletes each file that is not `listed`, if three dumps have arrived since its last change. This

@@ -107,6 +107,8 @@ Task<Result<bool>> BackupCopier::copyAll() {
     Result<Copy> copied = Copy::kPartial;
     do copied = co_await copyFile(dump_, dumps[dump_]);
     while (copied == Copy::kPartial && env_.reactor.now() < pause);
+    // An unreadable dump must not hold up newer ones.
+    if (!copied && !copied.error().retryable()) dump_.clear();
     CO_TRY(copied);
     if (copied == Copy::kPartial) co_return false;
     CO_TRY(directory_.prune(listed));

@@ -192,8 +192,11 @@ TEST_CASE_FIXTURE(MovedFile, "moves: a restore merges two journals of one day") 
   awaitMap();
   const uint64_t last = finish(begin(kFirst));  // continues a chain of the first journal
 
-  std::string from = "backup", into = "second";
+  std::string from = "backup", into = "second", aside;
   SUBCASE("the older into the newer") {}
+  SUBCASE("one that the copy has set aside") {
+    aside = ".replaced-1800000000";
+  }
   SUBCASE("the newer into the older") {
     std::swap(from, into);
   }
@@ -202,7 +205,7 @@ TEST_CASE_FIXTURE(MovedFile, "moves: a restore merges two journals of one day") 
   std::vector<std::string> names;
   REQUIRE(files.GetChildren(from, &names).ok());
   for (const std::string& name : names)
-    REQUIRE(audit::appendDurably(files, "copy/./" + name,
+    REQUIRE(audit::appendDurably(files, "copy/./" + name + aside,
                                  audit::readPart(files, from + "/" + name, 0, kKiB).value()));
   REQUIRE(adoptJournal(*env, "copy/dump", into));
   options.server.backup.directory = into;
