@@ -4,6 +4,7 @@
 #include <ctime>
 #include <memory>
 #include <set>
+#include <utility>
 
 #include "common/audit/files.h"
 #include "common/disk/disk.h"
@@ -121,7 +122,7 @@ Task<bool> Backups::isDue() {
   const auto found = co_await list(1);
   if (found.empty()) co_return true;
   const Backup& dump = found.back();
-  newest_ = dump.name;
+  if (std::exchange(newest_, dump.name) != dump.name) gapsCovered_.reset();
   const bool old = dump.name <= backupName(env_.reactor.wallNow() - options_.interval.count());
   if (changes_ == nullptr) co_return old;
   co_await changes_->findDeletedFiles(dump.info.last.index);

@@ -101,7 +101,7 @@ class Backups {
   StateMachine& state_;
   const BackupOptions options_;
   ChangeWriter* const changes_;
-  // ChangeWriter::gaps() at the last check that found no command missing after the newest dump.
+  // ChangeWriter::gaps() at the last check that found no command missing after `newest_`.
   std::optional<uint64_t> gapsCovered_;
   std::string newest_;  // the name of the newest dump
   AsyncMutex turn_, serving_;

@@ -153,6 +153,8 @@ TEST_CASE_FIXTURE(BackedUp, "rebuild: the histories before and after a restore d
   checkRebuilt(abandoned, {.source = "backup", .until = then});
   REQUIRE(env->kv.files().RemoveFile(files(".dump").back()).ok());
   CHECK(rebuilt().error().code == Errc::kCorrupt);
+  world.run(70s);  // the server notices that its changes do not continue the older dump
+  checkRebuilt(live());
 }
 
 TEST_CASE_FIXTURE(BackedUp,
