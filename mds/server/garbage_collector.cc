@@ -15,6 +15,16 @@ constexpr uint64_t kGroupsAtOnce = 32;
 constexpr Duration kCallTimeout = 10s;
 constexpr Duration kPause = 5ms;
 
+// A restore can leave chunks in a pool that has come and gone since the dump, or in a pool whose
+// OSDs were all removed. A group keeps its last members while they are down. So a group without
+// members has never had any, or its data was given up.
+bool isOnNoOsd(const ClusterMap& map, const Garbage& g) {
+  const Pool* pool = map.pool(g.pool);
+  if (pool == nullptr) return true;
+  const auto pg = map.group(g.pool, pool->pgOf(g.chunk));
+  return pg && (*pg)->osds.empty();
+}
+
 }  // namespace
 
 GarbageCollector::GarbageCollector(Env& env, StateMachine& state, Proposer& proposer,
@@ -56,10 +66,9 @@ Task<void> GarbageCollector::pass() {
     auto batch = state_.garbage(after, kBatch);
     if (!batch || batch->empty()) break;
     after = batch->back().id;
-    // A restore can leave chunks in a pool that has come and gone since the dump. No OSD has them.
     std::vector<uint64_t> gone;
     for (const Garbage& g : *batch)
-      if (state_.map().pool(g.pool) == nullptr && !state_.mapLost()) gone.push_back(g.id);
+      if (!state_.mapLost() && isOnNoOsd(state_.map(), g)) gone.push_back(g.id);
     const bool progress = co_await collect(group(std::move(*batch)), std::move(gone));
     stuck_ |= !progress;
     // A long queue that waits for an OSD must not keep others from running.

@@ -6,6 +6,7 @@
 // Durability: a chunk leaves the queue only after the primary acknowledges its removal. The removal
 // is then durable on every in-sync member. A member that is not in sync learns of the removal when
 // it joins. A removal is idempotent, so repeating it after a crash is harmless.
+// A chunk that no OSD can have leaves the queue without a removal.
 #pragma once
 
 #include <map>
