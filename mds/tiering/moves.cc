@@ -18,8 +18,9 @@ schema::TierCommand::Builder tierCommandOf(Draft& draft) {
   return draft.mutation().initTier().initAs<schema::TierCommand>();
 }
 
+// Movers repeat the move after this code. Other retryable codes would make them leave this MDS.
 Error moveEnded() {
-  return Error(Errc::kLeaseLost, "the metadata server has ended the move");
+  return Error(Errc::kBusyTryLater, "the metadata server has ended the move");
 }
 
 // Sets `found` if an entry switches to one of `chunks`, which are ascending. The references must

@@ -44,9 +44,11 @@ class Moves {
   // move of the file is under way).
   Task<Result<void>> begin(schema::TierRequest::BeginMove::Reader args, Caller& caller,
                            schema::TierReply::Move::Builder reply);
-  // Keeps the move alive (see sweep()). Returns kLeaseLost if the move cannot succeed any more.
+  // Keeps the move alive (see sweep()). Errors: kLeaseLost (the file has changed), kBusy (the
+  // target has lost an OSD), kBusyTryLater (the move has ended; a new one may succeed).
   Result<void> renew(uint64_t id);
   // Ends the move. On success the switch is durable; on any error the copies become garbage.
+  // The errors include those of renew().
   Task<Result<void>> finish(schema::TierRequest::FinishMove::Reader args, Caller& caller);
   void drop(uint64_t id);
   // Drops the moves that were begun over the connection of `caller`.

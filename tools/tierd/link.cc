@@ -61,7 +61,8 @@ Task<Result<InMessage>> Link::askMds(std::function<void(schema::MdsRequest::Buil
   };
   auto reply = co_await mds_.callAny(make, kMdsTimeout);
   if (reply) barrier_ = std::max(barrier_, MapEpoch(reply->body<schema::MdsReply>().getBarrier()));
-  if (reply || !reply.error().retryable()) co_return reply;
+  if (reply || !reply.error().retryable() || reply.error().code == Errc::kBusyTryLater)
+    co_return reply;
   co_return fail(Errc::kUnavailable, "no metadata server answers: " + reply.error().message +
                                          "; start the cluster or check the address");
 }
