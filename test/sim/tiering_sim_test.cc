@@ -17,6 +17,7 @@ struct Tiers {
   PoolId slow = admin.makePool("slow", true, schema::DeviceClass::HDD);
   tiering::Rule rule{{{fast}, {slow, 1h, true}}};
   int files = 0;
+  int moverSteps = 0;  // runMover() counts one for the file, and one before each batch
 
   Tiers() {
     c.mount(0);
@@ -27,11 +28,11 @@ struct Tiers {
     return succeeded(c.clientNode(0), std::move(task));
   }
   // Writes durably. Without `commit`, uses fdatasync and leaves the file open.
-  void write(InodeId ino, char byte, bool commit = true) {
+  void write(InodeId ino, char byte, bool commit = true, uint64_t offset = 0) {
     auto opened = must(c.fs(0).open(ino, O_WRONLY | O_DIRECT));
     Buffer data = c.clientEnv(0).buffers.get(kBytes);
     std::ranges::fill(data.bytes(), byte);
-    must(c.fs(0).write(opened.handle, 0, std::move(data)));
+    must(c.fs(0).write(opened.handle, offset, std::move(data)));
     must(commit ? c.fs(0).fsync(opened.handle) : c.fs(0).fdatasync(opened.handle));
     if (commit) c.world.await(c.clientNode(0), c.fs(0).release(opened.handle));
   }
@@ -53,6 +54,28 @@ struct Tiers {
   // Takes a snapshot and returns the first file in it.
   InodeId snapshot(const char* name) {
     return must(c.fs(0).lookup(must(c.fs(0).mkdir(snapshots(), name, 0755, {})).ino, "0")).ino;
+  }
+  // Moves the file to the slow pool as `cairn tier run` does. The mover stands still during
+  // `meanwhile`, which is called as soon as `due` is true.
+  Result<void> runMover(InodeId ino, const std::function<bool()>& due,
+                        const std::function<void()>& meanwhile) {
+    Event stop(admin.env.reactor);
+    tiering::Move move{.file = {}, .to = {slow}};
+    tiering::Walker walker(admin.link, stop);
+    succeeded(admin.node, walker.walkFiles({ino, "", {}}, [&](auto& file) { move.file = file; }));
+    std::optional<Result<void>> outcome;
+    tiering::Mover mover(admin.link, stop,
+                         {.sharePercent = 100,
+                          .wanted = [this] { return ++moverSteps != 0; },
+                          .done = [&](auto&, auto& result) { outcome = result; }});
+    admin.node.spawn(mover.run({&move, 1}));
+    CHECK(c.world.runUntil(due, 10s));
+    c.world.pause(admin.node);
+    meanwhile();
+    c.world.resume(admin.node);
+    REQUIRE(c.world.runUntil([&] { return outcome.has_value(); }, 60s));
+    c.world.run(1s);  // run() returns
+    return *outcome;
   }
   void checkAtRest() {
     c.unmount(0);
@@ -127,9 +150,36 @@ TEST_CASE_FIXTURE(Tiers, "tiering: a lent chunk is not leaked, and a restart of 
   c.world.kill(c.mdsNode());
   c.endMds();
   c.startDaemons();
-  CHECK(admin.finish(move) == Errc::kLeaseLost);
+  CHECK(admin.finish(move) == Errc::kBusyTryLater);
   CHECK(poolOf(file) == fast);
   checkAtRest();
+}
+
+TEST_CASE_FIXTURE(Tiers, "tiering: a command repeats a move that the MDS has ended") {
+  const InodeId file = make('a');
+  const auto begun = [&] { return !c.metadata().tiering().lent()->empty(); };
+  CHECK(runMover(file, begun, [&] { c.world.run(62s); }).has_value());
+  CHECK(poolOf(file) == slow);
+  CHECK(read(file) == 'a');
+  checkAtRest();
+}
+
+TEST_CASE_FIXTURE(Tiers, "tiering: a write does not hide the damage that a move has found") {
+  const InodeId file = make('a');
+  c.world.run(5s);  // after a commit, a restart does not compare the copies
+  for (size_t ssd : {0, 1}) c.rot(ssd);
+  write(file, 'a', true, kChunkSize);
+  int steps = 0;
+  SUBCASE("after the batch of both chunks") {
+    steps = 3;
+  }
+  SUBCASE("after the damaged chunk alone") {
+    steps = 4;
+  }
+  const auto due = [&] { return moverSteps >= steps; };
+  const auto outcome = runMover(file, due, [&] { write(file, 'b', true, kChunkSize); });
+  REQUIRE_FALSE(outcome.has_value());
+  CHECK(outcome.error().code == Errc::kCorrupt);
 }
 
 TEST_CASE_FIXTURE(Tiers, "tiering: a mount that stands still keeps its session") {

@@ -111,14 +111,17 @@ Task<Result<void>> Mover::moveFile(const Move& move, Turn& turn) {
   int lost = 0;
   bool singly = false;
   Result<void> outcome;
+  std::optional<Error> damage;
+  const auto giveUp = [&](const Error& cause) { return fail(damage.value_or(cause)); };
   for (std::span<const FileChunk> left = move.file.chunks; !left.empty();) {
     co_await take(turn, move);
-    if (!wanted()) co_return fail(Errc::kCanceled);
+    if (!wanted()) co_return giveUp(Error(Errc::kCanceled));
     const bool hold = lost >= kCopiesBeforeHold && !move.kept;
     const size_t count = hold || singly || move.kept ? 1 : chunksPerBatch(move);
     Batch batch{move, turn, left.first(std::min(count, left.size())), hold};
     auto done = co_await moveBatch(batch);
     const Errc code = done ? Errc::kOk : done.error().code;
+    if (code == Errc::kCorrupt) damage = done.error();
     // These concern one chunk, or its group: the other chunks can move.
     const bool ofOneChunk = code == Errc::kCorrupt || code == Errc::kReadOnly ||
                             (code == Errc::kNotFound && shares(move));
@@ -131,14 +134,14 @@ Task<Result<void>> Mover::moveFile(const Move& move, Turn& turn) {
       stalledSince_.reset();
       lost = std::min(lost, kCopiesBeforeHold);
     } else if (code == Errc::kLeaseLost && mustMove(move)) {
-      if (++lost == 2 * kCopiesBeforeHold) co_return done;
+      if (++lost == 2 * kCopiesBeforeHold) co_return giveUp(done.error());
     } else {
       // kBusy: a mount or an OSD is away. A migration is long enough to meet that.
       const bool away =
           done.error().retryable() || (code == Errc::kBusy && move.reason == Reason::kMigration);
       if (away && !stalledSince_) stalledSince_ = reactor_.now();
       const bool passes = away && reactor_.now() - *stalledSince_ < kCommandPatience;
-      if (options_.daemon || !(passes || code == Errc::kWouldBlock)) co_return done;
+      if (options_.daemon || !(passes || code == Errc::kWouldBlock)) co_return giveUp(done.error());
       co_await stop_.waitFor(kBetweenTries);
     }
   }

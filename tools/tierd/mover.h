@@ -30,6 +30,7 @@ class Mover {
     // empty.
     std::function<bool()> wanted = {};
     // Called with the outcome of each move that was started. Possible errors:
+    //   - kCorrupt: a chunk is damaged. This takes precedence over all other errors.
     //   - kStale: the file is gone.
     //   - kInterrupted: the file was used after the plan was made.
     //   - kLeaseLost: the file was changed during the copy.
