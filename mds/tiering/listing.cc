@@ -19,7 +19,7 @@ Result<void> writeWholeEntry(StateMachine& state, const Inode& inode,
   auto policy = state.tiering().policy(inode.ino);
   TRY(policy);
   if (*policy) policy->write(out.initPolicy());
-  if (!inode.isRegular() || inode.size == 0) return {};
+  if (!inode.isRegular() || inode.chunkCount == 0) return {};
   auto chunks = state.chunks(inode.ino, 0, tiering::kChunksPerEntry);
   TRY(chunks);
   auto list = out.initChunks(static_cast<uint32_t>(chunks->size()));

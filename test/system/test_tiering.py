@@ -124,6 +124,27 @@ def pins_and_heat():
     check(pools(f"{top}/sub/b") == {"slow"}, "a file that was not read has moved up")
 
 
+def pins_of_empty_files():
+    c.admin("tier", "pause")
+    directory = f"{top}/new"
+    os.mkdir(directory)
+    write(f"{directory}/empty", b"")
+    make_old(f"{directory}/empty")
+    check(run(directory)["moves"] == [], "a rule moves an empty file")
+    c.cairn("tier", "pin", f"{directory}/empty", "--pool", "slow")
+    with open(f"{directory}/empty", "ab") as f:
+        f.write(data)
+    check(pools(f"{directory}/empty") == {"slow"}, "new data of a pinned file is in the old pool")
+    # In another process, because each child of this one would close the file, and so flush it.
+    with subprocess.Popen(["dd", f"of={directory}/open", "bs=8", "status=none"], stdin=subprocess.PIPE) as writer:
+        os.write(writer.stdin.fileno(), b"buffered")
+        eventually(lambda: os.path.exists(f"{directory}/open") and os.path.getsize(f"{directory}/open"), "dd writes")
+        c.cairn("tier", "pin", directory, "--pool", "slow")
+    check(pools(f"{directory}/open") == {"slow"} and read_direct(f"{directory}/open") == b"buffered",
+          "a file whose first write was buffered has not moved")
+    shutil.rmtree(directory)
+
+
 def restore_after_move():
     c.admin("tier", "pause")
     c.admin("mds", "dump", f"{c.root}/dump")
@@ -147,8 +168,27 @@ def restore_after_move():
     c.admin("fsck")
 
 
+def restore_of_a_pool_without_osds():
+    def remove_fast_pool():
+        c.admin("pool", "migrate", "fast", "slow", "--share", "100")
+        c.admin("pool", "rm", "fast")
+    c.cairn("tier", "rm", top)
+    c.admin("mds", "dump", f"{c.root}/dump")
+    remove_fast_pool()
+    ssd = next(str(osd["id"]) for osd in c.status()["osds"] if osd["class"] == "ssd")
+    c.kill("osd4")
+    remove = [CAIRN, "osd", "rm", ssd, "--lose-data", "--data", c.data]  # the pool `default` has no data
+    eventually(lambda: subprocess.run(remove, capture_output=True, check=False).returncode == 0, "the SSD is removed")
+    c.down()
+    shutil.rmtree(f"{c.data}/osd4")
+    c.admin("mds", "restore", f"{c.root}/dump")
+    c.admin("up", "--osds", "3", "--mount", c.mount)
+    remove_fast_pool()
+    check(read_direct(f"{top}/sub/b") == data, "a file of the removed pool is lost")
+
+
 c = Cluster("tiering", osds=4, replicas=1, osd_size="512MiB")
-c.options += ["--osd-class", "ssd,hdd,hdd,hdd"]
+c.options += ["--osd-class", "hdd,hdd,hdd,ssd"]
 top = f"{c.mount}/top"
 data = os.urandom(2 * MIB + 123)
 with c:
@@ -156,7 +196,7 @@ with c:
     c.admin("pool", "create", "slow", "--ec", "2+1", "--class", "hdd")
     os.mkdir(top)
     for part in (wrong_rules, dry_run_and_run, daemon_and_snapshot, clone_and_rollback, pins_and_heat,
-                 restore_after_move):
+                 pins_of_empty_files, restore_after_move, restore_of_a_pool_without_osds):
         say(part.__name__)
         part()
     print(c.admin("tier", "status"))

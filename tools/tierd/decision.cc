@@ -57,6 +57,8 @@ size_t stageByAge(const Rule& rule, const FileInfo& file, WallNs now) {
 Move decide(const Policy& policy, const FileInfo& file, WallNs now) {
   const Rule& rule = policy.rule;
   if (!policy) return {};
+  // Only a pin moves an empty file, whose chunk takes the next writes and those still buffered.
+  if (file.size == 0 && (!policy.pin.pool || policy.pin.byHeat)) return {};
   Move move{.file = file, .to = {policy.pin.pool}, .lowPercent = rule.lowPercent};
   if (policy.pin.pool) {
     move.reason = policy.pin.byHeat ? Reason::kHeat : Reason::kPin;

@@ -27,7 +27,7 @@ struct FileInfo {
   uint32_t nlink = 1;
   uint64_t size = 0;
   WallNs atimeNs = 0, mtimeNs = 0, ctimeNs = 0;
-  std::vector<FileChunk> chunks;  // empty if the file is empty
+  std::vector<FileChunk> chunks;  // even an empty file may have some
   bool uncounted = false;         // if true, bytes() may include holes
 
   // Does not set `path` and `chunks`.
@@ -69,6 +69,7 @@ size_t stageByAge(const Rule& rule, const FileInfo& file, WallNs now);
 //   - A pinned file moves to the pool of its pin.
 //   - Any other file moves to the stage that stageByAge() returns. Chunks that are already in a
 //     later stage stay there.
+//   - An empty file moves only for a pin that is not by heat.
 // If nothing has to move, the result has no chunks.
 Move decide(const Policy& policy, const FileInfo& file, WallNs now);
 // The first time after `now` at which decide() may give another answer, if the file stays the same.

@@ -19,7 +19,6 @@ std::string childPath(const std::string& directory, const std::string& name) {
 Task<Result<FileInfo>> Walker::fileOf(schema::TierEntry::Reader entry) {
   FileInfo file = FileInfo::read(entry);
   file.addChunks(entry.getChunks(), entry.getDensity());
-  if (file.size == 0) co_return file;
   // A writer makes a few chunks in advance; they move along.
   const auto end = static_cast<uint32_t>(
       std::min(file.size / kChunkSize + kChunksPerEntry, kMaxFileSize / kChunkSize));
