@@ -46,6 +46,10 @@ Scanned scanRecords(std::string_view bytes,
   bool inDamage = false;
   while (bytes.size() - scanned.bytes >= kRecordHeadBytes) {
     const std::string_view rest = bytes.substr(scanned.bytes);
+    if (rest.front() == kRecordFiller) {
+      scanned.bytes += std::min(rest.find_first_not_of(kRecordFiller), rest.size());
+      continue;
+    }
     Decoder in(rest);
     const auto head = in.fixed<RecordHead>();
     if (head.magic != kRecordMagic || head.length > kMaxRecordBodyBytes ||

@@ -10,6 +10,7 @@ namespace cairn::client::views::storage {
 
 inline constexpr size_t kRecordHeadBytes = 32;
 inline constexpr size_t kMaxRecordBodyBytes = 16u << 20;
+inline constexpr char kRecordFiller = '.';  // any number of them may precede a record
 
 // The meaning of all three fields is defined by the view's engine (time series or key-value, for
 // example).
@@ -27,8 +28,8 @@ struct Scanned {
 };
 
 // Calls `take` for each complete record, with the record's offset in `bytes`. Damaged records are
-// skipped and counted. A record for which `take` returns false also counts as damaged. Zero padding
-// at the end of `bytes` is skipped, and does not count as damage.
+// skipped and counted. A record for which `take` returns false also counts as damaged. Fillers, and
+// zero padding at the end of `bytes`, are skipped and do not count as damage.
 Scanned scanRecords(std::string_view bytes, const std::function<bool(size_t, const Record&)>& take);
 
 }  // namespace cairn::client::views::storage

@@ -17,6 +17,11 @@ bool isGone(const Result<T>& result) {
   return !result && (result.error().code == Errc::kStale || result.error().code == Errc::kNotFound);
 }
 
+// After the other errors of a write, such as a timeout, the OSDs may hold its bytes.
+bool leavesNothing(const Error& error) {
+  return error.code == Errc::kTooBig || error.outOfSpace();
+}
+
 }  // namespace
 
 SharedLog::SharedLog(Files& files, ManifestFile& manifest, LogLimits limits)
@@ -39,8 +44,9 @@ Task<Result<void>> SharedLog::append(std::string_view records, std::shared_ptr<H
 Task<Result<void>> SharedLog::appendFollowed(std::string_view records, std::shared_ptr<Handle> lock,
                                              LogFollower& follower) {
   auto guard = co_await following_.lock();
+  const bool mayFill = leftover_.bytes != 0;
   CO_TRY(co_await append(records, std::move(lock)));
-  if (position_.log == tail_ && position_.offset != 0) {
+  if (!mayFill && position_.log == tail_ && position_.offset != 0) {
     handOn(records, follower);
     co_return Result<void>{};
   }
@@ -78,6 +84,23 @@ Task<Result<bool>> SharedLog::appendTo(uint64_t log, std::string_view records,
   if (log != tail_ || !tailIno_) co_return false;
   // After every outcome but success, openLog() looks for the open log again.
   const InodeId ino = *std::exchange(tailIno_, {});
+  std::string filled;
+  if (leftover_.ino == ino && leftover_.bytes > records.size())
+    records = filled.assign(leftover_.bytes - records.size(), kRecordFiller).append(records);
+  auto written = co_await writeAtEnd(ino, records, std::move(lock));
+  if (written) {
+    if (*written) tailIno_ = ino;
+    leftover_ = {};
+    co_return written;
+  }
+  if (!leavesNothing(written.error())) leftover_ = {ino, records.size()};
+  if (written.error().code != Errc::kTooBig) co_return written;
+  CO_TRY(co_await sealFile(ino));
+  co_return false;
+}
+
+Task<Result<bool>> SharedLog::writeAtEnd(InodeId ino, std::string_view bytes,
+                                         std::shared_ptr<Handle> lock) {
   auto file = co_await files_.open(ino, O_WRONLY | O_APPEND | O_DSYNC);
   if (isGone(file)) co_return false;
   CO_TRY(file);
@@ -88,24 +111,26 @@ Task<Result<bool>> SharedLog::appendTo(uint64_t log, std::string_view records,
   how.endAtMost = limits_.logBytes;
   how.timeline = files_.timeline;
   how.lock = std::move(lock);
-  auto written = co_await files_.fs.write((*file)->handle, 0,
-                                          files_.env.buffers.copyOf(bytesOf(records)), how);
-  if (written) {
-    tailIno_ = ino;
-    co_return true;
-  }
+  auto written =
+      co_await files_.fs.write((*file)->handle, 0, files_.env.buffers.copyOf(bytesOf(bytes)), how);
+  if (written) co_return true;
   files_.discard(ino);
-  if (written.error().code != Errc::kTooBig) {
-    // The file keeps a write error, and gives it to each new handle, until an fsync has taken it.
-    (void)co_await files_.fs.fsync((*file)->handle);
-    co_return fail(written.error());
-  }
-  CO_TRY(co_await sealFile(ino));
-  co_return false;
+  // The file keeps a write error, and gives it to each new handle, until an fsync has taken it.
+  if (written.error().code != Errc::kTooBig) (void)co_await files_.fs.fsync((*file)->handle);
+  co_return fail(written.error());
 }
 
 Task<Result<void>> SharedLog::sealFile(InodeId ino) {
   auto attr = co_await files_.fs.getattr(ino);
+  if (attr && attr->size < limits_.logBytes && leftover_.ino == ino) {
+    // A hole would show the leftover. The zeros take one write, so that no record can follow them.
+    // If they do not fit, the log has grown over the leftover meanwhile.
+    const std::string zeros(limits_.logBytes - attr->size, '\0');
+    auto written = co_await writeAtEnd(ino, zeros, {});
+    if (!written && written.error().code != Errc::kTooBig) co_return fail(written.error());
+    leftover_ = {};
+    if (written) co_return Result<void>{};
+  }
   if (attr && attr->size < limits_.logBytes) {
     AttrChange change;
     change.size = limits_.logBytes;

@@ -8,6 +8,8 @@
 //     the file only if that manifest shows the log as not yet compacted. This check is needed
 //     because a compacted log can still have a file: a mount that was paused may create the file
 //     again after compaction has removed it. Records appended to such a file would be lost.
+//   - A failed append may leave bytes past the end of the log. The next append or seal of this
+//     object overwrites all of them. Another session zeroes them before it extends the file.
 //
 // One reactor thread; one object for each view and Filesystem.
 #pragma once
@@ -86,6 +88,8 @@ class SharedLog {
   [[nodiscard]] const LogLimits& limits() const { return limits_; }
 
  private:
+  // Returns false if the file was removed. Errors: kTooBig if `bytes` does not fit into the log.
+  Task<Result<bool>> writeAtEnd(InodeId ino, std::string_view bytes, std::shared_ptr<Handle> lock);
   Task<Result<void>> sealFile(InodeId ino);
   Task<Result<Attr>> followedLog();
   // Passes the complete records in `bytes` to `follower`, and moves position_ past them. Returns
@@ -106,6 +110,11 @@ class SharedLog {
   AsyncMutex appending_;
   uint64_t tail_ = 1;  // the log to append to; all earlier logs are sealed
   std::optional<InodeId> tailIno_;
+  // What failed appends may have left past the end of a log.
+  struct {
+    InodeId ino;
+    size_t bytes = 0;
+  } leftover_;
 };
 
 }  // namespace cairn::client::views::storage

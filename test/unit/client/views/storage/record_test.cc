@@ -17,7 +17,7 @@ Scanned scanBodies(std::string_view log, std::string& bodies) {
 }
 
 TEST_CASE("records: a padded log can be cut anywhere between two reads") {
-  const std::string log = threeRecords() + std::string(100, '\0');
+  const std::string log = std::string(70, kRecordFiller) + threeRecords() + std::string(100, '\0');
   for (size_t cut = 0; cut <= log.size(); ++cut) {
     std::string bodies;
     const Scanned first = scanBodies(log.substr(0, cut), bodies);
