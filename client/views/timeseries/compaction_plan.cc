@@ -66,6 +66,32 @@ bool hasDeletions(const Run& run) {
   return !run.deleted.isEmpty();
 }
 
+// The most bytes that erasing the deleted series can free in blocks.
+uint64_t purgeableBytes(const Catalog& catalog, const Circumstances& now,
+                        const std::set<Day>& deletedInLogs) {
+  uint64_t sum = 0;
+  for (const auto& [day, stored] : catalog.days) {
+    uint64_t bytes = stored.rollups.sizeBytes();
+    bool marked = hasDeletions(stored.rollups);
+    for (const auto& [window, runs] : stored.windows)
+      for (const Run& run : runs) {
+        bytes += run.sizeBytes();
+        marked = marked || hasDeletions(run);
+      }
+    if (deletedInLogs.contains(day) || (marked && !now.damagedDays.contains(day))) sum += bytes;
+  }
+  return sum;
+}
+
+bool losesSamples(Day day, uint64_t ageMs, const Circumstances& now) {
+  return day < now.forfeit.samplesBefore || expired(day, ageMs, now.nowMs);
+}
+
+// Requires: the day loses its samples, or has lost them.
+bool losesRollups(Day day, const Circumstances& now) {
+  return day < now.forfeit.rollupsBefore || expired(day, now.settings.rollupRetentionMs, now.nowMs);
+}
+
 // The job that rewrites the first run for which `wanted` returns true.
 std::optional<Job> nextPurge(const Catalog& catalog, const Circumstances& now,
                              std::predicate<const Run&> auto wanted) {
@@ -82,15 +108,15 @@ std::optional<Job> nextPurge(const Catalog& catalog, const Circumstances& now,
 // The next step towards dropping the samples that are older than `ageMs`.
 std::optional<Job> nextExpiry(const Catalog& catalog, uint64_t ageMs, const Circumstances& now) {
   const auto raw = catalog.days.lower_bound(catalog.firstRawDay);
-  if (raw == catalog.days.end() || !expired(raw->first, ageMs, now.nowMs)) return {};
+  if (raw == catalog.days.end() || !losesSamples(raw->first, ageMs, now)) return {};
   Day day = raw->first;
   if (day >= now.firstUnsettledDay) {
     for (auto at = raw;
-         at != catalog.days.end() && expired(at->first, now.settings.retentionMs, now.nowMs); ++at)
+         at != catalog.days.end() && losesSamples(at->first, now.settings.retentionMs, now); ++at)
       day = at->first;
     return Job{Job::kCloseDays, day};
   }
-  if (expired(day, now.settings.rollupRetentionMs, now.nowMs)) return Job{Job::kDropDay, day};
+  if (losesRollups(day, now)) return Job{Job::kDropDay, day};
   const bool ready = raw->second.rolledUp || now.damagedDays.contains(day);
   return Job{ready ? Job::kDropSamples : Job::kRollUp, day};
 }
@@ -98,8 +124,7 @@ std::optional<Job> nextExpiry(const Catalog& catalog, uint64_t ageMs, const Circ
 std::optional<Job> nextAgeJob(const Catalog& catalog, const Circumstances& now) {
   if (catalog.days.empty()) return {};
   const Day oldest = catalog.days.begin()->first;
-  if (oldest < catalog.firstRawDay && expired(oldest, now.settings.rollupRetentionMs, now.nowMs))
-    return Job{Job::kDropDay, oldest};
+  if (oldest < catalog.firstRawDay && losesRollups(oldest, now)) return Job{Job::kDropDay, oldest};
   return nextExpiry(catalog, now.settings.retentionMs, now);
 }
 
@@ -125,30 +150,33 @@ bool expired(Day day, uint64_t ageMs, int64_t nowMs) {
   return nowMs - TimeRange::ofDay(day).toMs > static_cast<int64_t>(ageMs);
 }
 
-std::vector<TableId> expendableBlocks(const Catalog& catalog, const Circumstances& now) {
-  std::vector<TableId> tables;
-  // The next pass must drop these days too, even if it finds that the index may shrink.
-  uint64_t excess =
-      nextPurge(catalog, now, hasDeletions) ? 0 : certainExcessBytes(catalog, now.settings);
-  const auto add = [&tables](const Run& run) {
-    for (const Block& block : run.blocks) tables.push_back(block.table);
+Expendable expendableBlocks(const Catalog& catalog, const Circumstances& now,
+                            const std::set<Day>& deletedInLogs) {
+  Expendable found{{}, now.forfeit};
+  // With room, the size limit would take these days too, after all purges and a shrunk index.
+  uint64_t excess = certainExcessBytes(catalog, now.settings);
+  excess -= std::min(excess, purgeableBytes(catalog, now, deletedInLogs));
+  const auto add = [&found](Day day, const Run& run) {
+    for (const Block& block : run.blocks) found.blocks.push_back(block.table);
+    found.forfeit.samplesBefore = std::max(found.forfeit.samplesBefore, day + 1);
   };
   for (const auto& [day, stored] : catalog.days) {
     if (day >= catalog.firstRawDay &&
-        !expired(day, excess != 0 ? 0 : now.settings.retentionMs, now.nowMs))
+        !losesSamples(day, excess != 0 ? 0 : now.settings.retentionMs, now))
       break;
-    const bool losesRollups = expired(day, now.settings.rollupRetentionMs, now.nowMs);
-    if (losesRollups) {
+    const bool whole = losesRollups(day, now);
+    if (whole) {
       excess -= std::min(excess, stored.rollups.sizeBytes());
-      add(stored.rollups);
+      add(day, stored.rollups);
+      found.forfeit.rollupsBefore = std::max(found.forfeit.rollupsBefore, day + 1);
     }
     for (const auto& [window, runs] : stored.windows)
       for (const Run& run : runs) {
         excess -= std::min(excess, run.sizeBytes());
-        if (stored.rolledUp || losesRollups) add(run);
+        if (stored.rolledUp || whole) add(day, run);
       }
   }
-  return tables;
+  return found;
 }
 
 std::optional<Job> nextRetentionJob(const Catalog& catalog, const Circumstances& now) {

@@ -36,6 +36,14 @@ struct Job {
   bool operator==(const Job&) const = default;
 };
 
+// Days that must be dropped whatever the settings say, because some of their blocks are removed.
+struct Forfeit {
+  Day samplesBefore = 0;
+  Day rollupsBefore = 0;
+
+  bool operator==(const Forfeit&) const = default;
+};
+
 struct Circumstances {
   Settings settings;
   int64_t nowMs = 0;
@@ -55,6 +63,12 @@ struct Circumstances {
   // If true, Job::kMergeWindow and Job::kRollUp are put off, unless retention or the size limit
   // needs them to free space.
   bool noRoomForBlocks = false;
+  Forfeit forfeit = {};
+};
+
+struct Expendable {
+  std::vector<TableId> blocks;
+  Forfeit forfeit;  // covers `blocks` and Circumstances::forfeit
 };
 
 // Returns how many bytes of Settings::maxBytes are reserved for the log to which writers append.
@@ -64,7 +78,10 @@ bool expired(Day day, uint64_t ageMs, int64_t nowMs);
 
 // Returns the blocks that are due to be dropped under the retention settings. A block whose samples
 // must still be rolled up is not included. The index does not count towards the size limit here.
-std::vector<TableId> expendableBlocks(const Catalog& catalog, const Circumstances& now);
+// Nor do the days with deletions, in the catalog or in `deletedInLogs`: their future size is
+// unknown.
+Expendable expendableBlocks(const Catalog& catalog, const Circumstances& now,
+                            const std::set<Day>& deletedInLogs = {});
 std::optional<Job> nextRetentionJob(const Catalog& catalog, const Circumstances& now);
 // Returns the first table of each run that still holds deleted series.
 std::set<TableId> runsWithDeletions(const Catalog& catalog);

@@ -10,6 +10,8 @@ namespace cairn::client::views::timeseries {
 namespace {
 
 constexpr const char* kCompactionLock = "lock";
+// An attribute of the lock file needs no room in the pool or in a quota.
+constexpr const char* kForfeitXattr = "user.cairn.forfeit";
 constexpr Duration kPollInterval = 5s, kIdleInterval = 1h, kLockRetry = 50ms;
 constexpr Duration kMaxLogAge = 2h;
 constexpr Duration kRewriteRetry = 1h;     // an attempt without enough room fills the pool
@@ -19,23 +21,12 @@ bool failedWith(const Result<void>& result, Errc code) {
   return !result && result.error().code == code;
 }
 
-// Removes expired blocks when there is no room for a manifest. Their days give EIO until the next
-// pass stores one. That pass seals a log, and a quota counts a sealed log with its full size. So
-// under a quota the blocks stay until their removal makes that much room. The estimate of the
-// room ignores any usage above the limit.
-Task<Result<void>> removeEarly(Store& store, std::vector<TableId> blocks, Errc shortage,
-                               std::shared_ptr<Handle> lock) {
-  storage::Files& files = store.files;
-  if (shortage == Errc::kQuota) {
-    auto room = co_await bytesLeftFor(files.fs, files.directory, files.owner.uid, files.owner.gid);
-    CO_TRY(room);
-    for (const TableId table : blocks)
-      if (auto attr = co_await files.fs.lookup(files.directory, storage::tableName(table)))
-        *room += attr->size;
-    if (*room <= store.geometry.logs.logBytes) co_return {};
-  }
-  for (const TableId table : blocks) CO_TRY(co_await files.remove(storage::tableName(table), lock));
-  co_return {};
+std::set<Day> daysWithDeletions(const Segments& segments) {
+  std::set<Day> found;
+  for (const auto& [log, segment] : segments)
+    for (const auto& [series, days] : segment->deletions())
+      for (const auto& [day, ordinal] : days) found.insert(day);
+  return found;
 }
 
 }  // namespace
@@ -119,7 +110,8 @@ Circumstances Maintenance::circumstances(bool thorough) const {
           .firstUnsettledDay = firstUnsettledDay_,
           .indexMayShrink = store_.catalog().retirements != shrunkRetirements_,
           .noRoomForIndex = env_.reactor.now() < noIndexRewriteBefore_,
-          .noRoomForBlocks = env_.reactor.now() < noBlockRewriteBefore_};
+          .noRoomForBlocks = env_.reactor.now() < noBlockRewriteBefore_,
+          .forfeit = forfeit_};
 }
 
 bool Maintenance::hasSealedLog() const {
@@ -144,17 +136,67 @@ Task<Result<void>> Maintenance::pass(bool thorough) {
   --waitingPasses_;
   if (thorough) noIndexRewriteBefore_ = noBlockRewriteBefore_ = {};
   CO_TRY(co_await store_.refresh());
+  CO_TRY(co_await loadForfeit());
   const Circumstances now = circumstances(thorough);
   if (!thorough && !hasSealedLog() && !shouldSeal(now) && !nextJob(store_.catalog(), now))
     co_return Result<void>{};
   auto lock = co_await store_.files.lock(kCompactionLock);
   CO_TRY(lock);
+  CO_TRY(co_await loadForfeit());  // the former holder of the lock may have changed it
   auto done = co_await workUnder((*lock)->handle, thorough);
-  if (!done && done.error().outOfSpace())
-    CO_TRY(co_await removeEarly(store_, expendableBlocks(store_.catalog(), circumstances(false)),
-                                done.error().code, (*lock)->handle));
+  if (!done && done.error().outOfSpace()) CO_TRY(co_await removeEarly(done.error().code, *lock));
+  if (done && !nextRetentionJob(store_.catalog(), {.settings = {}, .forfeit = forfeit_}))
+    done = co_await storeForfeit({}, *lock);
   auto cleaned = co_await store_.manifest.removeLeftovers((*lock)->handle);
   co_return done ? cleaned : done;
+}
+
+// Removes expired blocks when there is no room for a manifest. Their days give EIO until the next
+// pass stores one. That pass seals a log, and a quota counts a sealed log with its full size. So
+// under a quota the blocks stay until their removal makes that much room. The estimate of the
+// room ignores any usage above the limit.
+Task<Result<void>> Maintenance::removeEarly(Errc shortage, storage::FilePtr lock) {
+  CO_TRY(co_await store_.refresh());
+  const Expendable expendable = expendableBlocks(store_.catalog(), circumstances(false),
+                                                 daysWithDeletions(store_.segments()));
+  if (expendable.blocks.empty()) co_return {};
+  storage::Files& files = store_.files;
+  if (shortage == Errc::kQuota) {
+    auto room = co_await bytesLeftFor(files.fs, files.directory, files.owner.uid, files.owner.gid);
+    CO_TRY(room);
+    for (const TableId table : expendable.blocks)
+      if (auto attr = co_await files.fs.lookup(files.directory, storage::tableName(table)))
+        *room += attr->size;
+    if (*room <= store_.geometry.logs.logBytes) co_return {};
+  }
+  CO_TRY(co_await storeForfeit(expendable.forfeit, lock));
+  for (const TableId table : expendable.blocks)
+    CO_TRY(co_await files.remove(storage::tableName(table), lock->handle));
+  co_return {};
+}
+
+Task<Result<void>> Maintenance::loadForfeit() {
+  forfeit_ = {};
+  auto file = co_await store_.files.fs.lookup(store_.files.directory, kCompactionLock);
+  if (!file && file.error().code == Errc::kNotFound) co_return {};
+  CO_TRY(file);
+  auto value = co_await store_.files.fs.getxattr(file->ino, kForfeitXattr);
+  if (!value && value.error().code == Errc::kNoAttribute) co_return {};
+  CO_TRY(value);
+  Decoder in(*value);
+  const Forfeit stored{static_cast<Day>(in.upTo(kLastDay)), static_cast<Day>(in.upTo(kLastDay))};
+  if (in.good() && in.atEnd()) forfeit_ = stored;
+  co_return {};
+}
+
+Task<Result<void>> Maintenance::storeForfeit(Forfeit forfeit, storage::FilePtr lock) {
+  if (forfeit == forfeit_) co_return {};
+  std::string value;
+  storage::putVarint(value, forfeit.samplesBefore);
+  storage::putVarint(value, forfeit.rollupsBefore);
+  CO_TRY(co_await store_.files.fs.setxattr(lock->attr.ino, kForfeitXattr, value, 0, false));
+  forfeit_ = forfeit;
+  co_return {};
 }
 
 Task<Result<void>> Maintenance::workUnder(std::shared_ptr<Handle> lock, bool thorough) {

@@ -36,6 +36,9 @@ class Maintenance {
   // Errors: kWouldBlock if another process has the lock.
   Task<Result<void>> pass(bool thorough);
   Task<Result<void>> workUnder(std::shared_ptr<Handle> lock, bool thorough);
+  Task<Result<void>> removeEarly(Errc shortage, storage::FilePtr lock);
+  Task<Result<void>> loadForfeit();
+  Task<Result<void>> storeForfeit(Forfeit forfeit, storage::FilePtr lock);
   Task<Result<void>> flushLog(std::shared_ptr<Handle> lock);
   Task<Result<void>> shrinkIndex(std::shared_ptr<Handle> lock);
   // If `job` ran out of space while it rewrote the index, puts off the next rewrite of the index.
@@ -55,6 +58,7 @@ class Maintenance {
   size_t waitingPasses_ = 0;  // the number of pass() calls that wait for `working_`
   bool scheduled_ = false;
   std::set<Day> damagedDays_;
+  Forfeit forfeit_;            // as stored with the lock file
   Day firstUnsettledDay_ = 0;  // see Circumstances
   // The value of Catalog::retirements when retired series were last dropped from the index.
   uint64_t shrunkRetirements_ = 0;

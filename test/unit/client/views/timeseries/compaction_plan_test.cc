@@ -61,7 +61,7 @@ TEST_CASE("plan: the size limit takes old samples, then roll-ups, and never the 
   CHECK(nextRetentionJob(catalog, now) == Job{Job::kDropSamples, kToday - 1});
   catalog.days[kToday].windows[kFirstWindow].front().deleted.add(1);
   CHECK(nextRetentionJob(catalog, now) == Job{Job::kMergeWindow, kToday, kFirstWindow});
-  CHECK(expendableBlocks(catalog, now).empty());
+  CHECK(expendableBlocks(catalog, now).blocks.empty());
 }
 
 TEST_CASE("plan: the index shrinks before the size limit takes a day, if that can suffice") {
@@ -72,12 +72,13 @@ TEST_CASE("plan: the index shrinks before the size limit takes a day, if that ca
   addRun(catalog, kToday - 1, kKiB);
   catalog.days[kToday - 1].rolledUp = true;
   CHECK(nextRetentionJob(catalog, now) == Job{Job::kShrinkIndex});
-  CHECK(expendableBlocks(catalog, now).empty());
+  CHECK(expendableBlocks(catalog, now).blocks.empty());
   now.noRoomForIndex = true;
   CHECK_FALSE(nextRetentionJob(catalog, now));
   now.indexMayShrink = false;
   CHECK(nextRetentionJob(catalog, now) == Job{Job::kCloseDays, kToday - 1});
-  CHECK(expendableBlocks(catalog, now).empty());  // the next pass may shrink the index instead
+  CHECK(
+      expendableBlocks(catalog, now).blocks.empty());  // the next pass may shrink the index instead
   now.indexMayShrink = true;
   addRun(catalog, kToday, kMiB);
   CHECK(nextRetentionJob(catalog, now) == Job{Job::kCloseDays, kToday - 1});
@@ -136,8 +137,28 @@ TEST_CASE("plan: in a full pool, a day without roll-ups does not hold back later
     addRun(catalog, kToday - age, kMiB);
     catalog.days[kToday - age].rolledUp = age != 4;
   }
-  CHECK(expendableBlocks(catalog, {{.retentionMs = kDayMs}, kToday * kDayMs}) ==
-        std::vector<TableId>{kToday - 3});
+  const auto [blocks, forfeit] =
+      expendableBlocks(catalog, {{.retentionMs = kDayMs}, kToday * kDayMs});
+  CHECK(blocks == std::vector<TableId>{kToday - 3});
+
+  // Without retention, the days up to the removed one must still go.
+  Circumstances now{.settings = {}, .nowMs = kToday * kDayMs, .forfeit = forfeit};
+  CHECK(nextRetentionJob(catalog, now) == Job{Job::kCloseDays, kToday - 3});
+  now.firstUnsettledDay = kToday - 2;
+  CHECK(nextRetentionJob(catalog, now) == Job{Job::kRollUp, kToday - 4});
+}
+
+TEST_CASE("plan: in a full pool, the size limit takes only what no deletion can save") {
+  const Circumstances now{.settings = {.maxBytes = 8 * kMiB}, .nowMs = kToday * kDayMs};
+  Catalog catalog;
+  for (const Day age : {3, 2, 1}) {
+    addRun(catalog, kToday - age, 2 * kMiB);
+    catalog.days[kToday - age].rolledUp = true;
+  }
+  addRun(catalog, kToday, 4 * kMiB);
+  CHECK(expendableBlocks(catalog, now).blocks.size() == 2);
+  CHECK(expendableBlocks(catalog, now, {kToday - 1}).blocks == std::vector<TableId>{kToday - 3});
+  CHECK(expendableBlocks(catalog, now, {kToday}).blocks.empty());
 }
 
 }  // namespace cairn::client::views::timeseries
