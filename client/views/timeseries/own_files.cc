@@ -9,17 +9,22 @@ namespace {
 constexpr const char* kGoodSettingsName = "settings";  // in .cairn
 constexpr uint64_t kMaxSettingsBytes = 64 * kKiB;
 
-// Empty if the file is missing, or if an editor replaces or truncates it at this moment.
-Task<Result<std::string>> readSettingsText(storage::Files& files, const char* name,
-                                           bool* isPublic = nullptr) {
+Task<Result<SettingsFile>> readSettingsFile(storage::Files& files, const char* name) {
   auto attr = co_await files.fs.lookup(files.directory, name);
-  if (attr ? !S_ISREG(attr->mode) : attr.error().code == Errc::kNotFound) co_return "";
+  if (!attr && attr.error().code == Errc::kNotFound) co_return SettingsFile{};
   CO_TRY(attr);
-  if (isPublic != nullptr) *isPublic = (attr->mode & S_IROTH) != 0;
+  if (!S_ISREG(attr->mode)) co_return SettingsFile{.isRegular = false};
   auto text = co_await files.read(attr->ino, 0, std::min(attr->size, kMaxSettingsBytes));
   if (!text && (text.error().code == Errc::kStale || text.error().code == Errc::kCorrupt))
-    co_return "";
-  co_return text;
+    co_return SettingsFile{};
+  CO_TRY(text);
+  co_return SettingsFile{.text = std::move(*text), .isPublic = (attr->mode & S_IROTH) != 0};
+}
+
+std::string whyRefused(const SettingsFile& file, const Error& error) {
+  if (!file.isRegular) return "it is not a regular file";
+  if (file.isPublic) return error.message;  // quotes the file
+  return "the file is invalid (details are shown only if all users may read it)";
 }
 
 }  // namespace
@@ -40,29 +45,31 @@ Task<Result<void>> OwnFiles::create() {
 
 Task<Result<void>> OwnFiles::reloadSettings() {
   auto guard = co_await reloading_.lock();
-  bool isPublic = false;
-  auto text = co_await readSettingsText(files_, kSettingsName, &isPublic);
-  CO_TRY(text);
-  if (*text == text_ && textIsGood_) co_return Result<void>{};
-  auto saved = co_await readSettingsText(store_.files, kGoodSettingsName);
-  CO_TRY(saved);
-  const Settings former = parseSettings(*saved).value_or(Settings());
-  const auto parsed = parseSettings(*text);
-  settings_ = parsed.value_or(former);
-  store_.tables.setCacheBytes(settings_.cacheBytes);
-  textIsGood_ = parsed.has_value();
-  // If the copy cannot be saved, as in a full pool, the settings count and the next reload saves
-  // it.
-  if (settings_ != former && !co_await store_.files.replace(kGoodSettingsName, *text))
-    textIsGood_ = false;
-  if (!parsed && !text->empty() && *text != text_) {
-    // The reason quotes the file.
-    const std::string reason =
-        isPublic ? parsed.error().message
-                 : "the file is invalid (details are shown only if all users may read it)";
-    co_await report(Refusals::one(kSettingsName, reason + "; the former settings stay in force"));
+  auto file = co_await readSettingsFile(files_, kSettingsName);
+  CO_TRY(file);
+  if (*file == file_ && fileIsGood_ && !unsaved_) co_return Result<void>{};
+  auto copy = co_await readSettingsFile(store_.files, kGoodSettingsName);
+  CO_TRY(copy);
+  const Settings saved = parseSettings(copy->text).value_or(Settings());
+  const auto parsed = parseSettings(file->text);
+  if (parsed) {
+    settings_ = *parsed;
+    // If the copy cannot be saved, as in a full pool, the settings count and the next reload saves
+    // it.
+    unsaved_ = settings_ != saved;
+    if (unsaved_) unsaved_ = !co_await store_.files.replace(kGoodSettingsName, file->text);
+  } else {
+    if (!unsaved_) settings_ = saved;
+    settings_.retentionMs = settings_.rollupRetentionMs = settings_.maxBytes = kUnlimited;
+    if (*file != file_ && (!file->text.empty() || !file->isRegular)) {
+      const std::string reason = whyRefused(*file, parsed.error()) +
+                                 "; the former settings stay in force, but no data is dropped";
+      co_await report(Refusals::one(kSettingsName, reason));
+    }
   }
-  text_ = std::move(*text);
+  store_.tables.setCacheBytes(settings_.cacheBytes);
+  fileIsGood_ = parsed.has_value();
+  file_ = std::move(*file);
   co_return Result<void>{};
 }
 

@@ -11,6 +11,14 @@ namespace cairn::client::views::timeseries {
 
 inline constexpr const char* kSettingsName = "settings.json";
 
+struct SettingsFile {
+  // Empty if the file is missing, or if an editor replaces or truncates it at this moment.
+  std::string text = {};
+  bool isRegular = true, isPublic = false;
+
+  bool operator==(const SettingsFile&) const = default;
+};
+
 class OwnFiles {
  public:
   // `directory` is the top directory of the view.
@@ -19,7 +27,9 @@ class OwnFiles {
   // Creates each of the two files if it is missing.
   Task<Result<void>> create();
   // Reads settings.json. If the file is missing, empty or invalid, the last valid settings stay in
-  // force, even after a restart. If the file is invalid, the reason is appended to rejected.jsonl.
+  // force, even after a restart, but without the limits that drop data: the file may have raised
+  // those while no process read it. If the file is invalid, the reason is appended to
+  // rejected.jsonl.
   Task<Result<void>> reloadSettings();
   [[nodiscard]] const Settings& settings() const { return settings_; }
   // Appends to rejected.jsonl. If that fails, writes a warning to Env::log.
@@ -31,8 +41,9 @@ class OwnFiles {
   storage::Files files_;
   AsyncMutex reloading_;
   Settings settings_;
-  std::optional<std::string> text_;  // the content of settings.json at the last reload
-  bool textIsGood_ = false;
+  std::optional<SettingsFile> file_;  // settings.json at the last reload
+  bool fileIsGood_ = false;
+  bool unsaved_ = false;  // true if `settings_` is newer than the copy in .cairn
 };
 
 }  // namespace cairn::client::views::timeseries
