@@ -18,8 +18,15 @@ class InputFile final : public OpenItem {
   // An unfinished line waits for its rest.
   Task<Result<void>> write(Buffer data) override {
     auto guard = co_await writing_.lock();
+    const std::string_view bytes(reinterpret_cast<const char*>(data.data()), data.size());
+    // After a failure, some programs repeat the write. stdio discards its buffer and goes on.
+    if (const auto failed = std::exchange(failed_, {});
+        failed && !bytes.starts_with(failed->head)) {
+      rest_.clear();
+      cut_ = failed->endsInsideLine;
+    }
     std::string text = rest_;
-    text.append(reinterpret_cast<const char*>(data.data()), data.size());
+    text.append(bytes);
     const size_t end = text.rfind('\n') + 1;
     // Of a line that is too long, only enough is kept to refuse it.
     std::string rest = text.substr(end, kMaxLineBytes + 2);
@@ -29,9 +36,14 @@ class InputFile final : public OpenItem {
     const bool wholeInput = !begun_ && rest.empty() && data.size() < kStreamBufferBytes;
     auto taken = co_await take(std::move(text), wholeInput);
     begun_ = true;
-    // After a failure, the program may repeat the write.
-    if (taken) rest_ = std::move(rest);
-    failed_ = !taken;
+    if (taken) {
+      rest_ = std::move(rest);
+      cut_ = cut_ && end == 0;
+    } else {
+      const size_t newline = bytes.find('\n');
+      failed_ = {std::string(newline == bytes.npos ? bytes : bytes.substr(0, newline + 1)),
+                 !bytes.ends_with('\n')};
+    }
     co_return taken;
   }
 
@@ -58,6 +70,11 @@ class InputFile final : public OpenItem {
   Task<Result<void>> take(std::string text, bool wholeInput) {
     Batch batch;
     Refusals refusals;
+    if (cut_ && !text.empty()) {
+      const size_t end = std::min(text.find('\n'), text.size());
+      refusals.add(text.substr(0, end), "the start of the line was lost in a failed write");
+      text.erase(0, end + 1);
+    }
     parseText(text, database_.env().reactor.wallNow() / 1'000'000, batch, refusals);
     const size_t lines = batch.samples().size() + refusals.count;
     auto more = co_await database_.append(std::move(batch));
@@ -71,12 +88,18 @@ class InputFile final : public OpenItem {
     co_return Result<void>{};
   }
 
+  struct FailedWrite {
+    std::string head;  // up to and including its first newline
+    bool endsInsideLine;
+  };
+
   Database& database_;
   AsyncMutex writing_;
   std::string rest_;
   size_t refused_ = 0;
-  bool begun_ = false;   // true after the first write
-  bool failed_ = false;  // the last write
+  bool begun_ = false;                 // true after the first write
+  bool cut_ = false;                   // true if the start of the current line is lost
+  std::optional<FailedWrite> failed_;  // the last write, if it has failed
 };
 
 class CompactFile final : public OpenItem {
