@@ -21,6 +21,7 @@ class SeriesView {
   SimCluster cluster;
 
   [[nodiscard]] timeseries::Database& database(size_t mount) { return *databases_[mount]; }
+  [[nodiscard]] InodeId directory() const { return directory_; }
   template <class T>
   Result<T> attempt(size_t mount, Task<Result<T>> task) {
     auto result = cluster.world.await(cluster.clientNode(mount), std::move(task));
