@@ -40,8 +40,10 @@ struct TierRequest {
     set @4 :TierSet;
     pause @5 :Bool;
     beginMove @6 :BeginMove;    # -> move
-    renewMove @7 :UInt64;       # kLeaseLost: the move has ended, and its copies are garbage
-    finishMove @8 :FinishMove;  # likewise
+    # These two fail with kLeaseLost if the file has changed, and with kBusyTryLater if the MDS has
+    # ended the move. Its copies are then garbage.
+    renewMove @7 :UInt64;
+    finishMove @8 :FinishMove;
     dropMove @9 :UInt64;
     users @10 :Users;           # -> users
     replacePool @11 :TierReplacePool;
