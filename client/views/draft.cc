@@ -92,7 +92,9 @@ Task<Result<void>> Draft::save(bool final) {
   auto guard = co_await busy_.lock();
   if (!unsaved_ || (!final && changes_ == changesTried_)) co_return outcome_;
   changesTried_ = changes_;
-  auto committed = co_await commit(bytes_, final);
+  Result<bool> committed =
+      fail(Errc::kStale, "the file has left the view by a rename; open it under its new name");
+  if (!homeless_) committed = co_await commit(bytes_, final);
   if (committed && !*committed) co_return {};
   unsaved_ = false;
   if (kind_ == Kind::kStream) dropBytes();
@@ -105,6 +107,11 @@ Task<Result<void>> Draft::save(bool final) {
     co_await refused(committed.error());
   }
   co_return outcome_;
+}
+
+Task<void> Draft::renamed(std::string path) {
+  auto guard = co_await busy_.lock();
+  homeless_ = !moveTo(path);
 }
 
 Task<void> Draft::released() {

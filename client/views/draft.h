@@ -30,6 +30,7 @@ class Draft : public OpenItem {
   Task<Result<void>> flush() final { return save(false); }
   Task<Result<void>> sync() final { return save(true); }
   Task<void> released() override;
+  Task<void> renamed(std::string path) final;
   [[nodiscard]] std::optional<uint64_t> ownSize() const final;
   [[nodiscard]] bool unsaved() const final { return unsaved_; }
 
@@ -50,6 +51,8 @@ class Draft : public OpenItem {
   // Called when a commit fails, or the draft outgrows a size limit. The subclass must record the
   // error in a file that users can read, because shells ignore the errors of close(2).
   virtual Task<void> refused(Error why) = 0;
+  // Directs later commits to `path`. Returns false if the draft cannot be stored there.
+  virtual bool moveTo(const std::string& path) { return false; }
 
   // The number of writes and truncations.
   [[nodiscard]] uint64_t changes() const { return changes_; }
@@ -76,8 +79,9 @@ class Draft : public OpenItem {
   std::optional<uint64_t> appendedFrom_;
   uint64_t changes_ = 0, changesTried_ = 0;
   bool unsaved_;
-  bool broken_ = false;   // true if an error has discarded written bytes; no commit follows
-  Result<void> outcome_;  // the result of the last commit or write
+  bool homeless_ = false;  // true if moveTo() has failed
+  bool broken_ = false;    // true if an error has discarded written bytes; no commit follows
+  Result<void> outcome_;   // the result of the last commit or write
 };
 
 }  // namespace cairn::client::views

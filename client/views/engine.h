@@ -91,6 +91,8 @@ class Engine {
     co_return fail(Errc::kPermission);
   }
   virtual Task<Result<void>> rename(RenameRequest request) { co_return fail(Errc::kCrossDevice); }
+  // Stores nothing. Fails if a new file at `path` could not have this content.
+  virtual Task<Result<void>> checkContent(std::string path, std::string bytes) { co_return {}; }
   // Serves unlink(2) for a stored file.
   virtual Task<Result<void>> removeStored(std::string path, Caller caller) {
     co_return fail(Errc::kPermission);

@@ -73,10 +73,12 @@ Task<Result<Filesystem::Opened>> MountedViews::open(InodeId ino, int flags, bool
 
 // The path can get a newer version between lookup and open, but fstat(2) names only the inode. So
 // all readers of one inode get the same version, and the inode has the attributes of that one.
+// The version's number never rises under an open file: a conditional write would lose an update.
 void MountedViews::pinVersion(InodeId ino, OpenedItem& opened, bool writes) {
   const auto place = places_.find(ino);
   if (place == places_.end()) return;
   for (const OpenPtr& other : openFilesOf(ino)) {
+    opened.item.version = place->second.item.version;
     if (!other->readOnly) continue;
     if (!writes) opened = {place->second.item, other->item};
     return;
@@ -199,14 +201,25 @@ Task<Result<void>> MountedViews::save(OpenPtr open, bool sync) {
   co_return {};
 }
 
-// A program can rename its temporary file before it closes it.
-Task<Result<void>> MountedViews::flushDrafts(Place place) {
+std::vector<MountedViews::OpenPtr> MountedViews::draftsAt(const Place& place) const {
   std::vector<OpenPtr> drafts;
   for (const auto& [ino, open] : open_)
-    if (open->place.created && open->place.view == place.view && open->place.path == place.path)
+    if (!open->readOnly && open->place.view == place.view && open->place.path == place.path)
       drafts.push_back(open);
-  for (const OpenPtr& open : drafts) CO_TRY(co_await save(open, false));
+  return drafts;
+}
+
+// A program can rename its temporary file before it closes it.
+Task<Result<void>> MountedViews::flushDrafts(Place place) {
+  for (const OpenPtr& open : draftsAt(place)) CO_TRY(co_await save(open, false));
   co_return {};
+}
+
+Task<void> MountedViews::moveDrafts(Place from, std::string to) {
+  for (const OpenPtr& open : draftsAt(from)) {
+    open->place.path = to;
+    co_await open->item->renamed(to);
+  }
 }
 
 Task<Result<void>> MountedViews::flush(std::shared_ptr<Handle> h) {

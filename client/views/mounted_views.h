@@ -209,6 +209,8 @@ class MountedViews final : public Filesystem, private KernelCache, private Succe
   Task<void> closeEngines();
   Task<Result<void>> makeView(InodeId directory, std::string kind, Caller caller);
   Task<Result<Attr>> makeNested(ViewPtr parent, std::string name, uint32_t mode, Maker maker);
+
+  // view_removal.cc
   Task<Result<void>> removeView(InodeId directory, Caller caller);
   Task<Result<void>> removeIfEmpty(InodeId parent, std::string name, Caller caller);
 
@@ -278,6 +280,9 @@ class MountedViews final : public Filesystem, private KernelCache, private Succe
   // name_operations.cc
   Task<Result<void>> mayMake(InodeId parent, std::string name, bool directory);
   Task<Result<void>> checkOrdinary(InodeId parent, std::string name);
+  Task<Result<void>> recordView(InodeId directory, Caller caller);
+  // Fails if the view of `to` would refuse the content of `from`, which lies in another view.
+  Task<Result<void>> checkCopy(Place from, Place to, Caller caller);
   Task<Result<void>> removeShown(Place place, bool directory, Caller caller);
 
   // attribute_operations.cc
@@ -306,7 +311,9 @@ class MountedViews final : public Filesystem, private KernelCache, private Succe
   // A draft stays in memory, so the filesystem below cannot refuse its changes.
   [[nodiscard]] Result<void> allowDraft() const { return loss().allowChange(); }
   Task<Result<void>> save(OpenPtr open, bool sync);
+  [[nodiscard]] std::vector<OpenPtr> draftsAt(const Place& place) const;
   Task<Result<void>> flushDrafts(Place place);
+  Task<void> moveDrafts(Place from, std::string to);
 
   Env& env_;
   const std::unique_ptr<Filesystem> below_;

@@ -1,4 +1,5 @@
 // Operations on names. Names outside views, and ordinary names in them, are handed on.
+#include "client/views/kv/names.h"
 #include "client/views/mounted_views.h"
 #include "client/views/state_directory.h"
 
@@ -89,10 +90,11 @@ Task<Result<void>> MountedViews::rmdir(InodeId parent, std::string name, Caller 
   }
   auto removed = co_await below_->rmdir(parent, name, caller);
   if (removed || removed.error().code != Errc::kNotEmpty) co_return removed;
-  co_return co_await removeIfEmpty(parent, std::move(name), caller);
+  static constexpr bool kGivenUp = false;  // a killed caller must not leave the view closed
+  co_return co_await removeIfEmpty(parent, std::move(name), caller).unless(kGivenUp);
 }
 
-// After EXDEV, mv(1) copies.
+// After EXDEV, mv(1) removes the target and copies.
 Task<Result<void>> MountedViews::rename(InodeId parent, std::string name, InodeId newParent,
                                         std::string newName, uint32_t flags, Caller caller,
                                         std::shared_ptr<Handle> lock, const Attr* victim) {
@@ -100,25 +102,63 @@ Task<Result<void>> MountedViews::rename(InodeId parent, std::string name, InodeI
   if (!from && inView(parent)) CO_TRY(co_await checkOrdinary(parent, name));
   if (!to && inView(newParent)) CO_TRY(co_await checkOrdinary(newParent, newName));
   if (!from && !to) {
+    InodeId nested;  // a view that enters a collection
     if (nests(parent, name) != nests(newParent, newName)) {
       auto source = co_await below_->lookup(parent, name);
       CO_TRY(source);
-      if (S_ISDIR(source->mode) || (flags & RENAME_EXCHANGE) != 0)
+      if ((S_ISDIR(source->mode) && !source->view) || (flags & RENAME_EXCHANGE) != 0)
         co_return fail(Errc::kCrossDevice);
+      if (source->view && nests(parent, name))
+        CO_TRY(co_await recordView(source->ino, caller));
+      else if (source->view)
+        nested = source->ino;
     }
-    co_return co_await below_->rename(parent, std::move(name), newParent, std::move(newName), flags,
-                                      std::move(caller), std::move(lock), victim);
+    CO_TRY(co_await below_->rename(parent, std::move(name), newParent, std::move(newName), flags,
+                                   caller, std::move(lock), victim));
+    if (const ViewPtr view = viewAt(nested); view && view->kind == kDocumentsKind)
+      (void)co_await below_->removexattr(root(), recordOf(nested), caller);  // it is only listed
+    co_return {};
   }
   if ((flags & ~RENAME_NOREPLACE) != 0) co_return fail(Errc::kInvalid);
   const ViewPtr view = to ? to->view : viewAt(newParent);
-  if (from && from->view != view) co_return fail(Errc::kCrossDevice);
+  if (from && from->view != view) {
+    if (to) CO_TRY(co_await checkCopy(*from, *to, std::move(caller)));
+    co_return fail(Errc::kCrossDevice);
+  }
   if (inSnapshot(view->directory) || (!from && inSnapshot(parent))) co_return fail(Errc::kReadOnly);
   if (from) CO_TRY(co_await flushDrafts(*from));
-  co_return co_await view->engine->rename({.fromDirectory = from ? InodeId{} : parent,
-                                           .from = from ? from->path : name,
-                                           .to = to ? to->path : newName,
-                                           .noReplace = flags != 0,
-                                           .caller = std::move(caller)});
+  const RenameRequest request{.fromDirectory = from ? InodeId{} : parent,
+                              .from = from ? from->path : name,
+                              .to = to ? to->path : newName,
+                              .noReplace = flags != 0,
+                              .caller = std::move(caller)};
+  CO_TRY(co_await view->engine->rename(request));
+  if (from && !kv::isBackupName(request.to, request.from)) co_await moveDrafts(*from, request.to);
+  co_return {};
+}
+
+Task<Result<void>> MountedViews::recordView(InodeId directory, Caller caller) {
+  auto mark = co_await below_->getxattr(directory, std::string(kViewMark));
+  CO_TRY(mark);
+  co_return co_await below_->setxattr(root(), recordOf(directory), *mark, 0, false, caller);
+}
+
+Task<Result<void>> MountedViews::checkCopy(Place from, Place to, Caller caller) {
+  Engine& engine = *from.view->engine;
+  auto item = co_await engine.find(from.path);
+  CO_TRY(item);
+  if (!item->file && item->version == 0) co_return {};  // neither a document nor a key
+  auto opened = co_await engine.openManaged({from.path,
+                                             *item,
+                                             O_RDONLY | O_NOATIME,
+                                             0,
+                                             {caller.uid, caller.gid, 0, caller},
+                                             draftBytes_});
+  CO_TRY(opened);
+  auto text = co_await opened->open->read(0, static_cast<uint32_t>(opened->item.size));
+  co_await opened->open->released();
+  CO_TRY(text);
+  co_return co_await to.view->engine->checkContent(to.path, std::move(*text));
 }
 
 Task<Result<void>> MountedViews::checkOrdinary(InodeId parent, std::string name) {

@@ -55,6 +55,8 @@ class OpenItem {
   [[nodiscard]] virtual bool unsaved() const { return false; }
   // The item as of this open file's latest commit, if known.
   [[nodiscard]] virtual std::optional<Item> saved() const { return std::nullopt; }
+  // Called when this mount has renamed the file. `path` lies in the same view.
+  virtual Task<void> renamed(std::string path) { co_return; }
   // Called when the mode, owner or times of the stored file have changed.
   virtual Task<Result<void>> attributesChanged(AttrChange change) { co_return {}; }
   // Called when an extended attribute of the stored file has changed. `value` is null if the

@@ -1,5 +1,7 @@
 #include "client/views/state_directory.h"
 
+#include "client/views/views.h"
+
 namespace cairn::client::views {
 
 Task<Result<InodeId>> stateDirectory(Filesystem& fs, Attr directory) {
@@ -19,7 +21,8 @@ Task<Result<void>> checkNotClosed(Filesystem& fs, InodeId state) {
 
 Error closedError() {
   return Error(Errc::kBusy,
-               "a rollback or a receive is replacing the view; if that was interrupted, repeat it");
+               "a rollback or a receive is replacing the view, or it is being removed; if that was "
+               "interrupted, repeat it, or run cairn view rm --delete");
 }
 
 Task<Result<Attr>> findOrMakeDirectory(Filesystem& fs, InodeId parent, std::string name,
@@ -31,6 +34,34 @@ Task<Result<Attr>> findOrMakeDirectory(Filesystem& fs, InodeId parent, std::stri
       there = co_await fs.lookup(parent, name);
   }
   co_return there;
+}
+
+std::string recordOf(InodeId view) {
+  return std::string(kViewRecord) + std::to_string(view.value);
+}
+
+Task<Result<void>> removeTree(Filesystem& fs, InodeId parent, std::string name, int levels,
+                              Caller caller) {
+  auto attr = co_await fs.lookup(parent, name);
+  if (!attr && attr.error().code == Errc::kNotFound) co_return {};
+  CO_TRY(attr);
+  Result<void> removed;
+  if (S_ISDIR(attr->mode)) {
+    if (levels > 0) CO_TRY(co_await removeEntries(fs, attr->ino, levels - 1, caller));
+    removed = co_await fs.rmdir(parent, name, caller);
+  } else {
+    removed = co_await fs.unlink(parent, name, caller);
+  }
+  if (!removed && removed.error().code == Errc::kNotFound) co_return {};
+  co_return removed;
+}
+
+Task<Result<void>> removeEntries(Filesystem& fs, InodeId directory, int levels, Caller caller) {
+  auto entries = co_await namesIn(fs, directory);
+  CO_TRY(entries);
+  for (const DirEntry& e : *entries)
+    CO_TRY(co_await removeTree(fs, directory, e.name, levels, caller));
+  co_return {};
 }
 
 Task<Result<std::vector<DirEntry>>> namesIn(Filesystem& fs, InodeId directory) {

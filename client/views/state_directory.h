@@ -31,8 +31,9 @@ inline Maker ownerOf(const Attr& directory) {
 // Returns the hidden directory of a view. Creates the hidden directory if it is missing.
 Task<Result<InodeId>> stateDirectory(Filesystem& fs, Attr directory);
 
-// The mode of the hidden directory while a rollback or a receive replaces a view's state. The view
-// is then *closed*: its files are incomplete, and no engine may use them.
+// The mode of the hidden directory while a rollback or a receive replaces a view's state, or while
+// the view is removed. The view is then *closed*: its files are incomplete, and no engine may use
+// them.
 inline constexpr uint32_t kClosedStateMode = S_ISVTX;
 
 inline bool isClosedState(uint32_t mode) {
@@ -47,6 +48,15 @@ Error closedError();
 
 Task<Result<Attr>> findOrMakeDirectory(Filesystem& fs, InodeId parent, std::string name,
                                        uint32_t mode, Maker owner);
+
+// The attribute of the root directory that lists a view for `cairn view ls`.
+std::string recordOf(InodeId view);
+
+// A missing name is no error. `levels`: of directories that are emptied.
+Task<Result<void>> removeTree(Filesystem& fs, InodeId parent, std::string name, int levels,
+                              Caller caller);
+// Calls removeTree() for each entry.
+Task<Result<void>> removeEntries(Filesystem& fs, InodeId directory, int levels, Caller caller);
 
 // Returns all entries of a directory except "." and "..".
 Task<Result<std::vector<DirEntry>>> namesIn(Filesystem& fs, InodeId directory);

@@ -1,7 +1,6 @@
-// Which directories are views: making, loading, closing and removing them.
+// Which directories are views: making, loading and unloading them.
 #include <algorithm>
 
-#include "client/core/own_snapshots.h"
 #include "client/views/documents/engine.h"
 #include "client/views/kv/engine.h"
 #include "client/views/mounted_views.h"
@@ -12,31 +11,11 @@ namespace cairn::client::views {
 
 namespace {
 
-std::string recordOf(InodeId view) {
-  return std::string(kViewRecord) + std::to_string(view.value);
-}
-
 // The mark of a new view. `kind` can leave out the version.
 Result<std::string> markOf(const std::string& kind) {
   for (const std::string_view mark : {kTimeSeriesKind, kDocumentsKind, kKeyValueKind})
     if (kind == mark || kind == mark.substr(0, mark.find(' '))) return std::string(mark);
   return fail(Errc::kNotSupported, "the kinds are timeseries, documents and kv, not " + kind);
-}
-
-// A missing name is no error. `levels`: of directories that are emptied.
-Task<Result<void>> removeTree(Filesystem& fs, InodeId parent, std::string name, int levels,
-                              Caller caller) {
-  auto attr = co_await fs.lookup(parent, name);
-  if (!attr && attr.error().code == Errc::kNotFound) co_return {};
-  CO_TRY(attr);
-  if (!S_ISDIR(attr->mode)) co_return co_await fs.unlink(parent, name, caller);
-  if (levels > 0) {
-    auto entries = co_await namesIn(fs, attr->ino);
-    CO_TRY(entries);
-    for (const DirEntry& e : *entries)
-      CO_TRY(co_await removeTree(fs, attr->ino, e.name, levels - 1, caller));
-  }
-  co_return co_await fs.rmdir(parent, name, caller);
 }
 
 }  // namespace
@@ -196,55 +175,6 @@ Task<Result<Attr>> MountedViews::makeNested(ViewPtr parent, std::string name, ui
   if (!done) (void)co_await removeTree(*below_, in, temporary, 1, maker.caller);
   CO_TRY(done);
   co_return co_await noted(below_->getattr(made->ino));
-}
-
-Task<Result<void>> MountedViews::removeView(InodeId directory, Caller caller) {
-  std::vector<std::string> own;
-  if (const ViewPtr view = viewAt(directory); view && view->engine) {
-    auto entries = co_await namesIn(*below_, directory);
-    CO_TRY(entries);
-    own = view->engine->ownFiles();
-    for (DirEntry& e : *entries)
-      if (e.type == S_IFREG >> 12 && view->engine->manages(e.name))
-        own.push_back(std::move(e.name));
-    co_await view->engine->close();
-  }
-  own.emplace_back(kViewStateName);
-  Result<void> done;
-  for (size_t i = 0; done && i < own.size(); ++i)
-    done = co_await removeTree(*below_, directory, own[i], 2, caller);
-  if (done) done = co_await below_->removexattr(directory, std::string(kViewMark), caller);
-  // Only now, because a lookup in between would load the view again and make its hidden directory.
-  retire(directory);
-  if (!done) (void)co_await noted(below_->getattr(directory));
-  CO_TRY(done);
-  auto record = co_await below_->removexattr(root(), recordOf(directory), caller);
-  if (!record && record.error().code != Errc::kNoAttribute) co_return record;
-  co_return {};
-}
-
-Task<Result<void>> MountedViews::removeIfEmpty(InodeId parent, std::string name, Caller caller) {
-  auto attr = co_await noted(below_->lookup(parent, name));
-  CO_TRY(attr);
-  const ViewPtr view = viewAt(attr->ino);
-  if (!view || !view->engine) co_return fail(Errc::kNotEmpty);
-  if (!co_await checkOpen(view))
-    co_return fail(Errc::kNotEmpty, "the view is closed, so its data is unknown");
-  auto holds = co_await view->engine->holdsData();
-  CO_TRY(holds);
-  auto files = co_await namesIn(*below_, attr->ino);
-  CO_TRY(files);
-  const auto own = view->engine->ownFiles();
-  const bool others = std::ranges::any_of(*files, [&own](const DirEntry& e) {
-    return e.name != kViewStateName && std::ranges::find(own, e.name) == own.end();
-  });
-  if (*holds || others) co_return fail(Errc::kNotEmpty);
-  // The rmdir would fail, and leave an ordinary directory.
-  auto held = co_await hasOwnSnapshots(*below_, attr->ino);
-  CO_TRY(held);
-  if (*held) co_return fail(Errc::kNotEmpty, "the view has snapshots");
-  CO_TRY(co_await removeView(attr->ino, caller));
-  co_return co_await below_->rmdir(parent, std::move(name), caller);
 }
 
 }  // namespace cairn::client::views

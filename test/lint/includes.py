@@ -29,7 +29,7 @@ MAY_INCLUDE = {
 # engines of views must not include its interface, not even through another header.
 KERNEL_CACHE = "client/core/kernel_cache.h"
 WITHOUT_KERNEL = ("tools", "client/api", "client/views")
-MOUNTED_VIEWS = re.compile(r"client/views/(mounted_views|view_lifecycle|view_succession|\w+_operations)\.(h|cc)")
+MOUNTED_VIEWS = re.compile(r"client/views/(mounted_views|view_\w+|\w+_operations)\.(h|cc)")
 
 INCLUDE = re.compile(r'^\s*#\s*include\s*([<"])([^>"]+)[>"]', re.M)
 

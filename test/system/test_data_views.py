@@ -1,8 +1,12 @@
 #!/usr/bin/env python3
 """Document views and key-value views, with ordinary tools on two mounts and with Redis clients."""
+import contextlib
 import json
 import os
+import random
 import subprocess
+import time
+from concurrent.futures import ThreadPoolExecutor
 
 import view_documents
 import view_kv
@@ -15,6 +19,23 @@ with Cluster("data_views", osds=1, replicas=1) as c:
     a = c.mount
     for kind, name in (("documents", "docs"), ("kv", "kv"), ("kv", "redis")):
         c.cairn("view", "create", kind, f"{a}/{name}")
+
+    def race_with_rmdir(kind: str, name: str, text: bytes) -> None:
+        os.mkdir(f"{a}/raced")
+        os.setxattr(f"{a}/raced", "user.cairn.kind", kind.encode())
+        with open(f"{b}/raced/{name}", "ab", buffering=0) as f, ThreadPoolExecutor(1) as pool:
+            removal = pool.submit(os.rmdir, f"{a}/raced")
+            time.sleep(random.random() * 0.003)  # varies the order
+            try:
+                f.write(text)
+                os.fsync(f.fileno())
+                check(removal.exception(), f"a {kind} view was removed together with an acknowledged save")
+            except OSError:
+                with contextlib.suppress(OSError):
+                    f.close()
+        if removal.exception():
+            c.cairn("view", "rm", "--delete", f"{a}/raced")
+
     with another_mount(c, "second") as b, another_mount(c, "raw", "-o", "noviews") as raw:
         say("a view that the kernel knows only from a listing hides its state")
         equal([os.listdir(entry.path) for entry in os.scandir(b)], [[], [], []])
@@ -51,6 +72,11 @@ with Cluster("data_views", osds=1, replicas=1) as c:
             check(not lists_first or key in os.listdir(f"{b}/again"), "the first listing shows the new view")
             equal(read(f"{b}/again/{key}"), b"new")
         c.cairn("view", "rm", "--delete", f"{a}/again")
+
+        say("an rmdir loses no acknowledged save")
+        for kind, name, text in (("documents", "x.json", b"1"), ("kv", "x", b"1"), ("timeseries", "input.prom", b"x 1\n")):
+            for _ in range(20):
+                race_with_rmdir(kind, name, text)
 
         say("a refused removal deletes nothing")
         kept = f"{a}/kept/v"

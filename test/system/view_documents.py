@@ -111,6 +111,43 @@ def an_old_version_gives_no_rights_to_the_new_one(a, b):
             os.seteuid(0)
 
 
+def an_open_file_follows_its_rename(a, b):
+    save(f"{a}/t.json", "left over")
+    with open(f"{a}/t.json", "wb", buffering=0) as f:
+        f.write(b"1")
+        os.rename(f"{a}/t.json", f"{a}/o.json")
+        equal(load(f"{b}/o.json"), 1)
+        f.write(b"2")
+    equal((os.listdir(b), load(f"{b}/o.json")), (["o.json"], 12))
+    fd = os.open(f"{a}/o.json", os.O_WRONLY)
+    os.rename(f"{a}/o.json", f"{a}/o.txt")
+    os.write(fd, b"34")
+    fails("ESTALE", os.close, fd)
+    equal(os.listdir(b), ["o.txt"])
+    os.remove(f"{a}/o.txt")
+
+
+def moves_between_collections_lose_nothing(a, b):
+    bash(a, """mkdir live drafts; echo '{"required": ["total"]}' >live/.schema.json
+               echo '{"total": 1}' >live/o.json; echo {} >drafts/o.json
+               if mv drafts/o.json live; then false; fi""")
+    last_refusal(f"{b}/live", "total")
+    equal((load(f"{b}/live/o.json"), load(f"{b}/drafts/o.json")), ({"total": 1}, {}))
+    bash(a, """echo '{"total": 2}' >drafts/o.json; mv drafts/o.json live; mv live ../../outside""")
+    fails("EINVAL", save, f"{b}/../../outside/o.json", {})
+    bash(a, "mv ../../outside back")
+    equal((load(f"{b}/back/o.json"), load(f"{b}/back/.schema.json")), ({"total": 2}, {"required": ["total"]}))
+
+
+def a_repeated_patch_applies_again(a, b):
+    with open(f"{a}/.merge/o.json", "wb", buffering=0) as f:
+        for _ in range(2):
+            save(f"{b}/o.json", {"s": 0})
+            os.pwrite(f.fileno(), b'{"s": 1}', 0)
+            os.fsync(f.fileno())
+            equal(load(f"{b}/o.json"), {"s": 1})
+
+
 def wrong_input_is_refused_with_its_cause(a, b):
     for good in (b"[" * 100 + b"]" * 100, '{\r\n "é": 1.10\r\n}\r\n'.encode()):
         save(f"{a}/d.json", good)
@@ -294,6 +331,7 @@ def a_snapshot_in_the_middle_of_a_commit_shows_all_of_it(a, b, raw):
 RAW_CASES = [a_restored_document_is_not_removed_again, a_snapshot_in_the_middle_of_a_commit_shows_all_of_it]
 CASES = [ordinary_tools_save_documents, a_save_keeps_attributes_that_changed_since_the_open,
          a_save_keeps_attributes_that_change_while_it_runs, an_old_version_gives_no_rights_to_the_new_one,
+         an_open_file_follows_its_rename, moves_between_collections_lose_nothing, a_repeated_patch_applies_again,
          wrong_input_is_refused_with_its_cause, readers_see_whole_versions,
          several_documents_change_together, rules_change_while_writers_go_on, tail_follows_the_feed,
          private_documents_stay_private, the_acl_of_a_collection_covers_its_derived_files,

@@ -32,6 +32,19 @@ def each_file_is_a_key(a, b):
     fails("EPERM", os.chmod, f"{a}/k", 0o600)
 
 
+def a_rename_keeps_the_right_value(a, b):
+    for leftover in (True, False):
+        if leftover:
+            save(f"{a}/temporary", b"left over")
+        with open(f"{a}/temporary", "wb" if leftover else "xb", buffering=0) as f:
+            f.write(b"1")
+            os.rename(f"{a}/temporary", f"{a}/target")
+            f.write(b"2")
+        equal((os.path.exists(f"{b}/temporary"), read(f"{b}/target")), (False, b"12"))
+    bash(a, "truncate -s 2M .large; if mv .large target; then false; fi; rm .large")
+    equal(read(f"{b}/target"), b"12")
+
+
 def an_open_without_a_write_keeps_a_newer_value(a, b):
     for redirection, value in (("<>", "new"), (">", "newer"), (">>", "newest")):
         bash(a, f"[ {value} != newest ] || rm idle; exec 3{redirection} idle; echo {value} > {b}/idle; exec 3>&-")
@@ -107,6 +120,15 @@ def conditional_writes_lose_no_update(a, b):
     equal(read(f"{a}/n"), b"32")
 
 
+def a_later_open_does_not_raise_the_version_of_a_file(a, b):
+    save(f"{a}/pinned", b"old")
+    with open(f"{a}/pinned", "r+b") as f:
+        seen = version(f.fileno())
+        save(f"{b}/pinned", b"newer")
+        equal(read(f"/proc/self/fd/{f.fileno()}"), b"newer")  # as if the commit came between a lookup and its open
+        equal((f.read(), version(f.fileno())), (b"old", seen))
+
+
 def keys_have_the_acl_of_their_view(a, b):
     def rights(mount, *user):
         return [allowed(mount, script, *user) for script in ("cat k", "/bin/echo 2 > k")]
@@ -123,7 +145,8 @@ def keys_have_the_acl_of_their_view(a, b):
 
 CASES = [each_file_is_a_key, keys_have_the_acl_of_their_view, an_open_without_a_write_keeps_a_newer_value,
          appends_through_a_readable_file_lose_no_other_append, a_version_fences_the_former_holder_of_a_lock,
-         no_write_succeeds_after_a_failed_append, conditional_writes_lose_no_update]
+         no_write_succeeds_after_a_failed_append, conditional_writes_lose_no_update, a_rename_keeps_the_right_value,
+         a_later_open_does_not_raise_the_version_of_a_file]
 
 
 def the_end_of_a_mount_commits_only_closed_keys(cluster, a):

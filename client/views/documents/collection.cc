@@ -111,6 +111,19 @@ Task<Result<void>> Collection::commit(std::span<Change> changes, Caller caller) 
   co_return done;
 }
 
+Task<Result<void>> Collection::check(Change change) {
+  CO_TRY(co_await settle());  // loads the current rules
+  CO_TRY(co_await examine({&change, 1}, rules_));
+  Result<void> fits;
+  if (isRulesName(change.name)) {
+    Rules next = *rules_;
+    co_await compute(change.text->size(), [&] { fits = next.load(change.name, *change.text); });
+  } else if (!change.findings.misfit.empty()) {
+    fits = fail(Errc::kInvalid, change.findings.misfit);
+  }
+  co_return fits;
+}
+
 Task<Result<void>> Collection::remove(std::string name, Caller caller) {
   Change removal{.name = name};
   auto done = co_await commit({&removal, 1}, caller);

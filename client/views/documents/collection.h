@@ -52,6 +52,8 @@ class Collection {
   // the reason in the message; kExists or kStale if Change::expected is not met; kNotFound for the
   // removal of an absent document.
   Task<Result<void>> commit(std::span<Change> changes, Caller caller);
+  // Stores nothing. Fails with kInvalid if commit() would refuse the text for a new file.
+  Task<Result<void>> check(Change change);
   // Commits one removal. Works even if the pool is full.
   Task<Result<void>> remove(std::string name, Caller caller);
   // Applies a JSON merge patch to the document's current version. The catalog's lock (kv::Store) is

@@ -36,7 +36,11 @@ class CollectionFiles final : public Engine {
         collection_(env, fs, directory, state, std::move(owner)) {}
 
   Task<void> close() override { return collection_.close(); }
-  Task<Result<bool>> holdsData() override { co_return false; }  // documents are listed files
+  // Documents are listed files, once their commits are complete.
+  Task<Result<bool>> holdsData() override {
+    CO_TRY(co_await settleNames());
+    co_return false;
+  }
   std::vector<std::string> ownFiles() const override {
     return {kSchemaName, kSettingsName, kBatchName};
   }
@@ -132,15 +136,24 @@ class CollectionFiles final : public Engine {
                    (!request.fromDirectory && !isStoredName(request.from))))
       co_return fail(Errc::kPermission);
     auto done = co_await (batch ? commitBatch : renameDocument)(collection_, request);
+    co_return co_await reportRename(batch ? ".batch/" + request.from : request.to, std::move(done));
+  }
+
+  Task<Result<void>> checkContent(std::string path, std::string bytes) override {
+    if (!isStoredName(path)) co_return {};
+    auto fits = co_await collection_.check({.name = path, .text = bytes});
+    co_return co_await reportRename(std::move(path), std::move(fits));
+  }
+
+ private:
+  Task<Result<void>> reportRename(std::string name, Result<void> done) {
     if (done || done.error().code == Errc::kExists) co_return done;
-    co_await kv::listRefusal(collection_.env, collection_.store(),
-                             batch ? ".batch/" + request.from : request.to, done.error());
+    co_await kv::listRefusal(collection_.env, collection_.store(), name, done.error());
     // mv(1) explains EINVAL as a move of a directory into itself.
     if (done.error().code == Errc::kInvalid) done.error().code = Errc::kPermission;
     co_return done;
   }
 
- private:
   // Documents stay readable when the catalog is damaged.
   Task<Result<void>> settleNames() {
     auto settled = co_await collection_.settle();

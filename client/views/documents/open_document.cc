@@ -144,8 +144,14 @@ class DocumentDraft final : public Draft {
     return kv::listRefusal(collection_.env, collection_.store(), name_, std::move(why));
   }
 
+  bool moveTo(const std::string& path) override {
+    if (!isDocumentName(path) && !isRulesName(path)) return false;
+    name_ = path;
+    return true;
+  }
+
   Collection& collection_;
-  const std::string name_;
+  std::string name_;
   const Caller caller_;
   const Filesystem::Opened base_;
   bool baseUnused_;
@@ -166,8 +172,11 @@ class MergeDraft final : public Draft {
  private:
   Task<Result<bool>> commit(std::string_view bytes, bool final) override {
     // White space behind a patch must not apply it a second time.
-    if (applied_ && bytes.starts_with(*applied_) && isBlank(bytes.substr(applied_->size())))
+    if (applied_ && bytes.size() > applied_->size() && bytes.starts_with(*applied_) &&
+        isBlank(bytes.substr(applied_->size()))) {
+      applied_ = bytes;
       co_return true;
+    }
     std::expected<Json, JsonError> patch;
     co_await collection_.compute(bytes.size(), [&] { patch = Json::parse(bytes); });
     if (!patch && patch.error().incomplete && !final) co_return false;

@@ -11,6 +11,11 @@ namespace {
 constexpr std::string_view kVersionAttribute = "user.cairn.version";
 constexpr std::string_view kTtlAttribute = "user.cairn.ttl";
 
+Result<void> checkValueSize(uint64_t bytes) {
+  if (bytes <= kMaxValueBytes) return {};
+  return fail(Errc::kTooBig, "the file is larger than 1 MiB: split it");
+}
+
 // ---- Steps. Each path has a key ----
 
 Task<Result<void>> loadKey(Keys& keys, const KeyPath& path, KeyInfo& info,
@@ -133,10 +138,19 @@ class KeyFiles final : public Engine {
   }
 
   Task<Result<void>> rename(RenameRequest request) override {
+    if (request.fromDirectory) {
+      auto source = co_await fs_.lookup(request.fromDirectory, request.from);
+      CO_TRY(source);
+      CO_TRY(checkValueSize(source->size));
+    }
     if (request.fromDirectory || !manages(request.to)) co_return fail(Errc::kCrossDevice);
     const KeyPath from = *KeyPath::parse(request.from), to = *KeyPath::parse(request.to);
     co_return co_await database_.write(
         [&](Keys& keys) { return moveKey(keys, from, to, request.noReplace); });
+  }
+
+  Task<Result<void>> checkContent(std::string, std::string bytes) override {
+    co_return checkValueSize(bytes.size());
   }
 
   Task<Result<std::string>> attribute(std::string path, Item item, std::string name) override {

@@ -59,6 +59,14 @@ Task<Result<bool>> ValueDraft::commit(std::string_view bytes, bool) {
   co_return true;
 }
 
+bool ValueDraft::moveTo(const std::string& path) {
+  const auto to = KeyPath::parse(path);
+  if (!to || !to->key) return false;
+  std::erase_if(path_.conditions, [this](const auto& c) { return c.key == path_.key; });  // O_EXCL
+  path_.key = to->key;
+  return true;
+}
+
 Task<void> ValueDraft::refused(Error why) {
   return listRefusal(env_, database_.store(), fileNameOf(*path_.key), std::move(why));
 }

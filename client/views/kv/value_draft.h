@@ -21,6 +21,7 @@ class ValueDraft final : public Draft {
  private:
   Task<Result<bool>> commit(std::string_view bytes, bool final) override;
   Task<void> refused(Error why) override;
+  bool moveTo(const std::string& path) override;
   Task<Result<void>> store(Keys& keys, std::string_view bytes, KeyInfo& stored);
 
   Env& env_;

@@ -12,7 +12,7 @@ namespace cairn::client::views::storage {
 namespace {
 
 constexpr const char* kManifestName = "manifest";
-constexpr std::string_view kManifestMagic = "CVMf", kTablePrefix = "table.", kLogPrefix = "log.";
+constexpr std::string_view kManifestMagic = "CVMf", kTablePrefix = "table.";
 constexpr uint64_t kManifestVersion = 1;
 
 std::optional<uint64_t> numberBehind(std::string_view prefix, std::string_view name) {

@@ -10,6 +10,7 @@ namespace cairn::client::views::storage {
 
 using TableId = uint64_t;  // random, so a file name is never used twice
 std::string tableName(TableId id);
+inline constexpr std::string_view kLogPrefix = "log.";
 std::string logName(uint64_t number);
 
 struct Manifest {

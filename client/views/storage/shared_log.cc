@@ -89,9 +89,13 @@ Task<Result<bool>> SharedLog::appendTo(uint64_t log, std::string_view records,
     records = filled.assign(leftover_.bytes - records.size(), kRecordFiller).append(records);
   auto written = co_await writeAtEnd(ino, records, std::move(lock));
   if (written) {
-    if (*written) tailIno_ = ino;
     leftover_ = {};
-    co_return written;
+    if (!*written) co_return false;
+    tailIno_ = ino;
+    // A removal that has closed the view during the write may have missed these records.
+    if (auto open = co_await checkNotClosed(files_.fs, files_.directory); !open)
+      co_return fail(Errc::kIo, "the change may be lost: " + open.error().text());
+    co_return true;
   }
   if (!leavesNothing(written.error())) leftover_ = {ino, records.size()};
   if (written.error().code != Errc::kTooBig) co_return written;

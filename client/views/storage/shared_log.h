@@ -56,6 +56,7 @@ class SharedLog {
   //   - kBusyTryLater: the number of sealed logs has reached `maxLogs`. Compact, then try again.
   //   - kTooBig: `records` is larger than a whole log.
   //   - kStale: the view was removed, or the metadata was restored.
+  //   - kIo: the records may or may not be stored, for example if the view was closed meanwhile.
   Task<Result<void>> append(std::string_view records, std::shared_ptr<Handle> lock = {});
 
   // Like append() and then follow(). Where possible, passes `records` to `follower` from memory

@@ -39,6 +39,8 @@ Task<Result<void>> Database::prepareChange() {
   if (markChecked_) co_return Result<void>{};
   Filesystem& fs = store_.files.fs;
   auto mark = co_await fs.getxattr(directory_, std::string(kViewMark));
+  if (!mark && mark.error().code == Errc::kNoAttribute)
+    co_return fail(Errc::kStale, "the view was removed");
   CO_TRY(mark);
   if (*mark != kTimeSeriesKind && isTimeSeriesKind(*mark)) {
     CO_TRY(co_await own_.create());
