@@ -204,15 +204,22 @@ Task<Result<void>> MountedViews::save(OpenPtr open, bool sync) {
 std::vector<MountedViews::OpenPtr> MountedViews::draftsAt(const Place& place) const {
   std::vector<OpenPtr> drafts;
   for (const auto& [ino, open] : open_)
-    if (!open->readOnly && open->place.view == place.view && open->place.path == place.path)
+    if (!open->readOnly && !open->nameless && open->place.view == place.view &&
+        open->place.path == place.path)
       drafts.push_back(open);
   return drafts;
 }
 
 // A program can rename its temporary file before it closes it.
-Task<Result<void>> MountedViews::flushDrafts(Place place) {
-  for (const OpenPtr& open : draftsAt(place)) CO_TRY(co_await save(open, false));
+Task<Result<void>> MountedViews::flushDrafts(Place place, bool onlyCreated) {
+  for (const OpenPtr& open : draftsAt(place))
+    if (open->place.created || (!onlyCreated && open->item->unsaved()))
+      CO_TRY(co_await save(open, false));
   co_return {};
+}
+
+void MountedViews::disownDrafts(const Place& place) {
+  for (const OpenPtr& open : draftsAt(place)) open->nameless = true;
 }
 
 Task<void> MountedViews::moveDrafts(Place from, std::string to) {

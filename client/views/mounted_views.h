@@ -163,6 +163,7 @@ class MountedViews final : public Filesystem, private KernelCache, private Succe
     Place place;
     std::shared_ptr<OpenItem> item;
     bool readOnly = false;
+    bool nameless = false;  // true if this mount has since removed or replaced the file at its path
   };
   using OpenPtr = std::shared_ptr<OpenShown>;
   // Filesystem identifies an open file by a shared_ptr<Handle>, but a file that an engine shows has
@@ -211,7 +212,8 @@ class MountedViews final : public Filesystem, private KernelCache, private Succe
   Task<Result<Attr>> makeNested(ViewPtr parent, std::string name, uint32_t mode, Maker maker);
 
   // view_removal.cc
-  Task<Result<void>> removeView(InodeId directory, Caller caller);
+  // `closed`: true if the caller has closed the view for this removal.
+  Task<Result<void>> removeView(InodeId directory, Caller caller, bool closed = false);
   Task<Result<void>> removeIfEmpty(InodeId parent, std::string name, Caller caller);
 
   // view_succession.cc
@@ -312,7 +314,8 @@ class MountedViews final : public Filesystem, private KernelCache, private Succe
   [[nodiscard]] Result<void> allowDraft() const { return loss().allowChange(); }
   Task<Result<void>> save(OpenPtr open, bool sync);
   [[nodiscard]] std::vector<OpenPtr> draftsAt(const Place& place) const;
-  Task<Result<void>> flushDrafts(Place place);
+  Task<Result<void>> flushDrafts(Place place, bool onlyCreated);
+  void disownDrafts(const Place& place);
   Task<void> moveDrafts(Place from, std::string to);
 
   Env& env_;

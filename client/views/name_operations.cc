@@ -66,8 +66,12 @@ Task<Result<Attr>> MountedViews::link(InodeId ino, InodeId newParent, std::strin
 Task<Result<void>> MountedViews::removeShown(Place place, bool directory, Caller caller) {
   Engine& engine = *place.view->engine;
   if (inSnapshot(place.view->directory)) co_return fail(Errc::kReadOnly);
-  if (place.item.file) co_return co_await engine.removeStored(place.path, std::move(caller));
-  CO_TRY(co_await engine.remove(place.path, directory));
+  if (place.item.file)
+    CO_TRY(co_await engine.removeStored(place.path, caller));
+  else
+    CO_TRY(co_await engine.remove(place.path, directory));
+  disownDrafts(place);
+  if (place.item.file) co_return {};
   co_return co_await audit(Audited::kUnlinked, place.view->directory, place.path, caller);
 }
 
@@ -106,7 +110,9 @@ Task<Result<void>> MountedViews::rename(InodeId parent, std::string name, InodeI
     if (nests(parent, name) != nests(newParent, newName)) {
       auto source = co_await below_->lookup(parent, name);
       CO_TRY(source);
-      if ((S_ISDIR(source->mode) && !source->view) || (flags & RENAME_EXCHANGE) != 0)
+      // A view moves whole, but a batch needs the ordinary files that a copy gives.
+      const bool whole = source->view && !isShown(newParent);
+      if ((S_ISDIR(source->mode) && !whole) || (flags & RENAME_EXCHANGE) != 0)
         co_return fail(Errc::kCrossDevice);
       if (source->view && nests(parent, name))
         CO_TRY(co_await recordView(source->ino, caller));
@@ -126,14 +132,17 @@ Task<Result<void>> MountedViews::rename(InodeId parent, std::string name, InodeI
     co_return fail(Errc::kCrossDevice);
   }
   if (inSnapshot(view->directory) || (!from && inSnapshot(parent))) co_return fail(Errc::kReadOnly);
-  if (from) CO_TRY(co_await flushDrafts(*from));
   const RenameRequest request{.fromDirectory = from ? InodeId{} : parent,
                               .from = from ? from->path : name,
                               .to = to ? to->path : newName,
                               .noReplace = flags != 0,
                               .caller = std::move(caller)};
+  const bool copies = kv::isBackupName(request.to, request.from);
+  if (from) CO_TRY(co_await flushDrafts(*from, copies || !to));
   CO_TRY(co_await view->engine->rename(request));
-  if (from && !kv::isBackupName(request.to, request.from)) co_await moveDrafts(*from, request.to);
+  if (from && request.from == request.to) co_return {};
+  if (to) disownDrafts(*to);
+  if (from && !copies) co_await moveDrafts(*from, request.to);
   co_return {};
 }
 

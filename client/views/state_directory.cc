@@ -5,8 +5,8 @@
 namespace cairn::client::views {
 
 Task<Result<InodeId>> stateDirectory(Filesystem& fs, Attr directory) {
-  auto state =
-      co_await findOrMakeDirectory(fs, directory.ino, kViewStateName, 0700, ownerOf(directory));
+  auto state = co_await findOrMakeDirectory(fs, directory.ino, kViewStateName, kOpenStateMode,
+                                            ownerOf(directory));
   CO_TRY(state);
   co_return state->ino;
 }

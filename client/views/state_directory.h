@@ -31,6 +31,7 @@ inline Maker ownerOf(const Attr& directory) {
 // Returns the hidden directory of a view. Creates the hidden directory if it is missing.
 Task<Result<InodeId>> stateDirectory(Filesystem& fs, Attr directory);
 
+inline constexpr uint32_t kOpenStateMode = 0700;
 // The mode of the hidden directory while a rollback or a receive replaces a view's state, or while
 // the view is removed. The view is then *closed*: its files are incomplete, and no engine may use
 // them.

@@ -58,8 +58,6 @@ Task<Result<void>> checkEmpty(Filesystem& fs, Engine& engine, InodeId directory)
 Task<Result<void>> closeIfEmpty(Filesystem& fs, Engine& engine, InodeId directory, InodeId state,
                                 Caller caller) {
   constexpr int kMostChecks = 8;  // a compaction changes the files too
-  auto open = co_await fs.getattr(state);
-  CO_TRY(open);
   for (int i = 0; i < kMostChecks; ++i) {
     auto before = co_await stateFiles(fs, state);
     CO_TRY(before);
@@ -68,21 +66,30 @@ Task<Result<void>> closeIfEmpty(Filesystem& fs, Engine& engine, InodeId director
     CO_TRY(co_await setStateMode(fs, state, kClosedStateMode, caller));
     auto after = co_await stateFiles(fs, state);
     if (after && *after == *before) co_return {};
-    CO_TRY(co_await setStateMode(fs, state, open->mode & ALLPERMS, caller));
+    CO_TRY(co_await setStateMode(fs, state, kOpenStateMode, caller));
     CO_TRY(after);
   }
   co_return fail(Errc::kNotEmpty, "the view is being written");
 }
 
-// The mark goes before the hidden directory. Otherwise another mount could make that anew.
+// `closed`: true if the caller has closed the view for this removal.
 Task<Result<void>> dissolve(Filesystem& fs, InodeId directory, std::vector<std::string> own,
-                            Caller caller) {
+                            bool closed, Caller caller) {
   auto state = co_await fs.lookup(directory, kViewStateName);
   if (!state && state.error().code != Errc::kNotFound) co_return fail(state.error());
-  if (state && !isClosedState(state->mode))
+  if (state && !isClosedState(state->mode)) {
     CO_TRY(co_await setStateMode(fs, state->ino, kClosedStateMode, caller));
-  for (const std::string& name : own) CO_TRY(co_await removeTree(fs, directory, name, 2, caller));
+    closed = true;
+  }
+  for (const std::string& name : own) {
+    auto removed = co_await removeTree(fs, directory, name, 2, caller);
+    // The state is still whole, and users can reach the obstacle only in an open view.
+    if (!removed && state && closed)
+      CO_TRY(co_await setStateMode(fs, state->ino, kOpenStateMode, caller));
+    CO_TRY(removed);
+  }
   if (state) CO_TRY(co_await removeEntries(fs, state->ino, 1, caller));
+  // The mark goes before the hidden directory. Otherwise another mount could make that anew.
   CO_TRY(co_await fs.removexattr(directory, std::string(kViewMark), caller));
   // Each writer that saw the view open can still make one file.
   for (int passesLeft = 8;;) {
@@ -93,7 +100,7 @@ Task<Result<void>> dissolve(Filesystem& fs, InodeId directory, std::vector<std::
 
 }  // namespace
 
-Task<Result<void>> MountedViews::removeView(InodeId directory, Caller caller) {
+Task<Result<void>> MountedViews::removeView(InodeId directory, Caller caller, bool closed) {
   std::vector<std::string> own;
   if (const ViewPtr view = viewAt(directory); view && view->engine) {
     auto entries = co_await namesIn(*below_, directory);
@@ -104,7 +111,7 @@ Task<Result<void>> MountedViews::removeView(InodeId directory, Caller caller) {
         own.push_back(std::move(e.name));
     co_await view->engine->close();
   }
-  const auto done = co_await dissolve(*below_, directory, std::move(own), caller);
+  const auto done = co_await dissolve(*below_, directory, std::move(own), closed, caller);
   // Only now, because a lookup in between would load the view again.
   retire(directory);
   if (!done) (void)co_await noted(below_->getattr(directory));
@@ -122,7 +129,7 @@ Task<Result<void>> MountedViews::removeIfEmpty(InodeId parent, std::string name,
   if (!co_await checkOpen(view))
     co_return fail(Errc::kNotEmpty, "the view is closed, so its data is unknown");
   CO_TRY(co_await closeIfEmpty(*below_, *view->engine, view->directory, view->state, caller));
-  CO_TRY(co_await removeView(attr->ino, caller));
+  CO_TRY(co_await removeView(attr->ino, caller, true));
   co_return co_await below_->rmdir(parent, std::move(name), caller);
 }
 

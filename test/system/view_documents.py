@@ -124,7 +124,8 @@ def an_open_file_follows_its_rename(a, b):
     os.write(fd, b"34")
     fails("ESTALE", os.close, fd)
     equal(os.listdir(b), ["o.txt"])
-    os.remove(f"{a}/o.txt")
+    bash(a, "mv o.txt o.json; exec 3>o.json; echo 'bad}' >&3; mv o.json other.json")
+    equal(load(f"{b}/other.json"), 12)
 
 
 def moves_between_collections_lose_nothing(a, b):
@@ -137,6 +138,13 @@ def moves_between_collections_lose_nothing(a, b):
     fails("EINVAL", save, f"{b}/../../outside/o.json", {})
     bash(a, "mv ../../outside back")
     equal((load(f"{b}/back/o.json"), load(f"{b}/back/.schema.json")), ({"total": 2}, {"required": ["total"]}))
+
+
+def leftover_batches_do_not_close_a_collection(a, b):
+    bash(a, "mkdir c c/b; echo 1 >c/b/o.json; mv c/b c/.batch/b; mv c/.batch/b c/.batch/commit; rm c/o.json")
+    bash(a, "echo {} >c/.schema.json; mkdir -p c/.batch/a/sub; touch c/.batch/a/sub/f")
+    fails("ENOTEMPTY", os.rmdir, f"{a}/c")
+    bash(b, "test -f c/.schema.json; rm -r c/.batch/a; rmdir c")
 
 
 def a_repeated_patch_applies_again(a, b):
@@ -332,7 +340,7 @@ RAW_CASES = [a_restored_document_is_not_removed_again, a_snapshot_in_the_middle_
 CASES = [ordinary_tools_save_documents, a_save_keeps_attributes_that_changed_since_the_open,
          a_save_keeps_attributes_that_change_while_it_runs, an_old_version_gives_no_rights_to_the_new_one,
          an_open_file_follows_its_rename, moves_between_collections_lose_nothing, a_repeated_patch_applies_again,
-         wrong_input_is_refused_with_its_cause, readers_see_whole_versions,
-         several_documents_change_together, rules_change_while_writers_go_on, tail_follows_the_feed,
+         leftover_batches_do_not_close_a_collection, wrong_input_is_refused_with_its_cause,
+         readers_see_whole_versions, several_documents_change_together, rules_change_while_writers_go_on, tail_follows_the_feed,
          private_documents_stay_private, the_acl_of_a_collection_covers_its_derived_files,
          exports_and_patches_respect_groups_and_acls, a_snapshot_has_the_index_of_its_time]

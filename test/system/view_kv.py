@@ -41,6 +41,12 @@ def a_rename_keeps_the_right_value(a, b):
             os.rename(f"{a}/temporary", f"{a}/target")
             f.write(b"2")
         equal((os.path.exists(f"{b}/temporary"), read(f"{b}/target")), (False, b"12"))
+    bash(a, "exec 3>>target; rm target; printf 12 >target; mv target kept; echo late >&3; exec 3>&-; mv kept target")
+    with open(f"{a}/target", "wb", buffering=0) as f:
+        f.write(b"1")
+        os.rename(f"{a}/target", f"{a}/target~")
+        equal(read(f"{b}/target~"), b"12")
+        f.write(b"2")
     bash(a, "truncate -s 2M .large; if mv .large target; then false; fi; rm .large")
     equal(read(f"{b}/target"), b"12")
 

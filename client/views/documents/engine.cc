@@ -42,7 +42,7 @@ class CollectionFiles final : public Engine {
     co_return false;
   }
   std::vector<std::string> ownFiles() const override {
-    return {kSchemaName, kSettingsName, kBatchName};
+    return {kBatchName, kSchemaName, kSettingsName};  // the first may be impossible to remove
   }
   bool hides(std::string_view name) const override {
     // list() adds the pending names that exist.
