@@ -63,7 +63,7 @@ Task<Outcome<bool>> Transitions::plan(std::string key, Attr file, InodeId direct
     const Pool* pool = link_.map().pool(chunk.pool);
     return pool == nullptr || classes_.rankOfPool(pool->name) >= rank;
   });
-  if (move.file.chunks.empty()) co_return true;
+  if (file.size == 0 || move.file.chunks.empty()) co_return true;
 
   if (file.nlink > 1) co_return false;  // another name may inherit a pin
   auto policies = co_await link_.inherited(file.ino, directory);
