@@ -73,6 +73,7 @@ std::string MapSearch::problem() const {
 
 Task<Result<void>> MapSearch::finish() {
   if (std::exchange(finishing_, true)) co_return Result<void>{};
+  co_await beforeEnd_();
   OutMessage message;
   auto map = message.body<schema::ClusterMap>();
   ClusterMap found = newest();

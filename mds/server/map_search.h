@@ -22,6 +22,7 @@
 // An OSD of an older release stores no map. Such an OSD counts as having answered.
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <set>
 #include <string>
@@ -34,9 +35,11 @@ namespace cairn::mds {
 
 class MapSearch {
  public:
-  // `env`, `state` and `proposer` must outlive this object.
-  MapSearch(Env& env, StateMachine& state, Proposer& proposer)
-      : env_(env), state_(state), proposer_(proposer) {}
+  // `env`, `state` and `proposer` must outlive this object. `beforeEnd` runs while no OSD has a
+  // lease yet.
+  MapSearch(Env& env, StateMachine& state, Proposer& proposer,
+            std::function<Task<void>()> beforeEnd)
+      : env_(env), state_(state), proposer_(proposer), beforeEnd_(std::move(beforeEnd)) {}
 
   [[nodiscard]] bool lasts() const { return state_.mapLost(); }
   // The id for an OSD that registers. `known` is the id that the OSD sent when it connected, and
@@ -61,6 +64,7 @@ class MapSearch {
   Env& env_;
   StateMachine& state_;
   Proposer& proposer_;
+  const std::function<Task<void>()> beforeEnd_;
   std::set<OsdId> heard_, told_;
   std::set<OsdId> asked_;  // OSDs that have answered a map request since they last registered
   std::optional<ClusterMap> newest_;

@@ -82,7 +82,6 @@ Task<Result<void>> RemovedSnapshots::renameRevived() {
     draft.mutation().setSnapshotRevived(s.number);
     CO_TRY(co_await proposer_.propose(std::move(draft)));
   }
-  co_await journalLoss();
   renamed_ = true;
   co_return {};
 }

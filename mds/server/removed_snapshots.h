@@ -33,14 +33,15 @@ class RemovedSnapshots {
   // Writes all removals to the journal. Call before a removal is acknowledged. If the write fails,
   // run() repeats it. Returns the removed snapshots that are not completely purged.
   Task<std::vector<Snapshot>> journal();
-  // Renames the removed snapshots that have come back, and journals the loss of newer snapshots.
+  // Renames the removed snapshots that have come back.
   // Call when the metadata has gone back to an earlier state, before any OSD gets a lease. Once a
   // call has succeeded, the new names are durable and later calls do nothing.
   Task<Result<void>> renameRevived();
-
- private:
+  // Journals that the newer snapshots are lost. Call just before the first OSD gets a lease: until
+  // then their chunks cannot change, and another restore may bring them back intact.
   Task<void> journalLoss();
 
+ private:
   Env& env_;
   StateMachine& state_;
   Proposer& proposer_;

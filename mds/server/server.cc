@@ -66,7 +66,7 @@ Server::Server(Env& env, StateMachine& state, ServerOptions options)
       space_(env, options_.directory, options_.reserve),
       changes_(env, options_.dumps(), options_.cluster, state.mark()),
       backups_(env, state, options_.dumps(), &changes_),
-      search_(env, state, proposer_),
+      search_(env, state, proposer_, [this] { return removedSnapshots_.journalLoss(); }),
       stopped_(env.reactor),
       scope_(env.reactor) {
   sessions_.patience = {options_.clientLease + options_.clientLease / 4, options_.outageGrace,

@@ -107,19 +107,15 @@ std::string mergeJournals(std::string one, std::string other) {
   return merged;
 }
 
-}  // namespace
-
-Result<void> adoptJournal(Env& env, const std::string& dump, const std::string& directory) {
+Result<void> adoptJournalsIn(Env& env, const std::string& from, const std::string& directory) {
   leveldb::Env& files = env.kv.files();
-  const std::string beside = dump.substr(0, dump.rfind('/') + 1) + ".";
-  const auto names = namesEndingIn(env, beside, "");
+  const auto names = namesEndingIn(env, from, "");
   TRY(names);
-  TRY(namesEndingIn(env, directory, ""));  // the MDS will have to list it
   for (const std::string& name : *names) {
     const std::string journal = journalOf(name);
-    if (journal.empty()) continue;
+    if (journal.empty() || (from == directory && journal == name)) continue;
     std::string bytes;
-    TRY(journalOutcome(leveldb::ReadFileToString(&files, beside + "/" + name, &bytes)));
+    TRY(journalOutcome(leveldb::ReadFileToString(&files, from + "/" + name, &bytes)));
     const std::string path = directory + "/" + journal;
     std::string present;
     if (files.FileExists(path))
@@ -133,6 +129,13 @@ Result<void> adoptJournal(Env& env, const std::string& dump, const std::string& 
     TRY(audit::syncDirectory(files, directory));
   }
   return {};
+}
+
+}  // namespace
+
+Result<void> adoptJournal(Env& env, const std::string& dump, const std::string& directory) {
+  TRY(adoptJournalsIn(env, directory, directory));
+  return adoptJournalsIn(env, dump.substr(0, dump.rfind('/') + 1) + ".", directory);
 }
 
 bool RestoreJournal::DroppedSnapshots::contains(uint64_t number, int64_t takenNs) const {

@@ -93,7 +93,9 @@ def restore_twice(cluster: Cluster) -> None:
     cluster.admin("mds", "dump", f"{cluster.root}/without")
     os.mkdir(f"{shots}/.snap/between")
     cluster.admin("mds", "dump", f"{cluster.root}/with")
-    for name, newer in (("without", []), ("with", ["removed.4.between"])):
+    cluster.set_mds(meanwhile=lambda: cluster.admin("mds", "restore", f"{cluster.root}/without"))  # no OSD serves this one
+    check("no longer waits for osd.9" in cluster.admin("osd", "out", "9"), "the wait can end for an OSD that is newer than the dump")
+    for name, newer in (("with", ["between"]), ("without", []), ("with", ["removed.4.between"])):
         cluster.down()
         cluster.admin("mds", "restore", f"{cluster.root}/{name}")
         cluster.up()

@@ -76,17 +76,29 @@ Result<void> planShares(const ShareChange& o, const ClusterMap& map, schema::Pla
   return {};
 }
 
+// True if restored metadata waits for the maps of the OSDs (mds/server/map_search.h).
+bool searchesMap(const ClusterView& v) {
+  return !v.problems.empty() && v.problems.front().starts_with("the metadata was restored");
+}
+
+// During that search, `out` only ends the wait for an OSD, which the restored map may lack.
 Task<Result<void>> applyShares(MdsConnection& mds, const ShareChange& o,
                                std::vector<uint32_t>& done) {
   const auto view = co_await fetchView(mds);
   CO_TRY(view);
-  const auto ids = selectedOsds(o.osds, view->map);
+  const bool skips = o.in == false && searchesMap(*view);
+  Result<std::vector<uint32_t>> ids = o.osds.ids;
+  if (!skips || ids->empty()) ids = selectedOsds(o.osds, view->map);
   CO_TRY(ids);
   for (uint32_t id : *ids) {
     const auto reply = co_await mds.ask(
         [&](schema::MdsRequest::Builder b) { o.write(id, b.initMutate().initOsdSet()); });
     CO_TRY(reply);
-    done.push_back(id);
+    if (skips)
+      step("the restored metadata no longer waits for osd." + std::to_string(id) +
+           "; repeat this command when files can be read, so that its data is replaced");
+    else
+      done.push_back(id);
   }
   co_return Result<void>{};
 }

@@ -192,10 +192,14 @@ TEST_CASE_FIXTURE(MovedFile, "moves: a restore merges two journals of one day") 
   awaitMap();
   const uint64_t last = finish(begin(kFirst));  // continues a chain of the first journal
 
-  std::string from = "backup", into = "second", aside;
+  std::string from = "backup", into = "second", aside, place = "copy/.";
   SUBCASE("the older into the newer") {}
   SUBCASE("one that the copy has set aside") {
     aside = ".replaced-1800000000";
+  }
+  SUBCASE("one that a follower has set aside") {
+    aside = ".replaced";
+    place = into;
   }
   SUBCASE("the newer into the older") {
     std::swap(from, into);
@@ -205,7 +209,7 @@ TEST_CASE_FIXTURE(MovedFile, "moves: a restore merges two journals of one day") 
   std::vector<std::string> names;
   REQUIRE(files.GetChildren(from, &names).ok());
   for (const std::string& name : names)
-    REQUIRE(audit::appendDurably(files, "copy/./" + name + aside,
+    REQUIRE(audit::appendDurably(files, place + "/" + name + aside,
                                  audit::readPart(files, from + "/" + name, 0, kKiB).value()));
   REQUIRE(adoptJournal(*env, "copy/dump", into));
   options.server.backup.directory = into;
