@@ -135,7 +135,7 @@ void File::learnDelegated(const ServerAttr& a) {
 }
 
 bool File::current() const {
-  return state_.loaded() && !learnedShared_ && learnedAt_ == core_.nameChanges &&
+  return state_.loaded() && !learnedShared_ && !changeInDoubt_ && learnedAt_ == core_.nameChanges &&
          core_.leases.held(ino_) != LeaseMode::kNone && core_.leases.since(ino_) == learnedUnder_;
 }
 
@@ -143,18 +143,17 @@ bool File::currentUnder(LeaseMode mode) const {
   return current() && !!core_.leases.tryUse(ino_, mode);
 }
 
-LeaseTable::Use File::tryEnter(LeaseMode mode, Urgency urgency) {
+LeaseTable::Use File::tryAcquire(LeaseMode mode, Urgency urgency) {
   if (core_.leases.since(ino_) != learnedUnder_) return {};
   if (mode != LeaseMode::kRead && !core_.losses.allowChange()) return {};
   return core_.leases.tryUse(ino_, mode, urgency);
 }
 
-Task<Result<LeaseTable::Use>> File::enter(LeaseMode mode, Urgency urgency, PageRequest* request) {
-  if (auto use = tryEnter(mode, urgency)) co_return use;
+Task<Result<LeaseTable::Use>> File::acquire(LeaseMode mode, Urgency urgency, PageRequest* request) {
   PageRequest::Waiting waiting(request);
   while (!core_.stop.isSet()) {
     if (mode != LeaseMode::kRead) CO_TRY(core_.losses.allowChange());
-    if (auto use = tryEnter(mode, urgency)) co_return use;
+    if (auto use = tryAcquire(mode, urgency)) co_return use;
     if (core_.leases.givingUp(ino_)) {
       co_await core_.leases.settled(ino_, urgency, mode);
       continue;
@@ -166,7 +165,7 @@ Task<Result<LeaseTable::Use>> File::enter(LeaseMode mode, Urgency urgency, PageR
       continue;
     }
     auto lock = co_await acquiring_.lock();
-    if (auto use = tryEnter(mode, urgency)) co_return use;
+    if (auto use = tryAcquire(mode, urgency)) co_return use;
     if (core_.leases.givingUp(ino_) || core_.leases.needsRenewal(ino_)) continue;
     const Asked asked = asking();
     auto entry = co_await core_.mds.lease(ino_, mode);
@@ -174,9 +173,31 @@ Task<Result<LeaseTable::Use>> File::enter(LeaseMode mode, Urgency urgency, PageR
     learn(*entry, asked);
     // Enter without yielding. A recall that follows right away then waits for this Use, so every
     // requester makes progress.
-    if (auto use = tryEnter(mode, urgency)) co_return use;
+    if (auto use = tryAcquire(mode, urgency)) co_return use;
   }
   co_return fail(Errc::kCanceled, "the mount has ended");
+}
+
+LeaseTable::Use File::tryEnter(LeaseMode mode, Urgency urgency) {
+  if (changeInDoubt_) return {};
+  return tryAcquire(mode, urgency);
+}
+
+Task<Result<LeaseTable::Use>> File::enter(LeaseMode mode, Urgency urgency, PageRequest* request) {
+  if (auto use = tryEnter(mode, urgency)) co_return use;
+  while (true) {
+    auto use = co_await acquire(mode, urgency, request);
+    if (!use || !changeInDoubt_) co_return use;
+    if (const auto writing = core_.leases.tryUse(ino_, LeaseMode::kWrite, urgency)) {
+      auto resolved = co_await resolveDoubt(core_.io.session());
+      if (resolved) co_return use;
+      if (!leaseWent(resolved.error())) co_return fail(resolved.error());
+    } else {  // the MDS refuses the change without that lease, so its next reply is final
+      changeInDoubt_ = false;
+      learnedUnder_ = 0;
+      state_.doubtData();
+    }
+  }
 }
 
 void File::changedOnDisk(uint64_t from, uint64_t to) {

@@ -336,6 +336,9 @@ class File : public std::enable_shared_from_this<File> {
   Task<Result<LeaseTable::Use>> enter(LeaseMode mode, Urgency urgency = Urgency::kCanWait,
                                       PageRequest* request = nullptr);
   [[nodiscard]] LeaseTable::Use tryEnter(LeaseMode mode, Urgency urgency);
+  // Like these two, but they ignore `changeInDoubt_`.
+  Task<Result<LeaseTable::Use>> acquire(LeaseMode mode, Urgency urgency, PageRequest* request);
+  [[nodiscard]] LeaseTable::Use tryAcquire(LeaseMode mode, Urgency urgency);
   // Whether an operation failed because it lost its lease, and must call enter() again.
   [[nodiscard]] static bool leaseWent(const Error& e) {
     return e.code == Errc::kLeaseLost || e.code == Errc::kSessionExpired;
@@ -472,6 +475,10 @@ class File : public std::enable_shared_from_this<File> {
   // session has ended, these functions neither read nor change anything.
   Task<Result<uint64_t>> seekHeld(uint64_t offset, bool data, SessionId session);
   Task<Result<Attr>> resize(AttrChange change, SessionId session);
+  // Call when a request that removes chunks has failed. After a timeout, it may still take effect.
+  void doubtChange(const Error& why);
+  // Makes the outcome of such a request final, and learns it. Requires: the write lease.
+  Task<Result<void>> resolveDoubt(SessionId session);
   Task<Result<void>> punch(uint64_t from, uint64_t to, SessionId session);
   Task<Result<void>> punchStored(uint64_t from, uint64_t to, SessionId session);
   Task<Result<void>> zeroStored(uint64_t from, uint64_t to, SessionId session);
@@ -541,6 +548,7 @@ class File : public std::enable_shared_from_this<File> {
   uint64_t endsMoved_ = 0;      // how often reachedEnd() has found `grewElsewhere_` set
   bool grewElsewhere_ = false;  // since the last read that reached the end
   bool writtenElsewhere_ = false;  // ever, between two leases of this mount
+  bool changeInDoubt_ = false;     // from doubtChange() until its outcome is known
   bool learnedShared_ = false;     // the lease `learnedUnder_` is or was shared
   bool sizeUntold_ = false;        // replies under a shared lease may have raised size()
   bool mayExtend_ = false;         // ServerAttr::mayExtend when that lease began

@@ -45,6 +45,7 @@ Task<Result<Attr>> File::setattr(AttrChange change) {
 
 Task<Result<Attr>> File::mutateAttr(AttrChange change, SessionId session) {
   auto attr = co_await core_.mds.setattr(ino_, change, session);
+  if (!attr && change.size) doubtChange(attr.error());
   CO_TRY(attr);
   if (change.size) {
     state_.learnOwn(*attr);
@@ -55,6 +56,30 @@ Task<Result<Attr>> File::mutateAttr(AttrChange change, SessionId session) {
     if (change.uid || change.gid) reservedSize_ = 0;  // other quotas apply now
   }
   co_return this->attr();
+}
+
+void File::doubtChange(const Error& why) {
+  if (why.code != Errc::kIo) return;
+  changeInDoubt_ = true;
+  foreignChange();
+  kernel_.attrsUntrue();
+}
+
+// Each mutation acknowledges the earlier ones that this client has given up, and the MDS refuses an
+// acknowledged mutation. So the reply to an empty commit shows the final outcome.
+Task<Result<void>> File::resolveDoubt(SessionId session) {
+  const Duration timeout = core_.options.requestTimeout;
+  const TimePoint deadline = core_.env.reactor.now() + timeout;
+  auto lock = co_await committing_.lock();
+  if (!changeInDoubt_) co_return Result<void>{};
+  if (timeout != Duration::zero() && core_.env.reactor.now() >= deadline)
+    co_return fail(Errc::kIo, "the metadata server did not answer in time");
+  CO_TRY(co_await commitOnly({.ino = ino_}, session));
+  changeInDoubt_ = false;
+  reservedSize_ = 0;
+  foreignChange();
+  kernel_.attrsUntrue();
+  co_return Result<void>{};
 }
 
 // Requires: gate_ is held exclusively and nothing is pending, so the MDS knows the current size.
@@ -235,6 +260,7 @@ Task<Result<void>> File::removeWhole(uint32_t first, uint32_t count, SessionId s
   while (count != 0) {
     uint32_t n = std::min(count, kMaxChunksPerCall);
     auto attr = co_await core_.mds.removeChunks(ino_, first, n, session);
+    if (!attr) doubtChange(attr.error());
     CO_TRY(attr);
     state_.learnOwn(*attr);
     chunks_.removed(first, n);

@@ -272,6 +272,7 @@ Task<Result<void>> File::uncount(SessionId session) {
 //   - The lease is shared. The commit makes the tail unclean for all sessions, which must be
 //     durable before this mount stores data there.
 Task<Result<void>> File::announceChange(uint64_t from, SessionId session) {
+  if (changeInDoubt_) CO_TRY(co_await resolveDoubt(session));  // or the chunk may be a removed one
   const bool timed = core_.options.requestTimeout != Duration::zero();
   const uint64_t since = core_.leases.since(ino_);
   const auto needsDate = [&] {

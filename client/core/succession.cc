@@ -245,7 +245,7 @@ void File::save(Saved::File::Builder out) const {
   ServerAttr attr = state_.server();
   attr.dataFence = dataFence_;
   writeAttr(attr, out.initAttr());
-  out.setLeased(since != 0 && since == learnedUnder_);
+  out.setLeased(since != 0 && since == learnedUnder_ && !changeInDoubt_);
   out.setDataStale(!state_.knows(attr));
   out.setHoles(holes_);
   out.setQuotaGranted(grantedSize_);
