@@ -89,13 +89,15 @@ Task<Result<void>> dissolve(Filesystem& fs, InodeId directory, std::vector<std::
     CO_TRY(removed);
   }
   if (state) CO_TRY(co_await removeEntries(fs, state->ino, 1, caller));
-  // The mark goes before the hidden directory. Otherwise another mount could make that anew.
-  CO_TRY(co_await fs.removexattr(directory, std::string(kViewMark), caller));
+  // A mount that loaded a view of a known kind would make its hidden directory anew.
+  CO_TRY(co_await fs.setxattr(directory, std::string(kViewMark), "removed", 0, false, caller));
   // Each writer that saw the view open can still make one file.
   for (int passesLeft = 8;;) {
     auto removed = co_await removeTree(fs, directory, kViewStateName, 2, caller);
-    if (removed || removed.error().code != Errc::kNotEmpty || --passesLeft == 0) co_return removed;
+    if (removed) break;
+    if (removed.error().code != Errc::kNotEmpty || --passesLeft == 0) co_return removed;
   }
+  co_return co_await fs.removexattr(directory, std::string(kViewMark), caller);
 }
 
 }  // namespace
