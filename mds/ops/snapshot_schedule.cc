@@ -7,6 +7,9 @@
 
 namespace cairn::mds::ops {
 
+// The first value of kCommandRules with which a new schedule leaves older snapshots alone.
+constexpr uint32_t kSchedulesStartAfreshSinceRules = 37;
+
 Result<void> snapshotSchedule(OpContext& ctx, schema::SnapshotSchedule::Reader args) {
   const InodeId dir(args.getDir());
   const auto& all = ctx.state().schedules;
@@ -23,6 +26,17 @@ Result<void> snapshotSchedule(OpContext& ctx, schema::SnapshotSchedule::Reader a
     return fail(Errc::kInvalid, "this schedule would keep more than " +
                                     std::to_string(kMostLocked) +
                                     " snapshots locked; shorten --lock, or lengthen --every");
+  // The snapshots of an ended schedule may have been taken for a longer retention.
+  if (old == all.end() && ctx.command().getRules() >= kSchedulesStartAfreshSinceRules) {
+    std::vector<Snapshot> earlier;
+    for (const auto& [number, snapshot] : ctx.state().snapshots.all)
+      if (snapshot.source == dir && snapshot.scheduled && !snapshot.removed)
+        earlier.push_back(snapshot);
+    for (Snapshot& snapshot : earlier) {
+      snapshot.scheduled = false;
+      ctx.putSnapshot(snapshot);
+    }
+  }
   ctx.putSchedule(dir, schedule);
   return {};
 }

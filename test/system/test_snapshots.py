@@ -227,6 +227,13 @@ signal.pause()"""], stdout=subprocess.PIPE, text=True)
             return "x" in now and len(now) <= 3
         eventually(lambda: kept() and len(names) >= 4, "new ones come, old ones go, and what was taken by hand stays")
         c.cairn("snapshot", "schedule", "rm", f"{m}/empty")
+        earlier = set(os.listdir(f"{m}/empty/.snap"))
+        names.update(earlier)
+        wanted = len(names) + 3
+        c.cairn("snapshot", "schedule", f"{m}/empty", "--every", "1s", "--keep", "1m")
+        eventually(lambda: names.update(os.listdir(f"{m}/empty/.snap")) or len(names) >= wanted, "the next schedule works")
+        check((earlier - {"x"}) & set(os.listdir(f"{m}/empty/.snap")), "it leaves the snapshots of the ended one")
+        c.cairn("snapshot", "schedule", "rm", f"{m}/empty")
 
         def cleared():
             left = [s["name"] for s in json.loads(c.cairn("snapshot", "ls", f"{m}/empty", "--json"))]
