@@ -59,6 +59,15 @@ def later_changes_outlast_a_second_rollback() -> None:
     equal(settings() ^ before, set())
 
 
+def later_changes_outlast_an_interrupted_rollback() -> None:
+    shell("mkdir -p cut/z; touch cut/{1..1000}; mkdir cut/.snap/s; rm -r cut/*; mkdir cut/z; cairn expire set cut/z --after never")
+    before = settings()
+    # A rollback removes entries first, and makes them in the order of their paths.
+    shell(f"{CAIRN} snapshot rollback cut s & while test -e cut/z && kill -0 $!; do :; done; kill -9 $! || true; wait")
+    eventually(lambda: "done" in shell("cairn snapshot rollback cut s && echo done || true"), "the lock of the killed command ends")
+    equal(settings() ^ before, set())
+
+
 def undoing_a_rollback_protects_a_directory_again() -> None:
     shell("""mkdir -p site/.snap/empty site/fixed/kept
         cairn expire set site/fixed/kept --after never
@@ -92,7 +101,7 @@ def a_key_that_lost_its_directory_is_named() -> None:
 
 with Cluster("rollback_settings", osds=1, replicas=1, osd_size="512MiB") as c:
     c.admin("pool", "create", "slow", "--replicas", "1", "--groups", "2")
-    for part in (each_kind_returns, later_changes_outlast_a_second_rollback,
+    for part in (each_kind_returns, later_changes_outlast_a_second_rollback, later_changes_outlast_an_interrupted_rollback,
                  undoing_a_rollback_protects_a_directory_again, a_refused_setting_is_named,
                  a_key_that_lost_its_directory_is_named):
         say(part.__name__)

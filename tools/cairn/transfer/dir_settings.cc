@@ -1,7 +1,11 @@
 #include "tools/cairn/transfer/dir_settings.h"
 
-#include <iostream>
+#include <sys/stat.h>
 
+#include <iostream>
+#include <ranges>
+
+#include "common/base/snapshot_inodes.h"
 #include "common/base/text.h"
 #include "common/cluster/key_terms.h"
 #include "common/tiering/rule.h"
@@ -73,10 +77,33 @@ bool isRefusal(const Error& error) {
 Task<Result<void>> SettingsRestorer::restore(Directory made, InodeId original) {
   made_[original] = made.ino;
   CO_TRY(co_await copy(original, made.ino, Origin::kOriginal));
-  const auto replaced = removed_.find(made.path);
-  if (replaced == removed_.end()) co_return {};
-  made_[replaced->second] = made.ino;
-  co_return co_await copy(replaced->second, made.ino, Origin::kReplaced);
+  auto earlier = co_await removedEarlier(made.path);
+  CO_TRY(earlier);
+  const auto now = removed_.find(made.path);
+  const InodeId both[] = {*earlier, now == removed_.end() ? InodeId{} : now->second};
+  for (const InodeId replaced : both) {
+    if (!replaced || replaced == original) continue;
+    made_[replaced] = made.ino;
+    CO_TRY(co_await copy(replaced, made.ino, Origin::kReplaced));
+  }
+  co_return {};
+}
+
+Task<Result<InodeId>> SettingsRestorer::removedEarlier(std::string path) {
+  if (!interrupted_) co_return InodeId{};
+  InodeId at = interrupted_;
+  const std::string below = path.substr(topPath_.size() + 1);
+  for (const auto name : std::views::split(below, '/')) {
+    auto found = co_await site_.fs.lookup(at, std::string(name.begin(), name.end()));
+    if (failedWith(found, Errc::kNotFound) || failedWith(found, Errc::kStale)) co_return InodeId{};
+    CO_TRY(found);
+    if (!S_ISDIR(found->mode)) co_return InodeId{};
+    at = found->ino;
+  }
+  auto live = co_await site_.fs.getattr(liveOf(at));
+  if (failedWith(live, Errc::kStale)) co_return liveOf(at);
+  CO_TRY(live);
+  co_return live->nlink == 0 ? liveOf(at) : InodeId{};
 }
 
 Task<Result<void>> SettingsRestorer::copy(InodeId from, InodeId to, Origin origin) {

@@ -11,7 +11,9 @@ namespace cairn::tools::transfer {
 
 class SettingsRestorer {
  public:
-  explicit SettingsRestorer(Site& site) : site_(site) {}
+  // `interrupted` is 0, or the top of a snapshot that shows `top` before an interrupted attempt.
+  SettingsRestorer(Site& site, const Directory& top, InodeId interrupted)
+      : site_(site), topPath_(top.path), interrupted_(interrupted) {}
 
   // Call for each directory that the rollback removes, before it makes the first one.
   void noteRemoved(const Directory& dir) { removed_[dir.path] = dir.ino; }
@@ -31,10 +33,14 @@ class SettingsRestorer {
     std::vector<std::string> lostKeys;
   };
 
+  // The directory that the interrupted attempt has removed at this path, or 0.
+  Task<Result<InodeId>> removedEarlier(std::string path);
   Task<Result<void>> copy(InodeId from, InodeId to, Origin origin);
   Task<Result<void>> apply(schema::DirSetting::Reader setting, InodeId to, Origin origin);
 
   Site& site_;
+  const std::string topPath_;
+  const InodeId interrupted_;
   std::map<std::string, InodeId> removed_;  // by path
   std::map<InodeId, InodeId> made_;         // by their originals
   std::map<InodeId, Outcome> outcomes_;

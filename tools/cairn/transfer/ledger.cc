@@ -175,6 +175,7 @@ Task<Result<void>> Ledger::markFinished() {
   co_await pinSnapshot(0);
   CO_TRY(co_await set(kUnfinished, ""));
   CO_TRY(co_await set(kRollingBackNote, ""));
+  CO_TRY(co_await set(kBeforeRollback, ""));
   co_return co_await set(kProtecting, "");
 }
 

@@ -13,6 +13,7 @@ class Ledger {
   static constexpr const char* kUnfinished = kUnfinishedNote;
   static constexpr const char* kRestored = "restored";
   static constexpr const char* kPartial = "partial";
+  static constexpr const char* kBeforeRollback = "before-rollback";
 
   // Locks the ledger of `dir` and runs `work`. Creates the ledger if necessary. Commands can run
   // side by side, if each locks another `piece`. A command that changes the directory must include
@@ -41,7 +42,7 @@ class Ledger {
   // Keeps schedules from removing the snapshot with this number; 0 ends that. A failure only warns,
   // because it must not stop a rollback. Returns the previous number.
   Task<uint64_t> pinSnapshot(uint64_t number);
-  // Removes kUnfinished, kRollingBackNote, the pin and the noted flags.
+  // Removes kUnfinished, kRollingBackNote, kBeforeRollback, the pin and the noted flags.
   Task<Result<void>> markFinished();
 
   // Takes a snapshot of the directory. The snapshot's name and id come from `sent`, a kSnapshot

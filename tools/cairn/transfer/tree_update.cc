@@ -225,6 +225,16 @@ Task<Result<Snapshot>> keepPresent(Ledger& ledger) {
   co_return kept;
 }
 
+// Returns the top of the snapshot that the first attempt at this rollback has kept, or 0 if
+// `present` is that snapshot. `repeated`: the last rollback had the same goal, and was interrupted.
+Task<Result<InodeId>> noteAttempt(Ledger& ledger, const Snapshot& present, bool repeated) {
+  auto first = co_await ledger.get(Ledger::kBeforeRollback);
+  CO_TRY(first);
+  if (repeated && !first->empty()) co_return InodeId(std::strtoull(first->c_str(), nullptr, 10));
+  CO_TRY(co_await ledger.set(Ledger::kBeforeRollback, std::to_string(present.top.value)));
+  co_return InodeId{};
+}
+
 // Returns how the result differs from `snapshot`.
 Task<Result<Touched>> restoreTree(Ledger& ledger, const Snapshot& snapshot) {
   Site& site = ledger.site;
@@ -244,8 +254,10 @@ Task<Result<Touched>> restoreTree(Ledger& ledger, const Snapshot& snapshot) {
   // after an interruption.
   if (tree->readOnly)
     CO_TRY(co_await ledger.set(kRollingBackNote, std::to_string(snapshot.number)));
+  auto interrupted = co_await noteAttempt(ledger, *present, earlierPin == snapshot.number);
+  CO_TRY(interrupted);
   Applied applied;
-  SettingsRestorer settings(site);
+  SettingsRestorer settings(site, ledger.dir, *interrupted);
   auto done = co_await applySteps(
       site, ledger.dir, treeChanges(site, present->top, snapshot.top, Reach::kSameCluster), applied,
       std::move(rules), present->top, &settings);
