@@ -90,7 +90,10 @@ Task<Result<void>> dissolve(Filesystem& fs, InodeId directory, std::vector<std::
   }
   if (state) CO_TRY(co_await removeEntries(fs, state->ino, 1, caller));
   // A mount that loaded a view of a known kind would make its hidden directory anew.
-  CO_TRY(co_await fs.setxattr(directory, std::string(kViewMark), "removed", 0, false, caller));
+  auto marked =
+      co_await fs.setxattr(directory, std::string(kViewMark), "removed", 0, false, caller);
+  if (!marked && !marked.error().outOfSpace())
+    co_return marked;  // a removal must be able to make room
   // Each writer that saw the view open can still make one file.
   for (int passesLeft = 8;;) {
     auto removed = co_await removeTree(fs, directory, kViewStateName, 2, caller);
