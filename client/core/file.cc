@@ -135,8 +135,9 @@ void File::learnDelegated(const ServerAttr& a) {
 }
 
 bool File::current() const {
-  return state_.loaded() && !learnedShared_ && !changeInDoubt_ && learnedAt_ == core_.nameChanges &&
-         core_.leases.held(ino_) != LeaseMode::kNone && core_.leases.since(ino_) == learnedUnder_;
+  return state_.loaded() && !learnedShared_ && !changeInDoubt() &&
+         learnedAt_ == core_.nameChanges && core_.leases.held(ino_) != LeaseMode::kNone &&
+         core_.leases.since(ino_) == learnedUnder_;
 }
 
 bool File::currentUnder(LeaseMode mode) const {
@@ -179,7 +180,7 @@ Task<Result<LeaseTable::Use>> File::acquire(LeaseMode mode, Urgency urgency, Pag
 }
 
 LeaseTable::Use File::tryEnter(LeaseMode mode, Urgency urgency) {
-  if (changeInDoubt_) return {};
+  if (changeInDoubt()) return {};
   return tryAcquire(mode, urgency);
 }
 
@@ -187,15 +188,16 @@ Task<Result<LeaseTable::Use>> File::enter(LeaseMode mode, Urgency urgency, PageR
   if (auto use = tryEnter(mode, urgency)) co_return use;
   while (true) {
     auto use = co_await acquire(mode, urgency, request);
-    if (!use || !changeInDoubt_) co_return use;
+    if (!use || !changeInDoubt()) co_return use;
     if (const auto writing = core_.leases.tryUse(ino_, LeaseMode::kWrite, urgency)) {
       auto resolved = co_await resolveDoubt(core_.io.session());
       if (resolved) co_return use;
       if (!leaseWent(resolved.error())) co_return fail(resolved.error());
-    } else {  // the MDS refuses the change without that lease, so its next reply is final
-      changeInDoubt_ = false;
-      learnedUnder_ = 0;
-      state_.doubtData();
+    } else {  // the MDS refuses the change without the write lease, so its reply is final
+      auto attr = co_await core_.mds.getattr(ino_);
+      CO_TRY(attr);
+      learn(*attr);
+      endDoubt();
     }
   }
 }

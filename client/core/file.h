@@ -336,7 +336,7 @@ class File : public std::enable_shared_from_this<File> {
   Task<Result<LeaseTable::Use>> enter(LeaseMode mode, Urgency urgency = Urgency::kCanWait,
                                       PageRequest* request = nullptr);
   [[nodiscard]] LeaseTable::Use tryEnter(LeaseMode mode, Urgency urgency);
-  // Like these two, but they ignore `changeInDoubt_`.
+  // Like these two, but they ignore changeInDoubt().
   Task<Result<LeaseTable::Use>> acquire(LeaseMode mode, Urgency urgency, PageRequest* request);
   [[nodiscard]] LeaseTable::Use tryAcquire(LeaseMode mode, Urgency urgency);
   // Whether an operation failed because it lost its lease, and must call enter() again.
@@ -477,8 +477,14 @@ class File : public std::enable_shared_from_this<File> {
   Task<Result<Attr>> resize(AttrChange change, SessionId session);
   // Call when a request that removes chunks has failed. After a timeout, it may still take effect.
   void doubtChange(const Error& why);
-  // Makes the outcome of such a request final, and learns it. Requires: the write lease.
+  // A doubt ends with its lease, because the reply that grants the next lease is final.
+  [[nodiscard]] bool changeInDoubt() const {
+    return doubtedUnder_ != 0 && doubtedUnder_ == core_.leases.since(ino_);
+  }
+  // Makes the outcome of such a request final, and learns it. An operation that changes data calls
+  // this again after it has waited for gate_. Requires: the write lease.
   Task<Result<void>> resolveDoubt(SessionId session);
+  void endDoubt();
   Task<Result<void>> punch(uint64_t from, uint64_t to, SessionId session);
   Task<Result<void>> punchStored(uint64_t from, uint64_t to, SessionId session);
   Task<Result<void>> zeroStored(uint64_t from, uint64_t to, SessionId session);
@@ -548,7 +554,7 @@ class File : public std::enable_shared_from_this<File> {
   uint64_t endsMoved_ = 0;      // how often reachedEnd() has found `grewElsewhere_` set
   bool grewElsewhere_ = false;  // since the last read that reached the end
   bool writtenElsewhere_ = false;  // ever, between two leases of this mount
-  bool changeInDoubt_ = false;     // from doubtChange() until its outcome is known
+  uint64_t doubtedUnder_ = 0;      // LeaseTable::since() at doubtChange(); 0 once that is resolved
   bool learnedShared_ = false;     // the lease `learnedUnder_` is or was shared
   bool sizeUntold_ = false;        // replies under a shared lease may have raised size()
   bool mayExtend_ = false;         // ServerAttr::mayExtend when that lease began

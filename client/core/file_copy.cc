@@ -101,6 +101,7 @@ Task<Result<bool>> File::cloneFrom(Handle& handle, uint64_t offset, uint64_t len
   kernel_.show(length);
   // Exclusive, because a chunk may be replaced and must have no writes in progress.
   auto gate = co_await gate_.lock(0, 1, true);
+  if (changeInDoubt()) CO_TRY(co_await resolveDoubt(session));
   CO_TRY(handle.usable());
   CO_TRY(allowsWrite(offset, {}));
   CO_TRY(co_await reserveQuota(end, session));

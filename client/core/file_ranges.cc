@@ -28,6 +28,7 @@ Task<Result<void>> File::zeroRange(const Handle& handle, uint64_t offset, uint64
   const SessionId session = core_.io.session();
   CO_TRY(co_await uncount(session));
   auto gate = co_await gate_.lock(0, 1, false);
+  if (changeInDoubt()) CO_TRY(co_await resolveDoubt(session));
   const uint64_t end = offset + length;
   auto mixing =
       co_await mixing_.lock(offset / kBlockSize, roundUp(end, kBlockSize) / kBlockSize, true);

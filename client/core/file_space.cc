@@ -24,6 +24,7 @@ Task<Result<Attr>> File::setattr(AttrChange change) {
     CO_TRY(use);
     const SessionId session = core_.io.session();
     auto gate = co_await gate_.lock(0, 1, true);
+    if (changeInDoubt()) CO_TRY(co_await resolveDoubt(session));
     CO_TRY(protection().allowsChanging());
     CO_TRY(co_await sync(false));
     if (co_await unwanted()) co_return fail(Errc::kCanceled, "the calling process was killed");
@@ -60,7 +61,14 @@ Task<Result<Attr>> File::mutateAttr(AttrChange change, SessionId session) {
 
 void File::doubtChange(const Error& why) {
   if (why.code != Errc::kIo) return;
-  changeInDoubt_ = true;
+  doubtedUnder_ = core_.leases.since(ino_);
+  // The pages stay for now: dirty ones could not be written back while the MDS does not answer.
+  kernel_.attrsUntrue();
+}
+
+void File::endDoubt() {
+  doubtedUnder_ = 0;
+  reservedSize_ = 0;
   foreignChange();
   kernel_.attrsUntrue();
 }
@@ -71,14 +79,11 @@ Task<Result<void>> File::resolveDoubt(SessionId session) {
   const Duration timeout = core_.options.requestTimeout;
   const TimePoint deadline = core_.env.reactor.now() + timeout;
   auto lock = co_await committing_.lock();
-  if (!changeInDoubt_) co_return Result<void>{};
+  if (!changeInDoubt()) co_return Result<void>{};
   if (timeout != Duration::zero() && core_.env.reactor.now() >= deadline)
     co_return fail(Errc::kIo, "the metadata server did not answer in time");
   CO_TRY(co_await commitOnly({.ino = ino_}, session));
-  changeInDoubt_ = false;
-  reservedSize_ = 0;
-  foreignChange();
-  kernel_.attrsUntrue();
+  endDoubt();
   co_return Result<void>{};
 }
 
@@ -168,6 +173,7 @@ Task<Result<void>> File::fallocate(const Handle& handle, int mode, uint64_t offs
     if (at == offset) session = core_.io.session();
     CO_TRY(stillIn(session));  // a new session would remove the chunks past the end of the file
     auto gate = co_await gate_.lock(0, 1, true);
+    if (changeInDoubt()) CO_TRY(co_await resolveDoubt(session));
     CO_TRY(handle.usable());
     CO_TRY(what == 0 ? protection().allowsAdding() : protection().allowsChanging());
     CO_TRY(co_await sync(false));

@@ -79,6 +79,7 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
   AsyncMutex::Guard appending;
   if (append) appending = co_await appending_.lock();
   auto gate = co_await gate_.lock(0, 1, false);
+  if (changeInDoubt()) CO_TRY(co_await resolveDoubt(accepted));
   RangeLock::Guard mixing;
   const uint64_t asked = offset;
   while (true) {
@@ -272,7 +273,7 @@ Task<Result<void>> File::uncount(SessionId session) {
 //   - The lease is shared. The commit makes the tail unclean for all sessions, which must be
 //     durable before this mount stores data there.
 Task<Result<void>> File::announceChange(uint64_t from, SessionId session) {
-  if (changeInDoubt_) CO_TRY(co_await resolveDoubt(session));  // or the chunk may be a removed one
+  if (changeInDoubt()) CO_TRY(co_await resolveDoubt(session));  // or the chunk may be a removed one
   const bool timed = core_.options.requestTimeout != Duration::zero();
   const uint64_t since = core_.leases.since(ino_);
   const auto needsDate = [&] {
@@ -323,6 +324,7 @@ Task<Result<void>> File::cleanTail(SessionId session) {
   if (chunks_.anyReplaced()) CO_TRY(co_await commitIn(session, true));
   // Also removes the following chunks if another session was the file's last writer.
   auto attr = co_await core_.mds.tailCleaned(ino_, end, session);
+  if (!attr) doubtChange(attr.error());
   CO_TRY(attr);
   state_.learnOwn(*attr);
   chunks_.truncated(static_cast<uint32_t>(roundUp(end, kChunkSize) / kChunkSize));

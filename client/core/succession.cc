@@ -245,7 +245,8 @@ void File::save(Saved::File::Builder out) const {
   ServerAttr attr = state_.server();
   attr.dataFence = dataFence_;
   writeAttr(attr, out.initAttr());
-  out.setLeased(since != 0 && since == learnedUnder_ && !changeInDoubt_);
+  out.setLeased(since != 0 && since == learnedUnder_);
+  out.setChangeInDoubt(changeInDoubt());
   out.setDataStale(!state_.knows(attr));
   out.setHoles(holes_);
   out.setQuotaGranted(grantedSize_);
@@ -261,6 +262,7 @@ void File::restore(Saved::File::Reader in) {
   state_.learn(attr);
   if (in.getDataStale()) state_.doubtData();
   if (in.getLeased()) learnedUnder_ = core_.leases.since(ino_);
+  if (in.getChangeInDoubt()) doubtedUnder_ = core_.leases.since(ino_);
   doubtAccess();  // this program may know attributes that its predecessor did not save
   dataFence_ = attr.dataFence.value_or(MapEpoch{});
   holes_ = in.getHoles();

@@ -51,5 +51,35 @@ TEST_CASE("timeouts: a removal of chunks that arrives late takes no later write 
   CHECK((own == stored));
 }
 
+TEST_CASE("timeouts: a write that waits behind a late truncation does not bring back its bytes") {
+  SimCluster c(1, {.osds = 1, .replicas = 1, .clients = 1, .requestTimeout = 1s});
+  c.mount(0);
+  const auto must = [&](auto task) { return succeeded(c.clientNode(0), std::move(task)); };
+  const auto block = [&] {
+    return c.clientEnv(0).buffers.copyOf(std::vector<uint8_t>(kBlockSize, 'a'));
+  };
+  client::Filesystem& fs = c.fs(0);
+  const InodeId file = must(fs.mknod(kRootInode, "file", S_IFREG | 0644, 0, {})).ino;
+  const auto writer = must(fs.open(file, O_RDWR)).handle;
+  for (const uint64_t at : {0, 1}) must(fs.write(writer, at * kBlockSize, block()));
+  must(fs.fsync(writer));
+
+  c.world.pause(c.mdsNode());
+  client::AttrChange shorter;
+  shorter.size = 100;
+  std::optional<Result<client::Attr>> truncated;
+  std::optional<Result<void>> written;
+  c.clientNode(0).spawn(cairn::detail::storeResult(fs.setattr(file, shorter), truncated));
+  c.world.run(10ms);
+  c.clientNode(0).spawn(cairn::detail::storeResult(fs.write(writer, kBlockSize, block()), written));
+  REQUIRE(c.world.runUntil([&] { return truncated.has_value(); }, 5s));
+  REQUIRE(!*truncated);
+  c.world.resume(c.mdsNode());
+  REQUIRE(c.world.runUntil([&] { return written.has_value(); }, 5s));
+  REQUIRE(*written);
+  must(fs.fsync(writer));
+  CHECK(must(fs.read(writer, 200, 1)).at(0).data()[0] == 0);
+}
+
 }  // namespace
 }  // namespace cairn::sim::test
