@@ -187,18 +187,12 @@ LeaseTable::Use File::tryEnter(LeaseMode mode, Urgency urgency) {
 Task<Result<LeaseTable::Use>> File::enter(LeaseMode mode, Urgency urgency, PageRequest* request) {
   if (auto use = tryEnter(mode, urgency)) co_return use;
   while (true) {
+    if (changeInDoubt()) {
+      auto resolved = co_await resolveDoubt(core_.io.session());
+      if (!resolved && !leaseWent(resolved.error())) co_return fail(resolved.error());
+    }
     auto use = co_await acquire(mode, urgency, request);
     if (!use || !changeInDoubt()) co_return use;
-    if (const auto writing = core_.leases.tryUse(ino_, LeaseMode::kWrite, urgency)) {
-      auto resolved = co_await resolveDoubt(core_.io.session());
-      if (resolved) co_return use;
-      if (!leaseWent(resolved.error())) co_return fail(resolved.error());
-    } else {  // the MDS refuses the change without the write lease, so its reply is final
-      auto attr = co_await core_.mds.getattr(ino_);
-      CO_TRY(attr);
-      learn(*attr);
-      endDoubt();
-    }
   }
 }
 

@@ -191,6 +191,11 @@ class File : public std::enable_shared_from_this<File> {
   [[nodiscard]] SessionId expiredWriter() const { return state_.server().expiredWriter; }
   // Whether attr() is up to date with the MDS.
   [[nodiscard]] bool current() const;
+  // Whether a request that removes chunks has timed out under the current lease, and may still take
+  // effect (file_doubt.cc).
+  [[nodiscard]] bool changeInDoubt() const {
+    return doubtedUnder_ != 0 && doubtedUnder_ == core_.leases.since(ino_);
+  }
   // Whether current() is true and a lease of `mode` is held. Both stay true until the caller
   // suspends.
   [[nodiscard]] bool currentUnder(LeaseMode mode) const;
@@ -471,20 +476,21 @@ class File : public std::enable_shared_from_this<File> {
       uint32_t index, std::span<const std::optional<ChunkAddr>> sources, SessionId session);
   Task<Result<void>> tookData(uint32_t index, ChunkAddr chunk, SessionId session);
 
+  // file_doubt.cc
+  // Call when a request that removes chunks has failed. Requires: a Use of the write lease.
+  void doubtChange(const Error& why);
+  // Makes the outcome of that request final, and learns it. An operation that changes data calls
+  // this again after it has waited for gate_.
+  Task<Result<void>> resolveDoubt(SessionId session);
+  static Task<void> keepResolving(std::shared_ptr<File> self, LeaseTable::Use use);
+  void endDoubt();
+  // Call when a write cannot begin. Returns `why`.
+  Error refusedInDoubt(const Writing& how, Error why);
+
   // file_space.cc. `session` is the session that had the lease when the operation began. Once that
   // session has ended, these functions neither read nor change anything.
   Task<Result<uint64_t>> seekHeld(uint64_t offset, bool data, SessionId session);
   Task<Result<Attr>> resize(AttrChange change, SessionId session);
-  // Call when a request that removes chunks has failed. After a timeout, it may still take effect.
-  void doubtChange(const Error& why);
-  // A doubt ends with its lease, because the reply that grants the next lease is final.
-  [[nodiscard]] bool changeInDoubt() const {
-    return doubtedUnder_ != 0 && doubtedUnder_ == core_.leases.since(ino_);
-  }
-  // Makes the outcome of such a request final, and learns it. An operation that changes data calls
-  // this again after it has waited for gate_. Requires: the write lease.
-  Task<Result<void>> resolveDoubt(SessionId session);
-  void endDoubt();
   Task<Result<void>> punch(uint64_t from, uint64_t to, SessionId session);
   Task<Result<void>> punchStored(uint64_t from, uint64_t to, SessionId session);
   Task<Result<void>> zeroStored(uint64_t from, uint64_t to, SessionId session);

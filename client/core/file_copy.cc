@@ -69,6 +69,7 @@ Task<Result<std::optional<ChunkAddr>>> File::cloneTarget(
     near.push_back(source->chunk);
   }
   auto made = co_await chunks_.makeNear(index, std::move(near), unseen, session);
+  if (!made && unseen) doubtChange(made.error());
   CO_TRY(made);
   if (made->frozen || !core_.io.sameGroup(*sources[0], *made)) co_return std::nullopt;
   co_return *made;

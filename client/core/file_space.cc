@@ -59,34 +59,6 @@ Task<Result<Attr>> File::mutateAttr(AttrChange change, SessionId session) {
   co_return this->attr();
 }
 
-void File::doubtChange(const Error& why) {
-  if (why.code != Errc::kIo) return;
-  doubtedUnder_ = core_.leases.since(ino_);
-  // The pages stay for now: dirty ones could not be written back while the MDS does not answer.
-  kernel_.attrsUntrue();
-}
-
-void File::endDoubt() {
-  doubtedUnder_ = 0;
-  reservedSize_ = 0;
-  foreignChange();
-  kernel_.attrsUntrue();
-}
-
-// Each mutation acknowledges the earlier ones that this client has given up, and the MDS refuses an
-// acknowledged mutation. So the reply to an empty commit shows the final outcome.
-Task<Result<void>> File::resolveDoubt(SessionId session) {
-  const Duration timeout = core_.options.requestTimeout;
-  const TimePoint deadline = core_.env.reactor.now() + timeout;
-  auto lock = co_await committing_.lock();
-  if (!changeInDoubt()) co_return Result<void>{};
-  if (timeout != Duration::zero() && core_.env.reactor.now() >= deadline)
-    co_return fail(Errc::kIo, "the metadata server did not answer in time");
-  CO_TRY(co_await commitOnly({.ino = ino_}, session));
-  endDoubt();
-  co_return Result<void>{};
-}
-
 // Requires: gate_ is held exclusively and nothing is pending, so the MDS knows the current size.
 Task<Result<Attr>> File::resize(AttrChange change, SessionId session) {
   const uint64_t to = *change.size, before = state_.server().size;
@@ -215,7 +187,8 @@ Task<Result<void>> File::punch(uint64_t from, uint64_t to, SessionId session) {
   auto done = co_await punchStored(from, to, session);
   CO_TRY(stillIn(session));
   changedThrough(done, 0);
-  if (!done) pagesUntrue();  // the kernel drops the pages only on success
+  // The kernel drops the pages only on success. After a timeout, endDoubt() drops them.
+  if (!done && !changeInDoubt()) pagesUntrue();
   CO_TRY(done);
   co_return co_await commitIn(session, false);
 }

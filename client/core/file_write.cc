@@ -61,7 +61,7 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
   const bool shares = mayShare(flags, how) && checkEnd(offset, data.size());
   auto use = co_await (shares ? enterShared(offset, offset + data.size(), urgency, &request)
                               : enter(LeaseMode::kWrite, urgency, &request));
-  CO_TRY(use);
+  if (!use) co_return fail(refusedInDoubt(how, use.error()));
   const SessionId accepted = core_.io.session();
   CO_TRY(allowsWrite(append ? size() : offset, how));  // a refused write must clear no privileges
   // Waiting write-back of a mapping would fill the kernel's queue, and so hold up all read-ahead.
@@ -79,7 +79,10 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
   AsyncMutex::Guard appending;
   if (append) appending = co_await appending_.lock();
   auto gate = co_await gate_.lock(0, 1, false);
-  if (changeInDoubt()) CO_TRY(co_await resolveDoubt(accepted));
+  if (changeInDoubt()) {
+    auto resolved = co_await resolveDoubt(accepted);
+    if (!resolved) co_return fail(refusedInDoubt(how, resolved.error()));
+  }
   RangeLock::Guard mixing;
   const uint64_t asked = offset;
   while (true) {
@@ -273,7 +276,8 @@ Task<Result<void>> File::uncount(SessionId session) {
 //   - The lease is shared. The commit makes the tail unclean for all sessions, which must be
 //     durable before this mount stores data there.
 Task<Result<void>> File::announceChange(uint64_t from, SessionId session) {
-  if (changeInDoubt()) CO_TRY(co_await resolveDoubt(session));  // or the chunk may be a removed one
+  // Buffered data need not wait: a request that removes chunks inside the file drains it first.
+  if (changeInDoubt() && from >= state_.server().size) CO_TRY(co_await resolveDoubt(session));
   const bool timed = core_.options.requestTimeout != Duration::zero();
   const uint64_t since = core_.leases.since(ino_);
   const auto needsDate = [&] {

@@ -206,6 +206,12 @@ LeaseTable::Use LeaseTable::tryUse(InodeId ino, LeaseMode mode, Urgency urgency)
   return {this, ino, e.since};
 }
 
+LeaseTable::Use LeaseTable::useAgain(InodeId ino) {
+  Entry& e = entries_.at(ino);
+  ++e.users;
+  return {this, ino, e.since};
+}
+
 // Does not require a renewed session: the lease is ours until it is returned, and write-back does
 // not require one either. After a lapse, pages are dropped with or without a recall, and before
 // giveUp() reaches the buffered data.

@@ -181,6 +181,8 @@ class LeaseTable {
   //   - The lease is valid, and is not being given up.
   //   - `urgency` allows an exception (see Urgency), or keepOpen() does.
   [[nodiscard]] Use tryUse(InodeId ino, LeaseMode mode, Urgency urgency = Urgency::kCanWait);
+  // Begins a further Use, even if the lease is being given up. Requires: the caller has a Use.
+  [[nodiscard]] Use useAgain(InodeId ino);
   [[nodiscard]] bool givingUp(InodeId ino) const;
   // When the inode's lease was recalled, if it is being given up.
   [[nodiscard]] std::optional<TimePoint> recalledAt(InodeId ino) const;

@@ -14,6 +14,7 @@ client_sources += files(
   'file_ahead.cc',
   'file_copy.cc',
   'file_disk_cache.cc',
+  'file_doubt.cc',
   'file_held.cc',
   'file_locks.cc',
   'file_own.cc',

@@ -175,6 +175,8 @@ Result<void> FileTable::settleAll() {
     ++unsettled;
     if (!file->settling()) core_.scope.spawn(settle(file));
   }
+  for (const auto& [ino, file] : files_)
+    if (file->changeInDoubt()) ++unsettled;
   if (unsettled == 0 && closing_.empty()) return {};
   return fail(Errc::kBusyTryLater, "written data is not stored yet");
 }
@@ -246,7 +248,6 @@ void File::save(Saved::File::Builder out) const {
   attr.dataFence = dataFence_;
   writeAttr(attr, out.initAttr());
   out.setLeased(since != 0 && since == learnedUnder_);
-  out.setChangeInDoubt(changeInDoubt());
   out.setDataStale(!state_.knows(attr));
   out.setHoles(holes_);
   out.setQuotaGranted(grantedSize_);
@@ -262,7 +263,6 @@ void File::restore(Saved::File::Reader in) {
   state_.learn(attr);
   if (in.getDataStale()) state_.doubtData();
   if (in.getLeased()) learnedUnder_ = core_.leases.since(ino_);
-  if (in.getChangeInDoubt()) doubtedUnder_ = core_.leases.since(ino_);
   doubtAccess();  // this program may know attributes that its predecessor did not save
   dataFence_ = attr.dataFence.value_or(MapEpoch{});
   holes_ = in.getHoles();

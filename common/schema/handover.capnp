@@ -136,7 +136,6 @@ struct Handover {
     errorMessage @12 :Data;
     errorUnseen @13 :Bool;
     errorUnsynced @14 :Bool;
-    changeInDoubt @15 :Bool;      # see File::doubtChange()
   }
 
   struct Handle {

@@ -7,78 +7,156 @@
 namespace cairn::sim::test {
 namespace {
 
-TEST_CASE("timeouts: a removal of chunks that arrives late takes no later write with it") {
-  SimCluster c(1, {.osds = 1, .replicas = 1, .clients = 2, .requestTimeout = 1s});
-  c.mount(0);
-  c.mount(1);
-  const auto must = [&](size_t i, auto task) {
-    return succeeded(c.clientNode(i), std::move(task));
-  };
-  const auto fails = [&](auto task) { return !*c.world.await(c.clientNode(0), std::move(task)); };
-  const auto block = [&](uint8_t byte) {
-    return c.clientEnv(0).buffers.copyOf(std::vector<uint8_t>(kBlockSize, byte));
-  };
-  client::Filesystem& fs = c.fs(0);
-  const InodeId file = must(0, fs.mknod(kRootInode, "file", S_IFREG | 0644, 0, {})).ino;
-  const auto writer = must(0, fs.open(file, O_RDWR)).handle;
-  for (const uint64_t at : {0, 1}) must(0, fs.write(writer, at * kBlockSize, block('a')));
-  must(0, fs.fsync(writer));
-  CHECK(must(0, fs.read(writer, kBlockSize, 1)).at(0).data()[0] == 'a');
+// Mount 0 has written two blocks of 'a', and has them in its cache. Mount 1 has not seen the file.
+struct TimedMounts {
+  SimCluster c{1, {.osds = 1, .replicas = 1, .clients = 2, .requestTimeout = 1s}};
+  InodeId file;
+  std::shared_ptr<client::Handle> writer;
 
-  c.world.pause(c.mdsNode());
-  client::AttrChange empty;
-  empty.size = 0;
-  SUBCASE("a truncation") {
-    REQUIRE(fails(fs.setattr(file, empty)));
+  TimedMounts() {
+    c.mount(0);
+    c.mount(1);
+    file = must(0, c.fs(0).mknod(kRootInode, "file", S_IFREG | 0644, 0, {})).ino;
+    writer = must(0, c.fs(0).open(file, O_RDWR)).handle;
+    for (const uint64_t at : {0, 1}) must(0, c.fs(0).write(writer, at * kBlockSize, block(0, 'a')));
+    must(0, c.fs(0).fsync(writer));
+    REQUIRE(contents(0) == std::string(2 * kBlockSize, 'a'));
   }
-  SUBCASE("a punched hole") {
-    REQUIRE(fails(fs.fallocate(writer, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, kChunkSize)));
+  template <class T>
+  T must(size_t mount, Task<Result<T>> task) {
+    return succeeded(c.clientNode(mount), std::move(task));
   }
-  c.world.resume(c.mdsNode());
-  c.world.run(10ms);
-  must(0, fs.write(writer, 0, block('b')));
-  must(0, fs.fsync(writer));
-  const auto contents = [&](size_t i, std::shared_ptr<client::Handle> handle) {
+  Buffer block(size_t mount, uint8_t byte) {
+    return c.clientEnv(mount).buffers.copyOf(std::vector<uint8_t>(kBlockSize, byte));
+  }
+  void store(size_t mount, uint8_t byte) {
+    const auto handle = must(mount, c.fs(mount).open(file, O_WRONLY)).handle;
+    must(mount, c.fs(mount).write(handle, 0, block(mount, byte)));
+    must(mount, c.fs(mount).fsync(handle));
+  }
+  // A new atime would make the return of the lease wait for the MDS's log, and so hide a race.
+  std::string contents(size_t mount) {
+    const auto handle = must(mount, c.fs(mount).open(file, O_RDONLY | O_NOATIME)).handle;
     std::string bytes;
-    for (const Buffer& part : must(i, c.fs(i).read(handle, 0, 2 * kBlockSize)))
+    for (const Buffer& part :
+         must(mount, c.fs(mount).read(handle, 0, 2 * kBlockSize, {.quiet = true})))
       bytes.append(part.data(), part.data() + part.size());
     return bytes;
-  };
-  const std::string own = contents(0, writer);
-  c.world.run(10s);  // the removed chunk is deleted
-  const std::string stored = contents(1, must(1, c.fs(1).open(file, O_RDONLY)).handle);
-  CHECK(stored.starts_with('b'));
-  CHECK((own == stored));
+  }
+  Task<Result<client::Attr>> truncate(uint64_t size) {
+    client::AttrChange change;
+    change.size = size;
+    return c.fs(0).setattr(file, change);
+  }
+  void giveUpRemoval() {
+    constexpr int kPunch = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE;
+    SUBCASE("a truncation") {
+      REQUIRE(!*c.world.await(c.clientNode(0), truncate(0)));
+    }
+    SUBCASE("a punched hole") {
+      REQUIRE(!*c.world.await(c.clientNode(0), c.fs(0).fallocate(writer, kPunch, 0, kChunkSize)));
+    }
+  }
+  // The MDS answers queries meanwhile, but applies the removal only half a second later.
+  void giveUpRemovalInSlowLog() {
+    DiskOptions& disk = c.world.machine(SimCluster::mdsHost()).disk.options;
+    const DiskOptions usual = disk;
+    disk.writeLatency = 1500ms;
+    disk.jitter = 0ns;
+    c.world.after(100ms, [&disk, usual] { disk = usual; });
+    giveUpRemoval();
+  }
+  void checkBothRead(char first) {
+    const std::string own = contents(0);
+    c.world.run(10s);  // the removed chunk is deleted
+    const std::string stored = contents(1);
+    CHECK(stored.starts_with(first));
+    CHECK((own == stored));
+  }
+};
+
+TEST_CASE_FIXTURE(TimedMounts, "timeouts: a late removal of chunks spares the mount's next write") {
+  c.world.pause(c.mdsNode());
+  giveUpRemoval();
+  c.world.resume(c.mdsNode());
+  c.world.run(10ms);
+  store(0, 'b');
+  checkBothRead('b');
 }
 
-TEST_CASE("timeouts: a write that waits behind a late truncation does not bring back its bytes") {
-  SimCluster c(1, {.osds = 1, .replicas = 1, .clients = 1, .requestTimeout = 1s});
-  c.mount(0);
-  const auto must = [&](auto task) { return succeeded(c.clientNode(0), std::move(task)); };
-  const auto block = [&] {
-    return c.clientEnv(0).buffers.copyOf(std::vector<uint8_t>(kBlockSize, 'a'));
-  };
-  client::Filesystem& fs = c.fs(0);
-  const InodeId file = must(fs.mknod(kRootInode, "file", S_IFREG | 0644, 0, {})).ino;
-  const auto writer = must(fs.open(file, O_RDWR)).handle;
-  for (const uint64_t at : {0, 1}) must(fs.write(writer, at * kBlockSize, block()));
-  must(fs.fsync(writer));
+TEST_CASE_FIXTURE(TimedMounts, "timeouts: a late removal of chunks spares another mount's write") {
+  giveUpRemovalInSlowLog();
+  store(1, 'b');
+  checkBothRead('b');
+}
 
+TEST_CASE_FIXTURE(TimedMounts, "timeouts: a stat before a late removal leaves no old size") {
+  giveUpRemovalInSlowLog();
+  must(0, c.fs(0).getattr(file));
+  c.world.run(2s);
+  must(1, c.fs(1).getattr(file));  // mount 0 keeps a read lease
+  const auto parts = must(0, c.fs(0).read(writer, 0, 1));
+  CHECK((parts.empty() || parts[0].empty()) == contents(1).empty());
+}
+
+TEST_CASE_FIXTURE(TimedMounts, "timeouts: a late removal of chunks leaves no bytes in the cache") {
+  giveUpRemovalInSlowLog();
+  c.world.run(2s);
+  client::AttrChange change;
+  change.mode = 0600;
+  must(1, c.fs(1).setattr(file, change));  // ends the lease, but changes no data
+  CHECK(!contents(0).contains('a'));
+}
+
+TEST_CASE_FIXTURE(TimedMounts, "timeouts: a write behind a late truncation revives no bytes") {
   c.world.pause(c.mdsNode());
-  client::AttrChange shorter;
-  shorter.size = 100;
   std::optional<Result<client::Attr>> truncated;
   std::optional<Result<void>> written;
-  c.clientNode(0).spawn(cairn::detail::storeResult(fs.setattr(file, shorter), truncated));
+  c.clientNode(0).spawn(cairn::detail::storeResult(truncate(100), truncated));
   c.world.run(10ms);
-  c.clientNode(0).spawn(cairn::detail::storeResult(fs.write(writer, kBlockSize, block()), written));
+  c.clientNode(0).spawn(
+      cairn::detail::storeResult(c.fs(0).write(writer, kBlockSize, block(0, 'b')), written));
   REQUIRE(c.world.runUntil([&] { return truncated.has_value(); }, 5s));
   REQUIRE(!*truncated);
   c.world.resume(c.mdsNode());
   REQUIRE(c.world.runUntil([&] { return written.has_value(); }, 5s));
   REQUIRE(*written);
-  must(fs.fsync(writer));
-  CHECK(must(fs.read(writer, 200, 1)).at(0).data()[0] == 0);
+  must(0, c.fs(0).fsync(writer));
+  CHECK(contents(0).at(200) == 0);
+}
+
+TEST_CASE_FIXTURE(TimedMounts,
+                  "timeouts: a late copy that replaces a chunk spares the next write") {
+  client::Filesystem& fs = c.fs(0);
+  const auto source = writer;
+  for (uint64_t at = 0; at < kMiB; at += kBlockSize) must(0, fs.write(source, at, block(0, 'a')));
+  must(0, fs.fsync(source));
+  // Most new files have their first chunk in another placement group than the source.
+  for (const char* name : {"one", "two", "three"}) {
+    const auto made = must(0, fs.create(kRootInode, name, S_IFREG | 0644, {}, O_RDWR));
+    file = made.attr.ino;
+    c.world.pause(c.mdsNode());
+    (void)c.world.await(c.clientNode(0), fs.copyRange(source, 0, made.handle, 0, kMiB));
+    c.world.resume(c.mdsNode());
+    c.world.run(10ms);
+    must(0, fs.write(made.handle, 0, block(0, 'b')));
+    must(0, fs.fsync(made.handle));
+    checkBothRead('b');
+  }
+}
+
+TEST_CASE_FIXTURE(TimedMounts, "timeouts: they still hold while a removal's outcome is unknown") {
+  c.world.pause(c.mdsNode());
+  giveUpRemoval();
+  std::optional<Result<void>> written;
+  c.clientNode(0).spawn(
+      cairn::detail::storeResult(c.fs(0).write(writer, 0, block(0, 'b')), written));
+  REQUIRE(c.world.runUntil([&] { return written.has_value(); }, 3s));
+  CHECK(!*written);
+  c.world.resume(c.mdsNode());
+  c.world.run(2s);
+  store(0, 'c');
+  checkBothRead('c');
 }
 
 }  // namespace
