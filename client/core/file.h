@@ -484,7 +484,7 @@ class File : public std::enable_shared_from_this<File> {
   Task<Result<void>> resolveDoubt(SessionId session);
   static Task<void> keepResolving(std::shared_ptr<File> self, LeaseTable::Use use);
   void endDoubt();
-  // Call when a write cannot begin. Returns `why`.
+  // Records a loss if the doubt has stopped the write-back of a mapped page. Returns `why`.
   Error refusedInDoubt(const Writing& how, Error why);
 
   // file_space.cc. `session` is the session that had the lease when the operation began. Once that

@@ -2,6 +2,7 @@
 // truncation does, any client that knows the old chunks could store data in a removed one. So until
 // the outcome is known, this client starts no operation on the file, and keeps the write lease.
 #include "client/core/file.h"
+#include "common/logging/log.h"
 
 namespace cairn::client {
 
@@ -23,8 +24,11 @@ Task<void> File::keepResolving(std::shared_ptr<File> self, LeaseTable::Use use) 
     const TimePoint deadline = core.env.reactor.now() + core.options.requestTimeout;
     auto resolved = co_await self->resolveDoubt(core.io.session());
     if (core.stop.isSet()) co_return;
-    if (resolved || use.lost() || core.env.reactor.now() >= deadline) continue;
+    const bool timedOut = core.env.reactor.now() >= deadline;
+    if (resolved || use.lost() || timedOut) continue;
     // The commit was refused, for example because the file is gone. Another one would be too.
+    core.env.log.warning("the outcome of a change that timed out cannot be confirmed",
+                         {{"inode", self->ino_.value}, {"reason", resolved.error().text()}});
     self->endDoubt();
     self->doubtAccess();
   }

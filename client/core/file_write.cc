@@ -276,7 +276,8 @@ Task<Result<void>> File::uncount(SessionId session) {
 //   - The lease is shared. The commit makes the tail unclean for all sessions, which must be
 //     durable before this mount stores data there.
 Task<Result<void>> File::announceChange(uint64_t from, SessionId session) {
-  // Buffered data need not wait: a request that removes chunks inside the file drains it first.
+  // Only chunks past the end can be in doubt here. Before a request removes a chunk inside the
+  // file, all buffered data is stored, and new writes wait until the outcome is known.
   if (changeInDoubt() && from >= state_.server().size) CO_TRY(co_await resolveDoubt(session));
   const bool timed = core_.options.requestTimeout != Duration::zero();
   const uint64_t since = core_.leases.since(ino_);

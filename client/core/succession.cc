@@ -176,7 +176,8 @@ Result<void> FileTable::settleAll() {
     if (!file->settling()) core_.scope.spawn(settle(file));
   }
   for (const auto& [ino, file] : files_)
-    if (file->changeInDoubt()) ++unsettled;
+    if (file->changeInDoubt())
+      return fail(Errc::kBusyTryLater, "the outcome of a change that timed out is not known yet");
   if (unsettled == 0 && closing_.empty()) return {};
   return fail(Errc::kBusyTryLater, "written data is not stored yet");
 }

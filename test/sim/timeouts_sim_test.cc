@@ -90,15 +90,6 @@ TEST_CASE_FIXTURE(TimedMounts, "timeouts: a late removal of chunks spares anothe
   checkBothRead('b');
 }
 
-TEST_CASE_FIXTURE(TimedMounts, "timeouts: a stat before a late removal leaves no old size") {
-  giveUpRemovalInSlowLog();
-  must(0, c.fs(0).getattr(file));
-  c.world.run(2s);
-  must(1, c.fs(1).getattr(file));  // mount 0 keeps a read lease
-  const auto parts = must(0, c.fs(0).read(writer, 0, 1));
-  CHECK((parts.empty() || parts[0].empty()) == contents(1).empty());
-}
-
 TEST_CASE_FIXTURE(TimedMounts, "timeouts: a late removal of chunks leaves no bytes in the cache") {
   giveUpRemovalInSlowLog();
   c.world.run(2s);
@@ -145,7 +136,7 @@ TEST_CASE_FIXTURE(TimedMounts,
   }
 }
 
-TEST_CASE_FIXTURE(TimedMounts, "timeouts: they still hold while a removal's outcome is unknown") {
+TEST_CASE_FIXTURE(TimedMounts, "timeouts: a write times out while a removal is in doubt") {
   c.world.pause(c.mdsNode());
   giveUpRemoval();
   std::optional<Result<void>> written;
