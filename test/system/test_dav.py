@@ -228,6 +228,22 @@ def moved_trees_stay() -> None:
         check(copy.getresponse().status == 409 and (top / "live/site/f").exists(), "a COPY spares a tree that has come to its destination")
 
 
+def trees_below_a_renamed_directory_stay() -> None:
+    top = directory("above", "mkdir -p p/d from/src to; touch from/src/f; seq -f to/%g 500 | xargs mkdir; seq -f p/d/%g 1000 | xargs touch")
+    with one.begin("DELETE", "/above/p/d") as deletion:
+        eventually(lambda: len(os.listdir(top / "p/d")) < 1000, "the deletion begins")
+        (top / "p").rename(top / "q")
+        left = len(os.listdir(top / "q/d")) if (top / "q/d").exists() else 0
+        deletion.getresponse()
+    check(left <= 256 or (top / "q/d").exists(), "a DELETE stops after its page of 256 entries")
+    with one.begin("MOVE", "/above/from/src", Destination="/above/to") as move:
+        expect(200, "OPTIONS", "*")  # the move has begun to check its destination
+        (top / "from").rename(top / "saved")
+        in_time = (top / "saved/src").exists()
+        move.getresponse()
+    check(not in_time or ((top / "saved/src/f").exists() and len(os.listdir(top / "to")) == 500), "a MOVE changes neither tree")
+
+
 def failed_uploads_store_nothing() -> None:
     top = directory("quota", "echo old >f")
     c.cairn("quota", "set", str(top), "--size", "1MiB", "--inodes", "10")
@@ -268,6 +284,7 @@ with Cluster("dav", osds=1, replicas=1) as c:
         expect = one.expect
         for test in (files_go_both_ways, overwriting_keeps_attributes, trees, permissions_apply, requests_stay_in_the_share,
                      snapshots_and_trash, locks_exclude, conditions_hold_between_gateways, failed_uploads_store_nothing,
-                     replacing_loses_no_tree, moved_trees_stay, pages_are_sorted, rclone_copies_a_tree, wrong_settings):
+                     replacing_loses_no_tree, moved_trees_stay, trees_below_a_renamed_directory_stay, pages_are_sorted,
+                     rclone_copies_a_tree, wrong_settings):
             say(test.__name__)
             test()

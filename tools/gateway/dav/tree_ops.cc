@@ -147,6 +147,13 @@ Task<Outcome<void>> removePath(Call& call, const Resource& place) {
   co_return walk.firstFailure();
 }
 
+Task<Outcome<void>> checkUnmoved(Call& call, const Resource& resource) {
+  auto stays = co_await call.tree.isInPlace(resource);
+  CO_TRY(stays);
+  if (!*stays) co_return refuse(409, shown(resource.path) + " was moved meanwhile");
+  co_return Outcome<void>{};
+}
+
 Task<Outcome<Reply>> replaceWith(Call& call, const Resource& replacement, Resource to) {
   to.attr.reset();
   Outcome<void> done = co_await removePath(call, to);
@@ -207,7 +214,11 @@ Task<Outcome<Reply>> moveResource(Call& call) {
     co_return Reply{204};
   }
   const bool replaces = transfer->needsReplacement();
-  if (replaces) CO_TRY(co_await walk.mayRemoveAll(to));
+  if (replaces) {
+    CO_TRY(co_await walk.mayRemoveAll(to));
+    CO_TRY(co_await checkUnmoved(call, from));
+    CO_TRY(co_await checkUnmoved(call, to));
+  }
   const Resource moved = replaces ? replacementFor(call, to) : to;
   CO_TRY(co_await renameTo(call, from, moved));
   call.locks.removeTree(from.path);

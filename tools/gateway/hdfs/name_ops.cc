@@ -38,12 +38,13 @@ Task<Outcome<void>> moveToDestination(Call& call, bool plain) {
 
 // A request that has looked its path up before the tree was hidden can still add an entry. Another
 // pass removes that entry.
-Task<Outcome<void>> removeTree(Call& call, Resource top) {
+Task<Outcome<void>> removeTree(Call& call, Resource top, bool hidden) {
   for (int pass = 1;; ++pass) {
     auto attr = co_await call.tree.fs.lookup(top.parent->ino, top.name());
     CO_TRY(attr);
     top.attr = *attr;
     share::Removal removal(call);
+    if (hidden) removal.ignoreMovesAbove();  // for clients, the tree is already gone
     auto removed = co_await removal.remove(top);
     if (removed) removed = removal.firstFailure();
     if (removed || removed.error().code != Errc::kNotEmpty || pass == share::kMostLookups)
@@ -51,24 +52,35 @@ Task<Outcome<void>> removeTree(Call& call, Resource top) {
   }
 }
 
-Task<Outcome<void>> deleteEntry(Call& call, const Resource& victim) {
-  share::Removal removal(call);
-  if (!victim.isDirectory() || victim.attr->size == 0) {
-    auto removed = co_await removal.remove(victim);
-    if (removed || removed.error().code != Errc::kNotEmpty) co_return removed;
-  }
-  if (!call.request.flag("recursive")) co_return kHasEntries(shown(victim.path));
-  CO_TRY(co_await removal.mayRemoveAll(victim));
-  if (victim.attr->writeOnce) co_return co_await removeTree(call, victim);  // it may not be renamed
+// Requires: the user may remove all of the tree.
+Task<Outcome<void>> deleteTree(Call& call, const Resource& victim) {
+  if (victim.attr->writeOnce)  // it may not be renamed
+    co_return co_await removeTree(call, victim, false);
   // The old name helps to find the tree in the trash and in the audit trail.
   std::string name = kDeletingPrefix + randomHex(12);
   if (name.size() + victim.name().size() < kMaxNameBytes) name += '-' + victim.name();
   const Resource hidden{share::parentOf(victim.path) + '/' + name, {}, victim.parent};
   CO_TRY(co_await moveEntry(call.tree, victim, hidden, false));
-  auto removed = co_await removeTree(call, hidden);
+  auto removed = co_await removeTree(call, hidden, true);
   if (removed || kFileNotFound.describes(removed.error())) co_return Outcome<void>{};
   co_return kRefused(removed.error().message + "; the rest of the tree is in " +
                      shown(hidden.path));
+}
+
+// Returns false, and deletes nothing, if `victim` has left its path while it was checked.
+Task<Outcome<bool>> deleteEntry(Call& call, const Resource& victim) {
+  share::Removal removal(call);
+  if (!victim.isDirectory() || victim.attr->size == 0) {
+    auto removed = co_await removal.remove(victim);
+    if (removed) co_return true;
+    if (removed.error().code != Errc::kNotEmpty) co_return fail(removed.error());
+  }
+  if (!call.request.flag("recursive")) co_return kHasEntries(shown(victim.path));
+  CO_TRY(co_await removal.mayRemoveAll(victim));
+  auto stays = co_await call.tree.isInPlace(victim);
+  if (!stays || !*stays) co_return stays;
+  CO_TRY(co_await deleteTree(call, victim));
+  co_return true;
 }
 
 // Returns the entry of `.snap` that has this name.
@@ -109,14 +121,17 @@ Answer renamePath(Call& call) {
 }
 
 Answer deletePath(Call& call) {
-  auto victim = co_await call.tree.find(call.request.path);
-  CO_TRY(victim);
-  if (victim->path.empty() && victim->attr->size != 0 && !call.request.flag("recursive"))
-    co_return kHasEntries("/");
-  if (!victim->attr || victim->path.empty()) co_return jsonReply("boolean", false);
-  auto deleted = co_await deleteEntry(call, *victim);
-  if (!deleted && !kFileNotFound.describes(deleted.error())) co_return fail(deleted.error());
-  co_return jsonReply("boolean", deleted.has_value());
+  for (int attempt = 0; attempt < share::kMostLookups; ++attempt) {
+    auto victim = co_await call.tree.find(call.request.path);
+    CO_TRY(victim);
+    if (victim->path.empty() && victim->attr->size != 0 && !call.request.flag("recursive"))
+      co_return kHasEntries("/");
+    if (!victim->attr || victim->path.empty()) co_return jsonReply("boolean", false);
+    auto deleted = co_await deleteEntry(call, *victim);
+    if (!deleted && !kFileNotFound.describes(deleted.error())) co_return fail(deleted.error());
+    if (!deleted || *deleted) co_return jsonReply("boolean", deleted.has_value());
+  }
+  co_return fail(Errc::kBusy, "other clients keep replacing the directory");
 }
 
 Answer createSnapshot(Call& call) {

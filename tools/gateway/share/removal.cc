@@ -47,6 +47,11 @@ Task<Outcome<void>> Removal::mayRemoveAll(Resource victim) {
 
 // The directories were listed long ago. One that has been moved away since must keep its entries.
 Task<Outcome<void>> Removal::checkInPlace() {
+  if (boundToPath_) {
+    auto stays = co_await tree_.isInPlace(*entered_.front());
+    CO_TRY(stays);
+    if (!*stays) co_return refuse(404, shown(entered_.front()->path) + " was moved meanwhile");
+  }
   for (const Resource* directory : entered_) {
     auto named = co_await tree_.fs.lookup(directory->parent->ino, directory->name());
     CO_TRY(named);

@@ -15,6 +15,8 @@ class Removal {
 
   // If `exact` is true, a file must not have changed since its lookup.
   Task<Outcome<void>> remove(Resource victim, bool exact = false);
+  // Lets remove() go on if a directory above the tree is renamed. By default it stops.
+  void ignoreMovesAbove() { boundToPath_ = false; }
   // Changes nothing. Fails if remove() would refuse a part of the tree.
   Task<Outcome<void>> mayRemoveAll(Resource victim);
   [[nodiscard]] Outcome<void> firstFailure() const;
@@ -34,6 +36,7 @@ class Removal {
   Exchange& exchange_;
   const std::function<void(const std::string&)> onRemoved_;
   std::vector<const Resource*> entered_;  // the directories that are being emptied, top first
+  bool boundToPath_ = true;
 };
 
 }  // namespace cairn::share

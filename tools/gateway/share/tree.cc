@@ -107,6 +107,13 @@ Task<Outcome<Resource>> Tree::find(std::string path) {
   co_return at;
 }
 
+Task<Outcome<bool>> Tree::isInPlace(const Resource& resource) {
+  auto now = co_await find(resource.path);
+  CO_TRY(now);
+  co_return now->attr && now->attr->ino == resource.attr->ino &&
+      now->parent->ino == resource.parent->ino;
+}
+
 Task<Outcome<void>> Tree::list(const Resource& directory, Page& page) {
   constexpr uint32_t kPageEntries = 256;
   if (directory.path.size() > kLongestPath)

@@ -56,6 +56,10 @@ class Tree {
   // Succeeds also if the path does not exist. Errors: 403 if the user may not search a directory
   // on the way, or if a part of the path is not served.
   Task<Outcome<Resource>> find(std::string path);
+  // True if the path still leads to the same inode in the same directory. Call it after a long
+  // step: a change names only the directory's inode, wherever that has been moved. Requires:
+  // `resource` exists and has a parent.
+  Task<Outcome<bool>> isInPlace(const Resource& resource);
   // Sets `versioned` if the resource is an S3 bucket with versioning. Does nothing unless
   // `changing` is true. find() calls this function, but list() does not.
   Task<Outcome<void>> examine(Resource& resource);
