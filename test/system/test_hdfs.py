@@ -202,6 +202,37 @@ def renaming_and_deleting() -> None:
     expect(b"", "DELETESNAPSHOT", "/n", snapshotname="s")
 
 
+def a_deletion_spares_a_tree_that_has_left_its_path() -> None:
+    prepare("mkdir -p live/a staged/a; touch staged/a/f; seq -f live/a/%g 500 | xargs mkdir")
+    deletion = one.send("DELETE", "/webhdfs/v1/live/a?op=DELETE&recursive=true")
+    one.ask("GETFILESTATUS", "/live")  # the deletion has begun to check the tree
+    (share / "live").rename(share / "saved")
+    in_time = (share / "saved/a").exists()
+    (share / "staged").rename(share / "live")
+    deleted = result(deletion)
+    if in_time:
+        check(os.listdir(share / "saved") == ["a"] and len(os.listdir(share / "saved/a")) == 500, "the moved tree is whole")
+        check(deleted == (os.listdir(share / "live") == []), f"the reply describes the tree that is at the path now: {deleted}")
+
+
+def a_partly_stored_append_is_not_retriable() -> None:
+    expect(b"", "CREATE", "/log")
+    with gateway("users3") as cut_off:
+        upload = cut_off.send("APPEND", cut_off.ask("APPEND", "/log", None), DATA, **{"Content-Length": str(len(DATA) + 1)})
+        eventually(lambda: two.ask("GETFILESTATUS", "/log")["length"] == MIB, "a part is stored")
+        cut_off.process.send_signal(signal.SIGSTOP)
+        try:
+            eventually(lambda: two.ask("APPEND", "/log") == b"", "the stopped gateway's session expires")
+        finally:
+            cut_off.process.send_signal(signal.SIGCONT)
+        upload.send(b"x")
+        with contextlib.closing(upload):
+            reply = upload.getresponse()
+            body = reply.read()
+    check(reply.status == 403 and b"java.io.IOException" in body and b"may be stored" in body and b"repeat" not in body,
+          f"the client is not told to repeat the request: {reply.status} {body!r}")
+
+
 def protected_files() -> None:
     top = f"{share}/worm"
     os.mkdir(top)
@@ -281,6 +312,7 @@ with Cluster("hdfs", osds=1, replicas=1, settings=SHORT_LEASE) as c:
     with gateway("users") as one, gateway("users2", hdfs_trust_names="true") as two:
         expect = one.expect
         for test in (signing_in, files, one_writer_wins, renaming_and_deleting, protected_files, permissions_apply,
+                     a_deletion_spares_a_tree_that_has_left_its_path, a_partly_stored_append_is_not_retriable,
                      acknowledged_data_survives_a_kill, tokens_expire, tokens_hide_the_password, a_truncation_without_its_lock_fails):
             say(test.__name__)
             test()

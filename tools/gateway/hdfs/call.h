@@ -37,6 +37,7 @@ struct Call : share::Exchange {
   Request request;
   bool tls;
   Duration tokenLifetime;  // 0: tokens never expire
+  bool appending = false;  // a part of the body may be stored, so the request must not be repeated
 
   [[nodiscard]] const client::Caller& caller() const { return tree.user.caller; }
   // These look the request's path up. Errors: kFileNotFound; those of Tree::find().

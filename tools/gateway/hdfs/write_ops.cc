@@ -47,6 +47,11 @@ Answer appendBody(Call& call, File file) {
   co_return Reply{};
 }
 
+Answer extendFile(Call& call, File file) {
+  call.appending = call.secondStep();
+  return appendBody(call, std::move(file));
+}
+
 Answer fillNewFile(Call& call, File file) {
   if (file->attr.size != 0)
     co_return kAlreadyExists("another request has written " + shown(call.request.path));
@@ -161,7 +166,7 @@ Answer createFile(Call& call) {
 
 // The first step tries the lock too, so that a second writer fails before it sends any data.
 Answer appendToFile(Call& call) {
-  return changeFile(call, appendBody);
+  return changeFile(call, extendFile);
 }
 
 Answer truncateFile(Call& call) {
