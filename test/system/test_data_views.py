@@ -60,6 +60,7 @@ with Cluster("data_views", osds=1, replicas=1) as c:
         view_kv.the_end_of_a_mount_does_not_cancel_a_last_line(c)
         say("Redis clients")
         view_kv.redis_clients(c, "/redis", f"{b}/redis")
+        view_kv.redis_follows_its_path(c)
         equal([v["kind"] for v in json.loads(c.admin("view", "ls", "--json"))], ["documents", "kv", "kv"])
 
         say("a view that is made anew in the same directory works on the other mount")

@@ -112,6 +112,17 @@ def gateway(cluster, there):
             check(prometheus_remote.post(f"{url}/input.prom", f"text 4 {NOON}\n".encode(), token)[0] == 204, "text")
             check(lines(f"{there}/text/{{}}/latest") == [(str(NOON), "4")], "is in the file too")
             check(prometheus_remote.post(f"{url}/api/v1/read", b"x", token)[0] == 400, "what is no message")
+
+            view = f"{cluster.mount}/metrics/ts"
+            os.rename(view, f"{view}.old")
+            check(prometheus_remote.write(f"{url}/api/v1/write", token, good)[0] == 503, "a view that has left its path is not served")
+            cluster.cairn("view", "create", "timeseries", view)
+            check(prometheus_remote.read(f"{url}/api/v1/read", token, "http", NOON, NOON) == [], "the new view at the path is read")
+            check(prometheus_remote.write(f"{url}/api/v1/write", token, good)[0] == 204 and os.path.exists(f"{view}/http"), "and written")
+            os.rename(view, f"{view}.new")
+            os.rename(f"{view}.old", view)
+            check(len(prometheus_remote.read(f"{url}/api/v1/read", token, "text", NOON, NOON)) == 1, "the first view is served again")
+            cluster.cairn("view", "rm", "--delete", f"{view}.new")
         finally:
             daemon.terminate()
         check(daemon.wait(60) == 0, "the gateway ends in order")

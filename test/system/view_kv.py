@@ -228,3 +228,29 @@ def redis_clients(cluster, path, files):
         equal(sorted(sh(f"redis-cli {target} --scan --pattern 'key:*'").split()), sorted(bash(files, "ls key:*").split()))
         daemon.terminate()
         equal(daemon.wait(60), 0)
+
+
+def redis_follows_its_path(cluster):
+    top = f"{cluster.mount}/service"
+    os.mkdir(top)
+    cluster.cairn("view", "create", "kv", f"{top}/state")
+    with redis_gateway(cluster, "/service/state") as (daemon, port, token), socket.create_connection(("127.0.0.1", port)) as peer:
+        replies = peer.makefile()
+
+        def ask(*requests):
+            peer.sendall("".join(f"{request}\r\n" for request in requests).encode())
+            return [replies.readline().split()[0] for _ in requests]
+        equal(ask(f"AUTH {token}", "SET old 1", "WATCH absent"), ["+OK"] * 3)
+        os.rename(f"{top}/state", f"{top}/state.old")
+        cluster.cairn("view", "create", "kv", f"{top}/state")
+        equal(ask("EXISTS old", "MULTI", "DEL absent", "EXEC", "SET new 1"), [":0", "+OK", "+QUEUED", "*-1", "+OK"])
+        equal((os.listdir(f"{top}/state.old"), os.listdir(f"{top}/state")), (["old"], ["new"]))
+        os.rename(top, f"{top}.old")
+        equal(ask("SET lost 1"), ["-ERR"])
+        os.rename(f"{top}.old", top)
+        equal(ask("EXISTS new lost"), [":1"])
+        daemon.terminate()
+        equal(daemon.wait(60), 0)
+    for name in ("state", "state.old"):
+        cluster.cairn("view", "rm", "--delete", f"{top}/{name}")
+    os.rmdir(top)

@@ -74,21 +74,22 @@ Task<Result<void>> RedisSession::runCalls(std::span<const Call> calls, bool exec
   // Each command counts as one operation that lasts as long as the transaction.
   std::deque<OpTimer> timers;
   while (timers.size() < calls.size()) timers.emplace_back(commands_, clock_);
-  CO_TRY(co_await views_.run(database_, writes,
-                             [&](Keys& keys) { return step(keys, calls, exec, replies); }));
+  CO_TRY(co_await views_.run(database_, writes, [&](Keys& keys, uint64_t generation) {
+    return step(keys, generation, calls, exec, replies);
+  }));
   for (OpTimer& timer : timers) timer.ok();
   out_.bytes += replies.bytes;
   co_return {};
 }
 
-Task<Result<void>> RedisSession::step(Keys& keys, std::span<const Call> calls, bool exec,
-                                      RedisReplies& out) {
+Task<Result<void>> RedisSession::step(Keys& keys, uint64_t generation, std::span<const Call> calls,
+                                      bool exec, RedisReplies& out) {
   out.bytes.clear();  // a step that only reads can run again
   if (exec) {
     for (const auto& [key, seen] : watched_) {
       auto info = co_await keys.find(key);
       CO_TRY(info);
-      if (*info == seen) continue;
+      if (generation == seen.generation && *info == seen.info) continue;
       out.nullArray();
       co_return {};
     }
@@ -128,7 +129,9 @@ Task<std::string> RedisSession::control(RedisWords words) {
   } else if (name == "EXEC" || name == "DISCARD") {
     co_return "ERR " + name + " without MULTI";
   } else if (name == "WATCH" && words.size() > 1) {
-    auto done = co_await views_.run(database_, false, [&](Keys& k) { return watch(k, words); });
+    auto done = co_await views_.run(database_, false, [&](Keys& keys, uint64_t generation) {
+      return watch(keys, generation, words);
+    });
     if (!done) co_return "ERR " + textForClient(done.error());
   } else if (name == "UNWATCH") {
     watched_.clear();
@@ -139,13 +142,13 @@ Task<std::string> RedisSession::control(RedisWords words) {
   co_return "";
 }
 
-Task<Result<void>> RedisSession::watch(Keys& keys, const RedisWords& words) {
+Task<Result<void>> RedisSession::watch(Keys& keys, uint64_t generation, const RedisWords& words) {
   for (size_t i = 1; i < words.size(); ++i) {
     if (watched_.size() == kMaxRedisWords) co_return fail(Errc::kTooBig, "too many watched keys");
     CO_TRY(client::views::kv::checkKeyValue(words[i], ""));
     auto info = co_await keys.find(words[i]);
     CO_TRY(info);
-    watched_.emplace(words[i], *info);
+    watched_.emplace(words[i], Watch{generation, *info});
   }
   co_return {};
 }

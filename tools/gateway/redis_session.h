@@ -37,10 +37,16 @@ class RedisSession {
     size_t bytes;
     bool refused;
   };
+  // A version counts only within one view, so a watch also notes the view's generation.
+  struct Watch {
+    uint64_t generation;
+    client::views::kv::KeyInfo info;
+  };
 
   Task<void> runPending();
   Task<Result<void>> runCalls(std::span<const Call> calls, bool exec);
-  Task<Result<void>> step(Keys& keys, std::span<const Call> calls, bool exec, RedisReplies& out);
+  Task<Result<void>> step(Keys& keys, uint64_t generation, std::span<const Call> calls, bool exec,
+                          RedisReplies& out);
   // On failure, the next five functions return an error text, which the caller must send. On
   // success they return "", and all except authenticate() add their reply to `out_`.
   Task<std::string> control(RedisWords words);
@@ -48,7 +54,7 @@ class RedisSession {
   std::string authenticate(std::string_view user, const std::string& password);
   std::string hello(const RedisWords& words);
   std::string describeServer(const RedisWords& words);
-  Task<Result<void>> watch(Keys& keys, const RedisWords& words);
+  Task<Result<void>> watch(Keys& keys, uint64_t generation, const RedisWords& words);
 
   Clock& clock_;
   OpMetrics& commands_;
@@ -59,7 +65,7 @@ class RedisSession {
   RedisReplies out_;
   std::vector<Call> pending_;
   std::optional<Multi> multi_;
-  std::map<std::string, client::views::kv::KeyInfo> watched_;
+  std::map<std::string, Watch> watched_;
 };
 
 }  // namespace cairn::gateway

@@ -2,12 +2,18 @@
 // thread. Call close() before the object is destroyed.
 #pragma once
 
+#include <deque>
+
 #include "client/views/kv/database.h"
+#include "tools/gateway/served_view.h"
 
 namespace cairn::gateway {
 
 class RedisViews {
  public:
+  // If `generation` differs between two steps on one database, they may have seen different views.
+  using Step = std::function<Task<Result<void>>(client::views::kv::Keys&, uint64_t generation)>;
+
   // `env` and `fs` must outlive this object.
   RedisViews(Env& env, client::Filesystem& fs) : env_(env), fs_(fs) {}
 
@@ -15,20 +21,15 @@ class RedisViews {
   // Each path starts at the root of the Cairn filesystem.
   Task<Result<void>> open(std::string paths);
   [[nodiscard]] size_t size() const { return views_.size(); }
-  // Runs `step` on the view of database `number`. Set `writes` if `step` may change keys. After a
-  // failure with kStale, the next call opens the view's path again. So a view that was removed and
-  // recreated becomes usable again.
-  Task<Result<void>> run(size_t number, bool writes, client::views::kv::Database::Step step);
+  // Runs `step` on the view that the path of database `number` names now. Set `writes` if `step`
+  // may change keys.
+  Task<Result<void>> run(size_t number, bool writes, Step step);
   Task<void> close();
 
  private:
-  struct View {
-    std::string path;
-    std::shared_ptr<client::views::kv::Database> database;  // null: run() must open it again
-  };
   Env& env_;
   client::Filesystem& fs_;
-  std::vector<View> views_;
+  std::deque<ServedView<client::views::kv::Database>> views_;
 };
 
 }  // namespace cairn::gateway

@@ -34,28 +34,25 @@ HttpAnswer failure(const Error& error) {
   return says(wrong ? 400 : 503, textForClient(error));
 }
 
-// `path`: from the root of the filesystem.
 Task<Result<std::unique_ptr<Database>>> openDatabase(Env& env, client::Filesystem& fs,
-                                                     std::string path) {
-  auto directory = co_await fs.getattr(fs.root());
-  CO_TRY(directory);
-  for (size_t at = 0; at < path.size();) {
-    const size_t end = std::min(path.find('/', at), path.size());
-    if (end > at) directory = co_await fs.lookup(directory->ino, path.substr(at, end - at));
-    if (!directory) co_return fail(directory.error().code, path + ": there is no such directory");
-    at = end + 1;
-  }
+                                                     client::Attr directory, std::string path) {
   Result<std::string> mark;
-  if (directory->view) mark = co_await fs.getxattr(directory->ino, std::string(client::kViewMark));
+  if (directory.view) mark = co_await fs.getxattr(directory.ino, std::string(client::kViewMark));
   CO_TRY(mark);
   if (!client::views::isTimeSeriesKind(*mark))
     co_return fail(
         Errc::kInvalid,
         path + ": not a time series view; make one with: cairn view create timeseries DIR");
-  auto state = co_await client::views::stateDirectory(fs, *directory);
+  auto state = co_await client::views::stateDirectory(fs, directory);
   CO_TRY(state);
-  co_return std::make_unique<Database>(env, fs, directory->ino, *state,
-                                       client::views::ownerOf(*directory));
+  auto database =
+      std::make_unique<Database>(env, fs, directory.ino, *state, client::views::ownerOf(directory));
+  auto started = co_await database->startMaintenance();
+  // A view in a snapshot is served for reading.
+  if (!started)
+    env.log.warning("a view is not maintained",
+                    {{"path", path}, {"reason", started.error().text()}});
+  co_return database;
 }
 
 Task<Result<HttpAnswer>> storeSamples(Database& database, std::string body, bool isText) {
@@ -119,42 +116,25 @@ Result<Endpoint> parseLoopback(const std::string& text) {
 Service::Service(Env& env, client::Filesystem& fs, std::map<std::string, std::string> views,
                  std::string token)
     : env_(env),
-      fs_(fs),
       token_(std::move(token)),
       writes_(env.metrics.op("remote_write")),
       reads_(env.metrics.op("remote_read")),
       texts_(env.metrics.op("text_write")),
-      opening_(env.reactor),
       readers_(env.reactor, kMostReaders) {
-  for (auto& [name, path] : views) views_.emplace(name, View{path, nullptr});
+  for (auto& [name, path] : views) views_.try_emplace(name, env, fs, path, openDatabase);
 }
 
 Task<Result<void>> Service::open() {
   for (auto& [name, view] : views_) {
-    auto opened = co_await databaseOf(view);
+    auto opened = co_await view.use();
     if (!opened) co_await close();
     CO_TRY(opened);
   }
   co_return Result<void>{};
 }
 
-Task<Result<Database*>> Service::databaseOf(View& view) {
-  auto lock = co_await opening_.lock();
-  if (view.database == nullptr) {
-    auto opened = co_await openDatabase(env_, fs_, view.path);
-    CO_TRY(opened);
-    auto started = co_await (*opened)->startMaintenance();
-    // A view in a snapshot is served for reading.
-    if (!started)
-      env_.log.warning("a view is not maintained",
-                       {{"path", view.path}, {"reason", started.error().text()}});
-    view.database = databases_.emplace_back(std::move(*opened)).get();
-  }
-  co_return view.database;
-}
-
 Task<void> Service::close() {
-  for (const auto& database : databases_) co_await database->close();
+  for (auto& [name, view] : views_) co_await view.close();
 }
 
 HttpAnswer Service::admit(const HttpHead& head) const {
@@ -184,23 +164,20 @@ Task<HttpAnswer> Service::answer(HttpHead head, std::string body) {
     co_return says(415, kOnlyRemoteWrite1);
   if (path != kRead && hasReadOnlyKey(env_))
     co_return says(403, "the gateway's key is read-only; give it a key with the role mount");
-  auto database = co_await databaseOf(view->second);
-  if (!database) co_return says(503, textForClient(database.error()));
+  const auto use = co_await view->second.use();
+  if (!use) co_return says(503, textForClient(use.error()));
+  Database& database = *(*use)->database;
   Result<HttpAnswer> done;
   if (path == kRead) {
     co_await readers_.acquire();
-    done = co_await read(**database, std::move(body));
+    done = co_await read(database, std::move(body));
     readers_.release();
   } else {
-    done = co_await storeSamples(**database, std::move(body), path == kText);
+    done = co_await storeSamples(database, std::move(body), path == kText);
   }
   if (done && done->status < 400) timer.ok();
   if (done) co_return std::move(*done);
-  // The view was removed, and perhaps recreated.
-  if (done.error().code == Errc::kStale && view->second.database == *database) {
-    view->second.database = nullptr;
-    co_await (*database)->close();
-  }
+  if (done.error().code == Errc::kStale) view->second.forget(*use);
   co_return failure(done.error());
 }
 

@@ -3,13 +3,13 @@
 #pragma once
 
 #include <map>
-#include <memory>
 #include <string>
 
 #include "client/views/timeseries/database.h"
 #include "common/metrics/metrics.h"
 #include "tools/gateway/http_server.h"
 #include "tools/gateway/remote_write.h"
+#include "tools/gateway/served_view.h"
 
 namespace cairn::gateway {
 
@@ -35,22 +35,12 @@ class Service {
   Task<void> close();
 
  private:
-  struct View {
-    std::string path;
-    timeseries::Database* database = nullptr;  // null until databaseOf() opens it
-  };
-  Task<Result<timeseries::Database*>> databaseOf(View& view);
   Task<Result<HttpAnswer>> read(timeseries::Database& database, std::string body);
 
   Env& env_;
-  client::Filesystem& fs_;
   const std::string token_;
   OpMetrics &writes_, &reads_, &texts_;
-  std::map<std::string, View, std::less<>> views_;
-  // Every database that was opened. A database stays in this list after its view is removed,
-  // because a request may still use the database.
-  std::vector<std::unique_ptr<timeseries::Database>> databases_;
-  AsyncMutex opening_;
+  std::map<std::string, ServedView<timeseries::Database>, std::less<>> views_;
   Semaphore readers_;
 };
 
