@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Versions, tags, lifecycle rules and object lock through several gateways, beside a mount of the same files."""
 import concurrent.futures
+import contextlib
 import fcntl
 import glob
 import os
@@ -10,7 +11,7 @@ from collections.abc import Iterator
 
 import botocore.exceptions
 
-from harness import CAIRN, Cluster, check, eventually, say, sh, write
+from harness import CAIRN, Cluster, check, error_of, eventually, say, sh, write
 from s3_tools import gateway, refused
 
 DAY_NS = 86400 * 10**9
@@ -212,6 +213,71 @@ def a_waiting_upload_obeys_new_versioning() -> None:
     check(b.get("k", reply.result()) == b"new" and b.get("k", "null") == b"old", "both versions exist")
 
 
+def a_deletion_spares_what_a_mount_puts_at_the_key() -> None:
+    """The mount acts while the gateway makes a deep history. If it comes too late, tries again with a deeper one."""
+    for depth in (100, 250, 500):
+        b, above = Bucket(f"replaced-{depth}"), "d/" * depth
+        os.makedirs(f"{b.top}/{above}")
+        old = b.put(above + "k", b"old")
+        write(f"{b.top}/{above}new", b"new")
+        with concurrent.futures.ThreadPoolExecutor() as pool, contextlib.ExitStack() as stack:
+            stack.callback(os.close, parent := os.open(f"{b.top}/{above}", os.O_RDONLY))
+            reply = pool.submit(one.signed, "DELETE", f"/{b.name}/{above}k")
+            while not os.path.exists(f"{b.top}/.cairn-s3/versions") and not reply.done():
+                pass
+            os.rename("new", "k", src_dir_fd=parent, dst_dir_fd=parent)
+            in_time = not reply.done() and not os.path.exists(f"{b.top}/.cairn-s3/versions/{above}")
+        if in_time:
+            break
+    check(in_time, "the file is replaced during the deletion")
+    refused("NoSuchVersion", b.get, key=above + "k", version=old)
+    check(reply.result()[0] == 503 and b.get(above + "k") == b"new", "the new file stays at the key")
+
+
+def removing_a_bucket_spares_new_versions() -> None:
+    """A history appears while the gateway removes empty directories. If it comes too late, tries again with more of them."""
+    for count in (200, 800, 3200):
+        b, other = Bucket(f"removed-{count}", ""), Bucket(f"history-{count}")
+        version = other.put("k")
+        other.delete("k")
+        for n in range(count):
+            os.mkdir(f"{b.top}/{n}")
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            reply = pool.submit(one.signed, "DELETE", f"/{b.name}")
+            in_time = False
+            with contextlib.suppress(FileNotFoundError):
+                while os.stat(b.top).st_nlink == count + 2 and not reply.done():
+                    pass
+                os.rename(f"{other.top}/.cairn-s3", f"{b.top}/.cairn-s3")
+                in_time = os.stat(b.top).st_nlink > 3
+        if in_time:
+            break
+    check(in_time, "the history appears during the removal")
+    check(b"BucketNotEmpty" in reply.result()[1], f"the removal fails: {reply.result()}")
+    b.set("Enabled")
+    check(b.get("k", version) == b"x", "the version stays")
+
+
+def an_early_reply_has_the_version_id_or_fails() -> None:
+    b = Bucket("early")
+    at = {**b.at("k"), "UploadId": s3.create_multipart_upload(**b.at("k"))["UploadId"]}
+    etag = s3.upload_part(**at, PartNumber=1, Body=b"part")["ETag"]
+    target = f"/{b.name}/k?uploadId={at['UploadId']}"
+    body = f"<Complete><Part><PartNumber>1</PartNumber><ETag>{etag}</ETag></Part></Complete>".encode()
+    with one.connect() as first, two.connect() as second:
+        with open(f"{b.top}/.cairn-s3/locks", "r+b") as locks:
+            fcntl.lockf(locks, fcntl.LOCK_EX)
+            for through, connection in ((one, first), (two, second)):
+                through.sign("POST", target, headers := {})
+                connection.request("POST", target, body, headers)
+            replies = [first.getresponse(), second.getresponse()]
+        ends = [(reply.getheader("x-amz-version-id"), reply.read()) for reply in replies]
+    [(_, version, _)] = b.listed()
+    check([named for named, text in ends if b"<ETag>" in text] == [version], f"one completion succeeds, with the id: {ends}")
+    again = s3.complete_multipart_upload(**at, MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": etag}]})
+    check(any(b"ServiceUnavailable" in text for _, text in ends) and again["VersionId"] == version, "the other can be repeated")
+
+
 def races_and_a_kill_lose_nothing() -> None:
     b, stored = Bucket("race"), {}
 
@@ -253,6 +319,33 @@ def a_full_bucket_can_be_emptied() -> None:
     for version in versions:
         b.delete("k", version)
     s3.delete_bucket(Bucket=b.name)
+
+
+def a_marker_in_a_full_bucket_keeps_its_id() -> None:
+    b = Bucket("brim")
+    b.put("k", b"1")
+    second = b.put("k", b"2")
+    c.cairn("quota", "set", b.top, "--inodes", "12")
+    check(any(error_of(os.mknod, f"{b.top}/{n}") for n in range(12)), "the bucket is full")
+    marker = b.delete("k")
+    check(not glob.glob(b.history("k") + "/*.marker"), "the marker finds no room")
+    b.delete("k", second)
+    b.delete("k", marker)
+    check(b.get("k") == b"1", "the older version comes back")
+
+
+def object_lock_survives_a_late_versioning_change() -> None:
+    b = Bucket("relocked")
+    s3.put_object_lock_configuration(Bucket=b.name, ObjectLockConfiguration={
+        "ObjectLockEnabled": "Enabled", "Rule": {"DefaultRetention": {"Mode": "COMPLIANCE", "Days": 1}}})
+    versions = [b.put("k")]
+    for late in (b"enabled", b"suspended"):
+        os.setxattr(b.top, "trusted.cairn.s3.versioning", late)  # as a stalled PutBucketVersioning does
+        versions.append(b.put("k"))
+        for version in versions:
+            refused("AccessDenied", b.delete, key="k", version=version)
+        check(two.s3.head_object(**b.at("k"))["ObjectLockMode"] == "COMPLIANCE", "the retention is reported")
+        refused("InvalidBucketState", b.set, status="Suspended")
 
 
 def object_lock() -> None:
@@ -385,6 +478,9 @@ with Cluster("s3_versions", osds=1, replicas=1) as c:
                      a_moved_file_leaves_null_to_the_older_version, pages_continue_after_names_that_are_not_utf8,
                      interrupted_changes_lose_nothing, a_waiting_upload_obeys_new_versioning, races_and_a_kill_lose_nothing,
                      a_full_bucket_can_be_emptied, object_lock, lifecycle_rules, rules_spare_the_target_of_a_mirror,
+                     a_deletion_spares_what_a_mount_puts_at_the_key, removing_a_bucket_spares_new_versions,
+                     an_early_reply_has_the_version_id_or_fails, a_marker_in_a_full_bucket_keeps_its_id,
+                     object_lock_survives_a_late_versioning_change,
                      expiry_spares_a_file_that_changed_during_its_wait, expiry_reloads_the_file_after_the_older_versions):
             say(test.__name__)
             test()

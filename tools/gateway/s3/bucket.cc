@@ -43,6 +43,19 @@ Outcome<void> checkNotReserved(std::string_view key) {
   return {};
 }
 
+// For a bucket that had no work directory when it was checked: removes a file of that name. A
+// directory of that name was made after the check, and may hold versions.
+Task<Outcome<void>> removeFalseWorkDirectory(Store& store, InodeId bucket) {
+  auto found = co_await store.find(bucket, kWorkDirectory);
+  CO_TRY(found);
+  if (!*found) co_return Outcome<void>{};
+  if (S_ISDIR((*found)->mode))
+    co_return refuse(kBucketNotEmpty, "the bucket was changed during its removal");
+  auto removed = co_await store.fs.unlink(bucket, kWorkDirectory, store.caller);
+  if (!removed && !vanished(removed.error())) co_return fail(removed.error());
+  co_return Outcome<void>{};
+}
+
 }  // namespace
 
 std::unexpected<Fault> noSuchBucket(std::string_view name) {
@@ -180,7 +193,10 @@ Task<Outcome<std::optional<Attr>>> Bucket::makeDirectories(std::string key) {
 Task<Outcome<Versioning>> Bucket::versioning() {
   auto text = co_await store_.attribute(attr_.ino, kVersioningXattr);
   CO_TRY(text);
-  co_return Versioning::decode(*text);
+  if (!yieldsToObjectLock(*text)) co_return Versioning::decode(*text);
+  auto locked = co_await store_.attribute(attr_.ino, kObjectLockXattr);
+  CO_TRY(locked);
+  co_return Versioning::decode(locked->empty() ? *text : *locked);
 }
 
 Task<Outcome<void>> Bucket::check(InodeId directory, std::string name, Conditions conditions) {
@@ -424,7 +440,7 @@ Task<Outcome<void>> Bucket::clear() {
     if (!removed && removed.error().code == Errc::kNotEmpty) co_return holds(all[i].path);
     CO_TRY(removed);
   }
-  if (!*work) co_return co_await removeTree(store_, attr_.ino, kWorkDirectory);
+  if (!*work) co_return co_await removeFalseWorkDirectory(store_, attr_.ino);
   auto uploads = co_await allUploads(store_, attr_.ino);
   CO_TRY(uploads);
   for (const Upload& upload : *uploads)

@@ -174,6 +174,13 @@ Task<Outcome<void>> History::unlink(Version version) {
   co_return Outcome<void>{};
 }
 
+Task<Outcome<void>> History::linkCurrentAs(Version retired) {
+  CO_TRY(co_await makeDirectory());
+  CO_TRY(co_await store_.fs.link(current_->attr.ino, directory_, retired.entryName(), store_.caller,
+                                 held_.fence()));
+  co_return Outcome<void>{};
+}
+
 // Links a draft, because mknod() cannot be tied to the lock.
 Task<Outcome<void>> History::storeMarker(Version marker) {
   CO_TRY(co_await makeDirectory());
@@ -225,9 +232,7 @@ Task<Outcome<void>> History::publish(File draft, Conditions conditions) {
     CO_TRY(conditions.test(current_));
     if (keepsCurrent()) {
       const Version retired{.id = versions_.front().id, .sinceNs = nextTime()};
-      CO_TRY(co_await makeDirectory());
-      CO_TRY(co_await store_.fs.link(current_->attr.ino, directory_, retired.entryName(),
-                                     store_.caller, held_.fence()));
+      CO_TRY(co_await linkCurrentAs(retired));
     }
     if (current_) {
       CO_TRY(co_await bucket_.replace(draft, parent_, name(), held_));
@@ -249,15 +254,12 @@ Task<Outcome<void>> History::push(File draft, Conditions conditions) {
 
 // `retired` is the coming entry of the current file, if that file is kept.
 Task<Outcome<void>> History::hide(Version marker, Version retired) {
-  if (keepsCurrent()) {
-    CO_TRY(co_await makeDirectory());
-    CO_TRY(co_await store_.fs.rename(parent_, name(), directory_, retired.entryName(),
-                                     RENAME_NOREPLACE, store_.caller, held_.fence()));
-  } else if (current_) {
+  // rename() cannot check its source. It would move whatever a mount has put at the key meanwhile.
+  if (keepsCurrent()) CO_TRY(co_await linkCurrentAs(retired));
+  if (current_)
     CO_TRY(co_await unlink(versions_.front()));
-  } else {
+  else
     CO_TRY(co_await storeImpliedMarker());
-  }
   auto stored = co_await storeMarker(std::move(marker));
   CO_TRY(current_ ? unlessFull(stored) : stored);
   co_return co_await dropReplacedNull();
@@ -312,6 +314,9 @@ Task<Outcome<void>> History::remove(std::string id, bool bypassGovernance) {
   if (id == versions_.front().id) co_return co_await finish(removeLatest());
   CO_TRY(unlessFull(co_await storeImpliedMarker()));
   CO_TRY(co_await unlink(*version));
+  // A marker that is still implied has its id from the newest entry. If that entry has just gone,
+  // its inode may be the room for the marker. The removal is durable, so this must not fail it.
+  if (versions_.size() > 2 && id == versions_[1].id) (void)co_await storeImpliedMarker();
   // A lifecycle rule may remove many versions in a row, so the history is not read again.
   std::erase_if(versions_, [&id](const Version& v) { return v.id == id; });
   stale_ = versions_.size() == 1 || versions_.front().implied();

@@ -37,9 +37,11 @@ Task<Outcome<void>> changeVersioning(Call& call, Outcome<Versioning> next) {
     co_return refuse(kInvalidBucketState, "a bucket with object lock cannot suspend versioning");
   if (next->locked() && !old->enabled())
     co_return refuse(kInvalidBucketState, "object lock needs versioning; enable that first");
+  const InodeId bucket = call.bucket->attr().ino;
+  if (next->locked())
+    CO_TRY(co_await call.store.setAttribute(bucket, kObjectLockXattr, next->encode()));
   if (next->locked() || !old->locked())
-    CO_TRY(co_await call.store.setAttribute(call.bucket->attr().ino, kVersioningXattr,
-                                            next->encode()));
+    CO_TRY(co_await call.store.setAttribute(bucket, kVersioningXattr, next->encode()));
   lock->reset();
   co_return co_await call.reply(200);
 }

@@ -140,7 +140,9 @@ std::string etagOfParts(const std::vector<ChosenPart>& parts) {
   return toHex(Digest::of(Digest::Kind::kMd5, hashes)) + "-" + std::to_string(parts.size());
 }
 
-Task<Outcome<Record>> joinParts(Call& call, Upload upload, std::vector<ChosenPart> parts) {
+// `version` is the id from Call::announceVersion().
+Task<Outcome<Record>> joinParts(Call& call, Upload upload, std::vector<ChosenPart> parts,
+                                std::string version) {
   Store& store = call.store;
   // Many clients complete an upload without its key.
   if (call.customerKey || !upload.record.envelope)
@@ -150,7 +152,7 @@ Task<Outcome<Record>> joinParts(Call& call, Upload upload, std::vector<ChosenPar
                 .headers = upload.record.headers,
                 .tags = upload.record.tags,
                 .encrypted = call.encrypted};
-  CO_TRY(co_await call.announceVersion(record));
+  record.version = std::move(version);
   auto protection = co_await protectionOf(store, upload.directory.ino);
   CO_TRY(protection);
   const bool announced = std::erase_if(record.headers, [](const HttpField& f) {
@@ -190,6 +192,8 @@ Task<Outcome<std::string>> complete(Call& call) {
   auto parts = parseChosenParts(call.body);
   CO_TRY(parts);
   const std::string etag = etagOfParts(*parts);
+  Record announced;  // the reply may begin during the wait for the lock
+  CO_TRY(co_await call.announceVersion(announced));
   auto locked = co_await lockedUploadOf(call);
   if (!locked && locked.error().code != kNoSuchUpload) co_return fail(locked.error());
   // A client repeats this request if the reply is lost or late, so the object may exist already.
@@ -199,12 +203,16 @@ Task<Outcome<std::string>> complete(Call& call) {
   if (!object || object->record.upload != request.parameter("uploadId") ||
       object->record.etag != etag) {
     CO_TRY(locked);
-    record = co_await joinParts(call, locked->first, std::move(*parts));
+    record = co_await joinParts(call, locked->first, std::move(*parts), announced.version);
     CO_TRY(record);
   } else {
     record = object->record;
+    if (call.http.replying() && record->version != announced.version)
+      co_return refuse(kUnavailable,
+                       "another request has completed the upload; repeat this one to get the "
+                       "version id");
+    call.xmlFields = versionFields(record->version);
     CO_TRY(co_await repeatCompletionEvent(call, *object));
-    call.xmlFields = versionFields(object->record.version);
     // The object exists, so an error only omits the header.
     if (object->record.encrypted) (void)co_await call.requireEncryption(true);
   }

@@ -24,6 +24,11 @@ Outcome<Versioning> withDefaultRetention(const std::string& mode, std::string_vi
 
 }  // namespace
 
+bool yieldsToObjectLock(std::string_view versioning) {
+  return versioning == kStateNames[Versioning::kEnabled] ||
+         versioning == kStateNames[Versioning::kSuspended];
+}
+
 Outcome<void> checkVersionId(std::string_view id) {
   if (id == kNullVersion || (id.size() == kVersionIdDigits && fromHex(id))) return {};
   return refuse(kInvalidArgument,

@@ -9,6 +9,11 @@
 namespace cairn::s3 {
 
 inline constexpr const char* kVersioningXattr = "trusted.cairn.s3.versioning";
+// A stalled gateway can overwrite kVersioningXattr after object lock was turned on. So
+// PutObjectLockConfiguration also stores its value in this attribute, which no request removes.
+inline constexpr const char* kObjectLockXattr = "trusted.cairn.s3.object-lock";
+// True if kObjectLockXattr, where it exists, takes the place of this value of kVersioningXattr.
+bool yieldsToObjectLock(std::string_view versioning);
 
 // The id of a version that was uploaded while versioning was off or suspended.
 inline constexpr const char* kNullVersion = "null";

@@ -37,8 +37,9 @@ Task<Outcome<NamedBucket>> RuleCache::find(Store& store, InodeId root, std::stri
     co_return NamedBucket{name, bucket, known.rules, known.versioning};
 
   std::vector<Task<Result<std::string>>> reads;
-  for (const char* attribute : {kVersioningXattr, kPolicyXattr, kCorsXattr, kPublicBlockXattr,
-                                kWebsiteXattr, kEncryptionXattr, kNotificationXattr})
+  for (const char* attribute :
+       {kVersioningXattr, kPolicyXattr, kCorsXattr, kPublicBlockXattr, kWebsiteXattr,
+        kEncryptionXattr, kNotificationXattr, kObjectLockXattr})
     reads.push_back(store.fs.getxattr(directory.ino, attribute));
   auto texts = co_await whenAll(store.env.reactor, std::move(reads));
   for (auto& text : texts) {
@@ -49,7 +50,7 @@ Task<Outcome<NamedBucket>> RuleCache::find(Store& store, InodeId root, std::stri
   if (entries_.size() > kMostCachedBuckets) entries_.clear();
   Entry& entry = entries_[name];
   entry.directory = directory;
-  entry.versioning = *texts[0];
+  entry.versioning = yieldsToObjectLock(*texts[0]) && !texts[7]->empty() ? *texts[7] : *texts[0];
   const BucketRules::Texts stored{*texts[1], *texts[2], *texts[3], *texts[4], *texts[5], *texts[6]};
   // Usually the inode has changed only because an object was added or removed.
   if (!entry.rules || entry.rules->stored != stored)
