@@ -5,6 +5,16 @@
 #include "mds/server/yield.h"
 
 namespace cairn::mds {
+namespace {
+
+Task<std::vector<InodeId>> leasedInodes(Reactor& reactor, const LeaseTable& table) {
+  constexpr size_t kScannedInOneTurn = 8192;
+  LeaseTable::Scan scan;
+  while (table.advance(scan, kScannedInOneTurn)) co_await yieldToNetwork(reactor);
+  co_return std::move(scan.found);
+}
+
+}  // namespace
 
 bool Server::isWatched(InodeId ino) {
   if (state_.trail().watches().empty()) return false;
@@ -37,9 +47,13 @@ Task<std::vector<InodeId>> Server::recallWatched(std::vector<InodeId>& left) {
   co_return recalled;
 }
 
-// The watch is in force even if its request was interrupted.
+// The watch is in force even if its request was interrupted. An empty `left` means that the request
+// ended before all sessions had reclaimed, so the leases are not listed yet.
 Task<void> Server::finishWatch(std::vector<InodeId> left) {
   constexpr Duration kTimeToAnswer = 50ms;
+  while (sessions_.unreclaimed() != 0)
+    if (co_await stopped_.waitFor(kTimeToAnswer)) co_return;
+  if (left.empty()) left = co_await leasedInodes(env_.reactor, leases_.table());
   while (!left.empty()) {
     if (co_await stopped_.waitFor(kTimeToAnswer)) break;
     co_await recallWatched(left);
@@ -48,17 +62,20 @@ Task<void> Server::finishWatch(std::vector<InodeId> left) {
 
 // Every open that begins after this has completed is recorded.
 Task<Result<void>> Server::announceWatch(Caller& caller) {
-  constexpr size_t kScannedInOneTurn = 8192;
-  LeaseTable::Scan scan;
-  while (leases_.table().advance(scan, kScannedInOneTurn)) co_await yieldToNetwork(env_.reactor);
-  std::vector<InodeId> left = std::move(scan.found);
+  // After a restart, the table lacks leases. A claim on no inode waits only for the reclaims.
+  Leases::Claim reclaims(leases_, caller, {}, ClaimKind::kChange, {});
+  const auto reclaimed = co_await reclaims.wait();
+  if (!reclaimed && !stopped_.isSet()) scope_.spawn(finishWatch({}));
+  CO_TRY(reclaimed);
+  std::vector<InodeId> left = co_await leasedInodes(env_.reactor, leases_.table());
   while (!left.empty()) {
     auto recalled = co_await recallWatched(left);
     for (InodeId ino : recalled) {
       Leases::Claim claim(leases_, caller, {}, ClaimKind::kChange, {ino});
       if (claim.ready()) continue;
       const auto returned = co_await claim.wait();
-      if (!returned && !stopped_.isSet()) scope_.spawn(finishWatch(std::exchange(left, {})));
+      if (!returned && !left.empty() && !stopped_.isSet())
+        scope_.spawn(finishWatch(std::exchange(left, {})));
       CO_TRY(returned);
     }
   }

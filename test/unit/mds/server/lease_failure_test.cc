@@ -1,4 +1,5 @@
 // Leases where connections break, clients fall silent and the MDS restarts.
+#include "mds/audit/trail.h"
 #include "test/unit/mds/server/lease_world.h"
 
 namespace cairn::mds::test::lease_failure_test {
@@ -367,6 +368,38 @@ TEST_CASE("a late reclaim is taken as long as nobody needed what it has") {
   w.b.rpc->disconnect();
   CHECK(w.b.mutate(changes::commit(w.file, 3)).code() == Errc::kOk);
   CHECK(w.held(w.b, w.file) == kWrite);
+}
+
+TEST_CASE("a new audit watch recalls leases that are reclaimed after it") {
+  World w;
+  REQUIRE(w.b.lease(w.file, false).code() == Errc::kOk);
+  w.rig.world.pause(w.b.node);
+  w.rig.options.server.audit.on = true;
+  w.rig.restartMds(Crash::kProcess);
+  Peer admin(w.rig.world, "admin", {schema::Hello::Role::ADMIN, {}, 0});
+  const auto watch = std::make_shared<std::optional<Got>>();
+  admin.start(
+      [&](auto r) {
+        auto change = r.initMutate().initAudit();
+        change.setIno(w.dir.value);
+        change.setWatch(true);
+      },
+      watch);
+  REQUIRE(w.rig.until([&] { return !w.rig.state().trail().watches().empty(); }));
+  CHECK_FALSE(w.answered(watch));
+  SUBCASE("before its reply") {
+    w.rig.world.resume(w.b.node);
+    REQUIRE(w.answered(watch, 2s));
+    CHECK((*watch)->code() == Errc::kOk);
+  }
+  SUBCASE("also if its request is interrupted") {
+    admin.rpc->disconnect();
+    w.rig.world.run(100ms);
+    w.rig.world.resume(w.b.node);
+    w.rig.world.run(2s);
+  }
+  CHECK(w.b.recalls.size() == 1);
+  CHECK(w.b.mode(w.file) == kNone);
 }
 
 }  // namespace cairn::mds::test::lease_failure_test
