@@ -118,6 +118,7 @@ Task<Result<bool>> File::cloneFrom(Handle& handle, uint64_t offset, uint64_t len
     target = *found;
   }
   if (dirty_.touches(offset, end)) co_await drain(offset, end);  // older bytes go first
+  noteWriter(handle);
   changedThrough({}, 0);  // unlike dateChange(), gets the mtime committed even if the clone stops
   CO_TRY(co_await announceChange(offset, session));
   if (co_await unwanted()) co_return fail(Errc::kCanceled, "the calling process was killed");

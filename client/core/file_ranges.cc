@@ -38,6 +38,7 @@ Task<Result<void>> File::zeroRange(const Handle& handle, uint64_t offset, uint64
   if (end > size()) co_return fail(Errc::kInvalid, "beyond the end of the file");
   if (dirty_.touches(offset, end)) co_await drain(offset, end);
   holes_ = true;
+  noteWriter(const_cast<Handle&>(handle));
   dateChange();
   std::vector<Task<Result<void>>> parts;
   for (uint64_t at = offset; at < end;) {

@@ -155,7 +155,11 @@ Task<Result<void>> File::fallocate(const Handle& handle, int mode, uint64_t offs
     CO_TRY(co_await uncount(session));
     holes_ = true;
     if (keepSize && what != FALLOC_FL_PUNCH_HOLE) allocatedEnd_ = std::max(allocatedEnd_, next);
-    if (what != 0 && at == offset) CO_TRY(co_await punch(offset, end, session));
+    if (what != 0 && at == offset) {
+      // Only this step changes data. The audit trail records growth as a truncation.
+      if (offset < state_.server().size) noteWriter(const_cast<Handle&>(handle));
+      CO_TRY(co_await punch(offset, end, session));
+    }
     if (what == FALLOC_FL_PUNCH_HOLE) break;
     // Clean before reserving, because cleaning removes the chunks past the end of the file.
     if (tailInTheWay(end)) CO_TRY(co_await cleanTail(session));

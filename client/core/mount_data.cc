@@ -258,7 +258,6 @@ Task<Result<void>> Mount::fallocate(std::shared_ptr<Handle> h, int mode, uint64_
                                     uint64_t length, bool clearSuid) {
   OpGate::Pass pass(gate_);
   CO_TRY(pass.admitted());
-  h->file->noteWriter(*h);
   uint32_t relocks = h->relocks;
   auto done = co_await h->file->fallocate(*h, mode, offset, length, clearSuid);
   while (!done) {
@@ -279,7 +278,6 @@ Task<Result<void>> Mount::zeroRange(std::shared_ptr<Handle> h, uint64_t offset, 
                                     bool keepSpace) {
   OpGate::Pass pass(gate_);
   CO_TRY(pass.admitted());
-  h->file->noteWriter(*h);
   auto done = co_await h->file->zeroRange(*h, offset, length, keepSpace);
   leases_.changed(h->file->ino());
   co_return done;
@@ -302,7 +300,6 @@ Task<Result<uint64_t>> Mount::copyRange(std::shared_ptr<Handle> in, uint64_t inO
   access_.read(in->file->attr());
   const InodeId target = out->file->ino();
   CO_TRY(co_await sendHeld(out->file->ino()));
-  out->file->noteWriter(*out);
   auto copied = co_await client::copyRange(std::move(in), inOffset, std::move(out), outOffset,
                                            length, clearSuid);
   leases_.changed(target);

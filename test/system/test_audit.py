@@ -110,6 +110,23 @@ def changes(c):
         check(result.returncode == 2 and bad[1] in result.stderr, result)
 
 
+def writers(c):
+    say("only an open that changes data is a writer")
+    sh("head -c 1M /dev/urandom >source; cp source data; chmod 666 data", cwd=c.mount)
+
+    def copy(offset):
+        return (f"""python3 -c 'import os; os.copy_file_range(os.open("source", os.O_RDONLY), """
+                f"""os.open("data", os.O_WRONLY), 2**20, {offset}, 0)'""")
+    with open(c.mount + "/data", "rb"):  # the mount keeps its state of the file
+        for command, changes_data in (("fallocate -l 4096 data", False), ("fallocate -p -o 2M -l 4096 data", False),
+                                      (copy(2**20), False), ("fallocate -p -l 4096 data", True),
+                                      ("fallocate -z -l 8192 data", True), (copy(0), True), (copy(1), True)):
+            as_user(c.mount, command)
+            sh("echo x >>data", cwd=c.mount)
+            found = [r["uid"] for r in search(c, "--op", "write", "--path", "/data", "-n", "2")]
+            check(found == [0, USER if changes_data else 0], (command, found))
+
+
 def reads(c, second):
     say("watched reads")
     sh("echo x >free; echo x >late; ln d/g outside", cwd=c.mount)
@@ -273,6 +290,7 @@ def main():
             removal(c, second)
             paths(c)
             changes(c)
+            writers(c)
             reads(c, second)
         finally:
             sh(["umount", second])
