@@ -13,6 +13,7 @@ constexpr int64_t kWrongClockUs = 24ll * 3600 * 1'000'000;
 // Expiry looks past this many files with a wrong date. To date a file, all its headers are read.
 constexpr int kMostMisdatedFiles = 16;
 constexpr size_t kMostSearchProblems = 100;
+constexpr char kNoteSuffix[] = ".first";
 }  // namespace
 
 Result<void> AuditSearch::look(std::string_view run) {
@@ -66,7 +67,11 @@ Result<AuditArchive::Listing> AuditArchive::list() {
   if (auto status = files_.GetChildren(directory_, &names); !status.ok() && !status.IsNotFound())
     return fail(Errc::kIo, status.ToString());
   Listing listing;
+  notes_.clear();
   for (const std::string& name : names) {
+    if (name.ends_with(kNoteSuffix))
+      if (const auto noted = audit::firstInFile(name.substr(0, name.rfind('.'))))
+        listing.notedFirst = std::max(listing.notedFirst, notes_.emplace_back(*noted));
     const auto first = audit::firstInFile(name);
     if (!first) continue;
     auto bytes = audit::sizeOfFile(files_, pathOf(*first));
@@ -257,6 +262,18 @@ Result<void> AuditArchive::removeBefore(uint64_t first) {
       return fail(Errc::kIo, status.ToString());
     all_.erase(all_.begin());
   }
+  return {};
+}
+
+Result<void> AuditArchive::noteFirst(uint64_t first) {
+  TRY(audit::appendDurably(files_, pathOf(first) + kNoteSuffix, ""));
+  return audit::syncDirectory(files_, directory_);
+}
+
+Result<void> AuditArchive::removeNotes() {
+  for (uint64_t first : std::exchange(notes_, {}))
+    if (auto status = files_.RemoveFile(pathOf(first) + kNoteSuffix); !status.ok())
+      return fail(Errc::kIo, status.ToString());
   return {};
 }
 

@@ -61,6 +61,7 @@ class AuditArchive {
     std::map<uint64_t, uint64_t> bytes;  // size of each file, by the number of its first record
     uint64_t totalBytes = 0;
     int64_t oldestUs = 0;
+    uint64_t notedFirst = 0;  // the largest number given to noteFirst(), or 0
   };
   // Reads the directory again.
   Result<Listing> list();
@@ -76,6 +77,11 @@ class AuditArchive {
   // jump.
   int64_t confirmedTime(int64_t nowUs);
   Result<void> removeBefore(uint64_t first);
+  // Notes that the records before `first` have expired. The note is the name of an empty file, so a
+  // full disk usually takes it. Durable when it returns.
+  Result<void> noteFirst(uint64_t first);
+  // Removes the notes that the last list() has found.
+  Result<void> removeNotes();
 
  private:
   struct TrailFile {
@@ -96,6 +102,7 @@ class AuditArchive {
   const std::string directory_;
   const uint64_t fileBytes_;
   std::map<uint64_t, TrailFile> all_;  // all files, by the number of their first record
+  std::vector<uint64_t> notes_;        // see noteFirst()
   uint64_t current_ = 0;               // the file that takes the next block, or 0
   uint64_t next_ = 0;                  // the record number that must come next in `current_`
   // True if the file `current_` may be longer on disk than its TrailFile::bytes, for example after

@@ -214,10 +214,19 @@ Task<Result<void>> Auditor::tend(bool sealing) {
   CO_TRY(co_await list());
   const uint64_t first = co_await firstToKeep();
   expiredBefore_ = std::max(expiredBefore_, first);
+  // After a restore, a note can name a record that was lost.
+  if (listing_.notedFirst <= trail_.last())
+    expiredBefore_ = std::max(expiredBefore_, listing_.notedFirst);
   // A seal announces the new beginning before files go: otherwise they would count as missing.
-  // Only a full disk reverses the order.
-  if (written && (sealing || first != 0)) written = co_await seal(expiredBefore_);
+  // Only a full disk reverses the order. A note then keeps the beginning across a restart.
+  if (written && (sealing || first != 0)) {
+    written = co_await seal(expiredBefore_);
+    if (written && listing_.notedFirst != 0)
+      static_cast<void>(co_await onFiles([&] { return archive_.removeNotes(); }));
+  }
   if (first != 0 && (written || written.error().code == Errc::kNoSpace)) {
+    // The disk needs the space even if the note fails.
+    if (!written) static_cast<void>(co_await onFiles([&] { return archive_.noteFirst(first); }));
     CO_TRY(co_await onFiles([&] { return archive_.removeBefore(first); }));
     env_.log.info("audit records expired", {{"before", first}});
   }

@@ -6,6 +6,7 @@
 #include "client/core/filesystem.h"
 #include "common/audit/verifier.h"
 #include "common/sim/sim_world.h"
+#include "leveldb/env.h"
 #include "mds/server/mds.h"
 
 namespace cairn::mds {
@@ -63,14 +64,17 @@ class AuditedWorld {
     for (size_t i = 0; i < records.size(); ++i) REQUIRE(records[i].path == "/" + std::to_string(i));
   }
 
-  audit::Verdict checkFiles() {
+  audit::Verdict verify() {
     done(*node, mds->server().auditor().sealAll());
     audit::Verifier verifier;
     for (const audit::Seal& seal : published_) verifier.expect("an OSD", seal.number, seal.name());
     for (const std::string& path : volume().list())
       if (auto first = audit::firstInFile(path.substr(path.rfind('/') + 1)))
         verifier.addFile(*first, volume().find(path)->bytes);
-    audit::Verdict verdict = verifier.finish();
+    return verifier.finish();
+  }
+  audit::Verdict checkFiles() {
+    audit::Verdict verdict = verify();
     for (const std::string& problem : verdict.problems) FAIL_CHECK(problem);
     CHECK(verdict.last == mds->state().trail().last());
     return verdict;
@@ -156,6 +160,32 @@ TEST_CASE("auditor: the trail shrinks on a disk that is nearly full") {
   w.start();
   w.volume().faults.capacityBytes = w.volume().usedBytes() + 8 * kKiB;
   CHECK(w.checkFiles().first > 1);
+}
+
+TEST_CASE("auditor: files that a full disk has cost are not missing after a restart") {
+  AuditedWorld w(3);
+  w.doWork(150);
+  w.end();
+  w.options.server.audit.reserveBytes = 12 * kKiB;
+  w.start();
+  w.volume().faults.capacityBytes = w.volume().usedBytes();
+  const auto sealed = w.world.await(*w.node, w.mds->server().auditor().sealAll()).value();
+  REQUIRE((!sealed && sealed.error().code == Errc::kNoSpace));
+  w.world.crash(*w.node, sim::Crash::kProcess);
+  w.end();
+  w.volume().faults.capacityBytes.reset();
+  w.start();
+  const auto paths = w.volume().list();
+  const auto note = std::ranges::find_if(paths, [](auto& p) { return p.ends_with(".first"); });
+  REQUIRE(note != paths.end());
+  SUBCASE("thanks to a note") {
+    CHECK(w.checkFiles().first > 1);
+    CHECK(w.volume().find(*note) == nullptr);
+  }
+  SUBCASE("unless the note is gone") {
+    REQUIRE(w.node->env().kv.secretFiles().RemoveFile(*note).ok());
+    CHECK(w.verify().problems.at(0).starts_with("missing"));
+  }
 }
 
 TEST_CASE("auditor: old records expire, after a file has received each of them once") {
