@@ -78,13 +78,8 @@ Outcome<client::Options> takeOptions(Context& c, const std::string& text, const 
   client::applyGiven(*given, o);
   // A close that waits would send the batch after each new file.
   o.closeWaits = !o.batches;
-  if (c.timeout != Duration::zero()) {
-    if (o.batches)
-      return refuse(EINVAL,
-                    "the option batch cannot be combined with a timeout, because a batched change "
-                    "can no longer fail; remove one of the two");
-    o.connectTimeout = o.requestTimeout = c.timeout;
-  }
+  if (c.timeout != Duration::zero()) o.connectTimeout = o.requestTimeout = c.timeout;
+  TRY(client::checkBatchTimeout(o.batches, o.requestTimeout));
   if (!o.diskCache.empty())
     TRY(prepareDiskCache(c.cacheSlot, config->text("client.disk_cache_key"), o));
   c.readOnly = (given->flags & MS_RDONLY) != 0;

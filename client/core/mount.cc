@@ -161,10 +161,8 @@ Mount::~Mount() {
 Task<Result<std::unique_ptr<Filesystem>>> Filesystem::mount(Env& env, Options options,
                                                             MountInfo info) {
   if (options.mds.empty()) co_return fail(Errc::kInvalid, "no address of an MDS was given");
-  if (options.batches && options.requestTimeout != Duration::zero())
-    co_return fail(Errc::kInvalid,
-                   "the option batch cannot be combined with request_timeout, because a batched "
-                   "change can no longer fail; remove one of the two");
+  CAIRN_ASSERT(!options.batches || options.requestTimeout == Duration::zero(),
+               "a batched change cannot time out");
   const bool takesUserKey = options.localUser.has_value();
   auto mount = std::make_unique<Mount>(env, std::move(options), std::move(info));
   CO_TRY(co_await mount->start());

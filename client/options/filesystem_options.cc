@@ -85,6 +85,13 @@ Result<void> applySettings(const Config& config, const std::string& host, Option
   return {};
 }
 
+Result<void> checkBatchTimeout(bool batches, Duration timeout) {
+  if (!batches || timeout == Duration::zero()) return {};
+  return fail(Errc::kInvalid,
+              "the option batch cannot be combined with a timeout (request_timeout), because a "
+              "batched change can no longer fail; remove one of the two");
+}
+
 Result<void> checkBatchKey(Env& env, bool batches) {
   if (!batches || !hasConfinedKey(env)) return {};
   return fail(

@@ -25,6 +25,9 @@ Result<Config> loadSettings(const std::optional<std::string>& file,
 // `host` is the name of this machine.
 Result<void> applySettings(const Config& config, const std::string& host, Options& o);
 
+// Refuses the option batch with a timeout for requests.
+Result<void> checkBatchTimeout(bool batches, Duration timeout);
+
 // Refuses the option batch with a confined key. Call it after connecting, when the key is known.
 Result<void> checkBatchKey(Env& env, bool batches);
 

@@ -55,9 +55,9 @@ def crash(how: int = signal.SIGKILL) -> float:
 
 
 @contextlib.contextmanager
-def mounted(options: str = "restart", path: str = "") -> Iterator[int]:
+def mounted(options: str = "restart", path: str = "", *flags: str) -> Iterator[int]:
     """Yields the keeper."""
-    sh([CAIRN, "mount", "--log", log, "-o", options, mds + path, a])
+    sh([CAIRN, "mount", "--log", log, *flags, "-o", options, mds + path, a])
     os.statvfs(a)
     keeper = parent(process())
     yield keeper
@@ -187,6 +187,16 @@ def settings_stay() -> None:
         check("4321" in c.cairn("limit", a, "--json"), "the changed limit stays")
 
 
+def repaired_configuration_counts() -> None:
+    write(config := f"{c.root}/client.conf", b"")
+    with mounted("restart", "", "--config", config):
+        write(config, b"[client]\ncache_bytes = 'much'\n")
+        crash()
+        write(config, b"[client]\nread_limit = '500MiB'\n")
+        c.cairn("reload", a)
+        equal(json.loads(c.cairn("limit", a, "--json"))["read"]["per_second"], 500 * MIB)
+
+
 def reader(number: int) -> None:
     with open(f"{a}/load/data{number}", "rb") as file, mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ):
         os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
@@ -281,7 +291,7 @@ with Cluster("mount-restart", replicas=2, osd_size="512MiB") as c:
     with mounted("restart,flush_age=600s"):
         say("ignored_close_stops_a_rename")
         ignored_close_stops_a_rename()
-    for step in (settings_stay, endings):
+    for step in (settings_stay, repaired_configuration_counts, endings):
         say(step.__name__)
         step()
     for index in range(8):

@@ -209,6 +209,15 @@ def settings() -> None:
     equal(limits(), [0, 900000])
 
 
+def batch_with_timeout() -> None:
+    os.mkdir(batching := f"{c.root}/batching")
+    sh([CAIRN, "mount", "--log", f"{c.data}/log/batching.log", "--config", config, "-o", "batch", mds, batching])
+    write(config, b"[client]\nrequest_timeout = '5s'\n")
+    refused("request_timeout", batching)
+    write(config, b"")
+    sh(["umount", batching])
+
+
 def user_key() -> None:
     sh(f"install -d -m 700 -o 4000 -g 4000 {b}/home {b}/home/work && install -m 600 -o 4000 /dev/null {b}/home/work/f")
     c.admin("key", "create", "user", f"{c.root}/user.key", "--user", "4000", "--groups", "4000", "--dir", "/home")
@@ -315,8 +324,8 @@ with Cluster("reload", replicas=2, osd_size="512MiB") as c:
     sh([program, "mount", "--log", f"{c.data}/log/a.log", "--config", "client.conf", "--set", "client.poll=0s",
         "-o", "key=a.key,disk_cache=cache", "--set", "client.disk_cache_bytes=256MiB", mds, "a"], cwd=c.root)
     session, pid = client_at(a)
-    for step in (files_stay_open, closed_files_are_not_stale, locks_stay, views_stay, refusals, failed_start, settings, user_key,
-                 under_load, cache_gets_a_key):
+    for step in (files_stay_open, closed_files_are_not_stale, locks_stay, views_stay, refusals, failed_start, settings,
+                 batch_with_timeout, user_key, under_load, cache_gets_a_key):
         say(step.__name__)
         step()
     equal(client_at(a), (session, pid))

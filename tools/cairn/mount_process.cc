@@ -182,11 +182,13 @@ Result<Serving> prepareTakeOver(Predecessor& predecessor, client::MountOptions& 
                                 bool readsConfig = true) {
   auto recipe = predecessor.recipe();
   TRY(recipe);
+  const std::string configFile = recipe->configFile;
   if (!readsConfig) recipe->configFile = "/dev/null";
   const auto given = client::parseMountOptions(recipe->options, recipe->tolerant);
   TRY(given);
   auto serving = prepareMount(*recipe, *given, o);
   TRY(serving);
+  serving->recipe.configFile = configFile;  // for the next reload or restart
   serving->mounted = true;
   serving->keyFile = predecessor.configuredKey();
   serving->predecessor = &predecessor;
@@ -198,7 +200,8 @@ int takeOver(Predecessor& predecessor) {
   client::MountOptions o;
   auto serving = prepareTakeOver(predecessor, o);
   if (!serving) {  // the file has changed since it was checked
-    printError(Error(Errc::kInvalid, serving.error().message + "; the mount ignores this file"));
+    printError(Error(Errc::kInvalid, serving.error().message +
+                                         "; the mount ignores this file until its next reload"));
     serving = prepareTakeOver(predecessor, o, false);
   }
   return serving ? serveMountHere(o, *serving) : exitCodeOf(fail(serving.error()));
@@ -251,6 +254,7 @@ Result<Serving> prepareMount(const MountRecipe& recipe, const client::GivenOptio
   if (given.views) o.inFront = client::withViews;
   auto serving = applyConfig(recipe, o);
   TRY(serving);
+  TRY(client::checkBatchTimeout(given.batches, o.filesystem.requestTimeout));
   o.source = recipe.source;
   o.subdirectory = client::takeSubdirectory(o.source);
   auto servers = parseEndpoints(o.source);
