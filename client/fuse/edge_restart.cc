@@ -150,6 +150,7 @@ Result<void> FuseEdge::restart(schema::Handover::Reader in,
     noteInherited(request);
     unfinished_[header.unique] = request;
   }
+  released.erase(0);  // the number of a replay's file, and of each fact without a number
   std::erase_if(facts, [&](const CrashFact& f) {
     return released.contains(f.id) || unfinished_.contains(f.request);
   });
