@@ -11,7 +11,7 @@ import socket
 import subprocess
 import threading
 
-from harness import BUILD, CAIRN, SHORT_LEASE, Cluster, check, eventually, fingerprint, same, say, sh, skip, write
+from harness import BUILD, CAIRN, SHORT_LEASE, Cluster, check, eventually, fingerprint, need, same, say, sh, skip, write
 
 MIB = 1 << 20
 HOST = socket.gethostname()
@@ -74,6 +74,7 @@ def unmap_under_writer(device, data):
         check(unmap.returncode == 0, message)
 
 
+need("strace")
 with Cluster("volume_map", osds=3, replicas=2, settings=SHORT_LEASE) as c, contextlib.ExitStack() as cleanup:
     here = ["--data", c.data]
     disk, far, directory = f"{c.root}/disk", f"{c.root}/far", f"{c.mount}/.volumes"
@@ -122,6 +123,19 @@ with Cluster("volume_map", osds=3, replicas=2, settings=SHORT_LEASE) as c, conte
     sh(["unshare", "--uts", "sh", "-c", 'hostname elsewhere && exec "$@"', "sh", CAIRN, "mount", address, far,
         "--log", f"{c.data}/log/far.log"])
     unmount_later(far)
+
+    say("a volume that is removed just before the lock is not mapped")
+    c.admin("volume", "create", "brief", "1MiB")
+    with subprocess.Popen(["strace", "-f", "-P", "/dev/loop-control", "--inject=ioctl:signal=STOP:when=1", CAIRN, "volume", "map", "brief",
+                           *here], text=True, stdout=subprocess.PIPE, stderr=subprocess.PIPE, start_new_session=True) as late:
+        next(line for line in late.stderr if "stopped by SIGSTOP" in line)
+        try:
+            c.admin("volume", "rm", "brief")
+        finally:  # each thread stops once
+            eventually(lambda: late.poll() is not None or os.killpg(late.pid, signal.SIGCONT), "the command ends")
+        device, told = late.communicate(timeout=60)
+    cleanup.callback(release, device.strip())
+    check(late.returncode == 1 and "removed or replaced" in told, f"the removal is noticed: {device}")
 
     say("an exported volume is not mapped, and its guest does not resume after a mapping")
     c.admin("volume", "export", "db")

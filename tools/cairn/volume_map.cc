@@ -168,6 +168,8 @@ Result<std::unique_ptr<OwnedFd>> lockForMapping(const std::vector<Endpoint>& mds
     const auto number = freeLoopNumber();
     TRY(number);
     TRY(lockFor(file->fd, readOnly, *number));
+    if (inodeOnMount(mount.directory, name) != ino.value)  // a removal needs the lock
+      return fail(Errc::kStale, quotedName(path) + ": removed or replaced meanwhile; try again");
     return file;
   }
   return fail(problem);
