@@ -161,6 +161,7 @@ class FuseEdge {
   [[nodiscard]] bool reloading() const { return reloading_; }
   SuccessorHooks successor;
   bool ignoresCase = false;                 // the mount option nocase
+  bool openLocks = false;                   // the mount option openlocks
   std::optional<LocalUser> squashesRootTo;  // see root_squash.h
   bool synchronous = false;                 // the mount option `sync`
   // Serves until the kernel ends the mount or quit() is called. Then calls `onGone`, and completes
@@ -509,5 +510,9 @@ void addFileOps(fuse_lowlevel_ops& ops);
 void addLockOps(fuse_lowlevel_ops& ops);
 void addDirectoryOps(fuse_lowlevel_ops& ops);
 void addControlOps(fuse_lowlevel_ops& ops);
+
+// Takes the lock of the option openlocks, if this open needs one. `info.fh` must be set.
+Task<Result<void>> lockOpened(FuseEdge& edge, std::shared_ptr<Handle> handle, fuse_file_info info,
+                              uint32_t pid);
 
 }  // namespace cairn::client

@@ -20,6 +20,12 @@ Task<Result<void>> replyOpen(FuseEdge& edge, fuse_req_t request, uint64_t unique
   auto file = std::make_shared<OpenFile>(*opened, info.flags);
   info.fh = edge.newOpenId(*file, unique);
   info.direct_io = opened->direct || FuseEdge::bypassesPages(info.flags) ? 1 : 0;
+  const auto pid = static_cast<uint32_t>(fuse_req_ctx(request)->pid);
+  if (auto locked = co_await lockOpened(edge, file->handle, info, pid); !locked) {
+    file->note = {};
+    co_await edge.fs.release(file->handle);
+    co_return locked;
+  }
   info.keep_cache = opened->dataUnchanged && !edge.dropping(opened->attr.ino) ? 1 : 0;
   co_await edge.dropped(opened->attr.ino);
   if (fuse_reply_open(request, &info) == -ENOENT) {

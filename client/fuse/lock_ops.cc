@@ -1,5 +1,6 @@
 // getlk, setlk, flock. Registering these operations makes libfuse ask the kernel to forward locks.
 // FUSE does not distinguish POSIX locks from OFD locks.
+#include <fcntl.h>
 #include <sys/file.h>
 
 #include "client/fuse/edge.h"
@@ -42,9 +43,9 @@ void interrupted(fuse_req_t, void* wait) {
 
 // After the kernel sends an interrupt for a request, it still waits for the reply. Any signal
 // interrupts a blocking request, but not a non-blocking one. See Callers for killed processes.
-// `bytes` holds the request if it may wait, and is empty otherwise.
+// `bytes` holds the request if it may wait, and is empty otherwise. `openId` is the file's number.
 Task<Result<void>> lockAndReply(FuseEdge& edge, fuse_req_t request, uint64_t unique,
-                                std::shared_ptr<Handle> handle, LockRequest what,
+                                std::shared_ptr<Handle> handle, uint64_t openId, LockRequest what,
                                 std::string bytes) {
   const bool waits = !bytes.empty();
   auto wait = std::make_shared<LockWait>(edge.reactor, waits);
@@ -54,6 +55,9 @@ Task<Result<void>> lockAndReply(FuseEdge& edge, fuse_req_t request, uint64_t uni
     edge.lockWaits[unique] = wait;
     if (edge.holding()) wait->interrupt();
   }
+  // The program's own locks replace that of lockOpened(), which could conflict with them.
+  if (edge.openLocks && what.space == LockSpace::kRange && what.piece.type != LockType::kNone)
+    co_await edge.fs.unlockRanges(handle, openId);
   auto locked = co_await edge.fs.lock(std::move(handle), what, wait);
   edge.onGivenUp.erase(unique);
   edge.lockWaits.erase(unique);
@@ -73,7 +77,7 @@ void startLock(fuse_req_t r, const char* op, fuse_file_info* info, LockRequest w
   auto& e = FuseEdge::of(r);
   const bool waits = patient && what.piece.type != LockType::kNone;
   e.run(r, op,
-        lockAndReply(e, r, e.taking(), handleOf(r, info), what,
+        lockAndReply(e, r, e.taking(), handleOf(r, info), info->fh, what,
                      std::string(waits ? e.takingBytes() : "")));
 }
 
@@ -94,6 +98,20 @@ void lockWhole(fuse_req_t r, fuse_ino_t, fuse_file_info* info, int op) {
 }
 
 }  // namespace
+
+// The kernel's owner numbers are scrambled, so a file's number is none of them.
+Task<Result<void>> lockOpened(FuseEdge& edge, std::shared_ptr<Handle> handle, fuse_file_info info,
+                              uint32_t pid) {
+  if (!edge.openLocks || (info.flags & (O_ACCMODE | O_DIRECT)) == O_RDONLY) co_return {};
+  const LockRequest what{.owner = info.fh,
+                         .piece = {.start = kLastLockByte, .type = LockType::kRead, .pid = pid}};
+  const auto locked = co_await edge.fs.lock(std::move(handle), what, nullptr);
+  if (locked) co_return {};
+  // Locks are advisory: the program may open a locked file, for example to wait for that lock.
+  const Errc why = locked.error().code;
+  if (why == Errc::kWouldBlock || why == Errc::kNoLocks || why == Errc::kNotSupported) co_return {};
+  co_return locked;
+}
 
 void addLockOps(fuse_lowlevel_ops& ops) {
   ops.getlk = getLock;

@@ -381,6 +381,7 @@ Task<Result<void>> runMount(Env& env, UringReactor& reactor, MountOptions option
     if (!options.subdirectory.empty()) options.source += ":" + options.subdirectory;
     FuseEdge edge(env, reactor, **fs, *top, memory.get());
     edge.ignoresCase = options.given.ignoresCase;
+    edge.openLocks = given.openLocks;
     edge.squashesRootTo = given.squashesRootTo;
     edge.synchronous = (options.given.flags & MS_SYNCHRONOUS) != 0;
     outcome = mountOrTakeOver(edge, options);

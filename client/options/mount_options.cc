@@ -118,6 +118,9 @@ Result<void> applyOption(const MountOption& row, const std::string& word, GivenO
     case kStrictLocks:
       given.strictLocks = true;
       break;
+    case kOpenLocks:
+      given.openLocks = true;
+      break;
     case kNoRelock:
       given.relocks = false;
       break;

@@ -20,7 +20,7 @@ struct GivenOptions {
   std::optional<LocalUser> localUser, squashesRootTo;
   bool background = false, syncClose = false, views = true, makesSnapshots = true;
   bool ignoresCase = false, batches = false, parallelWrites = false, relocks = false;
-  bool strictLocks = false;
+  bool openLocks = false, strictLocks = false;
   bool restarts = false;
 };
 

@@ -27,6 +27,7 @@ struct MountOption {
     kParallel,
     kRelock,
     kNoRelock,
+    kOpenLocks,
     kStrictLocks,
     kRestart,
     kNoViews,
@@ -74,6 +75,9 @@ inline constexpr MountOption kRows[] = {
      "After this mount was cut off for long, take lost file locks again if the file is unchanged. "
      "Virtual machines with direct I/O then continue without an error. See cairn-posix(7)."},
     {"norelock", kNoRelock, 0, 0, "Cancel an earlier relock."},
+    {"openlocks", kOpenLocks, 0, 0,
+     "Lock a file for each program that opens it for writing or with O_DIRECT. For disk images "
+     "whose programs take no locks, as in Proxmox VE. See cairn-posix(7)."},
     {"strictlocks", kStrictLocks, 0, 0,
      "After a program has lost a file lock, refuse all changes on this mount until it has closed "
      "the file. For databases whose lock file guards a directory. See cairn-posix(7)."},

@@ -78,12 +78,12 @@ def calling(function: str, *arguments: Any) -> str:
 
 
 class Guest:
-    """QEMU with one disk, which has the cache mode that Proxmox VE uses by default."""
+    """QEMU with one disk, as Proxmox VE runs it by default: with direct I/O, and without locks."""
 
     def __init__(self, nodes: Nodes, host: str, disk: str, more: str = "") -> None:
         nodes.run(host, "qemu-system-x86_64 -accel tcg -m 16 -nodefaults -display none -daemonize "
                         f"-qmp unix:/etc/pve/{host}.qmp,server,nowait {more} -drive "
-                        f"file={disk},id=disk,if=virtio,format=raw,cache=none,aio=io_uring,file.locking=on")
+                        f"file={disk},id=disk,if=virtio,format=raw,cache=none,aio=io_uring,file.locking=off")
         with socket.socket(socket.AF_UNIX) as connection:
             connection.settimeout(60)
             connection.connect(os.path.relpath(nodes.shared / f"{host}.qmp"))

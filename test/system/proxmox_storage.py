@@ -143,7 +143,6 @@ def migration(n: Nodes) -> None:
         first, second = (int(n.run("b", f"od -An -tu4 -N4 -j{at} {snapshot}")) for at in (512, 65 * MIB))
         check(first - second in (0, 1) and first > count, f"the snapshot is one moment after {count}: {first}, {second}")
         count = first
-        n.refuses(target, f"qemu-io -f raw -c 'write 1M 4k' {path}", "lock")
         n.refuses(target, calling("volume_snapshot_rollback", volume, "s0"), "is in use")
         address = f"tcp:{n.machines.address(target)}:{6000 + turn}"
         source, guest = guest, Guest(n, target, path, f"-incoming {address}")
@@ -170,9 +169,9 @@ def outages(n: Nodes) -> None:
         guest.check_writes()
     outage(lambda: n.run("a", "systemctl stop cairn-mds"), lambda: n.run("a", "systemctl start cairn-mds"))
     outage(lambda: n.run("b", f"kill -STOP {MOUNT_PID}"), lambda: n.run("b", f"kill -CONT {MOUNT_PID}"))
-    # A look at the disk ends the session of the node that is cut off, so the guest needs the mount's `relock`.
+    # A read of the disk ends the session of the node that is cut off, so the guest needs the mount's `relock`.
     outage(lambda: n.machines.cut_one_way("b", "a"),
-           lambda: (status(n, "a"), n.run("a", f"stat {path}"), n.machines.heal_one_way("b", "a")))
+           lambda: (status(n, "a"), n.run("a", f"od -N1 {path}"), n.machines.heal_one_way("b", "a")))
     check(guest.ask("query-blockstats")[0]["stats"]["failed_wr_operations"] == 0, "the guest saw no error")
     n.run("b", f"kill -KILL {MOUNT_PID}")
     check(status(n, "b")["active"], "a dead mount is replaced")

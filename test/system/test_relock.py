@@ -1,6 +1,9 @@
 #!/usr/bin/env python3
 # mypy: allow-untyped-calls
-"""With `-o relock`, QEMU outlives the session of its mount, unless another machine has written the disk."""
+"""With `-o relock`, QEMU outlives the session of its mount, unless another machine has written the disk.
+
+With `-o openlocks`, so does a QEMU that takes no locks.
+"""
 import fcntl
 import os
 import signal
@@ -8,7 +11,7 @@ import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from harness import SETTINGS, Cluster, check, need, sh
+from harness import SETTINGS, Cluster, check, need, say, sh
 
 
 @contextmanager
@@ -62,22 +65,43 @@ def lose_disk() -> None:
         begin("write -P 3 0 64k")
         check("wrote" in elsewhere("write -P 4 1M 64k"), "another machine takes the disk")
     expect("Input/output error")
+    begin("write -P 5 1M 64k")
+    expect("Input/output error")
     check(not locked(), "the old guest has no lock")
     for command in ("read -P 1 0 64k", "read -P 2 100M 64k", "read -P 4 1M 64k"):
         check(elsewhere(command).startswith("read 65536"), command)
+
+
+def locks_of_opens() -> None:
+    for flags, locks in ((os.O_RDONLY, False), (os.O_RDONLY | os.O_DIRECT, True), (os.O_WRONLY, True)):
+        fd = os.open(f"{host}/disk", flags)
+        c.cairn("reload", host)
+        check(locked() == locks, f"an open with the flags {flags} takes a lock: {locks}")
+        os.close(fd)
+        check(not locked(), "the lock ends with the close")
+    with open(f"{host}/disk", "r+b") as f:
+        fcntl.lockf(f, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        os.close(os.open(f"{host}/disk", os.O_RDWR))
+    c.cairn("snapshot", "create", c.mount, "old")
+    os.close(os.open(f"{host}/.snap/old/disk", os.O_RDONLY | os.O_DIRECT))
 
 
 need("qemu-io")
 with Cluster("relock", osds=1, replicas=1, osd_size="512MiB",
              settings=SETTINGS.replace("[mds]", '[mds]\nclient_lease = "1s"')) as c:
     host, disk = f"{c.root}/host", f"{c.mount}/disk"
-    sh(["truncate", "--size=1G", disk])
     os.mkdir(host)
-    c.cairn("mount", c.status()["mds"][0]["addr"], host, "-o", "relock")
-    try:
-        with subprocess.Popen(["qemu-io", "-fraw", "--cache=none", f"{host}/disk"], text=True,
-                              stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as guest:
-            outlive_session()
-            lose_disk()
-    finally:
-        sh(["umount", "-l", host])
+    for options, locking in (("relock", "on"), ("relock,openlocks", "on"), ("relock,openlocks", "off")):
+        say(f"{options}, locking={locking}")
+        sh(f"rm -f {disk}; truncate --size=1G {disk}")
+        c.cairn("mount", c.status()["mds"][0]["addr"], host, "-o", options)
+        image = f"driver=raw,file.filename={host}/disk,file.locking={locking}"
+        try:
+            with subprocess.Popen(["qemu-io", "--cache=none", "--image-opts", image], text=True,
+                                  stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as guest:
+                outlive_session()
+                lose_disk()
+            if locking == "off":
+                locks_of_opens()
+        finally:
+            sh(["umount", "-l", host])

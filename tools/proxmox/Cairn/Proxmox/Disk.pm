@@ -139,7 +139,7 @@ sub remove_snapshot ($self, $snapshot) {
     return;
 }
 
-# QEMU holds fcntl(2) locks on each image that it has open, and all mounts see them.
+# The QEMU of Proxmox VE takes no locks, but the mount option openlocks takes one for it. All mounts see that lock.
 sub _is_locked ($self) {
     my $path = $self->path;
     return 0 if !_exists($path);

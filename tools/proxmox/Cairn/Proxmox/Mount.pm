@@ -67,7 +67,7 @@ sub _is_mounted ($self) {
 
 sub _unit_text ($self) {
     my @key     = -e $self->{key} ? 'key=' . $self->_state('key') : ();
-    my $options = join ',', qw(_netdev nodev nosuid relock), @key, $self->{options} // ();
+    my $options = join ',', qw(_netdev nodev nosuid openlocks relock), @key, $self->{options} // ();
     return <<~"END" =~ s/%/%%/gr;
         [Unit]
         Description=Cairn storage $self->{name} of Proxmox VE
