@@ -101,7 +101,7 @@ def links_to_the_outside() -> None:
 def undeclared_and_invented_flags() -> None:
     top = FINISH_TOP
     make = [b"\7\1\0\1f\x80\x80\2\0\0", bytes.fromhex("0c 01 a4 83 02 00 00 00 00 00")]
-    snapshot("receive copy", handmade(b"\x10\1\1", b"\x10\2\1", *make, top, version=2), "no finished file")
+    snapshot("receive copy", handmade(b"\x10\1\1", b"\x10\2\1", *make, top[:7] + b"\1\0\0", version=2), "no finished file")
     snapshot("receive copy", handmade(b"\x10\1\1", *make, top[:7] + b"\1\0\0", version=2))
     check(flags("copy") == {"./f": "i"}, "the protect step of FORMAT.md has no effect")
     base, find, remove = b"\2\1a\1i", b"\3\1\0\1f", b"\5\0\1f"

@@ -98,6 +98,44 @@ def killed_and_changed() -> None:
     check_no_leftovers()
 
 
+def changed_meanwhile() -> None:
+    sh("cd src; mkdir 0; echo small >0/f")
+    stream = big_stream("a")
+    mtime = os.stat("src/0/f").st_mtime_ns
+    for change in ("rm 0/f", "touch new", "chmod 0 0/f"):
+        with subprocess.Popen([CAIRN, "snapshot", "receive", "copy"], stdin=subprocess.PIPE, stderr=subprocess.PIPE) as receiver:
+            assert receiver.stdin
+            receiver.stdin.write(stream[:7 * MIB])
+            receiver.stdin.flush()
+            eventually(lambda: token() and [os.stat(f).st_mtime_ns for f in glob.glob(".cairn-partial.*/tree/0/f")] == [mtime],
+                       "the receiver has a checkpoint and the small file")
+            sh(f"cd .cairn-partial.*/tree && {change}")
+            told = receiver.communicate(stream[7 * MIB:])[1]
+        check(receiver.returncode == 1 and b"another program" in told, f"{change} is missed: {told!r}")
+        check(os.listdir() == ["src"], f"after {change}, the changed copy is kept")
+
+
+def full_pool() -> None:
+    """Needs an empty cluster, and leaves it full."""
+    def free() -> int:
+        return os.statvfs(".").f_bavail * 4096
+
+    os.mkdir("src")
+    empty = free()
+    stream = big_stream("a")
+    with subprocess.Popen([CAIRN, "snapshot", "receive", "copy"], stdin=subprocess.PIPE) as receiver:
+        assert receiver.stdin
+        receiver.stdin.write(stream[:-20])  # only the finish of the top is missing
+        receiver.stdin.flush()
+        eventually(lambda: token() and free() <= empty - 16 * MIB, "the source and the copy are counted")
+        sh(f"fallocate -l {free() - 3 * MIB} filler")
+        eventually(lambda: free() < 4 * MIB, "less than 1 % is free")
+        snapshot("create src refused", fails="is full")
+        receiver.communicate(stream[-20:])
+    check(receiver.returncode == 0, "a complete stream fails at its last checkpoint")
+    check_copy("src")
+
+
 def replaced_snapshot() -> None:
     snapshot("receive copy", big_stream("a")[:KEPT], "--resume")
     stream = rest("a")
@@ -126,8 +164,11 @@ def mirror_rounds() -> None:
 
 with Cluster("send_resume", osds=1, replicas=1, osd_size="512MiB", settings=SHORT_LEASE) as c:
     say(f"seed {SEED} (CAIRN_SEED)")
-    for part in (random_cuts, killed_and_changed, replaced_snapshot, mirror_rounds):
+    for part in (random_cuts, killed_and_changed, changed_meanwhile, replaced_snapshot, mirror_rounds):
         say(part.__name__)
         os.makedirs(f"{c.mount}/{part.__name__}/src")
         with contextlib.chdir(f"{c.mount}/{part.__name__}"):
             part()
+with Cluster("send_resume_full", osds=1, replicas=1, osd_size="512MiB") as c, contextlib.chdir(c.mount):
+    say("full_pool")
+    full_pool()

@@ -243,9 +243,16 @@ class Applier {
     }
   }
 
+  Result<void> noteAltered() {
+    applied_.altered = true;
+    return fail(Errc::kBusy,
+                "another program has removed or added files in the partial copy; stop it");
+  }
+
   Task<Result<void>> find(uint64_t number, InodeId dir) {
     Node& node = nodes_.at(number);
     auto attr = co_await fs_.lookup(dir, node.name);
+    if (!before_ && failedWith(attr, Errc::kNotFound)) co_return noteAltered();
     CO_TRY(attr);
     node.attr = *attr;
     node.type = attr->mode & S_IFMT;
@@ -517,6 +524,7 @@ class Applier {
     change.mtime = {false, step.stat.mtimeNs};
     auto attr = co_await fs_.setattr(ino, change);
     CO_TRY(attr);
+    if (!before_ && S_ISDIR(node.type) && attr->size != step.stat.size) co_return noteAltered();
     // These come after the owner, because setting the owner removes capabilities.
     for (const auto& [name, value] : xattrs)
       CO_TRY(co_await fs_.setxattr(ino, name, value, 0, false, caller_));

@@ -31,6 +31,8 @@ struct WriteMarks {
 struct Applied {
   bool began = false;    // if false, the tree is unchanged
   bool resumed = false;  // set by the caller: an earlier stream may have finished any node
+  // After an error: another program has changed the new tree, so it must not be resumed.
+  bool altered = false;
   // The attributes that kFinish has given to each inode. If an earlier rollback has restored
   // inodes, the caller adds their attributes to this map before it calls applySteps().
   std::map<InodeId, Stat> finished;
@@ -66,6 +68,7 @@ struct FlagRules {
 // `before` is a snapshot that shows `top` before the first step. Leave it unset for a new tree.
 // A rollback passes `settings`; the nodes of its steps are the snapshot's live inode numbers.
 // Errors: kBusy if a step affects a file that another program has locked or changed;
+// in a new tree, kBusy also if a directory has more or fewer entries than its kFinish says;
 // kPermission if it affects a protected file, and `rules` do not allow lifting the flag;
 // kQuota before the first change, if kExpect steps announce a result that does not fit.
 Task<Result<void>> applySteps(Site& site, Directory top, StepSource source, Applied& applied,

@@ -23,11 +23,12 @@ struct CheckpointSchedule {
   TimePoint storedAt = site.env.reactor.now();
   bool receiverFailed = false;
 
-  Task<Result<void>> run(Duration expendable) {
+  Task<Result<void>> run(FinalCheckpoint last) {
     auto done = co_await input.drain(std::bind_front(&CheckpointSchedule::put, this));
     if (receiverFailed || stored.items == 0) co_return done;
-    if (done && site.env.reactor.now() - storedAt < expendable) co_return done;
+    if (done && site.env.reactor.now() - storedAt < last.expendable) co_return done;
     auto taken = co_await checkpoint();
+    if (!taken && taken.error().outOfSpace() && !last.needsRoom) co_return done;
     co_return done ? taken : done;
   }
 
@@ -54,9 +55,9 @@ struct CheckpointSchedule {
 }  // namespace
 
 Task<Result<void>> drainWithCheckpoints(Site& site, StreamInput& input, StepSink sink,
-                                        TakeCheckpoint take, Duration expendable) {
+                                        TakeCheckpoint take, FinalCheckpoint last) {
   CheckpointSchedule schedule{site, input, std::move(sink), std::move(take)};
-  co_return co_await schedule.run(expendable);
+  co_return co_await schedule.run(last);
 }
 
 Result<void> admitStream(const StreamInput& input, const std::string& token,

@@ -43,9 +43,27 @@ Task<Result<Snapshot>> findAnnounced(Site& site, Directory dir, Step step) {
                                     "snapshot, or send a full stream to a new directory");
 }
 
-Task<Result<void>> takeFirst(Step sent, Ledger& ledger) {
-  CO_TRY(co_await ledger.takeReceived(sent));
+// Compares a complete new tree, or its snapshot, with the attributes that the steps have set. Skips
+// the entries that an interrupted receive has finished.
+Task<Result<void>> checkNewTree(Site& site, Directory tree, Applied& applied) {
+  auto pairs = co_await pairEntries(site.mds, {}, tree.ino);
+  CO_TRY(pairs);
+  for (const EntryPair& pair : *pairs) {
+    const auto wanted = applied.finished.find(liveOf(pair.after->ino));
+    if (wanted == applied.finished.end() ? applied.resumed : wanted->second == statOf(*pair.after))
+      continue;
+    applied.altered = true;
+    co_return fail(Errc::kBusy,
+                   quotedName(tree.path + "/" + pair.after->path) +
+                       ": another program has changed it in the partial copy; stop it");
+  }
   co_return {};
+}
+
+Task<Result<void>> takeFirst(Step sent, Applied& applied, Ledger& ledger) {
+  auto taken = co_await ledger.takeReceived(sent);
+  CO_TRY(taken);
+  co_return co_await checkNewTree(ledger.site, {ledger.dir.path, taken->top}, applied);
 }
 
 Task<Result<void>> fillFromSnapshot(Site& site, InodeId top, Stage stage) {
@@ -55,8 +73,9 @@ Task<Result<void>> fillFromSnapshot(Site& site, InodeId top, Stage stage) {
   CO_TRY(attr);
   CO_TRY(co_await choosePool(site, tree->ino, attr->pool));
   Applied applied;
-  co_return co_await applySteps(site, *tree, treeChanges(site, {}, top, Reach::kSameCluster),
-                                applied, {.sets = false});
+  CO_TRY(co_await applySteps(site, *tree, treeChanges(site, {}, top, Reach::kSameCluster), applied,
+                             {.sets = false}));
+  co_return co_await checkNewTree(site, *tree, applied);
 }
 
 Task<Result<void>> checkpointTree(Stage stage, StepSink applier, const ResumePoint& point) {
@@ -213,10 +232,16 @@ Task<Result<Directory>> fillFromStream(StreamInput& input, Stage stage) {
   applied.resumed = input.resumed.has_value();
   const StepSource steps = [&](StepSink applier) {
     return drainWithCheckpoints(site, input, applier,
-                                std::bind_front(checkpointTree, stage, applier));
+                                std::bind_front(checkpointTree, stage, applier),
+                                {.needsRoom = false});
   };
-  CO_TRY(co_await applySteps(site, *tree, steps, applied));
-  CO_TRY(co_await Ledger::hold(site, *tree, std::bind_front(takeFirst, input.snapshot)));
+  auto done = co_await applySteps(site, *tree, steps, applied);
+  if (done)
+    done = co_await Ledger::hold(site, *tree,
+                                 std::bind_front(takeFirst, input.snapshot, std::ref(applied)));
+  // The checkpoint may hold the change, and a resumed stream would not undo it.
+  if (applied.altered) (void)co_await stage.clear();
+  CO_TRY(done);
   co_return tree;
 }
 

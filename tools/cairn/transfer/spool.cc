@@ -85,7 +85,8 @@ class SpoolWriter {
       CO_TRY(co_await put(*input.base));
     }
     CO_TRY(co_await drainWithCheckpoints(site_, input, std::bind_front(&SpoolWriter::put, this),
-                                         std::bind_front(&SpoolWriter::checkpoint, this), 2s));
+                                         std::bind_front(&SpoolWriter::checkpoint, this),
+                                         {.expendable = 2s}));
     CO_TRY(co_await put({.kind = Step::kEnd}));
     CO_TRY(co_await writeBuffer());
     CO_TRY(co_await site_.fs.flush(file_));
