@@ -288,6 +288,69 @@ def spares_layers() -> None:
             check("metacopy" in cp("--delete", "v/above/o", "v/data", code=1)["told"], "a layer that gives only data")
 
 
+def triggers_automounts() -> None:
+    """The directory `tracing` of debugfs is an automount. All runs are dry, and read no file there."""
+    def idle(command: str) -> str:
+        return here(f"unshare -m sh -ec 'mount -t debugfs none debug; test -d debug/tracing; {command}'")
+
+    here("mkdir -p debug auto/tracing/README kept/tracing && touch kept/tracing/README")
+    try:
+        idle("test -f debug/tracing/README")
+    except AssertionError:
+        say("skipped: debugfs has no automount")
+        return
+    dry = "./cairn cp -n --exclude \"/[!t]*\" --exclude \"/tracing/*/\""
+    check("delete kept" not in idle(f"{dry} --delete debug kept"), "an idle automount counts as empty")
+    for ends in ("auto debug", "auto/tracing debug/tracing", "auto/tracing/README debug/tracing/README"):
+        told = idle(f"./cairn cp -n {ends} 2>&1 || true")
+        check("debug/tracing/README is" in told, f"{ends}: {told}")
+    for words in ("du", "cache warm"):
+        check("/debug/tracing " in idle(f"./cairn {words} debug/tracing || cat /proc/self/mountinfo"), f"{words} mounts nothing")
+
+
+def removes_bucket_settings() -> None:
+    def settings(path: str) -> list[str]:
+        return sorted(name.removeprefix("trusted.cairn.s3.") for name in os.listxattr(f"{public}/{path}"))
+
+    here("mkdir -p m/bucket/.cairn-s3 m/plain && touch m/bucket/f")
+    given = [("", "policy"), ("", "lifecycle"), ("", "versioning"), ("f", "hold")]
+    for path, name in given:
+        os.setxattr(f"{public}/m/bucket/{path}", f"trusted.cairn.s3.{name}", b"1")
+    cp("m/bucket", "m/backup")
+    told = cp("m/plain", "m/backup")["told"]
+    check(settings("m/backup") == ["lifecycle", "policy", "versioning"], "a plain source removes settings")
+    cp("m/bucket", "m/backup")
+    for path, name in given:
+        os.removexattr(f"{public}/m/bucket/{path}", f"trusted.cairn.s3.{name}")
+    cp("-n", "--verify", "m/bucket", "m/backup", code=1)
+    cp("m/bucket", "m/backup")
+    check(settings("m/backup") + settings("m/backup/f") == ["versioning", "hold"], "only the protections stay")
+    check("keeps its S3 setting trusted.cairn.s3.policy" in told, told)
+
+
+def replaces_unreadable_copies() -> None:
+    here("mkdir sound && echo data > sound/f")
+    cp("sound", "rotten")
+    old = os.stat(f"{public}/rotten/f").st_ino
+    failing = "-o /dev/null -e trace=pread64 -e inject=pread64:error=EIO -P"
+    check("0 copied" in traced(f"{failing} {public}/sound/f", "--verify sound rotten", 1), "an unreadable source is an error")
+    told = traced(f"{failing} {public}/rotten/f", "--verify sound rotten", 0)
+    check("cannot read the copy" in told and os.stat(f"{public}/rotten/f").st_ino != old, told)
+
+
+def closes_directories_first() -> None:
+    """Each run is killed while it copies the file."""
+    for n, (prepare, during) in enumerate((("chmod 700 $s", "700"), ("chmod 750 $s", "750"), ("chmod 750 $s; chgrp 7 $s", "700"),
+                                           (f"chmod 700 $s; setfacl -m u:{USER}:rx $s", "700"), ("chgrp 7 $s", "755"))):
+        here(f"s=secret{n}; mkdir -m 755 $s wide{n} && touch $s/f && {prepare}")
+        cp("-n", f"secret{n}", f"wide{n}")
+        check(here(f"stat -c %a wide{n}") == "755\n", "a dry run changes the mode")
+        traced("-o /dev/null -e inject=fsync:signal=KILL", f"secret{n} wide{n}", 137)
+        check(here(f"stat -c %a wide{n}").strip() == during, f"after {prepare}, the mode is not {during} during the run")
+        cp(f"secret{n}", f"wide{n}")
+        equal(f"secret{n}", f"wide{n}")
+
+
 def ignores_case() -> None:
     here("mkdir -p n/Dir && touch n/Dir/f n/File n/kind n/stays")
     with cairn_mount("nocase", "-o", "nocase"):
@@ -392,7 +455,7 @@ with Cluster("cp", osds=1, replicas=1, osd_size="512MiB", settings=SHORT_LEASE) 
     with cairn_mount("m"):
         for part in (keeps_everything, copies_what_differs, shares_blocks, refuses, sees_through_mounts, stays_in_the_target,
                      trusts_no_old_link, as_a_user, deletes, deletes_with_care, spares_layers, ignores_case,
-                     leaves_nothing_in_an_append_only_directory,
-                     is_interrupted, runs_out_of_room, is_durable):
+                     leaves_nothing_in_an_append_only_directory, triggers_automounts, removes_bucket_settings,
+                     replaces_unreadable_copies, closes_directories_first, is_interrupted, runs_out_of_room, is_durable):
             say(part.__name__.replace("_", " "))
             part()

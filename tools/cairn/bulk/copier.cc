@@ -111,7 +111,11 @@ Result<Place> Copier::findPlace(const TreeEntry& entry, std::optional<Node>& old
                 "Cairn keeps the name .snap for snapshots; rename it, or use --exclude .snap");
   if (in != nullptr && in->outcome == Outcome::kCopied) return place;
   if (options_.dryRun && pruned_.replaced.contains(below(entry))) return place;
-  const int error = old.emplace(place.directory, place.name).error;
+  if (entry.type == DT_DIR)
+    old.emplace(openMounting(place.directory, place.name));
+  else
+    old.emplace(place.directory, place.name);
+  const int error = old->error;
   if (error != 0) old.reset();
   if (error != 0 && error != ENOENT) return fail(errnoError(error, "cannot look for the copy"));
   place.taken = old.has_value();
@@ -198,6 +202,9 @@ Result<void> Copier::openDirectory(const TreeEntry& entry, Directory& directory)
     TRY(checkTakesCopies(*copy, targetPath(entry)));
     copy->readXattrs();
     directory.outcome = hasAttributesOf(*copy, source) ? Outcome::kUnchanged : Outcome::kUpdated;
+    for (const std::string& name : keptBucketSettings(*copy, source))
+      warn("warning: " + quotedName(targetPath(entry)) + " keeps its S3 setting " + name +
+           ", because its source does not look like a bucket");
   } else if (!options_.dryRun) {
     TRY(makeAt(*place, [&](const char* name) { return ::mkdirat(place->directory, name, 0700); }));
     copy.emplace(place->directory, place->name);
@@ -205,9 +212,10 @@ Result<void> Copier::openDirectory(const TreeEntry& entry, Directory& directory)
       return fail(errnoError(copy->error != 0 ? copy->error : ENOTDIR, "cannot open the copy"));
   }
   if (!copy) return {};
-  // The copy of a read-only directory must take new entries. leave() restores its mode.
-  if (!options_.dryRun && ::geteuid() != 0 && (copy->status.stx_mode & S_IRWXU) != S_IRWXU)
-    ::chmod(copy->path().c_str(), (copy->status.stx_mode & 07777) | S_IRWXU);
+  // leave() sets the final mode, and reports a refusal.
+  if (const mode_t mode = modeWhileFilled(*copy, source);
+      !options_.dryRun && mode != (copy->status.stx_mode & 07777u))
+    ::chmod(copy->path().c_str(), mode);
   if (!entry.parent) target_.emplace(::dup(copy->fd()));
   return noteFilesystem(*copy);
 }
@@ -359,12 +367,12 @@ Result<bool> Copier::hasContentOf(const TreeEntry& entry, const Node& old, const
   if (in.error != 0) return fail(errnoError(in.error, "cannot open"));
   auto same = sameData(in, old, counts.verifiedBytes);
   TRY(checkUnchanged(in));
-  if (same && !*same) {
-    ++counts.mismatches;
-    warn("warning: " + quotedName(targetPath(entry)) +
-         " has the size and mtime of its source, but other contents");
-  }
-  return same;
+  if (same ? *same : same.error().code != Errc::kCorrupt) return same;
+  ++counts.mismatches;
+  warn("warning: " + quotedName(targetPath(entry)) +
+       (same ? " has the size and mtime of its source, but other contents"
+             : ": " + same.error().message));
+  return false;
 }
 
 Result<void> Copier::copyFile(const TreeEntry& entry, const Node& found, const Place& place) {

@@ -4,6 +4,7 @@
 //   - Below the target, each system call names one entry of an open directory, or an open inode.
 //   - The data of an existing file is never changed. A new file is made durable, then replaces it.
 //   - A new directory is private to this user until its entries have been copied.
+//   - An existing directory loses the permissions that its source lacks before it is filled.
 #pragma once
 
 #include <mutex>

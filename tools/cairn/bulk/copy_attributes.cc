@@ -2,8 +2,10 @@
 
 #include <sys/xattr.h>
 
+#include <algorithm>
 #include <ranges>
 
+#include "common/base/reserved_names.h"
 #include "common/base/text.h"
 
 namespace cairn::tools::bulk {
@@ -11,6 +13,14 @@ namespace cairn::tools::bulk {
 namespace {
 
 constexpr const char* kCapabilityXattr = "security.capability";
+constexpr const char* kAccessAclXattr = "system.posix_acl_access";
+
+// The settings that S3 requests can remove from a bucket (tools/gateway/s3/README.md). Versioning,
+// retentions and legal holds are not listed, because a copy must not lift a protection.
+constexpr std::string_view kS3Prefix = "trusted.cairn.s3.";
+constexpr std::string_view kBucketSettings[] = {
+    "cors",         "encryption", "lifecycle", "lifecycle-minimum", "notification", "policy",
+    "public-block", "tags",       "website"};
 
 bool runsAsRoot() {
   static const bool root = ::geteuid() == 0;
@@ -31,6 +41,28 @@ bool isRemovedXattr(std::string_view name) {
          (name.starts_with("user.") && !name.starts_with("user.cairn."));
 }
 
+bool isBucketSetting(std::string_view name) {
+  return name.starts_with(kS3Prefix) &&
+         std::ranges::contains(kBucketSettings, name.substr(kS3Prefix.size()));
+}
+
+std::vector<std::string> surplusBucketSettings(const Node& copy, const Node& source) {
+  std::vector<std::string> names;
+  for (const auto& [name, value] : copy.xattrs)
+    if (source.xattrError == 0 && isBucketSetting(name) && !source.xattrs.contains(name))
+      names.push_back(name);
+  return names;
+}
+
+// False for a plain directory, whose files may be copied into a bucket that is in use. Also false
+// for a bucket on a filesystem that may hide or have lost its settings.
+bool showsBucketSettings(const Node& source) {
+  if (std::ranges::any_of(source.xattrs | std::views::keys, isBucketSetting)) return true;
+  if (!isOnCairn(source.status)) return false;
+  const Node work(source.fd(), kBucketWorkName);
+  return work.type() == S_IFDIR && OwnedFd(work.reopen()).fd >= 0;
+}
+
 struct AttributePlan {
   AttributePlan(const Node& copy, const Node& source) {
     const Status &has = copy.status, &wants = source.status;
@@ -42,6 +74,9 @@ struct AttributePlan {
     for (const auto& [name, value] : copy.xattrs)
       if (source.xattrError == 0 && isRemovedXattr(name) && !source.xattrs.contains(name))
         removed.push_back(name);
+    if (const auto settings = surplusBucketSettings(copy, source);
+        !settings.empty() && showsBucketSettings(source))
+      removed.append_range(settings);
     // "user." comes first, because an ACL can take away the permission to set it.
     for (const auto& [name, value] : source.xattrs | std::views::reverse) {
       const auto there = copy.xattrs.find(name);
@@ -73,6 +108,22 @@ bool isForeignXattr(std::string_view name) {
 bool grantsPrivileges(const Node& node) {
   return (node.status.stx_mode & (S_ISUID | S_ISGID)) != 0 ||
          node.xattrs.contains(kCapabilityXattr);
+}
+
+mode_t modeWhileFilled(const Node& copy, const Node& source) {
+  const AttributePlan plan(copy, source);
+  mode_t allowed = source.status.stx_mode & (S_IRWXG | S_IRWXO);
+  // With another group or ACL, the group bits apply to other users than in the source.
+  if (plan.gid != copy.status.stx_gid || std::ranges::contains(plan.set, kAccessAclXattr) ||
+      std::ranges::contains(plan.removed, kAccessAclXattr))
+    allowed &= S_IRWXO | (allowed & S_IRWXO) << 3;
+  return (copy.status.stx_mode & (07700 | allowed)) | (runsAsRoot() ? 0 : S_IRWXU);
+}
+
+std::vector<std::string> keptBucketSettings(const Node& copy, const Node& source) {
+  auto names = surplusBucketSettings(copy, source);
+  if (!names.empty() && showsBucketSettings(source)) names.clear();
+  return names;
 }
 
 bool hasAttributesOf(const Node& copy, const Node& source) {

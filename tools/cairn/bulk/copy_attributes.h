@@ -10,6 +10,11 @@ namespace cairn::tools::bulk {
 bool hasAttributesOf(const Node& copy, const Node& source);
 // Continues after an error, and returns the first one. Call it after the last write.
 Result<void> setAttributes(const Node& copy, const Node& source);
+// The mode for the directory `copy` while its entries are copied. This user can add entries, and
+// the group and others have no permission that `source` denies them.
+mode_t modeWhileFilled(const Node& copy, const Node& source);
+// The settings of an S3 bucket that `copy` has and `source` lacks, if setAttributes() keeps them.
+std::vector<std::string> keptBucketSettings(const Node& copy, const Node& source);
 
 // True if the node has set-id bits or capabilities.
 bool grantsPrivileges(const Node& node);

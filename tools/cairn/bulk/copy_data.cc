@@ -199,6 +199,8 @@ Result<bool> sameData(const Node& source, const Node& copy, std::atomic<uint64_t
         const uint64_t length = std::min(kStepBytes, part->to - at);
         TRY(readSource(in, at, length));
         const auto whole = readStep(stored, buffers.copy, at, length, "cannot read the copy");
+        if (!whole && whole.error().code == Errc::kIo)
+          return fail(Errc::kCorrupt, whole.error().message);
         if (!whole) return fail(whole.error());
         if (!*whole || std::memcmp(buffers.source, buffers.copy, length) != 0) same = false;
         bytes += length;

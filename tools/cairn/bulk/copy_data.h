@@ -27,7 +27,7 @@ class ByteTally {
 Result<void> copyData(const Node& source, const Node& copy, ByteTally& bytes);
 
 // Requires: both files have the size in `source.status`. Reads the copy with direct I/O if its
-// filesystem allows that.
+// filesystem allows that. Errors: kCorrupt if a read of the copy fails with an I/O error.
 Result<bool> sameData(const Node& source, const Node& copy, std::atomic<uint64_t>& bytes);
 
 // Fails if the file, or the directory's list of names, has changed since its status was read.

@@ -33,7 +33,7 @@ Result<std::unique_ptr<Node>> openTrusted(int from, const std::filesystem::path&
   auto at = std::make_unique<Node>(from, path.is_absolute() ? "/" : ".");
   for (const auto& part : path.relative_path()) {
     if (part.empty() || at->error != 0) break;
-    auto next = std::make_unique<Node>(at->fd(), part);
+    auto next = std::make_unique<Node>(openMounting(at->fd(), part));
     if (next->type() == S_IFLNK) {
       if (next->status.stx_uid != 0 && next->status.stx_uid != ::geteuid())
         return fail(Errc::kPermission, quotedName(part.string()) +
@@ -226,7 +226,7 @@ Result<CopyEnds> findEnds(std::string source, std::string target) {
   dropFinalSlashes(source);
   dropFinalSlashes(target);
   if (Node(AT_FDCWD, source).type() == S_IFLNK) source = resolved(source);
-  auto top = std::make_unique<Node>(AT_FDCWD, source);
+  auto top = std::make_unique<Node>(openMounting(AT_FDCWD, source));
   if (top->error != 0 || top->type() == S_IFLNK)
     return fail(errnoError(top->error != 0 ? top->error : ENOENT, quotedName(source)));
 
@@ -237,7 +237,7 @@ Result<CopyEnds> findEnds(std::string source, std::string target) {
   CopyEnds ends{source, target, std::move(top), std::move(*parent),
                 target == "/" ? "." : target.substr(cut)};
 
-  const Node old(ends.parent->fd(), ends.name);
+  const Node old(openMounting(ends.parent->fd(), ends.name));
   const auto refuse = [&](const std::string& why) {
     return fail(Errc::kInvalid, quotedName(target) + why);
   };
@@ -277,10 +277,11 @@ Result<void> checkSourceIsOutside(const CopyEnds& ends, const Node& target,
     if (!m.directory.starts_with(top) ||
         liesInExcluded(options.excluded, m.directory.substr(top.size())))
       continue;
-    const Node mounted(AT_FDCWD, m.directory);
+    const Node mounted(openMounting(AT_FDCWD, m.directory));
     TRY(refusing(m.directory)(mounted, isMountedFrom(mounted, target)));
     TRY(checkAbove(target, mounted, refusing(m.directory)));
-    if (m.type == "overlay") TRY(checkLayers(mounted, target, refusing(m.directory)));
+    if (m.type == "overlay" || m.type == "autofs")
+      TRY(checkLayers(mounted, target, refusing(m.directory)));
     mounts.push_back(m.directory);
   }
   return checkOverlays(mounts, target, options);

@@ -1,7 +1,8 @@
 #include "tools/cairn/bulk/mount_visitor.h"
 
 #include <cstdio>
-#include <set>
+#include <map>
+#include <mutex>
 
 #include "client/fuse/mount_table.h"
 #include "common/base/text.h"
@@ -9,8 +10,9 @@
 namespace cairn::tools::bulk {
 
 int statusOf(const TreeEntry& entry, Status& status) {
-  const int done = ::statx(entry.at(), entry.name.c_str(), AT_SYMLINK_NOFOLLOW | AT_NO_AUTOMOUNT,
-                           STATX_BASIC_STATS | STATX_MNT_ID, &status);
+  const int flags = AT_SYMLINK_NOFOLLOW | (entry.parent ? AT_NO_AUTOMOUNT : 0);
+  const int done =
+      ::statx(entry.at(), entry.name.c_str(), flags, STATX_BASIC_STATS | STATX_MNT_ID, &status);
   return done == 0 ? 0 : errno;
 }
 
@@ -20,13 +22,14 @@ void warn(const std::string& text) {
 }
 
 bool isOnCairn(const Status& status) {
-  static const std::set<std::string> ids = [] {
-    std::set<std::string> found;
-    for (const client::MountLine& m : client::mountTable())
-      if (m.isCairn()) found.insert(m.id);
-    return found;
-  }();
-  return ids.contains(std::to_string(status.stx_mnt_id));
+  static std::mutex mutex;
+  static std::map<std::string, bool> known;  // by the mount's id
+  const std::string id = std::to_string(status.stx_mnt_id);
+  const std::lock_guard lock(mutex);
+  // An automount can appear after the table was read.
+  if (!known.contains(id))
+    for (const client::MountLine& m : client::mountTable()) known[m.id] = m.isCairn();
+  return known[id];
 }
 
 bool MountVisitor::accept(TreeEntry& top, const Status& status) {

@@ -11,12 +11,11 @@ namespace cairn::tools::bulk {
 
 using Status = struct statx;
 
-// Follows no symbolic link. Returns 0 or an errno.
+// Follows no symbolic link, and triggers an automount only at the top. Returns 0 or an errno.
 int statusOf(const TreeEntry& entry, Status& status);
 inline bool isMountPoint(const Status& status) {
   return (status.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
 }
-// Uses the mounts that existed at the first call.
 bool isOnCairn(const Status& status);
 
 // Prints a line on standard error, in place of the line of progress.

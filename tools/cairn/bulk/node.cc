@@ -83,6 +83,13 @@ void Node::readXattrs() {
   }
 }
 
+// O_PATH triggers an automount only together with O_DIRECTORY.
+int openMounting(int directory, const std::string& name) {
+  constexpr int kFlags = O_PATH | O_NOFOLLOW | O_CLOEXEC;
+  const int opened = ::openat(directory, name.c_str(), kFlags | O_DIRECTORY);
+  return opened < 0 && errno == ENOTDIR ? ::openat(directory, name.c_str(), kFlags) : opened;
+}
+
 std::unique_ptr<Node> openBelow(const Node& directory, const std::string& path) {
   auto at = std::make_unique<Node>(directory.fd(), ".");
   for (const auto& part : std::filesystem::path(path).relative_path())

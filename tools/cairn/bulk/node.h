@@ -46,6 +46,10 @@ class Node {
   int fd_;
 };
 
+// Returns a descriptor like that of Node(directory, name), or -1 with errno set. If the name is an
+// idle automount, this call mounts its filesystem first.
+int openMounting(int directory, const std::string& name);
+
 // Opens a relative path with O_PATH, and follows no symbolic link. Check `error` afterwards.
 std::unique_ptr<Node> openBelow(const Node& directory, const std::string& path);
 

@@ -31,7 +31,7 @@ class Pruner : public TreeVisitor {
 
   // A directory of the source.
   struct Original {
-    Original(int directory, const std::string& name) : node(directory, name) {}
+    Original(int directory, const std::string& name) : node(openMounting(directory, name)) {}
     Node node;
     std::unordered_map<std::string, unsigned char> types;  // its listing, which saves most lookups
     std::set<InodeKey>
@@ -229,7 +229,7 @@ bool isEmptyDirectory(const Node& directory) {
 Result<Pruned> pruneTarget(const CopyOptions& options, const CopyEnds& ends,
                            const ChangeSink& onChange) {
   using enum Pruner::Mode;
-  const Node target(ends.parent->fd(), ends.name);
+  const Node target(openMounting(ends.parent->fd(), ends.name));
   if (!options.deletes || target.type() != S_IFDIR) return Pruned{};
   TRY(checkSourceIsOutside(ends, target, options));
   const auto walk = [&](Pruner::Mode mode) { return Pruner(options, ends, onChange, mode).run(); };

@@ -175,8 +175,10 @@ Result<std::vector<std::string>> pathsToWarm(const WarmingOptions& options) {
 
 // The mount of the first path that has one. The walk reports the other paths.
 Result<MountedPath> firstMount(const std::vector<std::string>& paths) {
-  for (const std::string& path : paths)
+  for (const std::string& path : paths) {
+    const OwnedFd automount(::open(path.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));  // triggers it
     if (auto found = mountedPath(path)) return found;
+  }
   return mountedPath(paths.front());
 }
 
