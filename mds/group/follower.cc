@@ -1,5 +1,7 @@
 #include "mds/group/follower.h"
 
+#include <algorithm>
+
 #include "common/audit/seal.h"
 #include "common/crc/crc32c.h"
 #include "common/crypto/disk_keys.h"
@@ -13,12 +15,62 @@ namespace {
 
 // A follower that hears its leader reads the record only to report problems with the arbiter.
 constexpr Duration kIdleReadInterval = 3s;
+// Shorter than the leader's wait for a file order, so that the leader keeps its connection.
+constexpr Duration kFilePatience = 50s;
+constexpr Duration kLongestTakeoverPause = 5min;
 
 LogPosition readPosition(schema::GroupPosition::Reader position) {
   return {position.getIndex(), position.getEpoch()};
 }
 
 }  // namespace
+
+// A copy of an order about files, and its outcome.
+struct Follower::FileWork {
+  FileWork(Env& env, const MemberOptions& options, schema::LeaderOrder::Reader order, Buffer bytes)
+      : area(order.getArea()),
+        kind(order.which()),
+        mirror(env, options, FileArea{area}),
+        overdueAt(env.reactor.now() + kFilePatience),
+        payload(std::move(bytes)) {
+    if (order.isRemoveFile()) name = order.getRemoveFile().cStr();
+    if (!order.isWriteFile()) return;
+    const auto part = order.getWriteFile();
+    name = part.getName().cStr();
+    offset = part.getOffset();
+    replace = part.getReplace();
+    last = part.getLast();
+  }
+
+  // Blocks.
+  Result<void> run(bool synced) {
+    if (!synced) TRY(mirror.syncAll());
+    if (kind == schema::LeaderOrder::REMOVE_FILE) return mirror.remove(name);
+    if (kind == schema::LeaderOrder::WRITE_FILE)
+      return mirror.write(name, offset, asText(payload.bytes()), replace, last);
+    if (seal) mirror.dropExpired(seal->first);
+    auto listed = mirror.list();
+    TRY(listed);
+    held = std::move(*listed);
+    return {};
+  }
+
+  [[nodiscard]] std::unexpected<Error> hangs() const {
+    return fail(Errc::kIo, mirror.directory() + ": does not answer; check its file system");
+  }
+
+  const uint8_t area;
+  const schema::LeaderOrder::Which kind;
+  const Mirror mirror;
+  const TimePoint overdueAt;
+  Buffer payload;
+  std::string name;
+  uint64_t offset = 0;
+  bool replace = false, last = false;
+  std::optional<audit::Seal> seal;
+  std::vector<Mirror::Held> held;
+  std::optional<Result<void>> outcome;  // set when the work has ended
+};
 
 Task<Result<InMessage>> askMember(Env& env, std::string address, Uuid cluster,
                                   std::function<void(schema::GroupRequest::Builder)> fill) {
@@ -41,9 +93,10 @@ Follower::Follower(Env& env, const MemberOptions& options, Replica& replica, Arb
       options_(options),
       replica_(replica),
       arbiter_(arbiter),
-      usingFiles_(env.reactor),
       turn_(env.reactor),
-      wake_(env.reactor) {}
+      fileWaits_(env.reactor),
+      wake_(env.reactor),
+      fileTasks_(env.reactor) {}
 
 void Follower::stop() {
   stopped_ = true;
@@ -68,8 +121,28 @@ void Follower::renewPromise() {
       std::max(promisedUntil_, env_.reactor.now() + replica_.record().timing.promise());
 }
 
+// Two members that cannot reach each other depose each other in turn. One of them needs a term that
+// is long enough to bring a third member into sync.
+void Follower::noteTermEnded(bool served) {
+  const Duration longer = 2 * std::max(takeoverPause_, replica_.record().timing.promise());
+  takeoverPause_ = served ? Duration() : std::min(longer, kLongestTakeoverPause);
+  pausedUntil_ = env_.reactor.now() + takeoverPause_;
+}
+
+const GroupMember* Follower::movedFrom() const {
+  const GroupRecord& record = replica_.record();
+  const GroupMember* self = record.withToken(replica_.token());
+  const bool moved = self != nullptr && self->addr != options_.address && record.members.size() > 1;
+  return moved ? self : nullptr;
+}
+
 Task<bool> Follower::follow() {
   leading_ = false;
+  if (const GroupMember* old = movedFrom())
+    env_.log.warning(
+        "this member has a new address, and cannot lead until a leader has recorded it; see "
+        "cairn-mds-group(7)",
+        {{"recorded", old->addr}, {"new", options_.address}});
   renewPromise();
   TimePoint readAt = env_.reactor.now();
   while (!stopped_ && !replica_.failed().isSet()) {
@@ -80,6 +153,9 @@ Task<bool> Follower::follow() {
     }
     if (leaderIsSilent()) replica_.setDumping(false);  // old metadata must not get a new date
     const auto took = co_await consult();
+    takenForCopy_ =
+        !took && took.error().code == Errc::kBusy &&
+        !std::ranges::contains(replica_.record().members, options_.address, &GroupMember::addr);
     if (!took && problem_.empty() && !replica_.failed().isSet())
       env_.log.warning("this member cannot take over", {{"reason", took.error().message}});
     problem_ = took ? "" : took.error().message;
@@ -121,18 +197,21 @@ Task<Result<bool>> Follower::consult() {
   // At another address, this server may be a copy of a member that still runs.
   if (self == nullptr || (self->addr != options_.address && record->members.size() > 1)) {
     CO_TRY(co_await askToJoin());
-  } else if (self->inSync && leaderIsSilent()) {
+  } else if (self->inSync && leaderIsSilent() && env_.reactor.now() >= pausedUntil_) {
     co_return co_await takeOver(*stored, *record);
   }
   co_return false;
 }
 
 Task<Result<bool>> Follower::takeOver(std::string stored, GroupRecord record) {
-  auto files = co_await usingFiles_.lock();
   auto turn = co_await turn_.lock();
   if (!leaderIsSilent() || stopped_ || replica_.failed().isSet() || !replica_.hasData() ||
       record.serial != replica_.record().serial)
     co_return false;
+  for (const auto& work : fileWork_) {
+    if (work && env_.reactor.now() >= work->overdueAt) co_return work->hangs();
+    if (work) co_return false;
+  }
   GroupMember& self = *record.withToken(replica_.token());
   self.addr = options_.address;
   record.takeOut(std::exchange(record.leader, self.id));
@@ -161,8 +240,11 @@ Task<Result<void>> Follower::askToJoin() {
     join.setAddr(options_.address);
   });
   if (reply) co_return Result<void>{};
-  co_return fail(reply.error().code,
-                 "cannot join through " + leader.label() + ": " + reply.error().message);
+  std::string why = "cannot join through " + leader.label() + ": " + reply.error().message;
+  if (const GroupMember* old = movedFrom(); old != nullptr && reply.error().code != Errc::kBusy)
+    why += ". Only a leader can change this member's address from " + old->addr + " to " +
+           options_.address + "; see cairn-mds-group(7)";
+  co_return fail(reply.error().code, std::move(why));
 }
 
 Task<Result<void>> Follower::accept(schema::LeaderOrder::Reader order) {
@@ -182,17 +264,24 @@ Task<Result<void>> Follower::accept(schema::LeaderOrder::Reader order) {
   }
   if (order.getEpoch() != replica_.record().epoch)
     co_return fail(Errc::kUnavailable, "it lacks the group's record");
+  // The old address still reaches this member. The leader accepts the new one only from a member
+  // that it finds down. A real copy gets no orders, so the original stays up.
+  if (takenForCopy_ && movedFrom() != nullptr)
+    co_return fail(Errc::kUnavailable, "it is moving to " + options_.address);
+  takeoverPause_ = {};
+  pausedUntil_ = {};
   renewPromise();
   co_return Result<void>{};
 }
 
-Task<Result<OutMessage>> Follower::obey(schema::LeaderOrder::Reader order, Buffer payload) {
+Task<Result<OutMessage>> Follower::obey(schema::LeaderOrder::Reader order, Buffer payload,
+                                        const RpcPeer& from) {
   if (crc32c(payload.bytes()) != order.getPayloadCrc())
     co_return fail(Errc::kUnavailable, "an order was damaged on its way");
   OutMessage out;
   auto reply = out.body<schema::FollowerReply>();
   if (order.isListFiles() || order.isWriteFile() || order.isRemoveFile()) {
-    CO_TRY(co_await changeFiles(order, std::move(payload), reply));
+    CO_TRY(co_await changeFiles(order, std::move(payload), from, reply));
     co_return out;
   }
   auto turn = co_await turn_.lock();
@@ -260,45 +349,63 @@ Task<Result<bool>> Follower::append(schema::LeaderOrder::Append::Reader args, Bu
   co_return true;
 }
 
+void Follower::onClosing(const RpcPeer& peer) {
+  closing_.insert(&peer);
+  fileWaits_.fire();
+}
+
+// The work runs in its own task, because the directory may hang. An order that hung with it would
+// keep the leader from connecting again (RpcHandler::onClosing), and so stop the commands too.
 Task<Result<void>> Follower::changeFiles(schema::LeaderOrder::Reader order, Buffer payload,
+                                         const RpcPeer& from,
                                          schema::FollowerReply::Builder reply) {
   if (order.getArea() >= kFileAreas) co_return fail(Errc::kNotSupported, "unknown kind of files");
-  auto files = co_await usingFiles_.lock();
-  std::optional<audit::Seal> seal;
-  {
+  std::shared_ptr<FileWork>& running = fileWork_[order.getArea()];
+  std::shared_ptr<FileWork> work;
+  while (!work) {
+    if (running) CO_TRY(co_await awaitFileWork(running, from));
     auto turn = co_await turn_.lock();  // commands need not wait for the files
+    if (running) continue;
     CO_TRY(co_await accept(order));
-    if (replica_.hasData()) seal = audit::Seal::decode(replica_.state().trail().seal());
+    work = std::make_shared<FileWork>(env_, options_, order, std::move(payload));
+    if (replica_.hasData()) work->seal = audit::Seal::decode(replica_.state().trail().seal());
+    running = work;
+    fileTasks_.spawn(runFileWork(work));
   }
-  const Mirror mirror(env_, options_, FileArea{order.getArea()});
-  if (order.isWriteFile()) CO_TRY(co_await env_.disk.makeDirectory(mirror.directory()));
-  bool& synced = filesSynced_[order.getArea()];
-  Result<std::vector<Mirror::Held>> held;
-  const auto work = [&]() -> Result<void> {
-    if (!synced) TRY(mirror.syncAll());
-    if (order.isRemoveFile()) return mirror.remove(order.getRemoveFile().cStr());
-    if (order.isListFiles()) {
-      if (seal) mirror.dropExpired(seal->first);
-      held = mirror.list();
-      return {};
-    }
-    const auto part = order.getWriteFile();
-    return mirror.write(part.getName().cStr(), part.getOffset(), asText(payload.bytes()),
-                        part.getReplace(), part.getLast());
-  };
-  Result<void> done;
-  co_await offloaded(env_.reactor, [&] { done = work(); });
-  synced = done.has_value();
-  CO_TRY(done);
-  CO_TRY(held);
-  auto list = reply.initFiles(static_cast<uint32_t>(held->size()));
-  for (uint32_t i = 0; const Mirror::Held& file : *held) {
+  CO_TRY(co_await awaitFileWork(work, from));
+  CO_TRY(*work->outcome);
+  auto list = reply.initFiles(static_cast<uint32_t>(work->held.size()));
+  for (uint32_t i = 0; const Mirror::Held& file : work->held) {
     list[i].setName(file.name);
     list[i].setBytes(file.bytes);
     list[i].setTailBytes(file.tailBytes);
     list[i++].setTailHash(file.tailHash);
   }
-  co_return done;
+  co_return Result<void>{};
+}
+
+Task<void> Follower::runFileWork(std::shared_ptr<FileWork> work) {
+  Result<void> done;
+  if (work->kind == schema::LeaderOrder::WRITE_FILE)
+    if (auto made = co_await env_.disk.makeDirectory(work->mirror.directory()); !made)
+      done = fail(made.error());
+  bool& synced = filesSynced_[work->area];
+  if (done) co_await offloaded(env_.reactor, [&] { done = work->run(synced); });
+  synced = done.has_value();
+  work->outcome = std::move(done);
+  fileWork_[work->area].reset();
+  fileWaits_.fire();
+  if (leaderIsSilent()) wake_.set();
+}
+
+Task<Result<void>> Follower::awaitFileWork(std::shared_ptr<FileWork> work, const RpcPeer& from) {
+  while (!work->outcome) {
+    if (closing_.contains(&from)) co_return fail(Errc::kCanceled);
+    const Duration left = work->overdueAt - env_.reactor.now();
+    if (left <= 0s) co_return work->hangs();
+    co_await fileWaits_.event().waitFor(left);
+  }
+  co_return Result<void>{};
 }
 
 }  // namespace cairn::mds

@@ -283,6 +283,8 @@ Task<Result<bool>> FollowerLink::sendDifference(uint8_t area) {
   };
   const auto unreadable = [&](const Error& error) {
     unreadable_[area] = error.text();
+    // The follower has answered, so its earlier failure is not the reason any more.
+    if (!fileFailure_[area].empty()) fileFailure_[area] = "the leader cannot read its files for it";
     return fail(error);
   };
   auto listed = co_await orderInArea([](auto o) { o.setListFiles(); });

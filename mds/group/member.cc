@@ -67,6 +67,7 @@ Task<void> Member::stop() {
   if (failed().isSet() && replica_.hasData()) replica_.log().cancel();
   co_await scope_.join();
   co_await rpc_.close();
+  co_await follower_.close();
   co_await replica_.close();
 }
 
@@ -82,11 +83,13 @@ Task<void> Member::lead() {
                                      [this] { rpc_.resume(); });
   TaskScope closing(env_.reactor);
   closing.spawn(closeTerm());
-  if (co_await leader_->inherit()) co_await serve();
+  const bool inherited = co_await leader_->inherit();
+  if (inherited) co_await serve();
   leader_->term().end("this member stops");
   co_await closing.join();
   server_.reset();
   leader_.reset();
+  follower_.noteTermEnded(inherited);
 }
 
 // Runs beside serve(), so that a Server with a hanging disk does not delay the handover.
@@ -179,21 +182,22 @@ void Member::onConnected(RpcPeer& peer) {
 }
 
 void Member::onClosing(RpcPeer& peer) {
-  if (isServed(peer.identity())) server_->onClosing(peer);
+  if (!isServed(peer.identity())) return follower_.onClosing(peer);
+  server_->onClosing(peer);
 }
 
 void Member::onDisconnected(RpcPeer& peer) {
-  if (!isServed(peer.identity())) return;
+  if (!isServed(peer.identity())) return follower_.onDisconnected(peer);
   server_->onDisconnected(peer);
   if (--served_ == 0) changed_.fire();
 }
 
 Task<Result<OutMessage>> Member::handle(const InMessage& request, RpcPeer& peer) {
-  return isServed(peer.identity()) ? server_->handle(request, peer)
-                                   : answerGroup(request, peer.identity().key);
+  return isServed(peer.identity()) ? server_->handle(request, peer) : answerGroup(request, peer);
 }
 
-Task<Result<OutMessage>> Member::answerGroup(const InMessage& message, Credential key) {
+Task<Result<OutMessage>> Member::answerGroup(const InMessage& message, const RpcPeer& peer) {
+  const Credential key = peer.identity().key;
   const auto outer = message.body<schema::MdsRequest>();
   if (!outer.isGroup()) co_return fail(Errc::kInvalid, "this connection is only for the group");
   const auto request = outer.getGroup().getAs<schema::GroupRequest>();
@@ -209,7 +213,7 @@ Task<Result<OutMessage>> Member::answerGroup(const InMessage& message, Credentia
     const auto order = request.getOrder();
     if (leader_ && order.getGroup() == group && order.getEpoch() > replica_.record().epoch)
       leader_->term().end("another member has taken over");
-    co_return co_await follower_.obey(order, message.payload());
+    co_return co_await follower_.obey(order, message.payload(), peer);
   }
   if (stopping_) co_return fail(Errc::kUnavailable, "this metadata server is stopping");
   if (request.isView()) {

@@ -50,7 +50,7 @@ class Member final : private RpcHandler {
   void addGauges();
   [[nodiscard]] std::vector<std::string> problems() const;
   [[nodiscard]] uint64_t stamp() const { return 2 * replica_.record().serial + (serving_ ? 2 : 1); }
-  Task<Result<OutMessage>> answerGroup(const InMessage& message, Credential key);
+  Task<Result<OutMessage>> answerGroup(const InMessage& message, const RpcPeer& peer);
   OutMessage view();
 
   Identity identity() override;

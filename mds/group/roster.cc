@@ -13,6 +13,13 @@ using Standing = FollowerLink::Standing;
 constexpr Duration kRecordCheckInterval = 3s;
 constexpr Duration kRemovalPatience = 4s;
 
+std::string whyNotInSync(const FollowerLink& link) {
+  if (std::string failure = link.failure(); !failure.empty()) return failure;
+  for (size_t area = 0; area < kFileAreas; ++area)
+    if (link.filesFail(area)) return "the leader cannot read its files for it";
+  return "it is about to join";
+}
+
 }  // namespace
 
 Roster::Roster(Term& term, Arbiter& arbiter)
@@ -246,8 +253,7 @@ GroupStatus Roster::status() const {
                                 "); start it, or remove it: cairn mds rm " +
                                 std::to_string(link.member.id));
     else if (!failure.empty() || !term_.record.isInSync(link.member.token))
-      status.problems.push_back(
-          label + " is not in sync: " + (failure.empty() ? "it is about to join" : failure));
+      status.problems.push_back(label + " is not in sync: " + whyNotInSync(link));
     if (!link.down() && !link.problem().empty())
       status.problems.push_back(label + ": " + link.problem());
   }

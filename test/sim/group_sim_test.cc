@@ -119,6 +119,32 @@ void crashAndStart(SimCluster& c, size_t i, Duration down) {
   c.group().start(i);
 }
 
+ClusterOptions groupWithJournal(size_t members) {
+  ClusterOptions options = groupOf(members);
+  options.journal = true;
+  return options;
+}
+
+// Gives the member another spelling of its address, so that the old address still reaches it.
+void rename(SimGroup& group, size_t i) {
+  group.advertised[i] = SimGroup::host(i) + ":0" + std::to_string(group.address(i).port);
+}
+
+bool isRecordedAsRenamed(SimGroup& group, size_t i) {
+  return group.record().withToken(group.member(i).replica().token())->addr == group.advertised[i];
+}
+
+// True if one of the member's problems, as `cairn mds ls` shows them, contains `text`.
+bool reports(SimCluster& c, size_t i, std::string_view text) {
+  SimNode& node = c.world.addNode("admin");
+  Env env = node.env();
+  const auto view = c.world.await(
+      node, mds::askMember(env, c.group().address(i).text(), {}, [](auto r) { r.setView(0); }));
+  for (auto problem : view.value().value().body<schema::GroupView>().getProblems())
+    if (std::string_view(problem.cStr()).contains(text)) return true;
+  return false;
+}
+
 }  // namespace
 
 TEST_CASE("group: each change happens once across twenty takeovers") {
@@ -381,6 +407,117 @@ TEST_CASE("group: mirrored files that end in their own CRC32C are told apart") {
   CHECK(mirror.compare(follower)->missing.empty());
   store("two");
   CHECK(mirror.compare(follower)->missing.size() == 1);
+}
+
+TEST_CASE("group: a member gets a new address while the old one still reaches it") {
+  SimCluster c(1, groupOf(3));
+  SimGroup& group = c.group();
+  group.end(1);
+  rename(group, 1);
+  c.world.network().cut(SimGroup::host(1), SimGroup::kArbiterHost);  // the leader calls first
+  group.start(1);
+  group.settle();
+  c.world.network().healAll();
+  REQUIRE(group.runUntil([&] { return isRecordedAsRenamed(group, 1); }, 10s));
+  group.settle();
+  c.world.network().cut(SimGroup::host(2), SimGroup::kArbiterHost);
+  group.end(0);
+  CHECK(comesToLead(group, 1, 3s));
+}
+
+TEST_CASE("group: if all addresses change at once, one member needs its old address to lead") {
+  SimCluster c(1, groupOf(3));
+  SimGroup& group = c.group();
+  for (size_t i : {2u, 1u, 0u}) c.world.kill(group.node(i));
+  for (size_t i : {2u, 1u, 0u}) group.end(i);
+  for (size_t i : {0u, 1u, 2u}) {
+    rename(group, i);
+    group.start(i);
+  }
+  REQUIRE(!group.runUntil([&] { return group.leader().has_value(); }, 5s));  // each may be a copy
+  CHECK(reports(c, 0, "Only a leader can change this member's address"));
+  group.end(0);
+  group.advertised.erase(0);
+  group.start(0);
+  REQUIRE(group.runUntil(
+      [&] { return isRecordedAsRenamed(group, 1) && isRecordedAsRenamed(group, 2); }, 10s));
+  group.settle();
+  group.end(0);
+  rename(group, 0);
+  group.start(0);
+  CHECK(group.runUntil([&] { return isRecordedAsRenamed(group, 0); }, 10s));
+  group.settle();
+}
+
+TEST_CASE("group: changes go on while a needed follower's backup directory hangs") {
+  SimCluster c(1, groupWithJournal(3));
+  c.mount(0);
+  SimGroup& group = c.group();
+  group.end(2);
+  timeMkdir(c);
+  // A new term lists the follower's files.
+  group.backupHangs.insert(1);
+  c.world.network().cut(SimGroup::host(1), SimGroup::kArbiterHost);
+  crashAndStart(c, 0, 0s);
+  REQUIRE(comesToLead(group, 0, 5s));
+  c.world.network().healAll();
+  SUBCASE("the order times out") {
+    pass(group, 70s);
+    CHECK(reports(c, 0, "backup: does not answer"));
+  }
+  SUBCASE("the connection breaks") {
+    pass(group, 1s);
+    c.world.network().reset(SimGroup::host(0), SimGroup::host(1));
+    pass(group, 1s);
+  }
+  REQUIRE(group.leader() == 0u);
+  CHECK(timeMkdir(c) < 10s);
+  const uint64_t epoch = group.record().epoch;
+  group.end(0);
+  pass(group, 3s);
+  CHECK(group.record().epoch == epoch);  // the old work could change a new leader's files
+  group.backupHangs.clear();
+  c.world.kill(group.node(1));
+  group.end(1);
+  group.settle();
+}
+
+TEST_CASE("group: two members that cannot reach each other let a third one get its copy") {
+  forSeeds(3, [](uint64_t seed) {
+    SimCluster c(seed, groupOf(3));
+    c.mount(0);
+    SimGroup& group = c.group();
+    group.end(2);
+    for (int n = 0; n < 300; ++n)
+      REQUIRE(c.world
+                  .await(c.clientNode(0),
+                         c.fs(0).symlink(kRootInode, std::to_string(n), std::string(4000, 'x'), {}))
+                  ->has_value());
+    for (size_t i : {0u, 1u})  // the copy takes about 5 s
+      c.world.network().link(SimGroup::host(i), SimGroup::host(2)).bytesPerSec = 250'000;
+    group.loseDisk(2);
+    group.start(2);
+    pass(group, 1s);
+    REQUIRE(!group.member(2).replica().hasData());
+    c.world.network().cut(SimGroup::host(0), SimGroup::host(1));
+    pass(group, 1s);
+    CHECK(group.runUntil([&] { return group.leader().has_value(); }, 60s));
+  });
+}
+
+TEST_CASE("group: a leader that cannot list its backup directory says why no member joins") {
+  SimCluster c(1, groupWithJournal(2));
+  SimGroup& group = c.group();
+  group.backupFails.insert(0);
+  crashAndStart(c, 0, 0s);
+  c.world.network().cut(SimGroup::host(1), SimGroup::kArbiterHost);
+  REQUIRE(comesToLead(group, 0, 5s));
+  c.world.network().healAll();
+  crashAndStart(c, 1, 2s);
+  pass(group, 2s);
+  CHECK(reports(c, 0, "not in sync: the leader cannot read"));
+  group.backupFails.clear();
+  group.settle();
 }
 
 TEST_CASE("group: the leader writes a lost record again") {

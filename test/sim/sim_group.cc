@@ -42,6 +42,38 @@ class SimGroup::Link final : public mds::Arbiter {
   SimNode& node_;
 };
 
+// Adds the faults of mds.backup to a member's file system.
+class SimGroup::Files final : public KvFactory, private leveldb::EnvWrapper {
+ public:
+  Files(SimGroup& group, size_t i, KvFactory& real)
+      : EnvWrapper(&real.files()), group_(group), i_(i), real_(real) {}
+  Result<std::unique_ptr<Kv>> open(Reactor& reactor, const std::string& path,
+                                   KvOptions options) override {
+    return real_.open(reactor, path, std::move(options));
+  }
+  Result<void> destroy(const std::string& path) override { return real_.destroy(path); }
+  leveldb::Env& files() override { return *this; }
+  leveldb::Env& secretFiles() override { return real_.secretFiles(); }
+
+ private:
+  leveldb::Status GetChildren(const std::string& path, std::vector<std::string>* names) override {
+    const bool backup = path == group_.options_.server.backup.directory;
+    if (backup && group_.backupFails.contains(i_)) return leveldb::Status::IOError(path);
+    if (backup && group_.backupHangs.contains(i_)) {
+      // Delays the end of the offloaded work that makes this call.
+      Duration& latency = group_.node(i_).reactor().offloadLatency;
+      latency = 2min;
+      group_.world_.after(
+          0s, [&latency, usual = group_.nodeOptions_.offloadLatency] { latency = usual; });
+    }
+    return target()->GetChildren(path, names);
+  }
+
+  SimGroup& group_;
+  const size_t i_;
+  KvFactory& real_;
+};
+
 SimGroup::SimGroup(SimWorld& world, size_t members, mds::MdsOptions options, NodeOptions node)
     : world_(world),
       options_(std::move(options)),
@@ -67,10 +99,14 @@ void SimGroup::start(size_t i) {
   if (i % 2 == 0) node.driftPpm = -node.driftPpm;
   if (world_.nodes().size() % 2 == 0) std::ranges::reverse(node.diskKeys);
   p.node = &world_.addNode(host(i), node);
-  p.env.emplace(p.node->env());
+  const Env e = p.node->env();
+  p.files = std::make_unique<Files>(*this, i, e.kv);
+  p.env.emplace(e.reactor, e.random, e.network, e.disk, *p.files, e.buffers, e.log, e.metrics,
+                e.keys, e.diskKeys);
   p.arbiter = std::make_unique<Link>(*this, *p.node);
   if (!std::exchange(p.enrolled, true)) enroll(i);
   mds::MemberOptions o{.mds = options_, .address = address(i).text(), .catchUpBytes = 16 * kKiB};
+  if (advertised.contains(i)) o.address = advertised[i];
   o.preferred = preferred.contains(i);
   o.mds.directory = p.directory;
   o.mds.listen = address(i);

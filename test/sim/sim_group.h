@@ -50,11 +50,16 @@ class SimGroup {
   std::string stored;          // the arbiter's value
   double arbiterErrors = 0;    // the probability that the arbiter does not answer a request
   std::set<size_t> preferred;  // these members get mds.preferred at their next start
+  std::map<size_t, std::string> advertised;  // mds.advertise at the next start; default: address()
+  // Faults of the members' directory mds.backup. In a hanging one, a listing takes 2 to 4 min.
+  std::set<size_t> backupHangs, backupFails;
 
  private:
   class Link;
+  class Files;
   struct Process {
     SimNode* node = nullptr;
+    std::unique_ptr<KvFactory> files;
     std::optional<Env> env;
     std::unique_ptr<mds::Arbiter> arbiter;
     std::unique_ptr<mds::Member> daemon;
