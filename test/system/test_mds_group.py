@@ -135,6 +135,21 @@ def recover_from_one() -> None:
     same(before, fingerprint(c.mount), "after the recovery")
 
 
+def remove_the_second_copy() -> None:
+    say("the removal of the only other member in sync comes with a warning")
+    for name in set(NAMES) - {leader()}:
+        c.kill(name)
+
+    def needed() -> list[int]:
+        return [m["id"] for m in members() if m["role"] == "down" and m["in_sync"]]
+    eventually(lambda: c.admin("mds", "ls").count(" is down ") == 2 and len(needed()) == 1,
+               "the leader misses both, and has taken one out")
+    told = subprocess.run([CAIRN, "mds", "rm", str(needed()[0]), "--data", c.data], capture_output=True, text=True,
+                          check=False, timeout=60)
+    check(told.returncode == 0 and "only one copy" in told.stderr, f"it warns: {told}")
+    heal()
+
+
 with Cluster("mds_group", osds=2, replicas=2, osd_size="512MiB") as c:
     # The test must know which member leads, so a busy machine must cause no takeover.
     write(f"{c.data}/cairn.conf", SETTINGS.replace("[mds]", '[mds]\ngroup_timeout = "2s"').encode())
@@ -143,4 +158,5 @@ with Cluster("mds_group", osds=2, replicas=2, osd_size="512MiB") as c:
     lose_an_audit_file()
     put_back_an_old_copy()
     recover_from_one()
+    remove_the_second_copy()
     c.admin("fsck")

@@ -114,8 +114,14 @@ Task<Result<void>> removeMember(Env& env, std::vector<Endpoint> servers, uint32_
   CO_TRY(members);
   const ListedMember* leader = leaderAmong(*members);
   if (leader == nullptr) co_return fail(Errc::kUnavailable, "no member leads; see: cairn mds ls");
-  CO_TRY(co_await askForView(env, leader->address, id));
+  const auto view = co_await askForView(env, leader->address, id);
+  CO_TRY(view);
   std::cout << "mds." << id << " was removed. If it is started again, it joins under a new id.\n";
+  size_t inSync = 0;
+  for (auto member : view->body<schema::GroupView>().getMembers())
+    if (member.getInSync()) ++inSync;
+  if (inSync == 1)
+    std::cerr << "warning: changes have only one copy until another member is in sync\n";
   co_return Result<void>{};
 }
 
