@@ -10,6 +10,9 @@
 namespace cairn::mds::ops {
 namespace {
 
+// The first value of kCommandRules with which a group forgets no OSD while all members are down.
+constexpr uint16_t kDownGroupsWaitSinceRules = 38;
+
 bool contains(const std::vector<OsdId>& list, OsdId id) {
   return std::ranges::find(list, id) != list.end();
 }
@@ -195,10 +198,16 @@ void settle(const ClusterMap& map, const Pool& pool, const std::vector<OsdId>& p
     if (guardsDomains) handOverWithinDomains(map, pool, target, group);
     fill(map, pool, target, group);
   }
-  if (target.size() == pool.width() &&
+  // A member that is down may never return, so the group must keep every OSD that has all its data.
+  const bool waits = rules >= kDownGroupsWaitSinceRules &&
+                     std::ranges::none_of(group.osds, [&map](OsdId id) { return isUp(map, id); });
+  if (!waits && target.size() == pool.width() &&
       std::ranges::all_of(target, [&](OsdId id) { return contains(group.osds, id); }))
     group.osds = target;
-  if (group.inSync() >= pool.minSize) group.complete.clear();
+  if (group.inSync() >= pool.minSize) {
+    if (waits) group.osds.insert(group.osds.end(), group.complete.begin(), group.complete.end());
+    group.complete.clear();
+  }
 
   group.joining.clear();
   for (OsdId id : target)

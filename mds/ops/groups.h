@@ -10,7 +10,7 @@
 //   2. If the target is full-width and all its OSDs are in `osds`, then `osds` is set to the
 //      target. So the members outside the target leave, and the target's first OSD becomes the
 //      primary. If the cluster has too few failure domains, the target is not full-width, and this
-//      step does nothing.
+//      step does nothing. It also does nothing while all OSDs in `osds` are down.
 //   3. Each target OSD that is up and not in `osds` is `joining`.
 // Any change of `osds`, `joining`, `complete` or a member's shard sets the group's epoch to the
 // map's epoch. The rule changes nothing else in the group.
@@ -48,6 +48,9 @@
 //   - A read needs Pool::needed() in-sync members that are up: one copy, or four shards of a 4+2
 //     code. While the group has fewer such members, it is not served, so its data cannot change. In
 //     that state, every `complete` OSD that is up returns to `osds`.
+//   - If minSize is lowered to the size of `osds` or less while all members are down, the
+//     `complete` OSDs, which are down too, return to `osds`. So any of them can be the first to
+//     serve. Step 1 removes the others in the epoch that marks that OSD up.
 //   - If the primary reports a member as failed, that member lacks a mutation. So it leaves `osds`
 //     without entering `complete`.
 //   - In a replicated pool, returning `complete` OSDs replace the members that are down. In an

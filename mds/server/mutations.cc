@@ -89,6 +89,13 @@ Result<void> checkStoreFree(const ClusterMap& map, const OsdMonitor& osds,
   return {};
 }
 
+// True if the mutation could do harm while the map shows a dead OSD as up. With fewer copies or a
+// lower minSize, a group could come to depend on that OSD alone.
+bool needsRollCall(Mutation::Reader m) {
+  if (m.isPoolSet()) return m.getPoolSet().getSetReplicas() || m.getPoolSet().getSetMinSize();
+  return m.isOsdMaintenance() && !m.getOsdMaintenance().getForce();
+}
+
 // Changes the cluster map.
 bool isOfOsds(Mutation::Reader m) {
   switch (m.which()) {
@@ -217,8 +224,7 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
   }
   CO_TRY(checkPlaced(m));
   CO_TRY(checkMapFits(state_.map(), m));
-  if (m.isOsdMaintenance() && !m.getOsdMaintenance().getForce())
-    CO_TRY(co_await osds_.rollCall(waiters_, callerOf(peer)));
+  if (needsRollCall(m)) CO_TRY(co_await osds_.rollCall(waiters_, callerOf(peer)));
   const bool opensSession = m.isSessionOpen();
   if (opensSession) {
     CO_TRY(co_await expireReplaced(m.getSessionOpen(), peer.identity().key.id));

@@ -55,7 +55,7 @@ class AuditTrail;
 // of an MDS group refuse each other if their versions differ, and apply() refuses a command of a
 // higher version. A new release must not change the result of an existing command, because it
 // replays older releases' commands: after a crash, to catch up with a group, and in a restore.
-inline constexpr uint32_t kCommandRules = 37;
+inline constexpr uint32_t kCommandRules = 38;
 
 struct Dentry {
   std::string name;

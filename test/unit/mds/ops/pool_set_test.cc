@@ -149,6 +149,52 @@ TEST_CASE("poolSet: a smaller smallest size lets writes in, and forgets who woul
   for (const auto& g : c.pool().pgs) CHECK(g.osds == std::vector{OsdId(3)});
 }
 
+TEST_CASE("poolSet: a lower min-size forgets no complete OSD while all members are down") {
+  Changes c(3, 3);
+  OsdId first(2), member(2);
+  SUBCASE("a complete OSD returns first") {}
+  SUBCASE("the last member returns first") {
+    first = member = OsdId(3);
+  }
+  SUBCASE("old log records keep their result") {
+    c.mds.rules = 37;
+    member = OsdId(3);
+  }
+  for (uint32_t id : {1, 2, 3}) CHECK(c.mds.osdState(id, false).ok());
+  CHECK(c.minSize(1) == Errc::kOk);
+  c.mds.reopen();
+  CHECK(c.mds.osdState(first.value, true).ok());
+  for (const auto& g : c.pool().pgs) {
+    CHECK(g.osds == std::vector{member});
+    CHECK(g.complete.empty());  // the group may take writes that the others miss
+  }
+}
+
+TEST_CASE("poolSet: fewer copies drop no member while all members are down") {
+  Changes c(2, 2);
+  size_t members = 2;
+  SUBCASE("either OSD can serve all groups") {}
+  SUBCASE("old log records keep their result") {
+    c.mds.rules = 37;
+    members = 1;
+  }
+  CHECK(c.mds
+            .run([](auto m) {
+              auto down = m.initOsdState(2);
+              for (uint32_t i : {0, 1}) down[i].setId(i + 1);
+            })
+            .ok());
+  CHECK(c.replicas(1) == Errc::kOk);
+  c.mds.reopen();
+  for (const auto& g : c.pool().pgs) CHECK(g.osds.size() == members);
+  if (members == 1) return;
+  CHECK(c.mds.osdState(2, true).ok());
+  for (const auto& g : c.pool().pgs) CHECK(g.osds == std::vector{OsdId(2)});
+  CHECK(c.mds.osdState(1, true).ok());
+  c.syncAll();
+  for (const auto& g : c.pool().pgs) CHECK(g.osds.size() == 1);
+}
+
 TEST_CASE("poolSet: the same number of copies resets the min-size, as old log records expect") {
   Changes c(3, 3);
   CHECK(c.minSize(3) == Errc::kOk);
