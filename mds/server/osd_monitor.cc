@@ -110,7 +110,11 @@ void OsdMonitor::note(Heard& heard, schema::Heartbeat::Reader beat) {
   heard.damaged.clear();
   for (auto group : scrub.getDamaged())
     heard.damaged.emplace(PoolId{group.getPool()}, PgIndex{group.getPg()});
-  heard.kept.clear();
+  // An OSD that has no map yet cannot tell which groups it has left.
+  if (beat.getMapEpoch() != 0) {
+    heard.kept.clear();
+    heard.toldKept = true;
+  }
   for (auto group : scrub.getKept())
     heard.kept.emplace(PoolId{group.getPool()}, PgIndex{group.getPg()});
 }
@@ -474,14 +478,23 @@ Result<std::set<OsdMonitor::GroupKey>> OsdMonitor::damaged(
         if (!pool.pgs[i].osds.empty() && pool.pgs[i].osds.front() == id)
           out.emplace(poolId, PgIndex{i});
   }
-  if (auto it = heard_.find(removed); it != heard_.end() && !removal.getLoseData())
-    if (std::ranges::any_of(it->second.kept, [&](GroupKey group) { return out.contains(group); }))
+  const auto own = heard_.find(removed);
+  if (own != heard_.end() && !removal.getLoseData())
+    if (std::ranges::any_of(own->second.kept, [&](GroupKey group) { return out.contains(group); }))
       return fail(Errc::kBusy,
                   osdLabel(removed) +
                       " keeps old data of damaged placement groups, and may have the last good "
                       "copy: run it until `cairn fsck` lists no damage. If the damage stays, "
                       "rewrite or delete the damaged files, or use --lose-data");
   if (removal.getForce()) return out;
+  if (!out.empty() && (own == heard_.end() || !own->second.toldKept))
+    return fail(Errc::kBusy,
+                osdLabel(removed) +
+                    " has not reported since the metadata server started, and may have the last "
+                    "good copy of damaged blocks: run it until `cairn fsck` lists no damage. If "
+                    "none is listed, repaired blocks are still being checked: try again in a "
+                    "minute. If its disk is gone for good, use --force or, if that is refused, "
+                    "--lose-data");
   for (const auto& [poolId, pool] : map.pools)
     for (uint32_t i = 0; i < pool.pgs.size(); ++i) {
       const PlacementGroup& group = pool.pgs[i];

@@ -145,10 +145,12 @@ class OsdMonitor {
   //   - For an unavailable group, the call also uses the last report of each OSD that is down.
   //   - A restart of this server loses those reports. So the result also includes an unavailable
   //     group if a member's report is missing. OsdRemove.force turns this rule off.
-  // Fails with kBusy in two cases:
+  // Fails with kBusy in three cases:
   //   - An OSD is up, but has not sent a heartbeat yet.
   //   - The OSD to remove has left a damaged group but keeps its old data, and OsdRemove.loseData
   //     is not set.
+  //   - A group is damaged, the OSD to remove has not told this server which old data it keeps, and
+  //     OsdRemove.force is not set.
   using GroupKey = std::pair<PoolId, PgIndex>;
   [[nodiscard]] Result<std::set<GroupKey>> damaged(schema::OsdRemove::Reader removal) const;
 
@@ -168,6 +170,7 @@ class OsdMonitor {
     uint64_t chunksLeft = 0, bytesLeft = 0, bytesDone = 0, slowedTo = 0;
     ScrubProgress scrub;
     std::set<GroupKey> damaged, kept;
+    bool toldKept = false;  // `kept` is known
     DiskDamage disk;
     std::string detour;
     Activity activity;

@@ -169,6 +169,82 @@ TEST_CASE("the last good copy is not removed while the OSD with the damaged copy
   }
 }
 
+TEST_CASE("an OSD whose old data is unknown is not removed while a group is damaged") {
+  Rig rig;
+  rig.startOsds(4);
+  auto administer = [&](const auto& fill) {
+    return Peer(rig.world, "admin", {schema::Hello::Role::ADMIN, {}, 0}).call(fill);
+  };
+  auto putOut = [](auto r) {
+    auto set = r.initMutate().initOsdSet();
+    set.setId(4);
+    set.setSetIn(true);
+  };
+  REQUIRE(administer(putOut).code() == Errc::kOk);  // so the map does not show its old data
+  auto beat = [&](uint32_t id, uint64_t epoch, bool hasData) {
+    auto fill = [&](auto r) {
+      auto h = r.initHeartbeat();
+      h.setOsd(id);
+      h.setIncarnation(1);
+      h.setMapEpoch(epoch);
+      if (hasData && id == 1) h.initScrub().initDamaged(1)[0].setPool(1);
+      if (hasData && id == 4) h.initScrub().initKept(1)[0].setPool(1);
+    };
+    REQUIRE(rig.osd(OsdId{id}).call(fill).code() == Errc::kOk);
+  };
+  auto awaitDown = [&] {
+    REQUIRE(rig.until([&] { return !rig.state().map().osd(OsdId{4})->up; }));
+  };
+  auto remove = [&](bool damaged, bool force) {
+    rig.osd(OsdId{1}).stopBeating();
+    beat(1, rig.state().map().epoch.value, damaged);
+    const Got got = administer([&](auto r) {
+      auto osd = r.initMutate().initOsdRemove();
+      osd.setId(4);
+      osd.setForce(force);
+    });
+    return got.result ? "removed" : got.result.error().message;
+  };
+  rig.osd(OsdId{4}).stopBeating();
+  beat(4, rig.state().map().epoch.value, true);
+  SUBCASE("a heartbeat from before the first map does not replace the report") {
+    beat(4, 0, false);
+    awaitDown();
+    CHECK(remove(true, false).contains("keeps old data"));
+  }
+  SUBCASE("a restarted server has no report") {
+    awaitDown();
+    rig.restartMds(Crash::kProcess);
+    rig.world.run(1s);
+    SUBCASE("damage needs force") {
+      CHECK(remove(true, false).contains("--force"));
+      CHECK(remove(true, true) == "removed");
+    }
+    SUBCASE("without damage no report is needed") {
+      CHECK(remove(false, false) == "removed");
+    }
+  }
+}
+
+TEST_CASE("fewer copies are not left on an OSD that died a moment ago") {
+  Rig rig;
+  rig.startOsds(3);
+  Client c(rig.world);
+  REQUIRE(c.openSession().code() == Errc::kOk);
+  REQUIRE(c.allocate(inoOf(c.create(kRootInode, "f")), 1).code() == Errc::kOk);
+  Peer admin(rig.world, "admin", {schema::Hello::Role::ADMIN, {}, 0});
+  rig.osd(OsdId{1}).stopBeating();
+  auto oneCopy = [](auto r) {
+    auto set = r.initMutate().initPoolSet();
+    set.setName("default");
+    set.setSetReplicas(true);
+    set.setReplicas(1);
+  };
+  REQUIRE(admin.call(oneCopy).code() == Errc::kOk);
+  for (const auto& pg : rig.state().map().poolByName("default")->pgs)
+    CHECK(std::ranges::count(pg.osds, OsdId{1}) == 0);
+}
+
 TEST_CASE("a dead OSD's last scrub figures count only while it is a primary") {
   Rig rig;
   rig.startOsds(3);
