@@ -126,4 +126,28 @@ with Cluster("disk_damage", osds=4, replicas=2, osd_size="512MiB") as c:
         eventually(lambda: c.status()["scrub"]["unrepairable"] == 0, "the block is not counted as lost", 30)
         c.admin("osd", "in", away[3:])
         eventually(c.whole, "the OSD is a member again", 60)
+
+    say("a refused removal leaves the daemon running")
+    path = os.path.join(c.mount, "hopeless")
+    data = random.Random(5).randbytes(1 << 20)
+    write(path, data)
+    both = holders(c, data[:4096])
+    for name in both:
+        flip(c, name, data[:4096])
+    leaving = both[0][3:]
+    c.admin("osd", "out", leaving)
+    eventually(lambda: c.status()["scrub"]["unrepairable"] >= 1 and c.whole(), "the rebuild finds the damage", 60)
+    eventually(lambda: "is up" not in cairn(c, "osd", "rm", leaving)[1], "the OSD leaves its groups", 60)
+    code, out = cairn(c, "osd", "rm", leaving)
+    check(code == 1 and "keeps old data" in out, f"a repeat is refused, too: {out}")
+    check([o["up"] for o in c.status()["osds"]] == [True] * 4, "the OSD still offers its old data")
+
+    say("a restart of the metadata server does not lift the refusal")
+    c.kill(both[0])
+    eventually(lambda: not all(o["up"] for o in c.status()["osds"]), "the cluster notices")
+    c.set_mds()
+    eventually(lambda: "a moment ago" not in cairn(c, "osd", "rm", leaving)[1], "the other OSDs report")
+    code, out = cairn(c, "osd", "rm", leaving)
+    check(code == 1 and "has not reported" in out, f"it is refused: {out}")
+    c.admin("osd", "rm", leaving, "--force")
 say("nothing was lost, and the administrator was told")

@@ -43,7 +43,12 @@ with c:
     say("the store of an OSD that was removed")
     c.admin("osd", "rebalance", "pause")
     c.admin("osd", "add")
-    c.admin("osd", "rm", "2")
+    os.mkdir(f"{c.data}/embedded.json.new")  # interrupts the command after the MDS has removed the OSD
+    refused([CAIRN, "osd", "rm", "2", "--data", c.data], "embedded.json.new")
+    os.rmdir(f"{c.data}/embedded.json.new")
+    refused([CAIRN, "osd", "rm", "7", "--data", c.data], "there is no osd.7")
+    check("osd2 can be deleted" in c.admin("osd", "rm", "2"), "a repeat finishes the removal")
+    refused([CAIRN, "osd", "rm", "2", "--data", c.data], "there is no osd.2")
     two = [CAIRN, "up", "--data", c.data, "--osds", "2"]
     refused(two, "osd2", "removed", "delete")
     mds = c.status()["mds"][0]["addr"]
