@@ -240,12 +240,11 @@ class File : public std::enable_shared_from_this<File> {
   [[nodiscard]] bool holds() const { return state_.holds(); }
   // Whether close(2) may return before the file is stored.
   [[nodiscard]] bool closesEarly() const;
-  Task<Result<void>> fallocate(const Handle& handle, int mode, uint64_t offset, uint64_t length,
+  Task<Result<void>> fallocate(Handle& handle, int mode, uint64_t offset, uint64_t length,
                                bool clearSuid);
   Task<Result<uint64_t>> seek(uint64_t offset, int whence);
   // The next two functions are for block devices (file_ranges.cc). Filesystem describes them.
-  Task<Result<void>> zeroRange(const Handle& handle, uint64_t offset, uint64_t length,
-                               bool keepSpace);
+  Task<Result<void>> zeroRange(Handle& handle, uint64_t offset, uint64_t length, bool keepSpace);
   Task<Result<Filesystem::DataRanges>> dataRanges(uint64_t offset, uint64_t length);
 
   // The two steps of a copy that shares blocks (file_copy.h), each under the lease of one file.
@@ -284,6 +283,8 @@ class File : public std::enable_shared_from_this<File> {
   // Flushes and commits in the background. Errors go to errors(), so the handles report them later.
   Task<void> settle();
   [[nodiscard]] bool settling() const { return settling_; }
+  // True while a commit is unanswered. Its changes no longer count as pending().
+  [[nodiscard]] bool committing() const { return committing_.locked(); }
   [[nodiscard]] PoolId pool() const { return state_.server().pool; }
   // Starts flushing all dirty data. Returns the bytes of memory that this will free.
   uint64_t pushOut();

@@ -20,7 +20,7 @@ Task<Result<void>> File::zeroPart(std::shared_ptr<File> self, uint64_t from, uin
 
 // Like a direct write, holds gate_ shared and keeps the file's shape. Chunks are emptied, not
 // removed, so the MDS takes part only if a snapshot holds them.
-Task<Result<void>> File::zeroRange(const Handle& handle, uint64_t offset, uint64_t length,
+Task<Result<void>> File::zeroRange(Handle& handle, uint64_t offset, uint64_t length,
                                    bool keepSpace) {
   if (length == 0) co_return Result<void>{};
   auto use = co_await enter(LeaseMode::kWrite);
@@ -38,7 +38,7 @@ Task<Result<void>> File::zeroRange(const Handle& handle, uint64_t offset, uint64
   if (end > size()) co_return fail(Errc::kInvalid, "beyond the end of the file");
   if (dirty_.touches(offset, end)) co_await drain(offset, end);
   holes_ = true;
-  noteWriter(const_cast<Handle&>(handle));
+  noteWriter(handle);
   dateChange();
   std::vector<Task<Result<void>>> parts;
   for (uint64_t at = offset; at < end;) {

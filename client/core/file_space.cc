@@ -122,7 +122,7 @@ Task<Result<void>> File::checkMayFit(uint64_t length) {
   co_return fail(Errc::kNoSpace, "the pool has too little room, even without the trash");
 }
 
-Task<Result<void>> File::fallocate(const Handle& handle, int mode, uint64_t offset, uint64_t length,
+Task<Result<void>> File::fallocate(Handle& handle, int mode, uint64_t offset, uint64_t length,
                                    bool clearSuid) {
   const bool keepSize = (mode & FALLOC_FL_KEEP_SIZE) != 0;
   const int what = mode & ~FALLOC_FL_KEEP_SIZE;
@@ -157,7 +157,7 @@ Task<Result<void>> File::fallocate(const Handle& handle, int mode, uint64_t offs
     if (keepSize && what != FALLOC_FL_PUNCH_HOLE) allocatedEnd_ = std::max(allocatedEnd_, next);
     if (what != 0 && at == offset) {
       // Only this step changes data. The audit trail records growth as a truncation.
-      if (offset < state_.server().size) noteWriter(const_cast<Handle&>(handle));
+      if (offset < state_.server().size) noteWriter(handle);
       CO_TRY(co_await punch(offset, end, session));
     }
     if (what == FALLOC_FL_PUNCH_HOLE) break;

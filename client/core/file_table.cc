@@ -324,7 +324,7 @@ Task<void> FileTable::flushAging() {
     for (auto it = pending_.begin(); it != pending_.end();) {
       const auto& file = it->second;
       if (!file->pending() && !file->settling() && !closing_.contains(it->first)) {
-        it = pending_.erase(it);
+        it = file->committing() ? std::next(it) : pending_.erase(it);  // flushAll() waits for it
         continue;
       }
       const bool due = now - file->pendingSince() >= age || now - file->writtenAt() >= idle;

@@ -136,6 +136,21 @@ TEST_CASE_FIXTURE(TimedMounts,
   }
 }
 
+TEST_CASE_FIXTURE(TimedMounts, "timeouts: a sync does not overtake an unanswered commit") {
+  must(0, c.fs(0).write(writer, 0, block(0, 'b')));
+  c.world.pause(c.mdsNode());
+  std::optional<Result<void>> committed, synced;
+  c.clientNode(0).spawn(cairn::detail::storeResult(c.fs(0).fsync(writer), committed));
+  c.world.run(900ms);
+  c.clientNode(0).spawn(cairn::detail::storeResult(c.fs(0).sync(), synced));
+  c.world.run(50ms);
+  REQUIRE(!committed);
+  CHECK(!synced);
+  c.world.resume(c.mdsNode());
+  REQUIRE(c.world.runUntil([&] { return synced.has_value(); }, 5s));
+  CHECK(*synced);
+}
+
 TEST_CASE_FIXTURE(TimedMounts, "timeouts: a write times out while a removal is in doubt") {
   c.world.pause(c.mdsNode());
   giveUpRemoval();
