@@ -1,9 +1,5 @@
 #include "client/views/kv/database.h"
 
-#include "client/views/kv/names.h"
-#include "client/views/state_directory.h"
-#include "client/views/views.h"
-
 namespace cairn::client::views::kv {
 
 namespace {
@@ -47,25 +43,6 @@ Task<Result<void>> Database::write(Step step) {
     CO_TRY(co_await store_.write(
         [&](Transaction& t) { return runStep(t, step, IfExpired::kRemove, ran); }));
   co_return {};
-}
-
-Task<Result<std::shared_ptr<Database>>> Database::open(Env& env, Filesystem& fs, std::string path) {
-  auto directory = co_await fs.getattr(fs.root());
-  for (std::string_view rest = path; directory && !rest.empty();)
-    if (const std::string name(takeName(rest)); !name.empty())
-      directory = co_await fs.lookup(directory->ino, name);
-  if (!directory)
-    co_return fail(directory.error().code,
-                   path + ": cannot find the directory; give its path from the filesystem's root");
-  Result<std::string> kind;
-  if (directory->view) kind = co_await fs.getxattr(directory->ino, std::string(kViewMark));
-  CO_TRY(kind);
-  if (*kind != kKeyValueKind)
-    co_return fail(Errc::kInvalid,
-                   path + ": not a key-value view; make one with: cairn view create kv DIR");
-  auto state = co_await stateDirectory(fs, *directory);
-  CO_TRY(state);
-  co_return std::make_shared<Database>(env, fs, *state, ownerOf(*directory));
 }
 
 }  // namespace cairn::client::views::kv

@@ -24,9 +24,6 @@ class Database {
   // `state`: the hidden directory of the view.
   Database(Env& env, Filesystem& fs, InodeId state, Maker owner)
       : store_(env, fs, state, std::move(owner)) {}
-  // `path`: the view's path from the root of `fs`. Requires: `fs` is the plain filesystem, not
-  // wrapped in the layer that shows views (views.h).
-  static Task<Result<std::shared_ptr<Database>>> open(Env& env, Filesystem& fs, std::string path);
 
   // read(), write() and query() give the same guarantees as Store's methods of the same names.
   Task<Result<void>> read(Step step);
