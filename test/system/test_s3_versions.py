@@ -348,9 +348,20 @@ def object_lock_survives_a_late_versioning_change() -> None:
         refused("InvalidBucketState", b.set, status="Suspended")
 
 
+def a_refused_change_leaves_no_version() -> None:
+    b = Bucket("appending")
+    b.put("d/k")
+    sh(["chattr", "+a", f"{b.top}/d"])
+    for change in (b.delete, b.put):
+        refused("AccessDenied", change, key="d/k")
+        check(os.stat(f"{b.top}/d/k").st_nlink == 1, "the history has no link to the file")
+    sh(["chattr", "-a", f"{b.top}/d"])
+
+
 def object_lock() -> None:
     refused("InvalidRequest", Bucket("unlocked").put, key="k", ObjectLockLegalHoldStatus="ON")
     b, admin = Bucket("locked", ObjectLockEnabledForBucket=True), one.client("admin", "admin" * 4)
+    os.setxattr(b.top, "trusted.cairn.s3.versioning", b"enabled")  # as a copy from another bucket does
     refused("InvalidBucketState", b.set, status="Suspended")
     s3.put_object_lock_configuration(Bucket=b.name, ObjectLockConfiguration={
         "ObjectLockEnabled": "Enabled", "Rule": {"DefaultRetention": {"Mode": "GOVERNANCE", "Days": 1}}})
@@ -480,7 +491,7 @@ with Cluster("s3_versions", osds=1, replicas=1) as c:
                      a_full_bucket_can_be_emptied, object_lock, lifecycle_rules, rules_spare_the_target_of_a_mirror,
                      a_deletion_spares_what_a_mount_puts_at_the_key, removing_a_bucket_spares_new_versions,
                      an_early_reply_has_the_version_id_or_fails, a_marker_in_a_full_bucket_keeps_its_id,
-                     object_lock_survives_a_late_versioning_change,
+                     object_lock_survives_a_late_versioning_change, a_refused_change_leaves_no_version,
                      expiry_spares_a_file_that_changed_during_its_wait, expiry_reloads_the_file_after_the_older_versions):
             say(test.__name__)
             test()

@@ -53,9 +53,11 @@ Task<Result<void>> makeBucketDirectory(Call& call, bool locked) {
       co_await store.fs.mkdir(root, first, call.root.mode & 01777, store.makerIn(call.root));
   CO_TRY(made);
   if (!locked) co_return Result<void>{};
+  const std::string value = Versioning{Versioning::kLocked}.encode();
   auto done =
-      co_await store.fs.setxattr(made->ino, kVersioningXattr,
-                                 Versioning{Versioning::kLocked}.encode(), 0, false, store.caller);
+      co_await store.fs.setxattr(made->ino, kVersioningXattr, value, 0, false, store.caller);
+  if (done)
+    done = co_await store.fs.setxattr(made->ino, kObjectLockXattr, value, 0, false, store.caller);
   if (done)
     done = co_await store.fs.rename(root, first, root, call.request.bucket, RENAME_NOREPLACE,
                                     store.caller);

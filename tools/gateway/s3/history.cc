@@ -174,11 +174,18 @@ Task<Outcome<void>> History::unlink(Version version) {
   co_return Outcome<void>{};
 }
 
-Task<Outcome<void>> History::linkCurrentAs(Version retired) {
+// Runs `removal`, which takes the current file from its key. If that file is kept, first links it
+// as `retired`. rename() would not do: it moves whatever a mount has put at the key meanwhile.
+Task<Outcome<void>> History::retire(Version retired, Task<Outcome<void>> removal) {
+  if (!keepsCurrent()) co_return co_await std::move(removal);
   CO_TRY(co_await makeDirectory());
   CO_TRY(co_await store_.fs.link(current_->attr.ino, directory_, retired.entryName(), store_.caller,
                                  held_.fence()));
-  co_return Outcome<void>{};
+  const auto removed = co_await std::move(removal);
+  // Otherwise the file would return as an older version after its removal on a mount.
+  if (!removed && removed.error().code == kAccessDenied)
+    (void)co_await store_.fs.unlink(directory_, retired.entryName(), store_.caller, held_.fence());
+  co_return removed;
 }
 
 // Links a draft, because mknod() cannot be tied to the lock.
@@ -230,12 +237,9 @@ Task<Outcome<void>> History::publish(File draft, Conditions conditions) {
   for (int attempt = 0; attempt < kMostAttempts; ++attempt) {
     CO_TRY(co_await repair());
     CO_TRY(conditions.test(current_));
-    if (keepsCurrent()) {
-      const Version retired{.id = versions_.front().id, .sinceNs = nextTime()};
-      CO_TRY(co_await linkCurrentAs(retired));
-    }
     if (current_) {
-      CO_TRY(co_await bucket_.replace(draft, parent_, name(), held_));
+      const Version retired{.id = versions_.front().id, .sinceNs = nextTime()};
+      CO_TRY(co_await retire(retired, bucket_.replace(draft, parent_, name(), held_)));
     } else {
       CO_TRY(co_await storeImpliedMarker());
       auto filled = co_await fillPath(draft->attr.ino, "");
@@ -254,10 +258,8 @@ Task<Outcome<void>> History::push(File draft, Conditions conditions) {
 
 // `retired` is the coming entry of the current file, if that file is kept.
 Task<Outcome<void>> History::hide(Version marker, Version retired) {
-  // rename() cannot check its source. It would move whatever a mount has put at the key meanwhile.
-  if (keepsCurrent()) CO_TRY(co_await linkCurrentAs(retired));
   if (current_)
-    CO_TRY(co_await unlink(versions_.front()));
+    CO_TRY(co_await retire(retired, unlink(versions_.front())));
   else
     CO_TRY(co_await storeImpliedMarker());
   auto stored = co_await storeMarker(std::move(marker));

@@ -58,7 +58,7 @@ class History {
   Task<Outcome<void>> finish(Task<Outcome<void>> change);
   Task<Outcome<void>> makeDirectory();
   Task<Outcome<void>> pruneDirectory();
-  Task<Outcome<void>> linkCurrentAs(Version retired);
+  Task<Outcome<void>> retire(Version retired, Task<Outcome<void>> removal);
   Task<Outcome<void>> storeMarker(Version marker);
   Task<Outcome<void>> storeImpliedMarker();
   Task<Outcome<void>> unlink(Version version);
