@@ -115,6 +115,20 @@ def changed_meanwhile() -> None:
         check(os.listdir() == ["src"], f"after {change}, the changed copy is kept")
 
 
+def replaced_after_resume() -> None:
+    sh("echo small >src/z")
+    snapshot("receive copy", big_stream("a")[:KEPT], "--resume")
+    stream, mtime = rest("a"), os.stat("src/z").st_mtime_ns
+    with subprocess.Popen([CAIRN, "snapshot", "receive", "copy"], stdin=subprocess.PIPE, stderr=subprocess.PIPE) as receiver:
+        assert receiver.stdin
+        receiver.stdin.write(stream[:-20])  # only the finish of the top is missing
+        receiver.stdin.flush()
+        eventually(lambda: [os.stat(f).st_mtime_ns for f in glob.glob(".cairn-partial.*/tree/z")] == [mtime], "the file is finished")
+        sh("sed -i s/small/other/ .cairn-partial.*/tree/z")
+        told = receiver.communicate(stream[-20:])[1]
+    check(receiver.returncode == 1 and b"another program" in told, f"the replacement is missed: {told!r}")
+
+
 def full_pool() -> None:
     """Needs an empty cluster, and leaves it full."""
     def free() -> int:
@@ -164,7 +178,7 @@ def mirror_rounds() -> None:
 
 with Cluster("send_resume", osds=1, replicas=1, osd_size="512MiB", settings=SHORT_LEASE) as c:
     say(f"seed {SEED} (CAIRN_SEED)")
-    for part in (random_cuts, killed_and_changed, changed_meanwhile, replaced_snapshot, mirror_rounds):
+    for part in (random_cuts, killed_and_changed, changed_meanwhile, replaced_after_resume, replaced_snapshot, mirror_rounds):
         say(part.__name__)
         os.makedirs(f"{c.mount}/{part.__name__}/src")
         with contextlib.chdir(f"{c.mount}/{part.__name__}"):

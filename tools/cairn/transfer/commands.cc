@@ -2,7 +2,9 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <iostream>
+#include <ranges>
 
 #include "common/base/text.h"
 #include "common/config/config.h"
@@ -48,7 +50,9 @@ Task<Result<Snapshot>> findAnnounced(Site& site, Directory dir, Step step) {
 Task<Result<void>> checkNewTree(Site& site, Directory tree, Applied& applied) {
   auto pairs = co_await pairEntries(site.mds, {}, tree.ino);
   CO_TRY(pairs);
+  std::set<InodeId> present{liveOf(tree.ino)};
   for (const EntryPair& pair : *pairs) {
+    present.insert(liveOf(pair.after->ino));
     const auto wanted = applied.finished.find(liveOf(pair.after->ino));
     if (wanted == applied.finished.end() ? applied.resumed : wanted->second == statOf(*pair.after))
       continue;
@@ -57,7 +61,12 @@ Task<Result<void>> checkNewTree(Site& site, Directory tree, Applied& applied) {
                    quotedName(tree.path + "/" + pair.after->path) +
                        ": another program has changed it in the partial copy; stop it");
   }
-  co_return {};
+  // After a resume, a replacement looks like an entry that was finished before.
+  applied.altered = !std::ranges::includes(present, applied.finished | std::views::keys);
+  if (!applied.altered) co_return {};
+  co_return fail(
+      Errc::kBusy,
+      quotedName(tree.path) + ": another program has replaced a file in the partial copy; stop it");
 }
 
 Task<Result<void>> takeFirst(Step sent, Applied& applied, Ledger& ledger) {
