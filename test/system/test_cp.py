@@ -313,18 +313,18 @@ def removes_bucket_settings() -> None:
         return sorted(name.removeprefix("trusted.cairn.s3.") for name in os.listxattr(f"{public}/{path}"))
 
     here("mkdir -p m/bucket/.cairn-s3 m/plain && touch m/bucket/f")
-    given = [("", "policy"), ("", "lifecycle"), ("", "versioning"), ("f", "hold")]
+    given = [("", "policy"), ("", "lifecycle"), ("", "public-block"), ("f", "hold")]
     for path, name in given:
         os.setxattr(f"{public}/m/bucket/{path}", f"trusted.cairn.s3.{name}", b"1")
     cp("m/bucket", "m/backup")
     told = cp("m/plain", "m/backup")["told"]
-    check(settings("m/backup") == ["lifecycle", "policy", "versioning"], "a plain source removes settings")
+    check(settings("m/backup") == ["lifecycle", "policy", "public-block"], "a plain source removes settings")
     cp("m/bucket", "m/backup")
     for path, name in given:
         os.removexattr(f"{public}/m/bucket/{path}", f"trusted.cairn.s3.{name}")
     cp("-n", "--verify", "m/bucket", "m/backup", code=1)
-    cp("m/bucket", "m/backup")
-    check(settings("m/backup") + settings("m/backup/f") == ["versioning", "hold"], "only the protections stay")
+    check("loses its S3 setting trusted.cairn.s3.policy" in cp("m/bucket", "m/backup")["told"], "a removal is silent")
+    check(settings("m/backup") + settings("m/backup/f") == ["public-block", "hold"], "only the protections stay")
     check("keeps its S3 setting trusted.cairn.s3.policy" in told, told)
 
 

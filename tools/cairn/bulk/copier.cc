@@ -202,9 +202,8 @@ Result<void> Copier::openDirectory(const TreeEntry& entry, Directory& directory)
     TRY(checkTakesCopies(*copy, targetPath(entry)));
     copy->readXattrs();
     directory.outcome = hasAttributesOf(*copy, source) ? Outcome::kUnchanged : Outcome::kUpdated;
-    for (const std::string& name : keptBucketSettings(*copy, source))
-      warn("warning: " + quotedName(targetPath(entry)) + " keeps its S3 setting " + name +
-           ", because its source does not look like a bucket");
+    for (const std::string& text : bucketWarnings(*copy, source))
+      warn("warning: " + quotedName(targetPath(entry)) + " " + text);
   } else if (!options_.dryRun) {
     TRY(makeAt(*place, [&](const char* name) { return ::mkdirat(place->directory, name, 0700); }));
     copy.emplace(place->directory, place->name);

@@ -15,12 +15,11 @@ namespace {
 constexpr const char* kCapabilityXattr = "security.capability";
 constexpr const char* kAccessAclXattr = "system.posix_acl_access";
 
-// The settings that S3 requests can remove from a bucket (tools/gateway/s3/README.md). Versioning,
-// retentions and legal holds are not listed, because a copy must not lift a protection.
+// The settings of a bucket that a copy removes (tools/gateway/s3/README.md). Protections are not
+// listed: versioning, object lock, encryption and the block of public access.
 constexpr std::string_view kS3Prefix = "trusted.cairn.s3.";
 constexpr std::string_view kBucketSettings[] = {
-    "cors",         "encryption", "lifecycle", "lifecycle-minimum", "notification", "policy",
-    "public-block", "tags",       "website"};
+    "cors", "lifecycle", "lifecycle-minimum", "notification", "policy", "tags", "website"};
 
 bool runsAsRoot() {
   static const bool root = ::geteuid() == 0;
@@ -120,10 +119,14 @@ mode_t modeWhileFilled(const Node& copy, const Node& source) {
   return (copy.status.stx_mode & (07700 | allowed)) | (runsAsRoot() ? 0 : S_IRWXU);
 }
 
-std::vector<std::string> keptBucketSettings(const Node& copy, const Node& source) {
-  auto names = surplusBucketSettings(copy, source);
-  if (!names.empty() && showsBucketSettings(source)) names.clear();
-  return names;
+std::vector<std::string> bucketWarnings(const Node& copy, const Node& source) {
+  std::vector<std::string> warnings;
+  for (const std::string& name : surplusBucketSettings(copy, source))
+    warnings.push_back(showsBucketSettings(source)
+                           ? "loses its S3 setting " + name + ", because its source lacks it"
+                           : "keeps its S3 setting " + name +
+                                 ", because its source does not look like a bucket");
+  return warnings;
 }
 
 bool hasAttributesOf(const Node& copy, const Node& source) {

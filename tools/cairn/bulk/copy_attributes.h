@@ -13,8 +13,8 @@ Result<void> setAttributes(const Node& copy, const Node& source);
 // The mode for the directory `copy` while its entries are copied. This user can add entries, and
 // the group and others have no permission that `source` denies them.
 mode_t modeWhileFilled(const Node& copy, const Node& source);
-// The settings of an S3 bucket that `copy` has and `source` lacks, if setAttributes() keeps them.
-std::vector<std::string> keptBucketSettings(const Node& copy, const Node& source);
+// Says what setAttributes() does with each S3 setting that `copy` has and `source` lacks.
+std::vector<std::string> bucketWarnings(const Node& copy, const Node& source);
 
 // True if the node has set-id bits or capabilities.
 bool grantsPrivileges(const Node& node);
