@@ -5,10 +5,11 @@
 namespace cairn::tools {
 namespace {
 
-Task<Result<void>> mutateMds(Env& env, std::vector<Endpoint> servers, FillMutation fill) {
+Task<Result<void>> mutateMds(Env& env, std::vector<Endpoint> servers, FillMutation fill,
+                             Duration timeout) {
   MdsConnection connection(env, std::move(servers));
   auto reply = co_await connection.ask(
-      [&](schema::MdsRequest::Builder request) { fill(request.initMutate()); });
+      [&](schema::MdsRequest::Builder request) { fill(request.initMutate()); }, timeout);
   co_await connection.close();
   CO_TRY(reply);
   co_return Result<void>{};
@@ -16,14 +17,16 @@ Task<Result<void>> mutateMds(Env& env, std::vector<Endpoint> servers, FillMutati
 
 }  // namespace
 
-int changeCluster(const Target& target, const FillMutation& fill, const std::string& done) {
+int changeCluster(const Target& target, const FillMutation& fill, const std::string& done,
+                  Duration timeout) {
   auto servers = target.endpoints();
   if (!servers) {
     printError(servers.error());
     return 1;
   }
-  const int code = runInWorld(
-      [&](Env& env, UringReactor&) { return mutateMds(env, *servers, fill); }, target.keyFile());
+  const int code =
+      runInWorld([&](Env& env, UringReactor&) { return mutateMds(env, *servers, fill, timeout); },
+                 target.keyFile());
   if (code == 0 && !done.empty()) std::cout << done << "\n";
   return code;
 }

@@ -9,6 +9,7 @@ using FillMutation = std::function<void(schema::Mutation::Builder)>;
 
 // Sends a mutation to the MDS. On success, prints `done` unless it is empty. Otherwise prints the
 // error. Returns the exit code.
-int changeCluster(const Target& target, const FillMutation& fill, const std::string& done);
+int changeCluster(const Target& target, const FillMutation& fill, const std::string& done,
+                  Duration timeout = std::chrono::seconds(5));
 
 }  // namespace cairn::tools

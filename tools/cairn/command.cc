@@ -212,6 +212,8 @@ Task<Result<InMessage>> lookUp(MdsConnection& mds, InodeId dir, std::string name
 }
 
 Result<MountedPath> locatePath(const std::string& path) {
+  // Unlike lstat(2), this open mounts an idle automount.
+  const OwnedFd directory(::open(path.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
   const auto real = realLongPath(path);
   struct stat st{};
   if (!real || lstatLongPath(*real, st) != 0) return fail(errnoError(errno, quotedName(path)));

@@ -10,6 +10,7 @@
 //   DIR/members         the record that lists the members of that group
 //   DIR/backup/         dumps of the metadata
 //   DIR/run/NAME.pid    a daemon's process id; the running daemon holds a flock(2) on this file
+//   DIR/run/NAME.removing-ID  empty; lets `cairn osd rm ID` finish after an interruption
 //   DIR/log/NAME.log
 #pragma once
 

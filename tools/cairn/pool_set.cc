@@ -93,8 +93,9 @@ int changePool(const Target& target, schema::PoolSet::Reader change, bool dryRun
       plan.initPools(1).setWithCaveats(0, change);
       return Result<void>();
     });
-  if (const int code = changeCluster(target, [&](auto m) { m.setPoolSet(change); }, ""); code != 0)
-    return code;
+  // The MDS may first wait until a dead OSD is marked down.
+  const auto fill = [&](auto m) { m.setPoolSet(change); };
+  if (const int code = changeCluster(target, fill, "", kRecallPatience); code != 0) return code;
   const int code = exitCodeOf(printPoolSet(viewAfterChange(target), change));
   warnIfMovesDoNotFit(target);
   return code;
