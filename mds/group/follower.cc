@@ -197,7 +197,11 @@ Task<Result<bool>> Follower::consult() {
   // At another address, this server may be a copy of a member that still runs.
   if (self == nullptr || (self->addr != options_.address && record->members.size() > 1)) {
     CO_TRY(co_await askToJoin());
-  } else if (self->inSync && leaderIsSilent() && env_.reactor.now() >= pausedUntil_) {
+  } else if (self->inSync && leaderIsSilent()) {
+    if (env_.reactor.now() < pausedUntil_)
+      co_return fail(Errc::kUnavailable,
+                     "it could not serve in its last term, and waits before the next takeover; "
+                     "restart it to end the wait");
     co_return co_await takeOver(*stored, *record);
   }
   co_return false;

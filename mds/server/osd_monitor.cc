@@ -56,7 +56,7 @@ void OsdMonitor::registered(OsdId id) {
   // listen there. At another address, the previous one has no lease (mutations.cc).
   heard.incarnation = osd.incarnation;
   heard.actsOn.reset();
-  heard.told = false;
+  heard.told = heard.toldKept = false;
   heard.progress = 0;
   heard.chunksLeft = heard.bytesLeft = heard.bytesDone = 0;
 }
@@ -490,11 +490,11 @@ Result<std::set<OsdMonitor::GroupKey>> OsdMonitor::damaged(
   if (!out.empty() && (own == heard_.end() || !own->second.toldKept))
     return fail(Errc::kBusy,
                 osdLabel(removed) +
-                    " has not reported since the metadata server started, and may have the last "
-                    "good copy of damaged blocks: run it until `cairn fsck` lists no damage. If "
-                    "none is listed, repaired blocks are still being checked: try again in a "
-                    "minute. If its disk is gone for good, use --force or, if that is refused, "
-                    "--lose-data");
+                    " has not reported since its start or that of the metadata server, and may "
+                    "have the last good copy of damaged blocks: run it until `cairn fsck` lists no "
+                    "damage. If none is listed, repaired blocks are still being checked: try again "
+                    "in a minute. If its disk is gone for good, use --force or, if that is "
+                    "refused, --lose-data");
   for (const auto& [poolId, pool] : map.pools)
     for (uint32_t i = 0; i < pool.pgs.size(); ++i) {
       const PlacementGroup& group = pool.pgs[i];

@@ -51,9 +51,17 @@ Task<std::vector<InodeId>> Server::recallWatched(std::vector<InodeId>& left) {
 // ended before all sessions had reclaimed, so the leases are not listed yet.
 Task<void> Server::finishWatch(std::vector<InodeId> left) {
   constexpr Duration kTimeToAnswer = 50ms;
-  while (sessions_.unreclaimed() != 0)
-    if (co_await stopped_.waitFor(kTimeToAnswer)) co_return;
-  if (left.empty()) left = co_await leasedInodes(env_.reactor, leases_.table());
+  if (left.empty()) {
+    // A dead session may linger for long, so the sessions that are back do not wait for it.
+    for (size_t listedAt = 0; sessions_.unreclaimed() != 0;) {
+      if (left.empty() &&
+          std::exchange(listedAt, sessions_.unreclaimed()) != sessions_.unreclaimed())
+        left = co_await leasedInodes(env_.reactor, leases_.table());
+      if (co_await stopped_.waitFor(kTimeToAnswer)) co_return;
+      co_await recallWatched(left);
+    }
+    left = co_await leasedInodes(env_.reactor, leases_.table());
+  }
   while (!left.empty()) {
     if (co_await stopped_.waitFor(kTimeToAnswer)) break;
     co_await recallWatched(left);
