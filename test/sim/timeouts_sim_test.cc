@@ -147,7 +147,7 @@ TEST_CASE_FIXTURE(TimedMounts, "timeouts: a sync does not overtake an unanswered
   REQUIRE(!committed);
   CHECK(!synced);
   c.world.resume(c.mdsNode());
-  REQUIRE(c.world.runUntil([&] { return synced.has_value(); }, 5s));
+  REQUIRE(c.world.runUntil([&] { return committed && synced; }, 5s));
   CHECK(*synced);
 }
 
