@@ -6,6 +6,7 @@
 #include <iostream>
 #include <ranges>
 
+#include "common/base/snapshot_inodes.h"
 #include "common/base/text.h"
 #include "common/config/config.h"
 #include "tools/cairn/output.h"
