@@ -116,7 +116,7 @@ def changed_meanwhile() -> None:
 
 
 def replaced_after_resume() -> None:
-    sh("echo small >src/z")
+    write("src/z", dice.randbytes(KEPT))  # too large to be finished before the interruption
     snapshot("receive copy", big_stream("a")[:KEPT], "--resume")
     stream, mtime = rest("a"), os.stat("src/z").st_mtime_ns
     with subprocess.Popen([CAIRN, "snapshot", "receive", "copy"], stdin=subprocess.PIPE, stderr=subprocess.PIPE) as receiver:
@@ -124,7 +124,7 @@ def replaced_after_resume() -> None:
         receiver.stdin.write(stream[:-20])  # only the finish of the top is missing
         receiver.stdin.flush()
         eventually(lambda: [os.stat(f).st_mtime_ns for f in glob.glob(".cairn-partial.*/tree/z")] == [mtime], "the file is finished")
-        sh("sed -i s/small/other/ .cairn-partial.*/tree/z")
+        sh("sed -i 1d .cairn-partial.*/tree/z")
         told = receiver.communicate(stream[-20:])[1]
     check(receiver.returncode == 1 and b"another program" in told, f"the replacement is missed: {told!r}")
 
