@@ -221,12 +221,19 @@ Task<Result<void>> Auditor::tend(bool sealing) {
   // Only a full disk reverses the order. A note then keeps the beginning across a restart.
   if (written && (sealing || first != 0)) {
     written = co_await seal(expiredBefore_);
-    if (written && listing_.notedFirst != 0)
-      static_cast<void>(co_await onFiles([&] { return archive_.removeNotes(); }));
+    if (written && listing_.notedFirst != 0) {
+      const auto removed = co_await onFiles([&] { return archive_.removeNotes(); });
+      if (!removed)
+        env_.log.warning("an outdated note of the audit trail cannot be removed",
+                         {{"reason", removed.error().text()}});
+    }
   }
   if (first != 0 && (written || written.error().code == Errc::kNoSpace)) {
-    // The disk needs the space even if the note fails.
-    if (!written) static_cast<void>(co_await onFiles([&] { return archive_.noteFirst(first); }));
+    Result<void> noted;
+    if (!written) noted = co_await onFiles([&] { return archive_.noteFirst(first); });
+    if (!noted)  // the disk needs the space all the same
+      env_.log.warning("expired audit records may count as missing after a restart",
+                       {{"before", first}, {"reason", noted.error().text()}});
     CO_TRY(co_await onFiles([&] { return archive_.removeBefore(first); }));
     env_.log.info("audit records expired", {{"before", first}});
   }
