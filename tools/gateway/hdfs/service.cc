@@ -64,12 +64,6 @@ Reply exceptionReply(const Fault& fault) {
   return reply;
 }
 
-// Clients repeat a request after RetriableException, and some after any status of 500 or more.
-std::unexpected<Fault> partlyAppended(const Fault& fault) {
-  return kRefused(fault.message.substr(0, fault.message.rfind("; repeat the request")) +
-                  "; a part of the data may be stored, so check the file before you append again");
-}
-
 }  // namespace
 
 Service::Service(Env& env, client::Filesystem& fs, const Options& options, share::Users users)
@@ -137,8 +131,11 @@ Answer Service::answer(gateway::HttpConnection& http) {
   else  // the query can hold a token, and is never logged
     env_.log.warning("a WebHDFS request failed",
                      {{"op", name}, {"path", head.path}, {"reason", reply.error().message}});
+  // Clients repeat a request after RetriableException, and some after any status of 500 or more.
   if (!reply && call.appending && reply.error().status >= 500)
-    co_return partlyAppended(reply.error());
+    co_return kRefused(
+        "the append has failed, and the gateway's log has the cause; a part of the data may be "
+        "stored, so check the file before you append again");
   co_return reply;
 }
 
