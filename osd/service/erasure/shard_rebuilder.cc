@@ -189,8 +189,9 @@ Task<Result<uint64_t>> ShardRebuilder::rows(GroupRef group, ChunkId chunk, Holde
   bool hole = false;
   if (!firstStored) {
     auto good = co_await expected(group, chunk, member, {0, 1});
-    CO_TRY(good);
-    hole = good->hole;
+    // A row that cannot be decoded is no known hole, and must not keep the member out.
+    if (!good && good.error().code != Errc::kCorrupt) co_return fail(good.error());
+    hole = good && good->hole;
   }
   CO_TRY(co_await equalizer_.touch(group, chunk, member, hole, exists, known->version));
   co_return sent;

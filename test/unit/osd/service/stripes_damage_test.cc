@@ -235,6 +235,30 @@ TEST_CASE("stripes: a row that cannot be made any more keeps no empty member out
   checkWords(c, 42, 16);
 }
 
+TEST_CASE("stripes: a lost first row of a clone keeps no empty member out") {
+  TestCluster c(kSix);
+  Model m(c, 42, 64);
+  m.write(0, 64 * kB, 1);
+  REQUIRE(c.clone(c.primary(), 42, 0, 43, 0, kChunkSize));
+  rest(c);
+  for (uint64_t chunk : {42, 43})
+    for (uint8_t s : {0, 1, 4})
+      c.disk(s + 1u).chunks.at(inStore(ChunkId{chunk}, s)).blocks.at(0).bytes[1] ^= 1;
+  c.lose(6);
+  c.disk(6).chunks.clear();
+  c.disk(6).groups.clear();
+  c.disk(6).removals.clear();
+  c.waitForMap();
+  c.restart(6);
+  REQUIRE(c.waitForCopies(6));
+  for (uint64_t chunk : {42, 43}) {
+    CHECK(c.read(c.primary(), chunk, 0, kB).error().code == Errc::kCorrupt);
+    auto others = c.readUntilDone(chunk, 16 * kB, 48 * kB);
+    REQUIRE(others);
+    CHECK(std::equal(others->data.begin(), others->data.end(), m.bytes.begin() + 16 * kB));
+  }
+}
+
 TEST_CASE("stripes: data is found where its shard is away and the parity of it is zero") {
   TestCluster c({2, 1, 1});
   const auto block = bytesOf(kB, 3);
