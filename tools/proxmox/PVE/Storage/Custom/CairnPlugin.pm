@@ -16,11 +16,14 @@ use Cairn::Proxmox::Disk;
 use Cairn::Proxmox::Mount;
 use Cairn::Proxmox::Process qw(within);
 
-my $NEWEST_API       = 15;
+my $NEWEST_API       = 17;
 my $DEFAULT_PORT     = 7700;
 my $PATIENCE_SECONDS = 5;
 my $KEYS             = '/etc/pve/priv/storage';
 my @CONTENT          = qw(images rootdir iso vztmpl backup snippets import);
+
+# From API version 17 on, the disks of guests have these types instead of "images".
+my %IS_DISK = map { $_ => 1 } qw(images vm-vol vm-state ct-vol);
 
 # ---- Settings ----
 
@@ -152,12 +155,13 @@ sub status ($class, $storage, $config, @) {
 sub _parse ($class, $volume) {
     my %parts;
     @parts{qw(content name guest base base_guest is_base format)} = $class->parse_volname($volume);
+    $parts{is_disk} = $IS_DISK{ $parts{content} };
     return \%parts;
 }
 
 # Proxmox VE does not activate the storage before each call.
 sub _disk ($class, $storage, $config, $volume) {
-    die "$storage:$volume is not the disk of a guest\n" if $class->_parse($volume)->{content} ne 'images';
+    die "$storage:$volume is not the disk of a guest\n" if !$class->_parse($volume)->{is_disk};
     $class->activate_storage($storage, $config);
     my $path = $class->filesystem_path($config, $volume);
     return Cairn::Proxmox::Disk->new($path, _mount($storage, $config)->key_options);
@@ -169,7 +173,7 @@ sub _unused_volume ($class, $storage, $config, $guest, $format) {
 
 sub filesystem_path ($class, $config, $volume, $snapshot = undef, @) {
     my ($path, $guest, $content) = $class->SUPER::filesystem_path($config, $volume);
-    $path = Cairn::Proxmox::Disk->new($path)->path($snapshot) if $content eq 'images';
+    $path = Cairn::Proxmox::Disk->new($path)->path($snapshot) if $IS_DISK{$content};
     return wantarray ? ($path, $guest, $content) : $path;
 }
 
@@ -217,7 +221,7 @@ sub volume_size_info ($class, $config, $storage, $volume, @rest) {
 }
 
 sub free_image ($class, $storage, $config, $volume, @rest) {
-    $class->_disk($storage, $config, $volume)->prepare_removal if $class->_parse($volume)->{content} eq 'images';
+    $class->_disk($storage, $config, $volume)->prepare_removal if $class->_parse($volume)->{is_disk};
     return $class->SUPER::free_image($storage, $config, $volume, @rest);
 }
 
@@ -246,7 +250,7 @@ sub volume_import ($class, @arguments) {
     my ($config, $storage, $stream, $volume, $format, undef, $base, $with_snapshots, $may_rename) = @arguments;
     $class->activate_storage($storage, $config);
     my $parts = $class->_parse($volume);
-    return $class->SUPER::volume_import(@arguments) if $parts->{content} ne 'images' || $parts->{format} ne 'raw';
+    return $class->SUPER::volume_import(@arguments) if !$parts->{is_disk} || $parts->{format} ne 'raw';
     die "$storage:$volume needs a full stream without snapshots, in the format raw+size\n"
       if $format ne 'raw+size' || $with_snapshots || defined $base;
     $volume = "$parts->{guest}/$parts->{name}";
@@ -259,7 +263,7 @@ sub volume_import ($class, @arguments) {
 
 sub volume_has_feature ($class, $config, $feature, $storage, $volume, $snapshot = undef, @) {
     my $parts = $class->_parse($volume);
-    return $feature eq 'copy' ? 1 : 0 if $parts->{content} ne 'images';
+    return $feature eq 'copy' ? 1 : 0 if !$parts->{is_disk};
     return 1 if $feature eq 'copy' && $volume =~ /-cloudinit[.]/;    # a clone generates its own
     return 0 if $parts->{format} ne 'raw' && ($snapshot || $feature eq 'snapshot');
     my @features =
