@@ -193,7 +193,12 @@ def reboot(n: Nodes) -> None:
                                    "! systemctl is-system-running | grep stopping"))
         except AssertionError:
             return False
-    eventually(back, "the node is back, with the last write", 80)
+    try:
+        eventually(back, "the node is back, with the last write", 80)
+    except AssertionError:
+        print((n.root / "a.log").read_text()[-5000:])
+        print(n.run("a", f"exec 2>&1; systemctl list-jobs; pvesm status; ls -l {ROOT}; journalctl -n 40"))
+        raise
 
 
 def remove(n: Nodes) -> None:
