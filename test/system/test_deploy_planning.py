@@ -19,10 +19,12 @@ from cairn_deploy.addresses import Addresses  # noqa: E402
 from cairn_deploy.clients import Clients  # noqa: E402
 from cairn_deploy.disks import Disk  # noqa: E402
 from cairn_deploy.holder import HOLDS, STANDS_BY  # noqa: E402
-from cairn_deploy.host import NOTES, Done, Host  # noqa: E402
+from cairn_deploy.host import NOTES, WEB_KEY, WEB_OPTIONS, Done, Host  # noqa: E402
 from cairn_deploy.md4 import md4  # noqa: E402
+from cairn_deploy.plan import client_side_steps  # noqa: E402
 from cairn_deploy.service import HEADER, Service  # noqa: E402
-from cairn_deploy.steps import Failure  # noqa: E402
+from cairn_deploy.steps import Failure, Step  # noqa: E402
+from cairn_deploy.web import Web  # noqa: E402
 
 CLUSTER = '[gateway]\ns3_listen = "0.0.0.0:7712"\n' + "".join(f'[hosts.{name}]\nroles = ["mds", "gateway"]\n' for name in "abc")
 S3 = '[addresses.s3]\naddress = "192.0.2.100/24"\nhosts = ["a", "b"]\nservices = ["gateway"]\n'
@@ -46,7 +48,8 @@ class ImitatedHost(Host):
     """A unit runs if it has a status."""
 
     def __init__(self, name: str, number: int) -> None:
-        self.name, self.files, self.restart_requested = name, {}, False
+        self.name, self.restart_requested = name, False
+        self.files = {WEB_OPTIONS: "OPTIONS=--listen 0.0.0.0:7780"}
         self.own = f"192.0.2.{number}"
         self.statuses: dict[str, str] = {}
 
@@ -70,13 +73,15 @@ class Site:
 
     def __init__(self, text: str) -> None:
         self.hosts = [ImitatedHost(name, number) for number, name in enumerate("abc", 1)]
-        clients, addresses = self.parts(text)
-        for service in clients.daemons + addresses.services:
+        clients, web, addresses = self.parts(text)
+        for service in web.services:
+            service.host.files[WEB_KEY] = "key"
+        for service in clients.daemons + web.services + addresses.services:
             host = cast(ImitatedHost, service.host)
             host.files |= service.contents()
             host.statuses[service.unit] = HOLDS if host.name == "a" and service in addresses.services else STANDS_BY
 
-    def parts(self, text: str) -> tuple[Clients, Addresses]:
+    def parts(self, text: str) -> tuple[Clients, Web, Addresses]:
         wanted = spec.parse(text.encode(), "/")
         for host, table in zip(self.hosts, wanted.hosts):
             host.spec = table
@@ -84,15 +89,17 @@ class Site:
         clients = Clients(cluster)
         addresses = Addresses(cluster, clients.daemons)
         addresses.read_passwords()
-        return clients, addresses
+        return clients, Web(cluster, set()), addresses
 
-    def plan(self, text: str) -> list[str]:
-        clients, addresses = self.parts(text)
+    def steps(self, text: str) -> list[Step]:
+        clients, web, addresses = self.parts(text)
         addresses.check()
         packages: Any = types.SimpleNamespace(names=lambda host: [])
-        steps = [*addresses.directory_steps(), *addresses.removals(), *addresses.around(clients.steps(packages)),
-                 *addresses.steps(packages)]
-        return [f"{step.where} {step.text.split()[0]}{' moving' if 'away first' in step.text else ''}" for step in steps]
+        return client_side_steps(clients, web, addresses, packages)
+
+    def plan(self, text: str) -> list[str]:
+        return [f"{step.where} {step.text.split()[0]}{' moving' if 'away first' in step.text else ''}"
+                for step in self.steps(text)]
 
     def plans(self, text: str, *steps: str) -> None:
         check(self.plan(text) == list(steps), f"{steps} is planned, not {self.plan(text)}")
@@ -210,7 +217,7 @@ def shares() -> None:
     check(not lacking, f"Samba has the settings of cairn-shares(7): {lacking}")
     PASSWORD.write_text("another")
     site.plans(text, *moves)
-    details = [line for service in site.parts(text)[1].services for line in service.differences()]
+    details = [line for service in site.parts(text)[2].services for line in service.differences()]
     check(set(details) == {"/etc/cairn/addresses/s3/smbpasswd: a new secret"}, f"the plan shows no hash: {details}")
 
 

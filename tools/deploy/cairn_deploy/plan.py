@@ -14,6 +14,12 @@ from .storage import Storage
 from .web import Web
 
 
+def client_side_steps(clients: Clients, web: Web, addresses: Addresses, packages: Packages) -> list[Step]:
+    """The steps of the floating addresses, and of the units that use the cluster."""
+    return [*addresses.directory_steps(), *addresses.removals(), *clients.removals(),
+            *addresses.around([*clients.steps(packages), *web.steps(packages)]), *addresses.steps(packages)]
+
+
 class Plan:
     def __init__(self, cluster: Cluster, may_pause: bool) -> None:
         in_parallel(cluster.check_addresses, cluster.hosts)
@@ -66,9 +72,6 @@ class Plan:
             steps.append(Step("cluster", "check the settings", self.check_settings))
         return [*steps, *keys.server_steps(self.cluster, is_new), *self.etcd.steps(packages),
                 *self.metadata.steps(packages), *self.metadata.removals(), *self.etcd.removals(), *self.storage.steps(packages),
-                *keys.client_steps(self.cluster), *self.addresses.directory_steps(), *self.addresses.removals(),
-                *self.clients.removals(),
-                *self.addresses.around([*self.clients.steps(packages), *self.web.steps(packages)]),
-                *self.addresses.steps(packages), *self.notify.steps(packages),
-                *distribution.renewals(self.services, packages),
+                *keys.client_steps(self.cluster), *client_side_steps(self.clients, self.web, self.addresses, packages),
+                *self.notify.steps(packages), *distribution.renewals(self.services, packages),
                 *distribution.removals(self.cluster.hosts, self.services), *smart.steps(self.cluster.hosts, packages)]
