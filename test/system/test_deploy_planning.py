@@ -28,6 +28,7 @@ from cairn_deploy.web import Web  # noqa: E402
 
 CLUSTER = '[gateway]\ns3_listen = "0.0.0.0:7712"\n' + "".join(f'[hosts.{name}]\nroles = ["mds", "gateway"]\n' for name in "abc")
 S3 = '[addresses.s3]\naddress = "192.0.2.100/24"\nhosts = ["a", "b"]\nservices = ["gateway"]\n'
+WITH_WEB = (CLUSTER + S3).replace('"gateway"]', '"gateway", "web"]')
 EXPORT = '[exports.files]\naddress = "s3"\nclients = ["192.0.2.0/24"]\n'
 SECRETS = tempfile.TemporaryDirectory()
 PASSWORD = pathlib.Path(SECRETS.name, "password")
@@ -144,6 +145,14 @@ def order_of_steps() -> None:
     site.plans(CLUSTER.replace("7712", "443") + S3, "a restart moving", "b restart moving", "c restart")
     del site.hosts[1].statuses["cairn-address-s3.service"]
     site.plans(CLUSTER + S3, "b start")
+
+
+def services_start_before_they_are_checked() -> None:
+    restarts = ("a restart moving", "b restart moving", "c restart")
+    Site(CLUSTER + S3).plans(WITH_WEB.replace("7712", "443"), "a run", "b run", "c run", *restarts)
+    site = Site(CLUSTER + S3)
+    del site.hosts[1].statuses["cairn-gateway.service"]
+    site.plans(CLUSTER.replace("7712", "443") + S3, "b start", "a restart moving", "c restart")
 
 
 def wrong_exports() -> None:
@@ -266,6 +275,7 @@ def stop_and_start_with_retired_servers() -> None:
 def main() -> None:
     wrong_addresses()
     order_of_steps()
+    services_start_before_they_are_checked()
     wrong_exports()
     exports()
     wrong_shares()

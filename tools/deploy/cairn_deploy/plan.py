@@ -15,9 +15,14 @@ from .web import Web
 
 
 def client_side_steps(clients: Clients, web: Web, addresses: Addresses, packages: Packages) -> list[Step]:
-    """The steps of the floating addresses, and of the units that use the cluster."""
-    return [*addresses.directory_steps(), *addresses.removals(), *clients.removals(),
-            *addresses.around([*clients.steps(packages), *web.steps(packages)]), *addresses.steps(packages)]
+    """The steps of the floating addresses, and of the units that use the cluster.
+
+    A restart ends with the address's new health checks, so the stopped and the new daemons start first.
+    """
+    steps = [*clients.steps(packages), *web.steps(packages)]
+    starts, restarts = [step for step in steps if not step.interrupts], [step for step in steps if step.interrupts]
+    return [*addresses.directory_steps(), *addresses.removals(), *clients.removals(), *starts,
+            *addresses.around(restarts), *web.removals(), *addresses.steps(packages)]
 
 
 class Plan:

@@ -73,6 +73,8 @@ class Web:
                 yield service.start_step(f"start {UNIT}", start)
             elif reason := service.restart_reason(packages.names(host)):
                 yield service.step(f"restart {UNIT} ({reason})", start, "web")
+
+    def removals(self) -> Iterator[Step]:
         for host in self.cluster.hosts:
             if "web" not in host.spec.roles and is_managed(host, DROP_IN):
                 yield Step(host.name, f"stop and remove {UNIT}", partial(Service(host, UNIT).remove, DROP_IN))
