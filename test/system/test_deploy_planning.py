@@ -155,6 +155,15 @@ def services_start_before_they_are_checked() -> None:
     site.plans(CLUSTER.replace("7712", "443") + S3, "b start", "a restart moving", "c restart")
 
 
+def services_stop_after_their_checks_end() -> None:
+    moves, stops = ("b restart moving", "a restart moving"), ("a stop", "b stop", "c stop")
+    files_only = CLUSTER + S3.replace('["gateway"]', "[]") + EXPORT
+    Site(CLUSTER + S3 + EXPORT).plans(files_only.replace(', "gateway"', ""), *moves, *stops)
+    Site(WITH_WEB).plans(CLUSTER + S3, *moves, "a stop", "a revoke", "b stop", "b revoke", "c stop", "c revoke")
+    Site(CLUSTER + S3 + EXPORT).plans(files_only.replace("[gateway]", '[gateway]\nmetrics_listen = "127.0.0.1:7710"'),
+                                      "a restart moving", "b restart moving", "c restart")
+
+
 def wrong_exports() -> None:
     site = Site(CLUSTER)
     for old, new, words in [
@@ -276,6 +285,7 @@ def main() -> None:
     wrong_addresses()
     order_of_steps()
     services_start_before_they_are_checked()
+    services_stop_after_their_checks_end()
     wrong_exports()
     exports()
     wrong_shares()

@@ -74,6 +74,11 @@ class Address:
         old = installed_on(host).get(self.spec.name, {})
         return (old.get("address"), old.get("router_id")) == (str(self.spec.address), str(self.spec.router_id))
 
+    def is_interrupted_by(self, step: Step, host: Host) -> bool:
+        """Until its restart, the unit also checks a service that the cluster file no longer names."""
+        return (step.where == host.name and self.is_on(host)
+                and step.interrupts in (*self.spec.services, *installed_on(host)[self.spec.name]))
+
     def statuses(self) -> dict[str, str]:
         return {service.host.name: status_of(service) for service in self.services}
 
@@ -226,7 +231,7 @@ class Addresses:
         """Makes each restart of a role move the addresses that depend on it away first."""
         for step in steps:
             for address, service in (pair for host in self.cluster.hosts if host.name == step.where for pair in self.on(host)):
-                if step.interrupts in address.spec.services and address.is_on(service.host) and service.runs():
+                if address.is_interrupted_by(step, service.host) and service.runs():
                     self.restarted.append(service)
                     step = dataclasses.replace(step, text=f"{step.text}; move {address} away first",
                                                run=partial(address.without, service, step.run),

@@ -135,11 +135,12 @@ class Clients:
                 role, = (role for role, unit in DAEMONS.items() if unit == service.unit)
                 yield service.step(f"restart {service.unit} ({reason}){roots}", partial(self.start, service), role)
 
-    def removals(self) -> Iterator[Step]:
+    def removals(self, of_gateways: bool) -> Iterator[Step]:
+        """Either those of the gateways, or all others."""
         for host in self.cluster.hosts:
             kept = [path for service in self.mounts + self.daemons if service.host is host for path in service.files]
             units = {file_of(role): unit for role, unit in DAEMONS.items()}
             units |= {path: path.rpartition("/")[2] for path in host.files if path.endswith(".mount")}
             for path, unit in units.items():
-                if is_managed(host, path) and path not in kept:
+                if is_managed(host, path) and path not in kept and (unit == gateway.UNIT) == of_gateways:
                     yield Step(host.name, f"stop and remove {unit}", partial(Service(host, unit).remove, path))

@@ -18,11 +18,12 @@ def client_side_steps(clients: Clients, web: Web, addresses: Addresses, packages
     """The steps of the floating addresses, and of the units that use the cluster.
 
     A restart ends with the address's new health checks, so the stopped and the new daemons start first.
+    A gateway or a web page is removed only when no address checks it.
     """
     steps = [*clients.steps(packages), *web.steps(packages)]
     starts, restarts = [step for step in steps if not step.interrupts], [step for step in steps if step.interrupts]
-    return [*addresses.directory_steps(), *addresses.removals(), *clients.removals(), *starts,
-            *addresses.around(restarts), *web.removals(), *addresses.steps(packages)]
+    return [*addresses.directory_steps(), *addresses.removals(), *clients.removals(of_gateways=False), *starts,
+            *addresses.around(restarts), *addresses.steps(packages), *clients.removals(of_gateways=True), *web.removals()]
 
 
 class Plan:
