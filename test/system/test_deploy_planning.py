@@ -164,6 +164,20 @@ def services_stop_after_their_checks_end() -> None:
                                       "a restart moving", "b restart moving", "c restart")
 
 
+def a_stopped_standby_starts_before_the_holder_leaves() -> None:
+    def site(text: str) -> Site:
+        interrupted = Site(text)
+        del interrupted.hosts[1].statuses["cairn-address-s3.service"]
+        return interrupted
+
+    new_port = CLUSTER.replace("7712", "443") + S3
+    site(CLUSTER + S3).plans(new_port, "b restart", "a restart moving", "c restart")
+    check("start cairn-address-s3" in site(CLUSTER + S3).steps(new_port)[0].text, "the gateway's step starts the unit")
+    site(CLUSTER + S3).plans(CLUSTER.replace("[hosts.a]", '[hosts.a]\ngateway.s3_listen = "0.0.0.0:443"') + S3,
+                             "b start", "a restart moving")
+    site(CLUSTER + S3).plans(CLUSTER + S3.replace('"a", "b"', '"b", "c"'), "b start", "a remove", "b restart moving", "c set")
+
+
 def wrong_exports() -> None:
     site = Site(CLUSTER)
     for old, new, words in [
@@ -286,6 +300,7 @@ def main() -> None:
     order_of_steps()
     services_start_before_they_are_checked()
     services_stop_after_their_checks_end()
+    a_stopped_standby_starts_before_the_holder_leaves()
     wrong_exports()
     exports()
     wrong_shares()

@@ -2,7 +2,7 @@
 import contextlib
 import dataclasses
 import re
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import partial
 from ipaddress import IPv4Address, IPv4Interface
@@ -18,6 +18,8 @@ from .steps import Failure, Step, in_parallel, say, wait_while
 
 OWN_CONFIGURATION = "/etc/keepalived/keepalived.conf"
 STOPPED = "stopped"
+# Enough for a host's rest after a failure, an election, and the start of the file servers.
+SETTLE_SECONDS = 30
 
 
 def installed_on(host: Host) -> dict[str, dict[str, str]]:
@@ -122,6 +124,14 @@ class Address:
         """Starts the unit, and waits until the host serves the address or could take it over."""
         service.start(partial(self.unreadiness, service))
 
+    def revive(self, service: Service) -> None:
+        """Starts the unit with the files that it has. A failure must not end the run, because new files may cure it."""
+        service.host.attempt("systemctl", "start", service.unit)
+        try:
+            service.wait_while(partial(self.unreadiness, service), SETTLE_SECONDS)
+        except Failure as failure:
+            say(f"    warning: {failure}")
+
     def without(self, service: Service, work: Callable[[], object]) -> None:
         self.leave(service)
         try:
@@ -152,7 +162,9 @@ class Addresses:
         self.links = dict(zip(cluster.hosts, in_parallel(network.links_of, cluster.hosts))) if wanted else {}
         self.all = [self.address_for(address) for address in wanted]
         self.services = [service for address in self.all for service in address.services]
-        # The units that around() has made part of another step.
+        # The stopped units that removals() starts.
+        self.revived: list[Service] = []
+        # The units that around() starts or restarts.
         self.restarted: list[Service] = []
 
     def checks_on(self, wanted: AddressSpec, host: Host) -> dict[str, str]:
@@ -202,10 +214,20 @@ class Addresses:
     def on(self, host: Host) -> list[tuple[Address, Service]]:
         return [(address, service) for address in self.all for service in address.services if service.host is host]
 
+    def is_stopped(self, address: Address, service: Service) -> bool:
+        return address.is_on(service.host) and not service.runs() and service not in self.revived
+
     def removals(self) -> Iterator[Step]:
         """Standbys come first, so that the address does not move to a host that is about to lose it."""
         gone = [(host, name) for host in self.cluster.hosts for name in installed_on(host)
                 if not any(address.spec.name == name and address.is_on(host) for address, _ in self.on(host))]
+        for address in self.all:
+            if any(name == address.spec.name and address.is_on(host) and claims(status_of(Service(host, keepalived.unit_of(name))))
+                   for host, name in gone):
+                # With its new files, a standby would not hear the holder that leaves.
+                for service in filter(partial(self.is_stopped, address), address.services):
+                    self.revived.append(service)
+                    yield Step(service.host.name, f"start {service.unit} with its old settings", partial(address.revive, service))
         for host, name in sorted(gone, key=lambda old: claims(status_of(Service(old[0], keepalived.unit_of(old[1]))))):
             old = installed_on(host)[name]["address"].partition("/")[0]
             yield Step(host.name, f"remove the address {name} ({old})", partial(self.retire, host, name))
@@ -227,13 +249,25 @@ class Addresses:
             old = [installed_on(host).get(address.spec.name, {}) for host in self.cluster.hosts]
             yield from file_service.directory_steps(self.cluster, address.spec, old)
 
-    def around(self, steps: Iterable[Step]) -> Iterator[Step]:
-        """Makes each restart of a role move the addresses that depend on it away first."""
-        for step in steps:
-            for address, service in (pair for host in self.cluster.hosts if host.name == step.where for pair in self.on(host)):
-                if address.is_interrupted_by(step, service.host) and service.runs():
+    def around(self, restarts: list[Step]) -> Iterator[Step]:
+        """Makes each restart of a role move the addresses that depend on it away first.
+
+        Stopped units start before that, so that the addresses have standbys. If the new health checks of such a unit
+        may need a restart on its host, the unit starts in that step, and that host comes first.
+        """
+        stopped = [(address, service) for address in self.all for service in address.services if self.is_stopped(address, service)]
+        for address, service in stopped:
+            if not any(address.is_interrupted_by(step, service.host) for step in restarts):
+                self.restarted.append(service)
+                yield service.start_step(f"start {service.unit}", partial(address.join, service))
+        waiting = {service.host.name for _, service in stopped if service not in self.restarted}
+        for step in sorted(restarts, key=lambda step: step.where not in waiting):
+            for address, service in (pair for host in self.cluster.hosts for pair in self.on(host)):
+                if address.is_interrupted_by(step, service.host):
+                    starts = self.is_stopped(address, service) and service not in self.restarted
                     self.restarted.append(service)
-                    step = dataclasses.replace(step, text=f"{step.text}; move {address} away first",
+                    addition = f"then start {service.unit}" if starts else f"move {address} away first"
+                    step = dataclasses.replace(step, text=f"{step.text}; {addition}",
                                                run=partial(address.without, service, step.run),
                                                details=step.details + service.differences())
             yield step
@@ -245,11 +279,9 @@ class Addresses:
         """
         for address in self.all:
             for service in sorted(address.services, key=lambda s: (not address.is_on(s.host), claims(status_of(s)))):
-                join = partial(address.join, service)
                 if not address.is_on(service.host):
-                    yield Step(service.host.name, f"set up {address} on {address.links[service.host.name].interface}", join)
-                elif not service.runs():
-                    yield service.start_step(f"start {service.unit}", join)
+                    yield Step(service.host.name, f"set up {address} on {address.links[service.host.name].interface}",
+                               partial(address.join, service))
                 elif service not in self.restarted and (reason := address.restart_reason(service, packages)):
                     yield service.step(f"restart {service.unit} ({reason}); move {address} away first",
                                        partial(address.restart, service))
