@@ -208,6 +208,18 @@ def exports() -> None:
     check(both.index("192.0.2.7;") < both.index("192.0.2.0/24;"), "the smaller network decides")
 
 
+def a_new_name_costs_nfs_locks() -> None:
+    def warnings(old: str, new: str) -> str:
+        return "".join(Site(old).parts(new)[2].warnings())
+
+    text = CLUSTER + S3 + EXPORT
+    renamed = text.replace("addresses.s3", "addresses.nas").replace('"s3"', '"nas"')
+    told = warnings(text, renamed)
+    check(told.count("lose their locks") == 1 and "[addresses.s3]" in told, f"the plan warns once: {told!r}")
+    for old, new in ((text, text), (CLUSTER + S3, renamed), (text, renamed.replace(".100", ".101"))):
+        check(not warnings(old, new), "only a new name for the same NFS server causes the warning")
+
+
 def wrong_shares() -> None:
     site, text = Site(CLUSTER), CLUSTER + S3 + SHARE
     PASSWORD.write_text("SECRET\nSECRET\n")
@@ -303,6 +315,7 @@ def main() -> None:
     a_stopped_standby_starts_before_the_holder_leaves()
     wrong_exports()
     exports()
+    a_new_name_costs_nfs_locks()
     wrong_shares()
     shares()
     a_new_machine_with_an_old_name()

@@ -211,6 +211,15 @@ class Addresses:
                 first = address.services[0].host
                 network.check_unused(address.spec, first, address.links[first.name])
 
+    def warnings(self) -> Iterator[str]:
+        """The record of an address's NFS clients lies in a directory with the address's name."""
+        servers = {IPv4Interface(settings["address"]).ip: name for host in self.cluster.hosts
+                   for name, settings in installed_on(host).items() if "nfs" in settings}
+        for wanted in self.cluster.spec.addresses:
+            if wanted.exports and (old := servers.get(wanted.address.ip, wanted.name)) != wanted.name:
+                yield (f"{wanted.where}: the NFS clients of {wanted.address.ip} will lose their locks, because the address "
+                       f"has a new name; unmount them first, or keep the name [addresses.{old}]")
+
     def on(self, host: Host) -> list[tuple[Address, Service]]:
         return [(address, service) for address in self.all for service in address.services if service.host is host]
 

@@ -127,7 +127,8 @@ def run(arguments: argparse.Namespace) -> int:
         show(steps)
         if follows_file:
             firewalls = filter(None, in_parallel(lambda host: firewall_warning(plan, host), plan.cluster.hosts))
-            for warning in (*firewalls, *encryption.warnings(plan.services), *gateway.warnings(plan.services)):
+            for warning in (*firewalls, *encryption.warnings(plan.services), *gateway.warnings(plan.services),
+                            *plan.addresses.warnings()):
                 warn(warning)
         if command == "plan":
             return DIFFERS
