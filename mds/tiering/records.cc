@@ -1,6 +1,7 @@
 #include "mds/tiering/records.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "mds/state/codec.h"
 #include "mds/state/keys.h"
@@ -19,7 +20,7 @@ std::string numberedKey(std::string_view prefix, uint64_t number) {
 
 Duration decodeAge(Decoder& in) {
   const uint64_t ms = in.varint();
-  if (ms > tiering::kLongestAge / 1ms) in.fail();
+  if (std::cmp_greater(ms, tiering::kLongestAge / 1ms)) in.fail();
   return in.failed() ? Duration() : static_cast<int64_t>(ms) * Duration(1ms);
 }
 
