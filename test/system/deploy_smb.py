@@ -119,6 +119,25 @@ def failing_standbys(site: Site) -> None:
     settle(site)
 
 
+def failing_settings(site: Site) -> None:
+    """Samba fails with the new settings on each host, and the administrator repeats the command at once."""
+    hosts, group = site.hosts, "/etc/cairn/addresses/nas/group"
+    first = holder(hosts, IP)
+    for host in SERVERS:
+        hosts.run(host, f"printf '#!/bin/sh\\n! grep -q fatal {group} && exec /usr/sbin/smbd \"$@\"' >/usr/local/sbin/smbd; "
+                        "chmod +x /usr/local/sbin/smbd")
+    site.change("staff = 2000", "staff = 2000\nfatal = 2002")
+    for _ in range(2):
+        check("Samba has ended" in site.deploy("apply", "--yes", code=1), "the run names the cause")
+        check("fatal" not in hosts.run(first, f"cat {group}"), "the old holder keeps its settings")
+    check("StatusText=holds the address\n" in hosts.run(first, "systemctl show cairn-address-nas"), "it serves again")
+    site.change("\nfatal = 2002", "")
+    apply(site)
+    for host in SERVERS:
+        hosts.run(host, "rm /usr/local/sbin/smbd")
+    settle(site)
+
+
 def changes(site: Site, load: Load) -> None:
     old, PASSWORDS["eve"] = PASSWORDS["eve"], "SECRET-4"
     PASSWORDS["abe"] = "SECRET-5"
@@ -177,6 +196,7 @@ def main() -> None:
     refusals(site)
     apply(site)
     failing_standbys(site)
+    failing_settings(site)
     first_use(site)
     access(site)
     untouched_hosts(site)

@@ -18,7 +18,7 @@ from cairn_deploy import etcd, metadata, power, spec  # noqa: E402
 from cairn_deploy.addresses import Addresses  # noqa: E402
 from cairn_deploy.clients import Clients  # noqa: E402
 from cairn_deploy.disks import Disk  # noqa: E402
-from cairn_deploy.holder import HOLDS, STANDS_BY  # noqa: E402
+from cairn_deploy.holder import FAILED, HOLDS, STANDS_BY, UNHEALTHY  # noqa: E402
 from cairn_deploy.host import NOTES, WEB_KEY, WEB_OPTIONS, Done, Host  # noqa: E402
 from cairn_deploy.md4 import md4  # noqa: E402
 from cairn_deploy.plan import client_side_steps  # noqa: E402
@@ -53,6 +53,7 @@ class ImitatedHost(Host):
         self.files = {WEB_OPTIONS: "OPTIONS=--listen 0.0.0.0:7780"}
         self.own = f"192.0.2.{number}"
         self.statuses: dict[str, str] = {}
+        self.unit_file_state = "enabled"
 
     def attempt(self, *words: str, given: str = "") -> Done:
         if words[0] == "ip":
@@ -62,7 +63,7 @@ class ImitatedHost(Host):
         if words[:2] == ("systemctl", "show"):
             status = self.statuses.get(words[-1])
             return Done(0, f"ActiveState={'active' if status else 'inactive'}\nStatusText={status}\n"
-                           "UnitFileState=enabled\nInvocationID=1\n", "")
+                           f"UnitFileState={self.unit_file_state}\nInvocationID=1\n", "")
         return Done(0, "", "")
 
     def call(self, name: str, *arguments: object) -> Any:
@@ -208,6 +209,36 @@ def exports() -> None:
     check(both.index("192.0.2.7;") < both.index("192.0.2.0/24;"), "the smaller network decides")
 
 
+def failing_settings_without_a_standby() -> None:
+    unit, path = "cairn-address-s3.service", "/etc/cairn/addresses/s3/ganesha"
+
+    def run(new_status: str, other_status: str) -> tuple[str, str]:
+        """Restarts the holder. Returns the failure, and the holder's status after it."""
+        def attempt(*words: str, given: str = "") -> Done:
+            if words[:2] in (("systemctl", "stop"), ("systemctl", "disable")):
+                holder.statuses.pop(unit)
+                holder.unit_file_state = "disabled" if words[1] == "disable" else "enabled"
+            elif words[:2] == ("systemctl", "restart"):
+                holder.statuses[unit] = HOLDS if written[path] == holder.files[path] else new_status
+            return ImitatedHost.attempt(holder, *words)
+
+        site = Site(CLUSTER + S3 + EXPORT)
+        holder, written = site.hosts[0], dict[str, str]()
+        step = site.steps(CLUSTER + S3 + EXPORT + "root_squash = false\n")[-1]
+        site.hosts[1].statuses[unit] = other_status
+        with mock.patch.multiple(holder, attempt=attempt, write=lambda path, text, *_, **__: written.update({path: text})):
+            try:
+                step.run()
+            except Failure as failure:
+                return str(failure), holder.statuses.get(unit, "stopped")
+        return "", ""
+
+    told, status = run(f"{UNHEALTHY}the NFS{FAILED}", f"{UNHEALTHY}gateway: no answer")
+    check("previous settings again" in told and status == HOLDS, f"the holder gets its old settings back: {told}; {status}")
+    told, status = run(HOLDS, HOLDS)
+    check("both took" in told and status == "stopped", f"a second holder stays stopped: {told}; {status}")
+
+
 def a_new_name_costs_nfs_locks() -> None:
     def warnings(old: str, new: str) -> str:
         return "".join(Site(old).parts(new)[2].warnings())
@@ -315,6 +346,7 @@ def main() -> None:
     a_stopped_standby_starts_before_the_holder_leaves()
     wrong_exports()
     exports()
+    failing_settings_without_a_standby()
     a_new_name_costs_nfs_locks()
     wrong_shares()
     shares()

@@ -96,8 +96,20 @@ class Address:
                     raise server_failure(service, status)
         return f"no host serves {self}: " + "; ".join(f"{host}: {status}" for host, status in statuses.items())
 
+    def coming_standby(self, service: Service) -> str:
+        """While this host serves and none stands by, names a host that will, such as one that rests after a failure."""
+        statuses = self.statuses()
+        if STANDS_BY in statuses.values() or not serves(status_of(service)):
+            return ""
+        return "; ".join(f"{host}: {status}" for host, status in statuses.items() if status == LISTENS or status.endswith(FAILED))
+
     def leave(self, service: Service) -> None:
-        """Stops the unit. If the host has the address, waits until another one serves it."""
+        """Stops the unit. If the host has the address, waits until another one serves it.
+
+        If none does, the host takes the address back. A repeated run then finds it as the holder, and keeps its files.
+        """
+        with contextlib.suppress(Failure):
+            wait_while(partial(self.coming_standby, service), SETTLE_SECONDS)
         held, has_standby = claims(status_of(service)), STANDS_BY in self.statuses().values()
         service.stop()
         if held and has_standby:
@@ -105,6 +117,8 @@ class Address:
                 wait_while(partial(self.absence, set()))
             except Failure:
                 service.host.attempt("systemctl", "start", service.unit)
+                with contextlib.suppress(Failure):
+                    wait_while(partial(self.absence, set()), SETTLE_SECONDS)
                 raise
         elif held:
             say(f"    warning: no other host stands by for {self}; its clients may pause")
@@ -120,9 +134,9 @@ class Address:
             raise server_failure(service, status)
         return "" if serves(status) or status == STANDS_BY else f"{service.host.name}: {service.unit}: {status}"
 
-    def join(self, service: Service) -> None:
+    def join(self, service: Service, ran: bool = False) -> None:
         """Starts the unit, and waits until the host serves the address or could take it over."""
-        service.start(partial(self.unreadiness, service))
+        service.start(partial(self.unreadiness, service), ran=ran)
 
     def revive(self, service: Service) -> None:
         """Starts the unit with the files that it has. A failure must not end the run, because new files may cure it."""
@@ -133,6 +147,7 @@ class Address:
             say(f"    warning: {failure}")
 
     def without(self, service: Service, work: Callable[[], object]) -> None:
+        ran = service.runs()
         self.leave(service)
         try:
             work()
@@ -140,7 +155,7 @@ class Address:
             with contextlib.suppress(Failure):  # the host takes the address only if it is healthy
                 service.host.run("systemctl", "start", service.unit)
             raise
-        self.join(service)
+        self.join(service, ran)
 
     def restart_reason(self, service: Service, packages: Packages) -> str:
         """Only the holder runs a mount and the file servers."""
@@ -150,8 +165,7 @@ class Address:
         return service.restart_reason(upgraded)
 
     def restart(self, service: Service) -> None:
-        self.leave(service)
-        self.join(service)
+        self.without(service, lambda: None)
 
 
 class Addresses:

@@ -162,12 +162,13 @@ class Service:
                 self.write(path, old + "".join(f"\n{key}\n" for key in added))
         self.host.run("systemctl", "daemon-reload")
 
-    def start(self, absence: Callable[[], str] = str, converted: Callable[[], bool] = bool) -> None:
+    def start(self, absence: Callable[[], str] = str, converted: Callable[[], bool] = bool, ran: bool = False) -> None:
         """Starts or restarts the unit, and waits while `absence` returns a reason.
 
         If a unit that ran fails with its new files, it gets the old ones back, unless it has `converted` its data.
+        Pass `ran` if the same step has stopped the unit. A unit that `absence` has disabled stays stopped.
         """
-        ran = self.runs()
+        ran = ran or self.runs()
         self.configure()
         self.host.attempt("systemctl", "reset-failed", self.unit)
         try:
@@ -175,7 +176,7 @@ class Service:
                 raise Failure(f"{self.host.name}: {self.unit} does not start:\n{self.log()}")
             self.wait_while(absence)
         except Failure as failure:
-            if ran and self.changed_files() and not converted():
+            if ran and self.changed_files() and not converted() and self.state()["UnitFileState"] != "disabled":
                 self.restore_files()
                 if self.host.attempt("systemctl", "restart", self.unit).code == 0:
                     raise Failure(f"{failure}\n{self.unit} runs with its previous settings again.") from None
