@@ -98,6 +98,12 @@ def blocked_vrrp(site: Site) -> None:
     sh([*nft, "delete table ip wall"])
 
 
+def apply_with_stopped_standbys(site: Site) -> None:
+    for host in set(SERVERS) - {holder(site.hosts, IP)}:
+        site.hosts.run(host, "systemctl stop cairn-address-s3")
+    check("no other host stands by" not in site.deploy("apply", "--yes"), "the standbys start before the holder leaves")
+
+
 def planned(site: Site, load: Load) -> None:
     hosts = site.hosts
     with load.measured("a third host is added"):
@@ -106,6 +112,9 @@ def planned(site: Site, load: Load) -> None:
     with load.measured("all gateways restart"):
         site.change("[gateway]", '[gateway]\nmetrics_listen = "127.0.0.1:7710"')
         check(site.deploy("apply", "--yes").count("away first") == 6, "each host moves the address in one step")
+    with load.measured("all gateways restart after an interrupted run"):
+        site.change("127.0.0.1:7710", "127.0.0.1:7709")
+        apply_with_stopped_standbys(site)
     with load.measured("cairn-deploy reboot"):
         first = holder(hosts, IP)
         site.deploy("reboot", first, "--yes")
@@ -196,7 +205,7 @@ def main() -> None:
     failures(site, load)
     with load.measured("the holder leaves the list"):
         site.change('hosts = ["a", "b", "c"]', f"hosts = {sorted(set(SERVERS) - {holder(hosts, IP)})}")
-        site.deploy("apply", "--yes")
+        apply_with_stopped_standbys(site)
     load.verify()
     web_page(site)
     removal(site)
