@@ -129,8 +129,9 @@ class BootedHosts:
             "etc/machine-id": os.urandom(16).hex() + "\n",
             "etc/hosts": "".join(f"{self.machines.address(name)} {name}\n" for name in self.names),
             "etc/systemd/system/default.target": "[Unit]\nWants=multi-user.target remote-fs.target ssh.service\n",
-            "etc/systemd/system/ssh.service": "[Service]\nRuntimeDirectory=sshd\nExecStart=/usr/sbin/sshd -D -f /dev/null "
-                                              "-h /etc/id -oAuthorizedKeysFile=/etc/id.pub\n",
+            # KillMode is Debian's. With cgroup v1, a container's systemd can miss the end of a session, and wait 90 s for it.
+            "etc/systemd/system/ssh.service": "[Service]\nKillMode=process\nRuntimeDirectory=sshd\nExecStart=/usr/sbin/sshd -D "
+                                              "-f /dev/null -h /etc/id -oAuthorizedKeysFile=/etc/id.pub\n",
             "var/lib/dpkg/status": "".join(stanza(name, "1") + "Status: install ok installed\n\n" for name in PRESENT),
             # An empty unit is masked.
             **{f"etc/systemd/system/{unit}": "" for unit in ("getty.target", "timers.target", "ldconfig.service")},
