@@ -22,7 +22,7 @@ inline BlockMask blockMaskOf(uint64_t first, uint64_t count) {
 
 struct ObjectId {
   SegmentId segment = 0;
-  uint64_t tag = 0;  // random and not 0
+  uint64_t tag = 0;  // partly random, and not 0
   auto operator<=>(const ObjectId&) const = default;
 };
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/crc/crc32c.h"
 #include "common/logging/log.h"
 
 namespace cairn::osd {
@@ -15,6 +16,9 @@ constexpr Duration kBucketPause = 1s;
 
 constexpr const char* kStoredGauge = "osd_bucket_stored_bytes";
 constexpr const char* kSpooledGauge = "osd_bucket_spooled_bytes";
+
+// A tag begins with the checksum of its object; see FORMAT.md.
+constexpr int kTagCrcShift = 32;
 
 }  // namespace
 
@@ -231,7 +235,8 @@ Task<Result<void>> Uploader::replaceObject(SegmentId segment) {
   }
   SegmentObject& fresh = image->object;
   if (fresh.blocks.any()) {
-    fresh.tag = env_.random.next() | 1;
+    fresh.tag = uint64_t{crc32c(image->data.bytes())} << kTagCrcShift |
+                static_cast<uint32_t>(env_.random.next()) | 1;
     // The object counts as garbage until it is in use, so that a crash cannot leak it.
     CO_TRY(records_.addGarbage({segment, fresh.tag}));
     CO_TRY(co_await records_.sync());
@@ -258,6 +263,22 @@ Task<Result<void>> Uploader::upload(ObjectId id, Buffer data) {
   }
 }
 
+// An object that is damaged in the bucket, or is from an older release, does not match its tag. Two
+// equal downloads then show its contents. The store's checksums still reveal the damaged blocks.
+Task<Result<size_t>> Uploader::download(ObjectId id, Buffer into) {
+  std::optional<uint32_t> previous;
+  while (true) {
+    auto got = co_await bucket_.get(id, 0, into);
+    CO_TRY(got);
+    const uint32_t crc = crc32c(into.bytes().first(*got));
+    if (crc == id.tag >> kTagCrcShift || crc == previous) co_return got;
+    if (std::exchange(previous, crc)) break;
+  }
+  env_.log.warning("two downloads of an object differ; check the network and the service",
+                   {{"bucket", bucket_.url()}, {"segment", id.segment}});
+  co_return fail(Errc::kUnavailable, "two downloads of an object differ");
+}
+
 Task<Result<Uploader::Image>> Uploader::gather(SegmentId segment, SegmentObject old) {
   const Spool::Entry entry = spool_.beginUpload(segment);
   BlockMask used = usedBlocks(segment);
@@ -270,7 +291,7 @@ Task<Result<Uploader::Image>> Uploader::gather(SegmentId segment, SegmentObject 
   Buffer oldData;
   if (kept.any()) {
     oldData = env_.buffers.get(old.bytes());
-    auto got = co_await bucket_.get({segment, old.tag}, 0, oldData);
+    auto got = co_await download({segment, old.tag}, oldData);
     if (!got && got.error().code != Errc::kNotFound) co_return fail(got.error());
     if (got.value_or(0) < old.bytes()) {
       // An administrator may restore the object. Give it up only to get new data out of the spool.

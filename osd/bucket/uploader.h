@@ -77,6 +77,8 @@ class Uploader {
   Task<void> work(SegmentId segment);
   Task<Result<void>> replaceObject(SegmentId segment);
   Task<Result<void>> upload(ObjectId id, Buffer data);
+  // Like Bucket::get() for a whole object, but a wrong transfer gives kUnavailable.
+  Task<Result<size_t>> download(ObjectId id, Buffer into);
   // Collects the blocks of the segment's next object. Leaves out the blocks that are lost.
   Task<Result<Image>> gather(SegmentId segment, SegmentObject old);
   // Returns the blocks of `wanted` that the local disk could read.

@@ -127,10 +127,35 @@ TEST_CASE_FIXTURE(BucketHost, "bucket: a short answer is not taken for a truncat
   REQUIRE(write(1, 0, 1000, 1, 10) == Errc::kOk);
   reopen();  // moves the block from the log to the spool
   const std::string old = firstObject()->first;
-  bucket.nextGetLimit = 100;
+  bucket.getLimit = 100;
   world.run(1min);
-  CHECK((bucket.nextGetLimit == SIZE_MAX && !bucket.objects.contains(old)));
+  CHECK(bucket.objects.contains(old));
+  bucket.getLimit = SIZE_MAX;
+  world.run(1min);
+  CHECK(!bucket.objects.contains(old));
   CHECK((has(1) && has(4)));
+}
+
+TEST_CASE_FIXTURE(BucketHost, "bucket: a wrong bit in a download does not reach the next object") {
+  REQUIRE(remove({1, 3, 4}, 10) == Errc::kOk);
+  SUBCASE("once") {
+    bucket.nextGetFlips = {kMiB};
+  }
+  SUBCASE("several times") {
+    bucket.nextGetFlips = {kMiB, kMiB + 1, kMiB + 2};
+  }
+  world.run(1min);
+  CHECK(bucket.blocks() == 256);
+  CHECK(readError(2) == Errc::kOk);
+}
+
+TEST_CASE_FIXTURE(BucketHost, "bucket: an intact object is downloaded once for its replacement") {
+  reopen();
+  REQUIRE(remove({1, 3, 4}, 10) == Errc::kOk);
+  bucket.gets = 0;
+  world.run(1min);
+  CHECK(bucket.blocks() == 256);
+  CHECK(bucket.gets == 1);
 }
 
 TEST_CASE_FIXTURE(BucketHost, "bucket: an empty bucket is not taken for lost data") {

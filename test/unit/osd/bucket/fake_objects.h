@@ -5,6 +5,7 @@
 #include <doctest/doctest.h>
 
 #include <cstring>
+#include <deque>
 #include <map>
 
 #include "common/sim/sim_world.h"
@@ -27,9 +28,14 @@ class FakeObjects final : public ObjectStore {
     if (name == refused) co_return fail(Errc::kUnavailable, "the object is archived");
     const auto it = objects.find(name);
     if (it == objects.end()) co_return fail(Errc::kNotFound, "no such object");
-    const size_t bytes = std::min(into.size(), std::exchange(nextGetLimit, SIZE_MAX));
-    co_return it->second.copy(reinterpret_cast<char*>(into.data()), bytes,
-                              std::min(offset, it->second.size()));
+    const size_t bytes = std::min(into.size(), getLimit);
+    const size_t got = it->second.copy(reinterpret_cast<char*>(into.data()), bytes,
+                                       std::min(offset, it->second.size()));
+    if (!nextGetFlips.empty()) {
+      into.data()[nextGetFlips.front()] ^= 1;
+      nextGetFlips.pop_front();
+    }
+    co_return got;
   }
   Task<Result<void>> put(std::string name, Buffer data) override {
     ++puts;
@@ -74,7 +80,8 @@ class FakeObjects final : public ObjectStore {
   bool keepsObjects = false;  // refuse removals
   std::string refused;        // the name of an object that cannot be read
   Duration nextGetDelay{};
-  size_t nextGetLimit = SIZE_MAX;  // in bytes
+  size_t getLimit = SIZE_MAX;       // in bytes
+  std::deque<size_t> nextGetFlips;  // for each of the next downloads, the offset of a wrong byte
   uint64_t gets = 0, puts = 0;
 
  private:
