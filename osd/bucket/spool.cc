@@ -1,10 +1,15 @@
 #include "osd/bucket/spool.h"
 
+#include <algorithm>
+
+#include "common/crc/crc32c.h"
 #include "osd/store/layout.h"
 
 namespace cairn::osd {
 
 namespace {
+
+constexpr int kSpoolReads = 3;
 
 uint64_t offsetInSpool(uint32_t slot, uint32_t block) {
   return kHeadBytes + slot * kSegmentBytes + block * kBlockSize;
@@ -54,13 +59,18 @@ Task<Result<void>> Spool::write(SegmentId segment, uint32_t first, std::vector<B
   }
   Entry& entry = entries_[segment];  // not erased while it has writers
   if (!entry.slot) entry.slot = take(*free_.begin());
-  uint64_t count = 0;
-  for (const Buffer& part : parts) count += part.size() / kBlockSize;
+  std::vector<uint32_t> crcs;
+  for (const Buffer& part : parts)
+    for (size_t at = 0; at < part.size(); at += kBlockSize)
+      crcs.push_back(crc32c(part.bytes().subspan(at, kBlockSize)));
+  const size_t count = crcs.size();
+  std::fill_n(crcs_[segment].begin() + first, count, std::nullopt);
   ++entry.writers;
   auto written = co_await file_.write(std::move(parts), offsetInSpool(*entry.slot, first), false);
   --entry.writers;
   entry.touchedAt = reactor_.now();
   CO_TRY(written);
+  std::ranges::copy(crcs, crcs_[segment].begin() + first);
   entry.blocks |= blockMaskOf(first, count);
   entry.unsent |= blockMaskOf(first, count);
   changed_.insert(segment);
@@ -69,6 +79,33 @@ Task<Result<void>> Spool::write(SegmentId segment, uint32_t first, std::vector<B
 
 Task<Result<void>> Spool::read(Slot slot, uint32_t first, Buffer into) {
   co_return co_await file_.read(std::move(into), offsetInSpool(*slot, first));
+}
+
+Task<Result<BlockMask>> Spool::readChecked(SegmentId segment, BlockMask wanted, Buffer into,
+                                           BufferPool& buffers) {
+  if (wanted.none()) co_return wanted;
+  const Entry& entry = entries_.at(segment);
+  const Crcs& known = crcs_[segment];
+  Crcs seen;  // a block without a known checksum needs two equal reads
+  const Buffer all = buffers.get(kSegmentBytes);
+  for (int attempt = 0; attempt < kSpoolReads && wanted.any(); ++attempt) {
+    const auto whole = co_await read(entry.slot, 0, all);
+    for (uint32_t block = 0; block < kSegmentBlocks; ++block) {
+      if (!wanted[block]) continue;
+      const Buffer one = all.slice(block * kBlockSize, kBlockSize);
+      if (!whole) {
+        auto done = co_await read(entry.slot, block, one);
+        if (!done && done.error().code == Errc::kIo) continue;
+        CO_TRY(done);
+      }
+      const uint32_t crc = crc32c(one.bytes());
+      const auto expected = known[block] ? known[block] : std::exchange(seen[block], crc);
+      if (crc != expected && !entry.unsent[block]) continue;
+      std::memcpy(into.data() + block * kBlockSize, one.data(), kBlockSize);
+      wanted.reset(block);
+    }
+  }
+  co_return wanted;
 }
 
 Task<Result<void>> Spool::sync() {
@@ -115,6 +152,7 @@ void Spool::finishUpload(SegmentId segment) {
   if (it == entries_.end() || it->second.writers != 0 || it->second.unsent.any()) return;
   retired_.push_back(std::move(it->second.slot));
   entries_.erase(it);
+  crcs_.erase(segment);
   changed_.insert(segment);
 }
 

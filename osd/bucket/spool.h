@@ -3,6 +3,7 @@
 // One reactor thread.
 #pragma once
 
+#include <array>
 #include <set>
 
 #include "common/disk/disk.h"
@@ -31,6 +32,11 @@ class Spool {
   // If the segment has no slot, waits for a free one. The data is durable after sync().
   Task<Result<void>> write(SegmentId segment, uint32_t first, std::vector<Buffer> parts);
   Task<Result<void>> read(Slot slot, uint32_t first, Buffer into);
+  // Reads each block of `wanted` to its position in `into`, which has a segment's size. Returns the
+  // blocks that stayed unreadable or wrong in several attempts. A block that is written meanwhile
+  // may get any contents. Requires: the upload of the segment has begun, and has not finished.
+  Task<Result<BlockMask>> readChecked(SegmentId segment, BlockMask wanted, Buffer into,
+                                      BufferPool& buffers);
   // Makes all completed writes and all earlier changes of the SegmentRecords durable. After one
   // failure, every later call fails.
   Task<Result<void>> sync();
@@ -49,6 +55,7 @@ class Spool {
   [[nodiscard]] bool nearlyFull() const { return free_.size() <= slots_ / 4; }
 
  private:
+  using Crcs = std::array<std::optional<uint32_t>, kSegmentBlocks>;
   Slot take(uint32_t number);
 
   Reactor& reactor_;
@@ -60,6 +67,8 @@ class Spool {
   Pulse slotFreed_;
 
   std::map<SegmentId, Entry> entries_;
+  // The checksums of the entries' blocks. Unset during a write, and for blocks from before load().
+  std::map<SegmentId, Crcs> crcs_;
   std::set<SegmentId> changed_;  // the next sync() writes the records of these segments
   std::vector<Slot> retired_;    // no longer used, but a durable record may still name them
   AsyncMutex syncing_;

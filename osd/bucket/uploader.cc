@@ -13,6 +13,8 @@ constexpr size_t kUploadsAtOnce = 8;
 constexpr size_t kRemovalsAtOnce = 4;
 constexpr size_t kChecksAtOnce = 1024;  // bounds the time that the reactor spends in one round
 constexpr Duration kBucketPause = 1s;
+// A bad block in the spool holds up its segment and all recovery points for this long.
+constexpr Duration kSpoolPatience = 10min;
 
 constexpr const char* kStoredGauge = "osd_bucket_stored_bytes";
 constexpr const char* kSpooledGauge = "osd_bucket_spooled_bytes";
@@ -308,7 +310,7 @@ Task<Result<Uploader::Image>> Uploader::gather(SegmentId segment, SegmentObject 
     }
   }
   const Buffer data = env_.buffers.get(kSegmentBytes);
-  auto spooled = co_await readSpooled(entry.slot, used & entry.blocks, data);
+  auto spooled = co_await readSpooled(segment, used & entry.blocks, data);
   CO_TRY(spooled);
   const SegmentObject fresh{.blocks = kept | *spooled};
   // Close the gaps. A block only moves down, so it overwrites no block that is still needed.
@@ -323,17 +325,38 @@ Task<Result<Uploader::Image>> Uploader::gather(SegmentId segment, SegmentObject 
   co_return Image{fresh, data.slice(0, fresh.bytes())};
 }
 
-Task<Result<BlockMask>> Uploader::readSpooled(Spool::Slot slot, BlockMask wanted, Buffer into) {
-  if (wanted.none() || co_await spool_.read(slot, 0, into)) co_return wanted;
+Task<Result<BlockMask>> Uploader::readSpooled(SegmentId segment, BlockMask wanted, Buffer into) {
+  auto bad = co_await spool_.readChecked(segment, wanted, into, env_.buffers);
+  CO_TRY(bad);
+  auto before = std::move(badSince_[segment]);
+  badSince_.erase(segment);
+  if (bad->none()) co_return wanted;
+  const TimePoint now = env_.reactor.now();
+  if (before.empty())
+    env_.log.warning("blocks in the spool are unreadable or wrong, so their upload waits",
+                     {{"segment", segment}, {"blocks", bad->count()}});
+  bool lasting = true;
   for (uint32_t block = 0; block < kSegmentBlocks; ++block) {
-    if (!wanted[block]) continue;
-    auto read = co_await spool_.read(slot, block, into.slice(block * kBlockSize, kBlockSize));
-    if (read) continue;
-    if (read.error().code != Errc::kIo) co_return fail(read.error());
-    env_.log.error("a block in the spool is unreadable", {{"reason", read.error().message}});
-    wanted.reset(block);
+    if (!bad->test(block)) continue;
+    const TimePoint since = before.try_emplace(block, now).first->second;
+    badSince_[segment][block] = since;
+    if (now - since < kSpoolPatience) lasting = false;
   }
-  co_return wanted;
+  if (!lasting) co_return fail(Errc::kUnavailable, "blocks in the spool are unreadable or wrong");
+  env_.log.error("blocks in the spool stay unreadable or wrong, and are lost",
+                 {{"segment", segment}, {"blocks", bad->count()}});
+  badSince_.erase(segment);
+  lostBlocks_ = true;
+  co_return wanted & ~*bad;
+}
+
+Result<void> Uploader::spoolHealth() const {
+  if (lostBlocks_)
+    return fail(Errc::kUnavailable,
+                "has lost blocks in its spool; check its local disk, run cairn scrub start, and "
+                "start the daemon again");
+  if (badSince_.empty()) return {};
+  return fail(Errc::kUnavailable, "cannot read blocks in its spool; check its local disk");
 }
 
 // ---- Other requests ----

@@ -51,6 +51,9 @@ class Uploader {
   void freed(PhysRun run);
   // Fails if an error of the local disk has ended the work.
   [[nodiscard]] const Result<void>& alive() const { return alive_; }
+  // kUnavailable while a bad block in the spool holds up an upload, and for good once such a block
+  // is lost. The message continues a sentence that begins with the OSD's name.
+  [[nodiscard]] Result<void> spoolHealth() const;
 
  private:
   struct Image {
@@ -81,14 +84,15 @@ class Uploader {
   Task<Result<size_t>> download(ObjectId id, Buffer into);
   // Collects the blocks of the segment's next object. Leaves out the blocks that are lost.
   Task<Result<Image>> gather(SegmentId segment, SegmentObject old);
-  // Returns the blocks of `wanted` that the local disk could read.
-  Task<Result<BlockMask>> readSpooled(Spool::Slot slot, BlockMask wanted, Buffer into);
+  // Returns `wanted` without the blocks that have been bad for so long that they count as lost.
+  // Errors: kUnavailable while another block is bad.
+  Task<Result<BlockMask>> readSpooled(SegmentId segment, BlockMask wanted, Buffer into);
   Task<void> removeGarbage();
   Task<void> probe();
 
   [[nodiscard]] BlockMask usedBlocks(SegmentId segment) const;
   [[nodiscard]] bool isWasteful(SegmentId segment, const SegmentObject& object) const;
-  // After a fault of the service, pauses. After any other error, ends all work.
+  // After a fault that may pass, pauses. After any other error, ends all work.
   Task<void> handle(Error error);
   void stop(const Error& why);
 
@@ -110,6 +114,9 @@ class Uploader {
   std::deque<ObjectId> held_;
   Queue<ObjectId> garbage_;
   bool holding_ = true;
+  // The spooled blocks that were bad in their segment's last upload, and since when they are bad.
+  std::map<SegmentId, std::map<uint32_t, TimePoint>> badSince_;
+  bool lostBlocks_ = false;
   uint64_t storedBytes_ = 0;
   Result<void> alive_;
   Event wake_, stopped_;

@@ -15,7 +15,11 @@ constexpr const char* kOverdueGauge = "osd_bucket_point_overdue_seconds";
 }  // namespace
 
 Result<bool> ChunkStore::requestPoint(uint64_t record) {
-  if (!files_.inBucket || !options_.bucket.pointInterval || inPoint_ >= record) return false;
+  if (!files_.inBucket || !options_.bucket.pointInterval) return false;
+  // A lost block may belong to the caller's copy. A restart ends this error, but also all moves.
+  if (const auto spool = files_.inBucket->uploader().spoolHealth(); !spool)
+    return fail(spool.error().code, "it " + spool.error().message);
+  if (inPoint_ >= record) return false;
   TRY(alive());
   pointWanted_.set();
   if (failedPoints_ >= kFailedPointsToReport) return fail(Errc::kUnavailable, pointFailure_);
@@ -23,7 +27,9 @@ Result<bool> ChunkStore::requestPoint(uint64_t record) {
 }
 
 Result<void> ChunkStore::upkeep() const {
-  if (!files_.inBucket || files_.inBucket->bucket().inOutage()) return {};
+  if (!files_.inBucket) return {};
+  TRY(files_.inBucket->uploader().spoolHealth());
+  if (files_.inBucket->bucket().inOutage()) return {};
   if (refusedPoints_ < kFailedPointsToReport) return files_.inBucket->bucket().removals();
   return fail(
       Errc::kUnavailable,

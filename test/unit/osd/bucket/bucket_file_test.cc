@@ -1,4 +1,5 @@
 // A store in a bucket. store_model_test.cc adds random operations and crashes.
+#include "osd/store/layout.h"
 #include "test/unit/osd/store/store_harness.h"
 
 using namespace cairn;
@@ -23,6 +24,13 @@ struct BucketHost : StoreHost {
     return data ? Errc::kOk : data.error().code;
   }
   auto firstObject() { return bucket.objects.begin(); }
+  // The faults that the caller sets hit only the spool.
+  sim::DiskFaults& spoolFaults() {
+    sim::DiskFaults& faults = world.machine(kHost).disk.faults;
+    faults.file = blockFile()->path();
+    faults.from = kHeadBytes;
+    return faults;
+  }
 
   template <class T>
   void begin(Task<T> task, std::optional<T>& result) {
@@ -156,6 +164,49 @@ TEST_CASE_FIXTURE(BucketHost, "bucket: an intact object is downloaded once for i
   world.run(1min);
   CHECK(bucket.blocks() == 256);
   CHECK(bucket.gets == 1);
+}
+
+TEST_CASE_FIXTURE(BucketHost, "bucket: a passing read error of the spool loses no block") {
+  for (const bool restarts : {false, true}) {
+    for (auto fault : {&sim::DiskFaults::readError, &sim::DiskFaults::flipOnRead}) {
+      const uint64_t chunk = bucket.blocks() / 256 + 1;
+      CAPTURE(chunk);
+      for (uint64_t i = 0; i < 3; ++i) add(chunk + i);  // so that a wrong bit hits a used block
+      if (restarts) reopen();
+      spoolFaults().*fault = 1;
+      world.run(15s);
+      spoolFaults().*fault = 0;
+      world.run(1min);
+      for (uint64_t i = 0; i < 3; ++i) CHECK(readError(chunk + i) == Errc::kOk);
+      CHECK(store->upkeep());
+      add(chunk + 3);
+      world.run(1min);
+    }
+  }
+}
+
+TEST_CASE_FIXTURE(BucketHost, "bucket: a block that the spool has lost is reported") {
+  options.bucket.pointInterval = 1min;
+  reopen();
+  world.run(1s);
+  SUBCASE("unreadable") {
+    spoolFaults().unreadable = 1;
+  }
+  SUBCASE("changed") {
+    spoolFaults().flipOnWrite = 1;
+  }
+  add(5);
+  spoolFaults().unreadable = spoolFaults().flipOnWrite = 0;
+  add(6);
+  const auto saved = [&] { return store->requestPoint(store->logged()) == false; };
+  CHECK_FALSE(world.runUntil(saved, 1min));
+  CHECK(!store->upkeep());
+  world.run(15min);
+  CHECK(bucket.blocks() == 6 * 256 - 1);  // the uploads go on
+  CHECK(node->env().metrics.render().contains("point_overdue_seconds 0\n"));
+  CHECK((readError(5) == Errc::kCorrupt && has(6)));
+  CHECK(!store->upkeep());
+  CHECK(!store->requestPoint(store->logged()));
 }
 
 TEST_CASE_FIXTURE(BucketHost, "bucket: an empty bucket is not taken for lost data") {
