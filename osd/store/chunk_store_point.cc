@@ -22,6 +22,7 @@ Result<bool> ChunkStore::requestPoint(uint64_t record) {
   if (inPoint_ >= record) return false;
   TRY(alive());
   pointWanted_.set();
+  TRY(reachable({}));  // an attempt that waits for room in the spool does not fail
   if (failedPoints_ >= kFailedPointsToReport) return fail(Errc::kUnavailable, pointFailure_);
   return true;
 }

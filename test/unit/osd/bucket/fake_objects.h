@@ -40,6 +40,7 @@ class FakeObjects final : public ObjectStore {
   Task<Result<void>> put(std::string name, Buffer data) override {
     ++puts;
     CO_TRY(co_await travel());
+    if (refusesPuts) co_return fail(Errc::kUnavailable, "the quota is exceeded");
     const std::string_view bytes(reinterpret_cast<char*>(data.data()), data.size());
     const bool unchanged = objects.try_emplace(name, bytes).first->second == bytes;
     CHECK(unchanged);
@@ -77,6 +78,7 @@ class FakeObjects final : public ObjectStore {
 
   std::map<std::string, std::string> objects;
   bool down = false;
+  bool refusesPuts = false;
   bool keepsObjects = false;  // refuse removals
   std::string refused;        // the name of an object that cannot be read
   Duration nextGetDelay{};

@@ -324,6 +324,20 @@ TEST_CASE_FIXTURE(SavedPoint, "point: a request is pending until a rebuild has i
   CHECK(second.tags(400, 0, 20) == range(7, 20));
 }
 
+TEST_CASE("point: a request fails if uploads are refused and the spool is full") {
+  PointHost host(1, "", 1h);
+  host.createAndOpen();
+  host.world.run(1s);
+  host.bucket.refusesPuts = true;
+  for (uint64_t i = 1; i <= 8; ++i) REQUIRE(host.write(i, 0, 1000 * i, 256, i) == Errc::kOk);
+  REQUIRE(host.write(9, 0, 7, 1, 9) == Errc::kOk);  // in the log, without room in the spool
+  const auto request = [&] { return host.store->requestPoint(host.store->logged()); };
+  REQUIRE(host.world.runUntil([&] { return !request(); }, 10s));
+  CHECK(request().error().message.contains("quota"));
+  host.bucket.refusesPuts = false;
+  CHECK(host.world.runUntil([&] { return request() == false; }, 10s));
+}
+
 TEST_CASE("point: a store without points lets no request wait") {
   StoreHost host(1);
   host.useBucket(1s);
