@@ -35,6 +35,18 @@ Result<bool> isWhole(Store& store, ChunkId chunk) {
   return *info && (*info)->version != ChunkVersion{};
 }
 
+Task<Result<void>> zeroFirstBlock(Env& env, Store& store, ChunkId chunk, Stamp stamp) {
+  auto info = store.stat(chunk);
+  CO_TRY(info);
+  if (!*info) {
+    Buffer zeros = env.buffers.zeroed(kBlockSize);
+    std::vector crcs(1, crc32cZeroBlock());
+    CO_TRY(co_await store.write(chunk, 0, std::move(zeros), std::move(crcs), stamp,
+                                Store::Charge::kReplacement));
+  }
+  co_return co_await store.zero(chunk, 0, kBlockSize, stamp);
+}
+
 std::vector<BlockHash> hashesOf(const ReadData& data, uint32_t blocks) {
   std::vector<BlockHash> hashes(blocks, kHoleHash);
   if (data.hole) return hashes;
@@ -324,9 +336,7 @@ Task<Result<void>> Equalizer::takeVersion(const GroupRef& group, ChunkId chunk,
   if (!first->hole)
     co_return co_await store_.write(chunk, 0, std::move(first->data), std::move(first->crcs),
                                     stamp);
-  // Allocate first: the chunk may hold no data, and zero() alone does not create it.
-  CO_TRY(co_await store_.allocate(chunk, 0, kBlockSize, stamp));
-  co_return co_await store_.zero(chunk, 0, kBlockSize, stamp);
+  co_return co_await zeroFirstBlock(env_, store_, chunk, stamp);
 }
 
 Task<Result<uint64_t>> Equalizer::takeNewer(GroupRef group, ChunkId chunk, OsdId member,

@@ -149,3 +149,21 @@ TEST_CASE("a primary without room to repair a damaged block returns another memb
   CHECK(c.read(1, 42, 0, 4 * kB).error().code == Errc::kCorrupt);
   CHECK(c.osd(1).storeErrors.empty());
 }
+
+TEST_CASE("a group moves off a full primary that has refused a new chunk") {
+  TestCluster c(3);
+  c.mds.map.pools[kPool].replicas = 2;
+  c.mds.map.pools[kPool].minSize = 1;
+  c.setGroup({1, 2});
+  c.waitForMap();
+  REQUIRE(c.writeUntilDone(42, 0, bytesOf(kB, 1)));
+  c.disk(1).capacityBlocks = c.disk(1).blocks();
+  c.disk(1).reserveBlocks = 1;
+  REQUIRE(c.write(1, 43, 0, bytesOf(kB, 2)).error().code == Errc::kNoSpace);
+  c.mds.target = {OsdId{2}, OsdId{3}};
+  c.mds.newEpoch();
+  REQUIRE(c.waitForCopies(2));
+  CHECK(c.group().osds == c.mds.target);
+  CHECK(c.disk(3).content(kChunk, 0, kB) == bytesOf(kB, 1));
+  for (size_t i = 1; i <= 3; ++i) CHECK(c.disk(i).blocks() == 1);
+}
