@@ -39,6 +39,11 @@ Result<std::vector<Mutation>> holesOf(Store& store, const Mutation& m) {
   return holes;
 }
 
+// True for the write with which Equalizer::touch() creates an empty chunk on a member.
+bool createsEmptyChunk(const Mutation& m, const Stamp& stamp) {
+  return !stamp.committed && m.offset == 0 && m.length == kBlockSize && isZeroBlock(m.data.data());
+}
+
 // Adds a missed mutation to a member's backlog.
 void addTo(Backlog& behind, const Mutation& m) {
   if (m.kind != Mutation::Kind::kRemove) {
@@ -114,11 +119,16 @@ Task<Result<void>> Replicator::apply(Mutation m, Stamp stamp, uint8_t shard) {
   Result<void> done;
   switch (m.kind) {
     case Mutation::Kind::kWrite:
-      if (isStaged(m.chunk))
+      if (isStaged(m.chunk)) {
         done = co_await writeSlot(store_, std::move(m), stamp, method);
-      else
+      } else {
+        const bool empty = createsEmptyChunk(m, stamp);
         done = co_await store_.write(m.chunk, m.offset, std::move(m.data), std::move(m.crcs), stamp,
                                      Store::Charge::kByBlock, {method});
+        // A hole reads the same. A full member must not leave the group for a chunk without data.
+        if (empty && !done && done.error().code == Errc::kNoSpace)
+          done = co_await zeroFirstBlock(env_, store_, m.chunk, stamp);
+      }
       break;
     case Mutation::Kind::kZero:
       done = co_await store_.zero(m.chunk, m.offset, m.length, stamp);

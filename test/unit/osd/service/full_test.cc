@@ -167,3 +167,22 @@ TEST_CASE("a group moves off a full primary that has refused a new chunk") {
   CHECK(c.disk(3).content(kChunk, 0, kB) == bytesOf(kB, 1));
   for (size_t i = 1; i <= 3; ++i) CHECK(c.disk(i).blocks() == 1);
 }
+
+TEST_CASE("a full member that has refused a new chunk stays in sync under a new primary") {
+  TestCluster c(3);
+  c.mds.map.pools[kPool].minSize = 3;
+  c.mds.newEpoch();
+  c.waitForMap();
+  REQUIRE(c.writeUntilDone(42, 0, bytesOf(kB, 1)));
+  c.disk(3).capacityBlocks = c.disk(3).blocks();
+  c.disk(3).reserveBlocks = 1;
+  REQUIRE(c.write(1, 43, 0, bytesOf(kB, 2)).error().code == Errc::kNoSpace);
+  c.setGroup({2, 1, 3});
+  c.waitForMap();
+  REQUIRE(c.readUntilDone(42, 0, kB, 3));
+  CHECK(c.mds.reports == 0);
+  CHECK(c.disk(3).chunks.at(ChunkId{43}).version == c.disk(2).chunks.at(ChunkId{43}).version);
+  // A client's zeros must not use the reserve.
+  CHECK(c.write(2, 44, 0, std::vector<uint8_t>(kB)).error().code == Errc::kNoSpace);
+  CHECK(c.disk(3).blocks() == 1);
+}
