@@ -118,6 +118,8 @@ class Equalizer {
   Task<Result<Progress>> compareDamaged(const GroupRef& group, ChunkId chunk, OsdId member,
                                         BlockRange range);
   Task<Result<bool>> isNewer(GroupRef group, ChunkId chunk, OsdId member);
+  Task<Result<ReadData>> theirBlock(const GroupRef& group, ChunkId chunk, OsdId member,
+                                    uint32_t offset);
   Task<Result<uint64_t>> takeStretch(const GroupRef& group, ChunkId chunk, OsdId member,
                                      uint32_t offset);
   Task<Result<void>> takeVersion(const GroupRef& group, ChunkId chunk, ChunkVersion version);

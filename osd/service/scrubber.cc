@@ -290,6 +290,7 @@ Task<Result<void>> Scrubber::look(GroupRef group, ChunkId chunk) {
   auto alone = co_await looking_.lock();
   auto mended = co_await groups_.kind(group->id).mend(group, chunk);
   CO_TRY(mended);
+  found_ += mended->spared;
   note(group->id, chunk, mended->blocks, std::move(mended->lost));
   co_return Result<void>{};
 }

@@ -144,7 +144,7 @@ Task<Result<Mended>> ReplicatedPool::mend(GroupRef group, ChunkId chunk) {
     co_return fail(Errc::kStaleEpoch, "not the primary any more");
   const std::vector<OsdId> members(lists->osds.begin() + 1, lists->osds.end());
   const uint64_t healedBefore = probe_.healed, unhealedBefore = probe_.unhealed;
-  uint64_t sent = 0;
+  uint64_t sent = 0, spared = 0;
   bool lost = false;
   // Leave a member alone if it has a newer version that we cannot copy: it may be the last copy.
   std::vector<OsdId> equal;
@@ -153,8 +153,13 @@ Task<Result<Mended>> ReplicatedPool::mend(GroupRef group, ChunkId chunk) {
     // There is no room for it now. The next scrub tries again.
     if (!taken && taken.error().code == Errc::kNoSpace) continue;
     if (!taken && taken.error().code != Errc::kCorrupt) co_return fail(taken.error());
-    lost |= !taken;
-    if (!taken) continue;
+    if (!taken) {
+      env_.log.error("a member's copy of a chunk is newer but damaged, and is not repaired",
+                     {{"chunk", chunk.value}, {"osd", member.value}});
+      lost = true;
+      ++spared;
+      continue;
+    }
     equal.push_back(member);
     if (*taken == 0) continue;
     env_.log.error("changes of a chunk were lost on this OSD and are copied from another member",
@@ -178,7 +183,7 @@ Task<Result<Mended>> ReplicatedPool::mend(GroupRef group, ChunkId chunk) {
     CO_TRY(here);
     blocks = std::move(*here);
   }
-  co_return Mended{probe_.healed - healedBefore + sent / kBlockSize, std::move(blocks)};
+  co_return Mended{probe_.healed - healedBefore + sent / kBlockSize, std::move(blocks), spared};
 }
 
 }  // namespace cairn::osd
