@@ -114,13 +114,6 @@ bool DamageList::looked(GroupId group, ChunkId chunk, std::vector<BlockRange> lo
   return lost_.insert_or_assign(chunk, Lost{group, std::move(lost)}).second;
 }
 
-void DamageList::forgetOthers(GroupId group, const std::function<bool(ChunkId)>& exists) {
-  std::vector<ChunkId> gone;
-  for (const auto& [chunk, s] : suspects_)
-    if (s.group == group && !exists(chunk)) gone.push_back(chunk);
-  for (ChunkId chunk : gone) forget(chunk);
-}
-
 void DamageList::keep(ChunkId chunk) {
   unrecorded_ |= !std::exchange(suspects_.at(chunk).kept, true);
 }

@@ -80,8 +80,8 @@ class DamageList {
   // Records the result of the primary's check of the whole chunk. `lost` lists the blocks that the
   // check found to be lost. Returns true if the call adds the chunk to lost().
   bool looked(GroupId group, ChunkId chunk, std::vector<BlockRange> lost);
-  // Forgets the group's chunks for which `exists` returns false.
-  void forgetOthers(GroupId group, const std::function<bool(ChunkId)>& exists);
+  // Takes the chunk off the suspects and off lost().
+  void forget(ChunkId chunk);
 
   // Deep-scrubs a chunk and reports the result with looked().
   using Look = std::function<Task<Result<void>>(GroupRef, ChunkId)>;
@@ -100,7 +100,6 @@ class DamageList {
   Task<Result<void>> askMembers(GroupRef group);
   Task<Result<void>> lookAt(ChunkId chunk, GroupId group, const Look& look);
   void keep(ChunkId chunk);
-  void forget(ChunkId chunk);
   [[nodiscard]] std::string toKeep() const;
   Task<void> record();
 

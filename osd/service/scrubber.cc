@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 #include <limits>
+#include <ranges>
 
 #include "common/logging/log.h"
 #include "common/reactor/pulse.h"
@@ -260,14 +261,15 @@ Task<Result<size_t>> Scrubber::scrub(GroupRef group, bool deep) {
   const PlacementGroup lists = *groups_.lists(group->id);
   const size_t width = groups_.pool(group->id)->width();
   size_t members = lists.inSync();
+  // A chunk that becomes a suspect later may be newer than the list.
+  auto gone = damage_.suspects(group->id, {}, SIZE_MAX) | std::ranges::to<std::set>();
   auto all = co_await listAll(group, lists.osds, !deep);
   CO_TRY(all);
-  std::set<ChunkId> existing;
   for (const auto& [chunk, copies] : *all) {
     const Pool* pool = groups_.pool(group->id);
     if (pool == nullptr) co_return fail(Errc::kCanceled, "the pool is gone");
     const auto [exists, versions, sizes] = groups_.kind(group->id).agreement(*pool, lists, copies);
-    if (exists) existing.insert(chunk);
+    if (exists) gone.erase(chunk);
     if (!deep && versions && (sizes || wereEqual(group->id, chunk))) continue;
     if (stopped_ || group->over) co_return fail(Errc::kCanceled, "not the primary any more");
     const auto looked = co_await look(group, chunk);
@@ -282,7 +284,7 @@ Task<Result<size_t>> Scrubber::scrub(GroupRef group, bool deep) {
       members = std::min(members, now->inSync());
     if (!deep && versions) noteEqual(group->id, chunk, copies);
   }
-  damage_.forgetOthers(group->id, [&](ChunkId chunk) { return existing.contains(chunk); });
+  for (ChunkId chunk : gone) damage_.forget(chunk);
   co_return members < width ? members : 0;
 }
 

@@ -172,6 +172,22 @@ TEST_CASE("a read records a lost block without a scrub") {
   CHECK(c.world.runUntil([&] { return c.osd(1).service.scrub().unrepairable == 1; }, 10s));
 }
 
+TEST_CASE("the end of a scrub keeps the record of a lost block in a chunk that is newer") {
+  TestCluster c(3);
+  for (uint64_t chunk = 100; chunk < 200; ++chunk) REQUIRE(c.write(1, chunk, 0, bytesOf(kB, 1)));
+  c.disk(1).delay = 2ms;
+  const uint64_t reads = c.disk(1).reads;
+  startScrubs(c, true);
+  REQUIRE(c.world.runUntil([&] { return c.disk(1).reads > reads; }, 10s));  // it has its list
+  REQUIRE(c.write(1, 42, 0, bytesOf(kB, 1)));
+  for (size_t i = 1; i <= 3; ++i) flipBit(c, i, 42, 0);
+  CHECK(c.read(1, 42, 0, kB).error().code == Errc::kCorrupt);
+  REQUIRE(c.world.runUntil([&] { return c.osd(1).service.scrub().unrepairable == 1; }, 60s));
+  REQUIRE(c.osd(1).service.scrub().groupsLeft == 1);
+  REQUIRE(scrubsEnd(c));
+  CHECK(c.osd(1).service.scrub().unrepairable == 1);
+}
+
 TEST_CASE("a damaged block is not repaired with the zeros of members that have lost it") {
   TestCluster c(3);
   REQUIRE(c.write(1, 42, 0, bytesOf(8 * kB, 1)));
