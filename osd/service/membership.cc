@@ -63,6 +63,15 @@ Task<Result<void>> Membership::exclude(GroupRef group, OsdId member) {
   co_return Result<void>{};
 }
 
+Task<Result<void>> Membership::excludeIfUnavailable(GroupRef group, OsdId member, Error why) {
+  if (why.code != Errc::kUnavailable || member == map_.self() || group->over ||
+      !groups_.readableWithout(group->id, member))
+    co_return Result<void>{};
+  env_.log.warning("a member does not answer and is removed from the group",
+                   {{"osd", member.value}, {"group", group->id.pg.value}, {"reason", why.message}});
+  co_return co_await exclude(group, member);
+}
+
 Task<Result<void>> Membership::excludeComplete(GroupRef group) {
   const std::vector<OsdId> others = groups_.lists(group->id)->complete;
   for (OsdId id : others) CO_TRY(co_await exclude(group, id));

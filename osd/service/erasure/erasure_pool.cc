@@ -73,7 +73,8 @@ Task<Result<void>> ErasurePool::reconcile(GroupRef group, Histories histories) {
 }
 
 Task<Result<bool>> ErasurePool::exists(GroupRef group, ChunkId chunk) {
-  return rebuilder_.exists(std::move(group), chunk);
+  std::optional<OsdId> failed;
+  co_return co_await rebuilder_.exists(std::move(group), chunk, failed);
 }
 
 Task<Result<uint64_t>> ErasurePool::bringUp(GroupRef group, ChunkId chunk, Holder member,

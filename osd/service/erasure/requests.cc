@@ -69,6 +69,13 @@ Task<Result<std::shared_ptr<ErasurePool::RowLock>>> ErasurePool::lockRowsToChang
   co_return lock;
 }
 
+Task<Result<bool>> ErasurePool::hasShards(GroupRef group, ChunkId chunk) {
+  std::optional<OsdId> failed;
+  auto there = co_await rebuilder_.exists(group, chunk, failed);
+  if (failed) CO_TRY(co_await membership_.excludeIfUnavailable(group, *failed, there.error()));
+  co_return there;
+}
+
 // Our own shard may rightly be empty, so ask the other members. Skip that during or just after a
 // change of the chunk: its first change may be decided but not yet applied.
 Task<Result<void>> ErasurePool::checkShards(const Served& served, ChunkId chunk) {
@@ -76,7 +83,7 @@ Task<Result<void>> ErasurePool::checkShards(const Served& served, ChunkId chunk)
   auto here = store_.stat(inStore(chunk, served.at.group->shardOf(map_.self())));
   CO_TRY(here);
   if (*here || slots_.knows(served.group, chunk)) co_return Result<void>{};
-  auto there = co_await rebuilder_.exists(served.group, chunk);
+  auto there = co_await hasShards(served.group, chunk);
   CO_TRY(there);
   if (*there) co_return Result<void>{};
   co_return fail(Errc::kStale, "chunk " + std::to_string(chunk.value) +
@@ -209,6 +216,8 @@ Task<Result<OutMessage>> ErasurePool::extents(Context ctx, ChunkId chunk, uint32
     auto found = holder == map_.self()
                      ? store_.extents(inStore(chunk, shard), bytesIn(fromRow), kBlocksPerChunk)
                      : co_await members_.extents(holder, served.group->id, chunk, bytesIn(fromRow));
+    if (!found)
+      CO_TRY(co_await membership_.excludeIfUnavailable(served.group, holder, found.error()));
     CO_TRY(found);
     for (auto [at, length] : *found)
       for (uint64_t row = at / kBlockSize; row < (uint64_t{at} + length) / kBlockSize; ++row) {
@@ -363,7 +372,7 @@ Task<Result<OutMessage>> ErasurePool::clone(Context ctx, Mutation what, bool sou
   CO_TRY(served);
   CO_TRY(MapState::checkChunk(served->at, ctx.target, source));
   // Removed ids are not remembered forever. The client knows the chunk from the MDS and asks again.
-  auto there = co_await rebuilder_.exists(served->group, source);
+  auto there = co_await hasShards(served->group, source);
   CO_TRY(there);
   if (!*there || chunks_.buried(source) || chunks_.buried(target))
     co_return fail(Errc::kStale, "a chunk was removed, or nothing was ever written to the source");

@@ -53,15 +53,25 @@ Task<Result<ShardRebuilder::Survey>> ShardRebuilder::survey(GroupRef group, Chun
   co_return all;
 }
 
-Task<Result<bool>> ShardRebuilder::exists(GroupRef group, ChunkId chunk) {
-  if (group->over || groups_.lists(group->id) == nullptr) co_return fail(ended());
-  // A survey costs a call to every member, and most chunks have a shard here.
+Task<Result<bool>> ShardRebuilder::exists(GroupRef group, ChunkId chunk,
+                                          std::optional<OsdId>& failed) {
+  const PlacementGroup* lists = groups_.lists(group->id);
+  if (group->over || lists == nullptr) co_return fail(ended());
+  // Most chunks have a shard here, which saves a call to every member.
   auto own = co_await stat(group, chunk, map_.self());
   CO_TRY(own);
   if (own->exists) co_return true;
-  auto known = co_await survey(group, chunk, {});
-  CO_TRY(known);
-  co_return known->exists;
+  const std::vector<OsdId> others(lists->osds.begin() + 1, lists->osds.end());
+  std::vector<Task<Result<MemberDigest>>> asks;
+  for (OsdId id : others) asks.push_back(stat(group, chunk, id));
+  const auto answers = co_await whenAll(env_.reactor, std::move(asks));
+  if (std::ranges::any_of(answers, [](const auto& a) { return a && a->exists; })) co_return true;
+  for (size_t i = 0; i < others.size(); ++i) {
+    if (answers[i]) continue;
+    failed = others[i];
+    co_return fail(answers[i].error());
+  }
+  co_return false;
 }
 
 // ---- A member that joins ----

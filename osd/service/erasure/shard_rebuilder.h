@@ -44,8 +44,9 @@ class ShardRebuilder {
   // Requires: `member` is another OSD, and the shard's other blocks are already up to date.
   Task<Result<uint64_t>> rows(GroupRef group, ChunkId chunk, Holder member, BlockSet rows,
                               Throttle& throttle);
-  // True if any in-sync member has the chunk.
-  Task<Result<bool>> exists(GroupRef group, ChunkId chunk);
+  // True if any in-sync member has the chunk, even if calls to others fail. If the error is that of
+  // another member, sets `failed` to that member. `failed` must outlive the call.
+  Task<Result<bool>> exists(GroupRef group, ChunkId chunk, std::optional<OsdId>& failed);
   // Rewrites the blocks that in-sync members cannot read, and returns their count. Requires: the
   // rows are locked exclusively. Returns kCorrupt if some blocks cannot be rebuilt; the other
   // blocks are still repaired.

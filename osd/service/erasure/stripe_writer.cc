@@ -532,11 +532,14 @@ Task<Result<void>> StripeWriter::allocate(GroupRef group, ChunkId chunk, BlockRa
     results.assign(op->parties.size(),
                    fail(Errc::kBadMessage, "a member's answer is not readable"));
   }
-  // A reservation changes no data, so members may differ in it. A failure affects only the caller.
+  // A reservation changes no data, so members may differ in it.
   group->settle(op->staged.number, 1);
-  for (size_t i = 0; i < results.size(); ++i)
-    if (!results[i] && !group->joiners.contains(op->parties[i].id))
-      co_return fail(results[i].error());
+  for (size_t i = 0; i < results.size(); ++i) {
+    const OsdId member = op->parties[i].id;
+    if (results[i] || group->joiners.contains(member)) continue;
+    CO_TRY(co_await membership_.excludeIfUnavailable(group, member, results[i].error()));
+    co_return fail(results[i].error());
+  }
   co_return Result<void>{};
 }
 

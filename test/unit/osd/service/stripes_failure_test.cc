@@ -82,6 +82,52 @@ TEST_CASE("stripes: a primary dies in the middle of a write: all of it is there 
   }
 }
 
+TEST_CASE("stripes: no request waits for a member that only the primary cannot reach") {
+  TestCluster c(kSix);
+  REQUIRE(c.write(1, 42, 2 * kB, bytesOf(100, 1)));  // the primary gets no shard of the chunk
+  rest(c);
+  c.world.network().cut("osd1", "osd4");
+  // Repeats the request as a client does, and returns its last result.
+  const auto repeat = [&](auto request) {
+    for (int left = 3;; --left) {
+      c.epoch = c.group().epoch;
+      auto done = request();
+      if (done || !done.error().retryable() || left == 0) return done;
+      c.run(100ms);
+    }
+  };
+  const auto writeTo = [&](uint64_t chunk) {
+    OutMessage m = c.writeRequest(chunk, 2 * kB, bytesOf(100, 2));
+    m.body<schema::OsdRequest>().setWritten(true);
+    return c.ask(1, std::move(m));
+  };
+  size_t inSync = 5;
+  SUBCASE("a write that does not concern the member") {
+    CHECK(repeat([&] { return writeTo(42); }));
+    inSync = 6;
+  }
+  SUBCASE("a write to a chunk that is gone") {
+    CHECK(repeat([&] { return writeTo(43); }).error().code == Errc::kStale);
+  }
+  SUBCASE("a clone of a chunk that is gone") {
+    CHECK(repeat([&] { return c.clone(1, 43, 0, 44, 0, kB); }).error().code == Errc::kStale);
+  }
+  SUBCASE("extents") {
+    CHECK(repeat([&] {
+      OutMessage m = c.request();
+      m.body<schema::OsdRequest>().initExtents().setChunk(42);
+      return c.ask(1, std::move(m));
+    }));
+  }
+  SUBCASE("a reservation") {
+    CHECK(repeat([&] { return c.allocate(1, 42, 0, 8 * kB); }));
+  }
+  CHECK(c.group().osds.size() == inSync);
+  c.world.network().healAll();
+  REQUIRE(c.waitForCopies(6));
+  checkWords(c, 42, 2);
+}
+
 TEST_CASE("stripes: with one more gone nothing is served; what was acknowledged is there again") {
   TestCluster c(kSix);
   Model m(c, 42, 64);
