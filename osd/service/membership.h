@@ -26,8 +26,9 @@ class Membership {
   //  - kUnavailable: this OSD's map lease has expired, or the group would be unreadable without the
   //    member.
   Task<Result<void>> exclude(GroupRef group, OsdId member);
-  // Call when a client's request fails because a call to `member` failed with `why`. Excludes the member if
-  // it is unavailable, so that the client's next attempt does without it. Errors: as exclude().
+  // Call when a client's request fails because a call to `member` failed with `why`. Excludes the
+  // member if it is unavailable, so that the client's next attempt does without it. Errors: as
+  // exclude().
   Task<Result<void>> excludeIfUnavailable(GroupRef group, OsdId member, Error why);
   // Calls exclude() for each OSD in PlacementGroup::complete. These OSDs have left the group but
   // have missed no write, so the MDS may count them as in sync again without recovery. After this

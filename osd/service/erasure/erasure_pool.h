@@ -62,7 +62,7 @@ class ErasurePool final : public PoolKind {
   // also returns kStale if no shard of the chunk exists.
   Task<Result<std::shared_ptr<RowLock>>> lockRowsToChange(const Context& ctx, ChunkId chunk,
                                                           BlockRange blocks, Served& served);
-  // Like exists(), but for a client's request: excludes a member whose answer is needed and missing.
+  // Like exists(), but for a client's request: excludes a member whose answer is missing.
   Task<Result<bool>> hasShards(GroupRef group, ChunkId chunk);
   // Call for a chunk that is known to have been written. kStale if no shard of it exists.
   Task<Result<void>> checkShards(const Served& served, ChunkId chunk);
