@@ -10,6 +10,9 @@
 namespace cairn::tiering {
 namespace {
 
+// The limit for one round. A program may set the old layout again and again.
+constexpr int kLayoutSearches = 3;
+
 enum class IfBusy : uint8_t { kWait, kFail };
 
 // Like the mover, this waits out a restart of the MDS, and a mount that does not answer (kBusy).
@@ -253,11 +256,11 @@ Task<Result<void>> Migration::run() {
     // Rules and pins come first, because they send data into their pools.
     CO_TRY(co_await replaceIn(policies_, done_.policies));
     // A file that is made during a search may still inherit the old layout.
-    uint64_t changed = 0;
-    do {
-      changed = done_.layouts;
+    for (int i = 0; i < kLayoutSearches; ++i) {
+      const uint64_t changed = done_.layouts;
       CO_TRY(co_await search(Kind::LAYOUTS, &Migration::changeLayouts));
-    } while (done_.layouts != changed);
+      if (done_.layouts == changed) break;
+    }
     CO_TRY(co_await search(Kind::FILES, &Migration::moveFiles));
     if (snapshots_) CO_TRY(co_await search(Kind::KEPT, &Migration::moveKept));
     const bool skipped = !blocked_.empty();
