@@ -248,6 +248,7 @@ Task<void> File::flush(std::shared_ptr<File> self, DirtyMap::Run run, SessionId 
       self->changedOnDisk(from, to);
       self->state_.stored(0);
       self->pagesUntrue();
+      (void)co_await self->zeroRefused(stored.error().code, from, to, session);
     }
   }
   for (const auto& extent : run) self->dirty_.done(extent);

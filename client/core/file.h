@@ -496,6 +496,7 @@ class File : public std::enable_shared_from_this<File> {
   Task<Result<void>> punchStored(uint64_t from, uint64_t to, SessionId session);
   Task<Result<void>> zeroStored(uint64_t from, uint64_t to, SessionId session);
   Task<Result<void>> zeroLocked(uint64_t from, uint64_t to, SessionId session);
+  Task<Result<void>> zeroRefused(Errc why, uint64_t from, uint64_t to, SessionId session);
   Task<Result<void>> removeWhole(uint32_t first, uint32_t count, SessionId session);
   static Task<Result<void>> zeroPart(std::shared_ptr<File> self, uint64_t from, uint64_t to,
                                      SessionId session);

@@ -132,6 +132,7 @@ Task<Result<bool>> File::cloneFrom(Handle& handle, uint64_t offset, uint64_t len
                                   static_cast<uint32_t>(length), session);
       changedOnDisk(offset, end);
       if (!done && done.error().code == Errc::kNotSupported) co_return false;  // an older OSD
+      if (!done) (void)co_await zeroRefused(done.error().code, offset, end, session);
       if (done && sources[0]->written) done = co_await tookData(chunkOf(offset), *target, session);
     } else {
       done = co_await zeroLocked(offset, end, session);

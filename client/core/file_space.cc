@@ -239,6 +239,20 @@ Task<Result<void>> File::zeroLocked(uint64_t from, uint64_t to, SessionId sessio
   }
 }
 
+// Call after a change of [from, to) has failed with `why`. If it found too little room, a part may
+// be stored past the end of the file. Zeroes that part, so that it does not appear when the file
+// grows. Requires: the range is locked in onDisk_.
+Task<Result<void>> File::zeroRefused(Errc why, uint64_t from, uint64_t to, SessionId session) {
+  // Under a shared lease, the end is not known.
+  if (why != Errc::kNoSpace || shared()) co_return Result<void>{};
+  for (uint64_t at = std::max(from, state_.size(0)); at < to;) {
+    const uint64_t next = std::min(to, roundDown(at, kChunkSize) + kChunkSize);
+    CO_TRY(co_await zeroLocked(at, next, session));
+    at = next;
+  }
+  co_return Result<void>{};
+}
+
 Task<Result<void>> File::removeWhole(uint32_t first, uint32_t count, SessionId session) {
   while (count != 0) {
     uint32_t n = std::min(count, kMaxChunksPerCall);

@@ -371,15 +371,7 @@ Task<Result<void>> File::writeThrough(uint64_t offset, Buffer data, SessionId se
       changedOnDisk(offset, end);
     CO_TRY(stillIn(session));
     changedThrough(outcome, end);
-    // Zero any part that was stored past the end, so that it does not appear when the file grows.
-    // Under a shared lease, the end is not known.
-    if (!outcome && outcome.error().code == Errc::kNoSpace && !shared()) {
-      for (uint64_t at = std::max(offset, size()); at < end;) {
-        const uint64_t next = std::min(end, roundDown(at, kChunkSize) + kChunkSize);
-        CO_TRY(co_await zeroLocked(at, next, session));
-        at = next;
-      }
-    }
+    if (!outcome) CO_TRY(co_await zeroRefused(outcome.error().code, offset, end, session));
     CO_TRY(outcome);
   }
   co_return Result<void>{};

@@ -175,7 +175,51 @@ class FullRun : public Load {
   SimCluster cluster_;
 };
 
+// Fills the pool, makes a copy that is refused, and extends the target to 1 MiB. Returns how many
+// of its bytes are zeros.
+Task<Result<size_t>> extendRefusedCopy(Env& env, client::Filesystem& fs) {
+  constexpr int kFlags = O_RDWR | O_CREAT | O_DIRECT;
+  auto source = co_await fs.create(kRootInode, "source", 0644, {}, kFlags);
+  CO_TRY(source);
+  auto target = co_await fs.create(kRootInode, "target", 0644, {}, kFlags);
+  CO_TRY(target);
+  Buffer data = env.buffers.get(kStretch);
+  std::ranges::fill(data.bytes(), 1);
+  uint64_t at = 0;
+  for (const uint64_t length : {uint64_t{kStretch}, uint64_t{kBlockSize}})
+    for (Result<void> written; written; at += kStretch)
+      written = co_await fs.write(source->handle, at, data.slice(0, length));
+
+  // Whole stripes are shared, which needs no room. The last three blocks are copied.
+  auto copied = co_await fs.copyRange(source->handle, 0, target->handle, 0, kMiB + 3 * kBlockSize);
+  CHECK((!copied && copied.error().code == Errc::kNoSpace));
+
+  client::AttrChange longer;
+  longer.size = kMiB;
+  CO_TRY(co_await fs.setattr(target->attr.ino, longer));
+  auto parts = co_await fs.read(target->handle, 0, kMiB);
+  CO_TRY(parts);
+  size_t zeros = 0;
+  for (const Buffer& part : *parts) zeros += std::ranges::count(part.bytes(), 0);
+  co_await fs.release(source->handle);
+  co_await fs.release(target->handle);
+  co_return zeros;
+}
+
 }  // namespace
+
+TEST_CASE("full: no part of a refused copy is there when the file grows over it") {
+  SimCluster c(1, {.osds = 3,
+                   .clients = 1,
+                   .striped = StripedPool{2, 1, 16 * kKiB, 2},
+                   .storeBytes = 9 * kMiB,
+                   .compresses = false});
+  c.mount(0);
+  const auto zeros = c.world.await(c.clientNode(0), extendRefusedCopy(c.clientEnv(0), c.fs(0)));
+  REQUIRE(zeros.has_value());
+  REQUIRE_MESSAGE(zeros->has_value(), zeros->error().text());
+  CHECK(**zeros == kMiB);
+}
 
 TEST_CASE("full: writes are refused, nothing else is wrong, and room comes back") {
   forSeeds(4, [](uint64_t seed) {

@@ -166,6 +166,28 @@ TEST_CASE("errors: of what found no room nothing is there when the file grows ov
   CHECK(all == head + std::string(2 * kMiB - 5000, '\0') + "end");
 }
 
+TEST_CASE("errors: the stored part of a refused flush is not there when the file grows over it") {
+  FakeCluster c;
+  auto h = c.create("f");
+  const std::string head = pattern(4096, 1), lost = pattern(8192, 2);
+  REQUIRE(c.write(h, 0, head));
+  REQUIRE(c.run(c.fs->fsync(h)));
+  c.eachOsd([&](FakeOsd& o) {
+    // With an erasure code, some stripes of one request can find room.
+    o.refuse = [&](schema::OsdRequest::Reader r) {
+      if (!r.isWrite()) return Errc::kOk;
+      c.storage.write(r.getWrite().getChunk(), 4096, std::vector<uint8_t>(4096, 2));
+      return Errc::kNoSpace;
+    };
+  });
+  REQUIRE(c.write(h, 4096, lost));
+  CHECK(c.run(c.fs->fsync(h)).error().code == Errc::kNoSpace);
+  AttrChange longer;
+  longer.size = 3 * 4096;
+  REQUIRE(c.run(c.fs->setattr(inoOf(c, "f"), longer)));
+  CHECK(c.stored("f") == head + std::string(8192, '\0'));
+}
+
 TEST_CASE("errors: what has no room together is stored as far as there is some") {
   FakeCluster c;
   auto h = c.create("f");
