@@ -18,7 +18,7 @@ from cairn_deploy import etcd, metadata, power, spec  # noqa: E402
 from cairn_deploy.addresses import Addresses  # noqa: E402
 from cairn_deploy.clients import Clients  # noqa: E402
 from cairn_deploy.disks import Disk  # noqa: E402
-from cairn_deploy.holder import FAILED, HOLDS, STANDS_BY, UNHEALTHY  # noqa: E402
+from cairn_deploy.holder import FAILED, HOLDS, LISTENS, STANDS_BY, UNHEALTHY  # noqa: E402
 from cairn_deploy.host import NOTES, WEB_KEY, WEB_OPTIONS, Done, Host  # noqa: E402
 from cairn_deploy.md4 import md4  # noqa: E402
 from cairn_deploy.plan import client_side_steps  # noqa: E402
@@ -212,19 +212,20 @@ def exports() -> None:
 def failing_settings_without_a_standby() -> None:
     unit, path = "cairn-address-s3.service", "/etc/cairn/addresses/s3/ganesha"
 
-    def run(new_status: str, other_status: str) -> tuple[str, str]:
+    def run(new_status: str, other_status: str, cluster: str = CLUSTER + S3) -> tuple[str, str]:
         """Restarts the holder. Returns the failure, and the holder's status after it."""
         def attempt(*words: str, given: str = "") -> Done:
             if words[:2] in (("systemctl", "stop"), ("systemctl", "disable")):
                 holder.statuses.pop(unit)
                 holder.unit_file_state = "disabled" if words[1] == "disable" else "enabled"
-            elif words[:2] == ("systemctl", "restart"):
+            elif words == ("systemctl", "restart", unit):
                 holder.statuses[unit] = HOLDS if written[path] == holder.files[path] else new_status
             return ImitatedHost.attempt(holder, *words)
 
         site = Site(CLUSTER + S3 + EXPORT)
         holder, written = site.hosts[0], dict[str, str]()
-        step = site.steps(CLUSTER + S3 + EXPORT + "root_squash = false\n")[-1]
+        with mock.patch.object(Clients, "start"):
+            step, = (step for step in site.steps(cluster + EXPORT + "root_squash = false\n") if step.where == "a")
         site.hosts[1].statuses[unit] = other_status
         with mock.patch.multiple(holder, attempt=attempt, write=lambda path, text, *_, **__: written.update({path: text})):
             try:
@@ -233,10 +234,38 @@ def failing_settings_without_a_standby() -> None:
                 return str(failure), holder.statuses.get(unit, "stopped")
         return "", ""
 
-    told, status = run(f"{UNHEALTHY}the NFS{FAILED}", f"{UNHEALTHY}gateway: no answer")
-    check("previous settings again" in told and status == HOLDS, f"the holder gets its old settings back: {told}; {status}")
+    failed, unhealthy = f"{UNHEALTHY}the NFS{FAILED}", f"{UNHEALTHY}gateway: no answer"
+    files_only = S3.replace('["gateway"]', "[]")
+    for cluster in (CLUSTER + S3, CLUSTER + files_only, CLUSTER.replace("7712", "443") + S3):
+        told, status = run(failed, unhealthy, cluster)
+        check("previous settings again" in told and status == HOLDS, f"the holder gets its old settings back: {told}; {status}")
+    for address in (S3, files_only):
+        told, status = run(failed, unhealthy, CLUSTER.replace("[gateway]", '[gateway]\nmetrics_listen = "127.0.0.1:7710"') + address)
+        check("previous settings" not in told and status == failed, f"a check of the old port does not return: {told}; {status}")
     told, status = run(HOLDS, HOLDS)
     check("both took" in told and status == "stopped", f"a second holder stays stopped: {told}; {status}")
+
+
+def a_failed_removal_waits_for_the_old_holder() -> None:
+    def attempt(*words: str, given: str = "") -> Done:
+        if words == ("systemctl", "stop", unit):
+            del holder.statuses[unit]
+            standby.statuses[unit] = f"{UNHEALTHY}the NFS{FAILED}"
+        elif words == ("systemctl", "start", unit):
+            holder.statuses[unit] = LISTENS
+        return ImitatedHost.attempt(holder, *words)
+
+    site, unit, told = Site(CLUSTER + S3 + EXPORT), "cairn-address-s3.service", ""
+    holder, standby, _ = site.hosts
+    step, = (step for step in site.steps(CLUSTER + S3.replace('"a", "b"', '"b", "c"') + EXPORT) if step.text.startswith("remove"))
+    with (mock.patch.object(holder, "attempt", attempt),
+          mock.patch("time.sleep", side_effect=lambda _: holder.statuses.update({unit: HOLDS})) as sleep):
+        try:
+            step.run()
+        except Failure as failure:
+            told = str(failure)
+    check(FAILED in told and holder.statuses[unit] == HOLDS, f"the run ends when the holder serves: {told}; {holder.statuses[unit]}")
+    check(sleep.call_count == 1, "the wait does not last until its limit")
 
 
 def a_new_name_costs_nfs_locks() -> None:
@@ -347,6 +376,7 @@ def main() -> None:
     wrong_exports()
     exports()
     failing_settings_without_a_standby()
+    a_failed_removal_waits_for_the_old_holder()
     a_new_name_costs_nfs_locks()
     wrong_shares()
     shares()

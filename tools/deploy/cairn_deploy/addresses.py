@@ -96,6 +96,10 @@ class Address:
                     raise server_failure(service, status)
         return f"no host serves {self}: " + "; ".join(f"{host}: {status}" for host, status in statuses.items())
 
+    def absence_after_return(self, service: Service) -> str:
+        """The old holder counts even if the cluster file no longer names it. The standbys have already failed."""
+        return "" if any(serves(status_of(unit)) for unit in (service, *self.services)) else f"no host serves {self}"
+
     def coming_standby(self, service: Service) -> str:
         """While this host serves and none stands by, names a host that will, such as one that rests after a failure."""
         statuses = self.statuses()
@@ -118,7 +122,7 @@ class Address:
             except Failure:
                 service.host.attempt("systemctl", "start", service.unit)
                 with contextlib.suppress(Failure):
-                    wait_while(partial(self.absence, set()), SETTLE_SECONDS)
+                    wait_while(partial(self.absence_after_return, service), SETTLE_SECONDS)
                 raise
         elif held:
             say(f"    warning: no other host stands by for {self}; its clients may pause")
@@ -146,8 +150,14 @@ class Address:
         except Failure as failure:
             say(f"    warning: {failure}")
 
+    def keeps_checks(self, service: Service) -> bool:
+        """False if the unit's old settings may check a port on which a restarted daemon no longer listens."""
+        old = installed_on(service.host)[self.spec.name]
+        new = parse_settings(service.files[f"{keepalived.directory_of(self.spec.name)}/settings"])
+        return all(old[role] == new.get(role) for role in ("gateway", "web") if role in old)
+
     def without(self, service: Service, work: Callable[[], object]) -> None:
-        ran = service.runs()
+        may_restore = service.runs() and self.keeps_checks(service)
         self.leave(service)
         try:
             work()
@@ -155,7 +165,7 @@ class Address:
             with contextlib.suppress(Failure):  # the host takes the address only if it is healthy
                 service.host.run("systemctl", "start", service.unit)
             raise
-        self.join(service, ran)
+        self.join(service, ran=may_restore)
 
     def restart_reason(self, service: Service, packages: Packages) -> str:
         """Only the holder runs a mount and the file servers."""
@@ -165,7 +175,9 @@ class Address:
         return service.restart_reason(upgraded)
 
     def restart(self, service: Service) -> None:
-        self.without(service, lambda: None)
+        ran = service.runs()
+        self.leave(service)
+        self.join(service, ran)
 
 
 class Addresses:
