@@ -306,29 +306,11 @@ Task<Result<bool>> Equalizer::isNewer(GroupRef group, ChunkId chunk, OsdId membe
   co_return theirs->exists && theirs->version > known && !chunks_.buried(chunk);
 }
 
-// If the member's block is damaged, returns our copy, provided that it has the checksum that the
-// member stored.
-Task<Result<ReadData>> Equalizer::theirBlock(const GroupRef& group, ChunkId chunk, OsdId member,
-                                             uint32_t offset) {
-  auto theirs = co_await members_.salvage(member, group->id, chunk, offset / kBlockSize);
-  CO_TRY(theirs);
-  if (theirs->data) co_return std::move(*theirs->data);
-  auto ours = co_await store_.read(chunk, offset, kBlockSize);
-  CO_TRY(ours);
-  if (!ours->hole && ours->crcs.front() == theirs->checksum) co_return ours;
-  co_return fail(Errc::kCorrupt, "a block of chunk " + std::to_string(chunk.value) +
-                                     " is damaged on osd." + std::to_string(member.value));
-}
-
 // Writes without a number: the chunk keeps its old version until it is completely restored.
 Task<Result<uint64_t>> Equalizer::takeStretch(const GroupRef& group, ChunkId chunk, OsdId member,
                                               uint32_t offset) {
   constexpr auto kLength = static_cast<uint32_t>(kStretch * kBlockSize);
   auto theirs = co_await members_.fetch(member, group->id, chunk, offset, kLength);
-  if (!theirs && theirs.error().code == Errc::kCorrupt) {
-    const BlockReader block = [&](uint32_t at) { return theirBlock(group, chunk, member, at); };
-    theirs = co_await readByBlock(env_, block, blocksOf(offset, kLength));
-  }
   CO_TRY(theirs);
   auto ours = co_await store_.read(chunk, offset, kLength);
   if (!ours && ours.error().code != Errc::kCorrupt) co_return fail(ours.error());

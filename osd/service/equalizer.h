@@ -118,8 +118,6 @@ class Equalizer {
   Task<Result<Progress>> compareDamaged(const GroupRef& group, ChunkId chunk, OsdId member,
                                         BlockRange range);
   Task<Result<bool>> isNewer(GroupRef group, ChunkId chunk, OsdId member);
-  Task<Result<ReadData>> theirBlock(const GroupRef& group, ChunkId chunk, OsdId member,
-                                    uint32_t offset);
   Task<Result<uint64_t>> takeStretch(const GroupRef& group, ChunkId chunk, OsdId member,
                                      uint32_t offset);
   Task<Result<void>> takeVersion(const GroupRef& group, ChunkId chunk, ChunkVersion version);
@@ -141,8 +139,8 @@ Result<uint32_t> endOf(Store& store, ChunkId chunk);
 // True if the store has the chunk, and the chunk has a version. While a missing chunk is being
 // restored from another member, it has no version. It gets its version when the copy is complete.
 Result<bool> isWhole(Store& store, ChunkId chunk);
-// Makes block 0 a hole. Unlike Store::zero(), creates the chunk if it is missing. Works on a full
-// store. Requires: block 0 is locked exclusively.
+// Makes block 0 a hole. Unlike Store::zero(), creates the chunk if it is missing. That takes a block
+// from the store's reserve for a moment. Requires: block 0 is locked exclusively.
 Task<Result<void>> zeroFirstBlock(Env& env, Store& store, ChunkId chunk, Stamp stamp);
 // Hashes each block of a read result that covers `blocks` blocks.
 std::vector<BlockHash> hashesOf(const ReadData& data, uint32_t blocks);

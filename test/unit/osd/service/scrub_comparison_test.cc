@@ -242,27 +242,6 @@ TEST_CASE("a member that leaves the group during a scrub loses its vote") {
   CHECK(c.everywhere(kLast.value, 0, kB) == bytesOf(kB, 2));
 }
 
-TEST_CASE("a deep scrub repairs a member whose version is ahead because a write was undone") {
-  TestCluster c(3);
-  REQUIRE(c.write(1, 42, 0, bytesOf(4 * kB, 1)));
-  c.disk(1).failMutations = Error(Errc::kNoSpace, "full");
-  REQUIRE_FALSE(c.write(1, 42, 0, bytesOf(kB, 2)));
-  c.disk(1).failMutations.reset();
-  REQUIRE(c.disk(2).chunks[kChunk].version > c.disk(1).chunks[kChunk].version);
-  flipBit(c, 2, 42, 0);
-  flipBit(c, 3, 42, 2);
-  startScrubs(c, true);
-  REQUIRE(scrubsEnd(c));
-  const ScrubProgress p = c.osd(1).service.scrub();
-  CHECK(p.errorsFound == 2);
-  CHECK(p.errorsRepaired == 2);
-  CHECK(p.unrepairable == 0);
-  for (size_t i = 1; i <= 3; ++i) {
-    const bool intact = c.disk(i).content(kChunk, 0, 4 * kB) == bytesOf(4 * kB, 1);
-    CHECK(intact);
-  }
-}
-
 TEST_CASE("a newer block that is damaged counts as an error, and the older one is no repair") {
   TestCluster c(3);
   REQUIRE(c.write(1, 42, 0, bytesOf(4 * kB, 1)));
