@@ -64,9 +64,11 @@ Task<Result<void>> Membership::exclude(GroupRef group, OsdId member) {
 }
 
 Task<Result<void>> Membership::excludeIfUnavailable(GroupRef group, OsdId member, Error why) {
-  if (why.code != Errc::kUnavailable || member == map_.self() || group->over ||
-      !groups_.readableWithout(group->id, member))
+  const PlacementGroup* lists = groups_.lists(group->id);
+  if (why.code != Errc::kUnavailable || member == map_.self() || group->over || lists == nullptr)
     co_return Result<void>{};
+  // Below minSize, an absent member misses no write. Excluded, it could not return as complete.
+  if (lists->inSync() <= groups_.pool(group->id)->minSize) co_return Result<void>{};
   env_.log.warning("a member does not answer and is removed from the group",
                    {{"osd", member.value}, {"group", group->id.pg.value}, {"reason", why.message}});
   co_return co_await exclude(group, member);

@@ -27,8 +27,8 @@ class Membership {
   //    member.
   Task<Result<void>> exclude(GroupRef group, OsdId member);
   // Call when a client's request fails because a call to `member` failed with `why`. Excludes the
-  // member if it is unavailable, so that the client's next attempt does without it. Errors: as
-  // exclude().
+  // member if it is unavailable, so that the client's next attempt does without it. Keeps minSize
+  // members in sync. Errors: as exclude().
   Task<Result<void>> excludeIfUnavailable(GroupRef group, OsdId member, Error why);
   // Calls exclude() for each OSD in PlacementGroup::complete. These OSDs have left the group but
   // have missed no write, so the MDS may count them as in sync again without recovery. After this

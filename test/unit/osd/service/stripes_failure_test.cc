@@ -128,6 +128,20 @@ TEST_CASE("stripes: no request waits for a member that only the primary cannot r
   checkWords(c, 42, 2);
 }
 
+TEST_CASE("stripes: a read excludes no member that the group needs for writes") {
+  TestCluster c(kSix);
+  c.mds.map.pools[kPool].minSize = 6;
+  c.mds.newEpoch();
+  c.waitForMap();
+  REQUIRE(c.writeUntilDone(42, 2 * kB, bytesOf(100, 1)));
+  rest(c);
+  c.world.network().cut("osd1", "osd4");
+  OutMessage m = c.request();
+  m.body<schema::OsdRequest>().initExtents().setChunk(42);
+  CHECK(c.ask(1, std::move(m)).error().retryable());
+  CHECK(c.group().osds.size() == 6);
+}
+
 TEST_CASE("stripes: with one more gone nothing is served; what was acknowledged is there again") {
   TestCluster c(kSix);
   Model m(c, 42, 64);
