@@ -227,8 +227,8 @@ class Store {
   // kUnavailable while the store's bucket fails. The message gives the cause. If the last failure
   // was before `since`, the bucket counts as reachable.
   [[nodiscard]] virtual Result<void> reachable(TimePoint since = {}) const { return {}; }
-  // Fails while the bucket is reachable, but keeps refusing recovery points or removals. The
-  // message continues a sentence that begins with the OSD's name.
+  // Fails while the bucket is reachable, but keeps refusing recovery points or removals. Also fails
+  // for bad blocks in the spool. The message continues a sentence that begins with the OSD's name.
   [[nodiscard]] virtual Result<void> upkeep() const { return {}; }
   // Call when the MDS has accepted this store. Until then, the store saves no recovery point and
   // removes no object. The reason is that this store might be a copy of another store that still
@@ -236,7 +236,8 @@ class Store {
   virtual void accepted() {}
   // Asks for a recovery point that includes the log record `record` (see logged()). Returns true
   // while that point is pending; the caller must then ask again. Returns false if the store saves
-  // no points. Errors: kUnavailable after several failed attempts in a row, with the cause.
+  // no points. Errors: kUnavailable, with the cause, after several failed attempts in a row, while
+  // the bucket fails, or for bad blocks in the spool.
   virtual Result<bool> requestPoint(uint64_t /*record*/) { return false; }
 
   [[nodiscard]] virtual Uuid uuid() const = 0;

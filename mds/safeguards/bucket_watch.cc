@@ -21,7 +21,8 @@ void BucketWatch::judge(Health& out) const {
   }
   if (count == 0) return;
   if (count > 1) alert.text += "; in all, " + std::to_string(count) + " OSDs have such a problem";
-  alert.text += "; check the key's rights, and the bucket's policy and quota";
+  alert.text +=
+      "; if the service refuses, check the key's rights, and the bucket's policy and quota";
   out.alerts.push_back(std::move(alert));
 }
 

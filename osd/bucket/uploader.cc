@@ -237,8 +237,10 @@ Task<Result<void>> Uploader::replaceObject(SegmentId segment) {
   }
   SegmentObject& fresh = image->object;
   if (fresh.blocks.any()) {
-    fresh.tag = uint64_t{crc32c(image->data.bytes())} << kTagCrcShift |
-                static_cast<uint32_t>(env_.random.next()) | 1;
+    const uint64_t crc = crc32c(image->data.bytes());
+    // The same bytes may be uploaded again, and must not get the name of an earlier object.
+    do fresh.tag = crc << kTagCrcShift | static_cast<uint32_t>(env_.random.next()) | 1;
+    while (fresh.tag == old->tag || std::ranges::contains(held_, ObjectId{segment, fresh.tag}));
     // The object counts as garbage until it is in use, so that a crash cannot leak it.
     CO_TRY(records_.addGarbage({segment, fresh.tag}));
     CO_TRY(co_await records_.sync());
@@ -247,6 +249,7 @@ Task<Result<void>> Uploader::replaceObject(SegmentId segment) {
   CO_TRY(records_.replaceObject(segment, *old, fresh));
   storedBytes_ += fresh.bytes() - old->bytes();
   spool_.finishUpload(segment);
+  if (!spool_.entries().contains(segment)) badSince_.erase(segment);
   addToCut(segment, fresh);
   CO_TRY(co_await spool_.sync());
   if (old->tag != 0) held_.push_back({segment, old->tag});
@@ -289,6 +292,10 @@ Task<Result<Uploader::Image>> Uploader::gather(SegmentId segment, SegmentObject 
     used |= waiting->needed;
     checkLater(segment);  // some of these blocks may be free by now
   }
+  // The spool comes first: its faults cause many attempts, and a download costs money.
+  const Buffer data = env_.buffers.get(kSegmentBytes);
+  auto spooled = co_await readSpooled(segment, used & entry.blocks, data);
+  CO_TRY(spooled);
   BlockMask kept = used & old.blocks & ~entry.blocks;
   Buffer oldData;
   if (kept.any()) {
@@ -309,9 +316,6 @@ Task<Result<Uploader::Image>> Uploader::gather(SegmentId segment, SegmentObject 
         if (old.offsetOf(block) + kBlockSize > got.value_or(0)) kept.reset(block);
     }
   }
-  const Buffer data = env_.buffers.get(kSegmentBytes);
-  auto spooled = co_await readSpooled(segment, used & entry.blocks, data);
-  CO_TRY(spooled);
   const SegmentObject fresh{.blocks = kept | *spooled};
   // Close the gaps. A block only moves down, so it overwrites no block that is still needed.
   uint8_t* to = data.data();
@@ -345,7 +349,6 @@ Task<Result<BlockMask>> Uploader::readSpooled(SegmentId segment, BlockMask wante
   if (!lasting) co_return fail(Errc::kUnavailable, "blocks in the spool are unreadable or wrong");
   env_.log.error("blocks in the spool stay unreadable or wrong, and are lost",
                  {{"segment", segment}, {"blocks", bad->count()}});
-  badSince_.erase(segment);
   lostBlocks_ = true;
   co_return wanted & ~*bad;
 }

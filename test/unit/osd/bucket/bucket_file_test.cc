@@ -209,6 +209,17 @@ TEST_CASE_FIXTURE(BucketHost, "bucket: a block that the spool has lost is report
   CHECK(!store->requestPoint(store->logged()));
 }
 
+TEST_CASE_FIXTURE(BucketHost, "bucket: the wait for a bad block in the spool costs no downloads") {
+  REQUIRE(write(1, 0, 1000, 1, 10) == Errc::kOk);
+  reopen();  // moves the block from the log to the spool
+  spoolFaults().readError = 1;
+  bucket.gets = 0;
+  world.run(1min);
+  CHECK(!store->upkeep());
+  CHECK(bucket.gets == 0);
+  spoolFaults().readError = 0;
+}
+
 TEST_CASE_FIXTURE(BucketHost, "bucket: an empty bucket is not taken for lost data") {
   const auto saved = std::exchange(bucket.objects, {});
   CHECK(readError(1) == Errc::kBusyTryLater);
