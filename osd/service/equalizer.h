@@ -139,8 +139,8 @@ Result<uint32_t> endOf(Store& store, ChunkId chunk);
 // True if the store has the chunk, and the chunk has a version. While a missing chunk is being
 // restored from another member, it has no version. It gets its version when the copy is complete.
 Result<bool> isWhole(Store& store, ChunkId chunk);
-// Makes block 0 a hole. Unlike Store::zero(), creates the chunk if it is missing. That takes a block
-// from the store's reserve for a moment. Requires: block 0 is locked exclusively.
+// Makes block 0 a hole. Unlike Store::zero(), creates the chunk if it is missing. That takes a
+// block from the store's reserve for a moment. Requires: block 0 is locked exclusively.
 Task<Result<void>> zeroFirstBlock(Env& env, Store& store, ChunkId chunk, Stamp stamp);
 // Hashes each block of a read result that covers `blocks` blocks.
 std::vector<BlockHash> hashesOf(const ReadData& data, uint32_t blocks);
