@@ -236,6 +236,8 @@ Task<void> File::flush(std::shared_ptr<File> self, DirtyMap::Run run, SessionId 
     self->core_.flushRate.began(self->core_.env.reactor.now());
     auto stored = co_await self->storeRun(run, session);
     self->core_.flushRate.ended(self->core_.env.reactor.now(), stored ? memoryOf(run) : 0);
+    // No wait may follow: once a loss is reported, reads and appends must not see the run.
+    if (!stored) (void)co_await self->zeroRefused(stored.error().code, from, to, session);
     if (session != self->core_.io.session()) {
       // Lost with the session; loseUnflushed() has recorded the error.
     } else if (stored) {
@@ -248,7 +250,6 @@ Task<void> File::flush(std::shared_ptr<File> self, DirtyMap::Run run, SessionId 
       self->changedOnDisk(from, to);
       self->state_.stored(0);
       self->pagesUntrue();
-      (void)co_await self->zeroRefused(stored.error().code, from, to, session);
     }
   }
   for (const auto& extent : run) self->dirty_.done(extent);

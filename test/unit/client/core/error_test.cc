@@ -172,9 +172,12 @@ TEST_CASE("errors: the stored part of a refused flush is not there when the file
   const std::string head = pattern(4096, 1), lost = pattern(8192, 2);
   REQUIRE(c.write(h, 0, head));
   REQUIRE(c.run(c.fs->fsync(h)));
+  int dropped = 0;
+  c.kernelFiles().onDataChanged = [&](InodeId) { ++dropped; };
   c.eachOsd([&](FakeOsd& o) {
     // With an erasure code, some stripes of one request can find room.
     o.refuse = [&](schema::OsdRequest::Reader r) {
+      if (r.isZero()) CHECK(dropped == 0);  // a read could still cache the lost bytes again
       if (!r.isWrite()) return Errc::kOk;
       c.storage.write(r.getWrite().getChunk(), 4096, std::vector<uint8_t>(4096, 2));
       return Errc::kNoSpace;
