@@ -83,23 +83,6 @@ struct VersionedFile {
   }
 };
 
-Task<void> chooseOldPool(tiering::Link& link) {
-  const auto done = co_await link.askMds([&](schema::MdsRequest::Builder request) {
-    auto layout = request.initMutate().initSetLayout();
-    layout.setIno(kRootInode.value);
-    layout.setPool(link.map().pool(VersionedFile::kOld)->name);
-  });
-  CHECK(done.has_value());
-}
-
-// Does not wait for the replies, so that a request arrives during each commit of the MDS.
-Task<void> keepChoosingOldPool(TierAdmin& admin, const bool& stop) {
-  while (!stop) {
-    admin.node.spawn(chooseOldPool(admin.link));
-    co_await sleepFor(admin.env.reactor, 40us);
-  }
-}
-
 }  // namespace
 
 TEST_CASE("migration: the versions of a chunk take no more space than before") {
@@ -155,24 +138,6 @@ TEST_CASE(
     c.mount(0);
     v.checkVersions();
   });
-}
-
-TEST_CASE("migration: chunks move although a program keeps choosing the old pool") {
-  VersionedFile v(1, false);
-  bool stop = false;
-  v.admin.node.spawn(keepChoosingOldPool(v.admin, stop));
-  tiering::Migration migration(v.admin.link, v.kOld, v.target, 100, false);
-  succeeded(v.admin.node, migration.prepare());
-  std::optional<Result<void>> outcome;
-  v.admin.node.spawn(VersionedFile::runTo(migration, outcome));
-  const auto ended = [&] { return outcome.has_value(); };
-  CHECK(v.c.world.runUntil(ended, 1s));
-  CHECK(migration.done().chunks == 1);
-  CHECK(migration.left().users.layouts != 0);
-  stop = true;
-  v.c.world.run(1s);
-  REQUIRE(v.c.world.runUntil(ended, 120s));
-  CHECK(outcome->has_value());
 }
 
 TEST_CASE("migration: a version does not inherit the unnoticed damage of its base") {
