@@ -67,7 +67,8 @@ Task<Result<void>> Membership::excludeIfUnavailable(GroupRef group, OsdId member
   const PlacementGroup* lists = groups_.lists(group->id);
   if (why.code != Errc::kUnavailable || member == map_.self() || group->over || lists == nullptr)
     co_return Result<void>{};
-  // Below minSize, an absent member misses no write. Excluded, it could not return as complete.
+  // With fewer members, the group would refuse writes. And although the member would miss none, it
+  // could then return only through recovery.
   if (lists->inSync() <= groups_.pool(group->id)->minSize) co_return Result<void>{};
   env_.log.warning("a member does not answer and is removed from the group",
                    {{"osd", member.value}, {"group", group->id.pg.value}, {"reason", why.message}});
