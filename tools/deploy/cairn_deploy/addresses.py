@@ -187,7 +187,8 @@ class Addresses:
         wanted = cluster.spec.addresses
         self.links = dict(zip(cluster.hosts, in_parallel(network.links_of, cluster.hosts))) if wanted else {}
         self.all = [self.address_for(address) for address in wanted]
-        self.services = [service for address in self.all for service in address.services]
+        self.units = [(address, service) for address in self.all for service in address.services]
+        self.services = [service for _, service in self.units]
         # The stopped units that removals() starts.
         self.revived: list[Service] = []
         # The units that around() starts or restarts.
@@ -247,7 +248,7 @@ class Addresses:
                        f"has a new name; unmount them first, or keep the name [addresses.{old}]")
 
     def on(self, host: Host) -> list[tuple[Address, Service]]:
-        return [(address, service) for address in self.all for service in address.services if service.host is host]
+        return [(address, service) for address, service in self.units if service.host is host]
 
     def is_stopped(self, address: Address, service: Service) -> bool:
         return address.is_on(service.host) and not service.runs() and service not in self.revived
@@ -284,28 +285,38 @@ class Addresses:
             old = [installed_on(host).get(address.spec.name, {}) for host in self.cluster.hosts]
             yield from file_service.directory_steps(self.cluster, address.spec, old)
 
+    def start_of(self, address: Address, service: Service) -> Step:
+        self.restarted.append(service)
+        return service.start_step(f"start {service.unit}", partial(address.join, service))
+
+    def with_move(self, step: Step, address: Address, service: Service) -> Step:
+        """Makes the step stop the unit before its work, and start it with the new files afterwards."""
+        starts = self.is_stopped(address, service) and service not in self.restarted
+        self.restarted.append(service)
+        addition = f"then start {service.unit}" if starts else f"move {address} away first"
+        return dataclasses.replace(step, text=f"{step.text}; {addition}", run=partial(address.without, service, step.run),
+                                   details=step.details + service.differences())
+
+    def with_moves(self, step: Step) -> Step:
+        for address, service in self.units:
+            if address.is_interrupted_by(step, service.host):
+                step = self.with_move(step, address, service)
+        return step
+
     def around(self, restarts: list[Step]) -> Iterator[Step]:
         """Makes each restart of a role move the addresses that depend on it away first.
 
         Stopped units start before that, so that the addresses have standbys. If the new health checks of such a unit
         may need a restart on its host, the unit starts in that step, and that host comes first.
         """
-        stopped = [(address, service) for address in self.all for service in address.services if self.is_stopped(address, service)]
-        for address, service in stopped:
-            if not any(address.is_interrupted_by(step, service.host) for step in restarts):
-                self.restarted.append(service)
-                yield service.start_step(f"start {service.unit}", partial(address.join, service))
-        waiting = {service.host.name for _, service in stopped if service not in self.restarted}
-        for step in sorted(restarts, key=lambda step: step.where not in waiting):
-            for address, service in (pair for host in self.cluster.hosts for pair in self.on(host)):
-                if address.is_interrupted_by(step, service.host):
-                    starts = self.is_stopped(address, service) and service not in self.restarted
-                    self.restarted.append(service)
-                    addition = f"then start {service.unit}" if starts else f"move {address} away first"
-                    step = dataclasses.replace(step, text=f"{step.text}; {addition}",
-                                               run=partial(address.without, service, step.run),
-                                               details=step.details + service.differences())
-            yield step
+        first_hosts = set()
+        for address, service in self.units:
+            if self.is_stopped(address, service):
+                if any(address.is_interrupted_by(step, service.host) for step in restarts):
+                    first_hosts.add(service.host.name)
+                else:
+                    yield self.start_of(address, service)
+        yield from map(self.with_moves, sorted(restarts, key=lambda step: step.where not in first_hosts))
 
     def steps(self, packages: Packages) -> Iterator[Step]:
         """The holder comes after the standbys, so the address moves once.
