@@ -10,7 +10,7 @@ from ipaddress import IPv4Address, IPv4Interface
 from . import file_service, gateway, keepalived, network, web
 from .address_spec import AddressSpec
 from .cluster import Cluster
-from .holder import FAILED, HOLDS, LACKS, LISTENS, STANDS_BY, UNHEALTHY, parse_settings
+from .holder import FAILED, HOLDS, LACKS, LISTENS, NOT_CHECKED, STANDS_BY, STARTS, UNHEALTHY, parse_settings
 from .host import ADDRESSES, UNITS, Host
 from .packages import Packages
 from .service import Service, is_managed
@@ -18,6 +18,7 @@ from .steps import Failure, Step, in_parallel, say, wait_while
 
 OWN_CONFIGURATION = "/etc/keepalived/keepalived.conf"
 STOPPED = "stopped"
+UNCHECKED = UNHEALTHY + NOT_CHECKED
 # Enough for a host's rest after a failure, an election, and the start of the file servers.
 SETTLE_SECONDS = 30
 
@@ -40,6 +41,10 @@ def claims(status: str) -> bool:
 
 def serves(status: str) -> bool:
     return status == HOLDS or status.startswith(LACKS)
+
+
+def is_starting(status: str) -> bool:
+    return status in (UNCHECKED, LISTENS) or status.startswith(STARTS)
 
 
 def server_failure(service: Service, status: str) -> Failure:
@@ -100,12 +105,24 @@ class Address:
         """The old holder counts even if the cluster file no longer names it. The standbys have already failed."""
         return "" if any(serves(status_of(unit)) for unit in (service, *self.services)) else f"no host serves {self}"
 
-    def coming_standby(self, service: Service) -> str:
-        """While this host serves and none stands by, names a host that will, such as one that rests after a failure."""
-        statuses = self.statuses()
-        if STANDS_BY in statuses.values() or not serves(status_of(service)):
-            return ""
-        return "; ".join(f"{host}: {status}" for host, status in statuses.items() if status == LISTENS or status.endswith(FAILED))
+    def unsettled_hosts(self, service: Service) -> str:
+        """Names the hosts whose next status decides whether this unit may stop.
+
+        If the unit serves, a standby may be about to come. If no host serves, the unit may be about to, as after an
+        interrupted rollback. Its files can then be the only ones that work.
+        """
+        own = status_of(service)
+        statuses = self.statuses() | {service.host.name: own}
+        if serves(own):
+            settled = STANDS_BY in statuses.values()
+        else:
+            settled = any(map(serves, statuses.values())) or not (own == STANDS_BY or is_starting(own))
+        return "" if settled else "; ".join(f"{host}: {status}" for host, status in statuses.items()
+                                            if is_starting(status) or status.endswith(FAILED))
+
+    def is_between_holders(self) -> bool:
+        statuses = self.statuses().values()
+        return not any(map(serves, statuses)) and any(status != STOPPED for status in statuses)
 
     def leave(self, service: Service) -> None:
         """Stops the unit. If the host has the address, waits until another one serves it.
@@ -113,7 +130,7 @@ class Address:
         If none does, the host takes the address back. A repeated run then finds it as the holder, and keeps its files.
         """
         with contextlib.suppress(Failure):
-            wait_while(partial(self.coming_standby, service), SETTLE_SECONDS)
+            wait_while(partial(self.unsettled_hosts, service), SETTLE_SECONDS)
         held, has_standby = claims(status_of(service)), STANDS_BY in self.statuses().values()
         service.stop()
         if held and has_standby:
@@ -189,7 +206,7 @@ class Addresses:
         self.all = [self.address_for(address) for address in wanted]
         self.units = [(address, service) for address in self.all for service in address.services]
         self.services = [service for _, service in self.units]
-        # The stopped units that removals() starts.
+        # The stopped units that start with their old files.
         self.revived: list[Service] = []
         # The units that around() starts or restarts.
         self.restarted: list[Service] = []
@@ -253,6 +270,17 @@ class Addresses:
     def is_stopped(self, address: Address, service: Service) -> bool:
         return address.is_on(service.host) and not service.runs() and service not in self.revived
 
+    def revival_of(self, address: Address, service: Service) -> Step:
+        self.revived.append(service)
+        return Step(service.host.name, f"start {service.unit} with its old settings", partial(address.revive, service))
+
+    def rollbacks(self) -> Iterator[Step]:
+        """A run may have ended between the holder's stop and its return. Its old files can be the only ones that work."""
+        for address, service in self.units:
+            if (self.is_stopped(address, service) and service.changed_files() and address.keeps_checks(service)
+                    and address.is_between_holders()):
+                yield self.revival_of(address, service)
+
     def removals(self) -> Iterator[Step]:
         """Standbys come first, so that the address does not move to a host that is about to lose it."""
         gone = [(host, name) for host in self.cluster.hosts for name in installed_on(host)
@@ -262,8 +290,7 @@ class Addresses:
                    for host, name in gone):
                 # With its new files, a standby would not hear the holder that leaves.
                 for service in filter(partial(self.is_stopped, address), address.services):
-                    self.revived.append(service)
-                    yield Step(service.host.name, f"start {service.unit} with its old settings", partial(address.revive, service))
+                    yield self.revival_of(address, service)
         for host, name in sorted(gone, key=lambda old: claims(status_of(Service(old[0], keepalived.unit_of(old[1]))))):
             old = installed_on(host)[name]["address"].partition("/")[0]
             yield Step(host.name, f"remove the address {name} ({old})", partial(self.retire, host, name))

@@ -23,7 +23,8 @@ def client_side_steps(clients: Clients, web: Web, addresses: Addresses, packages
     steps = [*clients.steps(packages), *web.steps(packages)]
     starts, restarts = [step for step in steps if not step.interrupts], [step for step in steps if step.interrupts]
     return [*addresses.directory_steps(), *clients.removals(of_gateways=False), *starts, *addresses.removals(),
-            *addresses.around(restarts), *addresses.steps(packages), *clients.removals(of_gateways=True), *web.removals()]
+            *addresses.rollbacks(), *addresses.around(restarts), *addresses.steps(packages),
+            *clients.removals(of_gateways=True), *web.removals()]
 
 
 class Plan:

@@ -1,0 +1,134 @@
+#!/usr/bin/env python3
+"""cairn-deploy moves a floating address while units fail, hang or are stopped. The hosts and the clock are imitated."""
+# mypy: allow-untyped-calls
+import contextlib
+import itertools
+import math
+from functools import partial
+from typing import Any
+from unittest import mock
+
+from harness import check, say
+from test_deploy_planning import CLUSTER, EXPORT, S3, ImitatedHost, Site
+
+from cairn_deploy import gateway
+from cairn_deploy.addresses import UNCHECKED
+from cairn_deploy.clients import Clients
+from cairn_deploy.holder import (ELECTION_SECONDS, FAILED, HOLDS, LISTENS, REST_SECONDS, STANDS_BY, STARTS, UNHEALTHY,
+                                 parse_settings)
+from cairn_deploy.host import Done
+from cairn_deploy.steps import Failure
+
+UNIT, DIRECTORY = "cairn-address-s3.service", "/etc/cairn/addresses/s3"
+GOOD = CLUSTER + S3 + EXPORT
+BAD = GOOD + "root_squash = false\n"  # the imitated NFS server fails with it
+NO_GATEWAY = f"{UNHEALTHY}gateway: no answer"
+STARTING, RESTING = f"{STARTS}NFS", f"{UNHEALTHY}the NFS{FAILED}"
+SECONDS = {UNCHECKED: 1, LISTENS: ELECTION_SECONDS, STARTING: 6, RESTING: REST_SECONDS}
+
+
+class RunningSite(Site):
+    """The hosts match GOOD. Their units pass through the statuses of holder.py, one second for each sleep."""
+
+    def __init__(self) -> None:
+        super().__init__(GOOD)
+        self.a, self.b, _ = self.hosts
+        self.disks = {host: dict(host.files) for host in self.hosts}
+        self.since = dict.fromkeys(self.hosts, 0)
+        self.now = 0
+        self.interruption = math.inf
+        self.hangs: dict[ImitatedHost, str] = {}  # the status that the unit does not leave
+        self.output: list[str] = []
+
+    def has_good_files(self, host: ImitatedHost) -> bool:
+        return "Squash = Root_Squash;" in self.disks[host][f"{DIRECTORY}/ganesha"]
+
+    def next_status(self, host: ImitatedHost) -> str:
+        status, disk = host.statuses[UNIT], self.disks[host]
+        if self.hangs.get(host) == status or self.now - self.since[host] < SECONDS.get(status, 0):
+            return status
+        checked = parse_settings(disk[f"{DIRECTORY}/settings"])["gateway"]
+        if gateway.UNIT not in host.statuses or checked not in disk["/etc/cairn/gateway.conf"]:
+            return NO_GATEWAY
+        if status.startswith(UNHEALTHY):
+            return LISTENS
+        if status.startswith(HOLDS):
+            return HOLDS if self.has_good_files(host) else RESTING
+        return STANDS_BY if any(other.statuses.get(UNIT, "").startswith(HOLDS) for other in self.hosts) else STARTING
+
+    def sleep(self, _: float) -> None:
+        self.now += 1
+        if self.now == self.interruption:
+            raise KeyboardInterrupt
+        for host in self.hosts:
+            if UNIT in host.statuses and (status := self.next_status(host)) != host.statuses[UNIT]:
+                host.statuses[UNIT], self.since[host] = status, self.now
+
+    def attempt(self, host: ImitatedHost, *words: str, given: str = "") -> Done:
+        verb, unit = words[:2], words[-1]
+        if verb == ("systemctl", "stop"):
+            host.statuses.pop(unit, None)
+        elif verb == ("systemctl", "restart") or (verb == ("systemctl", "start") and unit not in host.statuses):
+            host.statuses[unit], self.since[host] = UNCHECKED, self.now
+        return ImitatedHost.attempt(host, *words)
+
+    def write(self, host: ImitatedHost, path: str, text: str, *_: object, **__: object) -> None:
+        self.disks[host][path] = text
+
+    def call(self, host: ImitatedHost, name: str, *arguments: Any) -> Any:
+        return self.disks[host].pop(arguments[0], None) if name == "remove" else ImitatedHost.call(host, name, *arguments)
+
+    def apply(self, text: str) -> str:
+        """Returns the failure."""
+        with (contextlib.ExitStack() as patches, mock.patch("builtins.print", lambda line, **_: self.output.append(line)),
+              mock.patch.multiple("time", sleep=self.sleep, monotonic=lambda: self.now),
+              mock.patch.object(Clients, "start", lambda _, service: service.start())):
+            for host in self.hosts:
+                host.files = dict(self.disks[host])
+                patches.enter_context(mock.patch.multiple(host, attempt=partial(self.attempt, host),
+                                                          write=partial(self.write, host), call=partial(self.call, host)))
+            try:
+                for step in self.steps(text):
+                    step.run()
+            except Failure as failure:
+                return str(failure)
+            except KeyboardInterrupt:
+                return "interrupted"
+        return ""
+
+
+def an_interrupted_rollback_keeps_the_good_files() -> None:
+    for second in itertools.count(1):
+        site = RunningSite()
+        site.interruption = second
+        if site.apply(BAD) != "interrupted":
+            break
+        when = f"after an interruption at {second} s ({site.a.statuses.get(UNIT)}; {site.b.statuses.get(UNIT)})"
+        told = site.apply(BAD)
+        check(site.has_good_files(site.a), f"the old holder has its files {when}")
+        check(FAILED in told and site.a.statuses[UNIT] == HOLDS, f"the old holder serves {when}: {told}")
+        check(not site.apply(GOOD) and site.has_good_files(site.b), f"the old cluster file mends the standby {when}")
+    check(second > 10, "the interruptions reach the rollback")
+
+
+def new_files_cure_an_address_that_no_host_serves() -> None:
+    for second, stopped in itertools.product(range(20), (False, True)):
+        site = RunningSite()
+        for host, broken in zip(site.hosts, Site(BAD).hosts):
+            site.disks[host] = broken.files
+        for _ in range(second):
+            site.sleep(1)
+        if stopped:
+            del site.a.statuses[UNIT]
+        told = site.apply(GOOD)
+        check(not told and site.has_good_files(site.a) and site.has_good_files(site.b), f"after {second} s: {told}")
+
+
+def main() -> None:
+    an_interrupted_rollback_keeps_the_good_files()
+    new_files_cure_an_address_that_no_host_serves()
+    say("ok")
+
+
+if __name__ == "__main__":
+    main()
