@@ -124,9 +124,19 @@ def new_files_cure_an_address_that_no_host_serves() -> None:
         check(not told and site.has_good_files(site.a) and site.has_good_files(site.b), f"after {second} s: {told}")
 
 
+def a_standby_follows_the_new_port_of_its_stopped_gateway() -> None:
+    site = RunningSite()
+    del site.b.statuses[gateway.UNIT]
+    site.sleep(1)
+    told = site.apply(GOOD.replace("[gateway]", '[gateway]\nmetrics_listen = "127.0.0.1:7710"'))
+    check(not told and "warning" not in "".join(site.output), f"a standby takes the address: {told}; {site.output}")
+    check((site.a.statuses[UNIT], site.b.statuses[UNIT]) == (STANDS_BY, HOLDS), "both hosts are healthy")
+
+
 def main() -> None:
     an_interrupted_rollback_keeps_the_good_files()
     new_files_cure_an_address_that_no_host_serves()
+    a_standby_follows_the_new_port_of_its_stopped_gateway()
     say("ok")
 
 

@@ -63,7 +63,7 @@ class ImitatedHost(Host):
         if words[:2] == ("systemctl", "show"):
             status = self.statuses.get(words[-1])
             return Done(0, f"ActiveState={'active' if status else 'inactive'}\nStatusText={status}\n"
-                           f"UnitFileState={self.unit_file_state}\nInvocationID=1\n", "")
+                           f"UnitFileState={self.unit_file_state}\nInvocationID=1\nNeedDaemonReload=no\n", "")
         return Done(0, "", "")
 
     def call(self, name: str, *arguments: object) -> Any:

@@ -173,6 +173,10 @@ class Address:
         new = parse_settings(service.files[f"{keepalived.directory_of(self.spec.name)}/settings"])
         return all(old[role] == new.get(role) for role in ("gateway", "web") if role in old)
 
+    def needs_new_checks(self, service: Service) -> bool:
+        """True if the unit is unhealthy, and may check the old port of a daemon that starts with a new one."""
+        return self.is_on(service.host) and not self.keeps_checks(service) and status_of(service).startswith(UNHEALTHY)
+
     def without(self, service: Service, work: Callable[[], object]) -> None:
         may_restore = service.runs() and self.keeps_checks(service)
         self.leave(service)
@@ -314,7 +318,9 @@ class Addresses:
 
     def start_of(self, address: Address, service: Service) -> Step:
         self.restarted.append(service)
-        return service.start_step(f"start {service.unit}", partial(address.join, service))
+        if self.is_stopped(address, service):
+            return service.start_step(f"start {service.unit}", partial(address.join, service))
+        return service.step(f"restart {service.unit} (new health checks)", partial(address.without, service, lambda: None))
 
     def with_move(self, step: Step, address: Address, service: Service) -> Step:
         """Makes the step stop the unit before its work, and start it with the new files afterwards."""
@@ -333,12 +339,12 @@ class Addresses:
     def around(self, restarts: list[Step]) -> Iterator[Step]:
         """Makes each restart of a role move the addresses that depend on it away first.
 
-        Stopped units start before that, so that the addresses have standbys. If the new health checks of such a unit
-        may need a restart on its host, the unit starts in that step, and that host comes first.
+        Units that are stopped or need new checks start before that, so that the addresses have standbys. If the new
+        checks of such a unit may need a restart on its host, the unit starts in that step, and that host comes first.
         """
         first_hosts = set()
         for address, service in self.units:
-            if self.is_stopped(address, service):
+            if self.is_stopped(address, service) or address.needs_new_checks(service):
                 if any(address.is_interrupted_by(step, service.host) for step in restarts):
                     first_hosts.add(service.host.name)
                 else:
