@@ -133,10 +133,28 @@ def a_standby_follows_the_new_port_of_its_stopped_gateway() -> None:
     check((site.a.statuses[UNIT], site.b.statuses[UNIT]) == (STANDS_BY, HOLDS), "both hosts are healthy")
 
 
+def a_hanging_standby_ends_the_run() -> None:
+    site = RunningSite()
+    site.b.statuses[UNIT] = site.hangs[site.b] = LISTENS
+    told = site.apply(GOOD.replace("[hosts.a]", '[hosts.a]\ngateway.s3_listen = "0.0.0.0:443"'))
+    check(all(words in told for words in ("gave up", "address s3", f"b: {LISTENS}", f"stop {UNIT}")), f"the run says why: {told!r}")
+    check(site.a.statuses[UNIT] == HOLDS, "the holder still serves")
+
+
+def a_hanging_rollback_is_reported() -> None:
+    site = RunningSite()
+    site.hangs[site.a] = LISTENS
+    told = site.apply(BAD)
+    check(all(words in told for words in (FAILED, "gave up", "address s3", f"a: {LISTENS}", f"journalctl -u {UNIT}")),
+          f"the run names both failures: {told!r}")
+
+
 def main() -> None:
     an_interrupted_rollback_keeps_the_good_files()
     new_files_cure_an_address_that_no_host_serves()
     a_standby_follows_the_new_port_of_its_stopped_gateway()
+    a_hanging_standby_ends_the_run()
+    a_hanging_rollback_is_reported()
     say("ok")
 
 

@@ -103,7 +103,9 @@ class Address:
 
     def absence_after_return(self, service: Service) -> str:
         """The old holder counts even if the cluster file no longer names it. The standbys have already failed."""
-        return "" if any(serves(status_of(unit)) for unit in (service, *self.services)) else f"no host serves {self}"
+        if any(serves(status_of(unit)) for unit in (service, *self.services)):
+            return ""
+        return f"{service.host.name}: {status_of(service)}"
 
     def unsettled_hosts(self, service: Service) -> str:
         """Names the hosts whose next status decides whether this unit may stop.
@@ -124,23 +126,32 @@ class Address:
         statuses = self.statuses().values()
         return not any(map(serves, statuses)) and any(status != STOPPED for status in statuses)
 
+    def take_back(self, service: Service) -> str:
+        """Starts the old holder with the files that it has. Returns the outcome, to be told after the standbys' failure."""
+        try:
+            service.host.attempt("systemctl", "start", service.unit)
+            wait_while(partial(self.absence_after_return, service), SETTLE_SECONDS,
+                       advice=f"Its files are unchanged; see `journalctl -u {service.unit}` there.")
+        except Failure as failure:
+            return f"{service.host.name} has not taken {self} back: {failure}"
+        return f"{service.host.name} keeps its previous settings, and {self} is served again."
+
     def leave(self, service: Service) -> None:
         """Stops the unit. If the host has the address, waits until another one serves it.
 
         If none does, the host takes the address back. A repeated run then finds it as the holder, and keeps its files.
         """
-        with contextlib.suppress(Failure):
-            wait_while(partial(self.unsettled_hosts, service), SETTLE_SECONDS)
+        wait_while(partial(self.unsettled_hosts, service),
+                   advice=f"It is not safe to stop {self} on {service.host.name}; see `journalctl -u {service.unit}` on the "
+                          f"named hosts. To give them new files at once, run `systemctl stop {service.unit}` there, "
+                          "or on all hosts if none serves the address.")
         held, has_standby = claims(status_of(service)), STANDS_BY in self.statuses().values()
         service.stop()
         if held and has_standby:
             try:
                 wait_while(partial(self.absence, set()))
-            except Failure:
-                service.host.attempt("systemctl", "start", service.unit)
-                with contextlib.suppress(Failure):
-                    wait_while(partial(self.absence_after_return, service), SETTLE_SECONDS)
-                raise
+            except Failure as failure:
+                raise Failure(f"{failure}\n{self.take_back(service)}") from None
         elif held:
             say(f"    warning: no other host stands by for {self}; its clients may pause")
 

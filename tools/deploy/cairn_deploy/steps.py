@@ -46,14 +46,17 @@ def in_parallel(function: Callable[[Item], Outcome], items: Iterable[Item]) -> l
     return outcomes
 
 
-def wait_while(obstacle: Callable[[], str], seconds: float | None = 120) -> None:
-    """Returns when `obstacle` returns no text. A wait for data to be copied has no limit: pass None."""
+def wait_while(obstacle: Callable[[], str], seconds: float | None = 120, advice: str = "") -> None:
+    """Returns when `obstacle` returns no text. A wait for data to be copied has no limit: pass None.
+
+    `advice` follows the reason in the Failure at the limit.
+    """
     began = time.monotonic()
     tell_at = 5.0
     while reason := obstacle():
         waited = time.monotonic() - began
         if seconds is not None and waited > seconds:
-            raise Failure(f"gave up after {waited:.0f} s: {reason}")
+            raise Failure(f"gave up after {waited:.0f} s: {reason}" + (advice and f"\n{advice}"))
         if waited >= tell_at:
             say(f"    waiting: {reason}")
             tell_at = waited + 30
