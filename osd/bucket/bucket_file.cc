@@ -53,9 +53,10 @@ Task<Result<void>> BucketFile::write(std::vector<Buffer> parts, uint64_t offset,
       left -= bytes;
       offset += bytes;
     }
-    co_await uploader_.beforeWrite(at.segment, blockMaskOf(at.block, (offset - from) / kBlockSize));
+    const BlockMask blocks = blockMaskOf(at.block, (offset - from) / kBlockSize);
+    co_await uploader_.beforeWrite(at.segment, blocks);
     CO_TRY(co_await spool_.write(at.segment, at.block, std::move(some)));
-    uploader_.written(at.segment);
+    uploader_.written(at.segment, blocks);
   }
   if (durable) co_return co_await sync();
   co_return {};

@@ -143,7 +143,11 @@ void Uploader::failCut(const Error& why) {
 
 // ---- Choosing segments ----
 
-void Uploader::written(SegmentId segment) {
+void Uploader::written(SegmentId segment, BlockMask blocks) {
+  if (const auto bad = badSince_.find(segment); bad != badSince_.end()) {
+    std::erase_if(bad->second, [&](const auto& block) { return blocks[block.first]; });
+    if (bad->second.empty()) badSince_.erase(bad);
+  }
   if (spool_.nearlyFull() || spool_.entry(segment).unsent.all()) wake_.set();
 }
 

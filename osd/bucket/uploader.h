@@ -46,7 +46,7 @@ class Uploader {
   // Call before each write to the spool. Waits while the cut needs the old contents of `blocks`.
   Task<void> beforeWrite(SegmentId segment, BlockMask blocks);
   // Call after each write to the spool.
-  void written(SegmentId segment);
+  void written(SegmentId segment, BlockMask blocks);
   // Call after `run` has been returned to the allocator.
   void freed(PhysRun run);
   // Fails if an error of the local disk has ended the work.
@@ -115,6 +115,7 @@ class Uploader {
   Queue<ObjectId> garbage_;
   bool holding_ = true;
   // The spooled blocks that were bad in their segment's last upload, and since when they are bad.
+  // A write of a block removes its entry.
   std::map<SegmentId, std::map<uint32_t, TimePoint>> badSince_;
   bool lostBlocks_ = false;
   uint64_t storedBytes_ = 0;

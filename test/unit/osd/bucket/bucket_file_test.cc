@@ -1,4 +1,5 @@
 // A store in a bucket. store_model_test.cc adds random operations and crashes.
+#include "osd/bucket/segment.h"
 #include "osd/store/layout.h"
 #include "test/unit/osd/store/store_harness.h"
 
@@ -207,6 +208,29 @@ TEST_CASE_FIXTURE(BucketHost, "bucket: a block that the spool has lost is report
   CHECK((readError(5) == Errc::kCorrupt && has(6)));
   CHECK(!store->upkeep());
   CHECK(!store->requestPoint(store->logged()));
+}
+
+TEST_CASE_FIXTURE(BucketHost, "bucket: a lost block that is rewritten survives a passing fault") {
+  add(5);
+  const auto damageFirstBlock = [&] {
+    for (uint64_t slot : {0, 1})
+      spoolFaults().bad.push_back(
+          {spoolFaults().file, kHeadBytes + slot * kSegmentBytes, kBlockSize, true, false});
+  };
+  damageFirstBlock();
+  bucket.refusesPuts = true;  // keeps the upload without the block running
+  world.run(11min);
+  REQUIRE(store->upkeep().error().message.contains("has lost blocks"));
+  spoolFaults().bad.clear();
+  REQUIRE(write(5, 0, 5000, 1, 10) == Errc::kOk);
+  world.run(2min);  // moves the block from the log to the spool
+  damageFirstBlock();
+  bucket.refusesPuts = false;
+  world.run(1min);
+  spoolFaults().bad.clear();
+  world.run(1min);
+  CHECK(bucket.blocks() == 5 * 256);
+  CHECK(has(5));
 }
 
 TEST_CASE_FIXTURE(BucketHost, "bucket: the wait for a bad block in the spool costs no downloads") {
