@@ -76,6 +76,16 @@ std::map<OsdId, TimePoint> MemberCalls::awaited(GroupId group) const {
   return out;
 }
 
+std::vector<OsdId> MemberCalls::sources(GroupId group, OsdId without) const {
+  const PlacementGroup* lists = groups_.lists(group);
+  if (lists == nullptr) return {};
+  std::vector<OsdId> all = lists->osds;
+  std::erase(all, without);
+  PlacementGroup reachable = *lists;
+  std::erase_if(reachable.osds, [&](OsdId id) { return id == without || peers_.isSuspect(id); });
+  return reachable.inSync() >= groups_.pool(group)->needed() ? reachable.osds : all;
+}
+
 Task<Result<InMessage>> MemberCalls::demand(OsdId to, GroupId group, OutMessage message) {
   auto answer = co_await call(to, group, std::move(message));
   // Callers must not mistake the member's damage for ours.

@@ -114,6 +114,10 @@ class MemberCalls {
   // a request ends with kUnavailable, for example by a timeout, the member stays listed until it
   // answers another request for this group.
   [[nodiscard]] std::map<OsdId, TimePoint> awaited(GroupId group) const;
+  // The in-sync members that a rebuild asks, the primary first. Leaves out `without`. Also leaves
+  // out the suspect peers (peers.h), if the other members are enough to read the group. Those then
+  // know every change: a change of a stripe affects M+1 shards, and so one of any K.
+  [[nodiscard]] std::vector<OsdId> sources(GroupId group, OsdId without = {}) const;
   DiskQueues& disks() { return peers_.disks(); }
 
  private:

@@ -115,6 +115,7 @@ Task<void> Recovery::bringUp(GroupRef group, JoinerRef joiner) {
 Task<Result<void>> Recovery::attempt(const GroupRef& group, const JoinerRef& joiner) {
   if (peers_.isSuspect(joiner->id) && !co_await peers_.probe(joiner->id, kProbe))
     co_return fail(Errc::kUnavailable, "it does not answer");
+  co_await probeMembers(group->id);
   if (!joiner->tracked)
     CO_TRY(co_await list(group, joiner));
   else if (!joiner->following)
@@ -124,6 +125,15 @@ Task<Result<void>> Recovery::attempt(const GroupRef& group, const JoinerRef& joi
   for (size_t i = 0; i < kChunksPerJoiner; ++i) workers.push_back(work(group, joiner));
   CO_TRY(co_await whenAllSucceed(env_.reactor, std::move(workers)));
   co_return co_await finish(group, joiner);
+}
+
+// A rebuild leaves out suspect members (MemberCalls::sources), so no other call may clear them.
+Task<void> Recovery::probeMembers(GroupId group) {
+  const PlacementGroup* lists = groups_.lists(group);
+  if (lists == nullptr || groups_.kind(group).changesReachAll()) co_return;
+  const std::vector<OsdId> members = lists->osds;
+  for (OsdId id : members)
+    if (peers_.isSuspect(id)) (void)co_await peers_.probe(id, kProbe);
 }
 
 Task<Result<void>> Recovery::finish(const GroupRef& group, const JoinerRef& joiner) {
@@ -204,13 +214,11 @@ Task<Result<void>> Recovery::list(const GroupRef& group, const JoinerRef& joiner
   CO_TRY(co_await forgotten(group, *joiner, known, *has));
   if (!kind.changesReachAll()) {
     // A stripe change may have affected only other in-sync members.
-    if (const PlacementGroup* lists = groups_.lists(group->id); lists != nullptr) {
-      const std::vector<OsdId> others(lists->osds.begin() + 1, lists->osds.end());
-      for (OsdId id : others) {
-        auto there = co_await changesOf(group, id, {known, ChunkId{UINT64_MAX}, false});
-        CO_TRY(there);
-        here->insert(here->end(), there->begin(), there->end());
-      }
+    for (OsdId id : members_.sources(group->id, joiner->id)) {
+      if (id == map_.self()) continue;
+      auto there = co_await changesOf(group, id, {known, ChunkId{UINT64_MAX}, false});
+      CO_TRY(there);
+      here->insert(here->end(), there->begin(), there->end());
     }
     for (auto* changes : {&*here, &*has})
       for (Changed& c : *changes) c.chunk = unstaged(c.chunk);

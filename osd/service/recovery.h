@@ -16,7 +16,8 @@
 // chunk that was removed some time ago. It keeps all other entries. The joiner may have missed a
 // removal whose entry is already trimmed. If that is possible, the primary checks every chunk of
 // the joiner. A chunk that does not exist in the group is removed from the joiner.
-// In an erasure-coded pool, step 2 also reads the histories of the other in-sync members.
+// In an erasure-coded pool, step 2 also reads the histories of other in-sync members
+// (MemberCalls::sources).
 //
 // The groups closest to losing data have priority. But two other kinds of work still get a small
 // share of the time:
@@ -82,6 +83,7 @@ class Recovery {
   void begin();
   Task<void> bringUp(GroupRef group, JoinerRef joiner);
   Task<Result<void>> attempt(const GroupRef& group, const JoinerRef& joiner);
+  Task<void> probeMembers(GroupId group);
   Task<Result<void>> list(const GroupRef& group, const JoinerRef& joiner);
   Task<Result<std::vector<Changed>>> changesOf(GroupRef group, OsdId member, Changed from);
   Task<Result<void>> finish(const GroupRef& group, const JoinerRef& joiner);

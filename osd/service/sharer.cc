@@ -92,7 +92,7 @@ Result<void> Sharer::chooseWitnesses(Job& job) const {
   if (job.group->over || job.joiner.over || lists == nullptr)
     return fail(Errc::kStaleEpoch, "the member left the group");
   std::map<uint8_t, OsdId> holders;  // the primary rather than another
-  for (OsdId id : lists->osds) holders.try_emplace(lists->shardOf(id), id);
+  for (OsdId id : members_.sources(job.group->id)) holders.try_emplace(lists->shardOf(id), id);
   if (auto same = holders.find(job.joiner.shard); same != holders.end()) {
     job.witnesses.emplace_back(same->second, same->first);
     return {};

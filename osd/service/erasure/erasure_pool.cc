@@ -74,7 +74,7 @@ Task<Result<void>> ErasurePool::reconcile(GroupRef group, Histories histories) {
 
 Task<Result<bool>> ErasurePool::exists(GroupRef group, ChunkId chunk) {
   std::optional<OsdId> failed;
-  co_return co_await rebuilder_.exists(std::move(group), chunk, failed);
+  co_return co_await rebuilder_.exists(group, chunk, members_.sources(group->id), failed);
 }
 
 Task<Result<uint64_t>> ErasurePool::bringUp(GroupRef group, ChunkId chunk, Holder member,

@@ -71,7 +71,7 @@ Task<Result<std::shared_ptr<ErasurePool::RowLock>>> ErasurePool::lockRowsToChang
 
 Task<Result<bool>> ErasurePool::hasShards(GroupRef group, ChunkId chunk) {
   std::optional<OsdId> failed;
-  auto there = co_await rebuilder_.exists(group, chunk, failed);
+  auto there = co_await rebuilder_.exists(group, chunk, group->inSync, failed);
   if (failed) CO_TRY(co_await membership_.excludeIfUnavailable(group, *failed, there.error()));
   co_return there;
 }

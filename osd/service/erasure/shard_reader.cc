@@ -50,6 +50,12 @@ ShardSet ShardReader::held(const GroupRef& group) const {
   return set;
 }
 
+ShardSet ShardReader::preferred(const GroupRef& group) const {
+  ShardSet set = 0;
+  for (OsdId id : members_.sources(group->id)) set |= bit(groups_.lists(group->id)->shardOf(id));
+  return set;
+}
+
 Task<Result<ReadData>> ShardReader::direct(GroupRef group, ChunkId chunk, uint8_t shard,
                                            BlockRange rows, Via via) {
   const auto offset = static_cast<uint32_t>(rows.from * kBlockSize);
@@ -107,10 +113,9 @@ Task<Result<ShardReader::Decoded>> ShardReader::rows(GroupRef group, ChunkId chu
     }
     // Request as many further available shards as decoding needs.
     ask = 0;
-    for (uint8_t shard : numbersOf(held(group) & ~asked)) {
-      if (std::popcount(have | ask) == static_cast<int>(layout.data)) break;
-      ask |= bit(shard);
-    }
+    for (ShardSet choice : {preferred(group), held(group)})
+      for (uint8_t shard : numbersOf(choice & ~asked))
+        if (std::popcount(have | ask) < static_cast<int>(layout.data)) ask |= bit(shard);
     if (std::popcount(have | ask) < static_cast<int>(layout.data))
       // Damage is permanent, but an unreachable member may return.
       co_return fail(out.damaged != 0 && !unreachable ? Errc::kCorrupt : Errc::kUnavailable,

@@ -55,6 +55,9 @@ class ShardReader {
                       ShardRows& rows);
 
  private:
+  // The shards to decode from first. Each call to an unreachable holder would cost a timeout.
+  [[nodiscard]] ShardSet preferred(const GroupRef& group) const;
+
   Env& env_;
   Store& store_;
   const MapState& map_;

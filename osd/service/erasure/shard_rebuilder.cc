@@ -36,12 +36,12 @@ Task<Result<MemberDigest>> ShardRebuilder::stat(GroupRef group, ChunkId chunk, O
 }
 
 Task<Result<ShardRebuilder::Survey>> ShardRebuilder::survey(GroupRef group, ChunkId chunk,
-                                                            OsdId without) {
+                                                            std::optional<OsdId> joiner) {
   const PlacementGroup* lists = groups_.lists(group->id);
   if (group->over || lists == nullptr) co_return fail(ended());
+  const std::vector<OsdId> members = joiner ? members_.sources(group->id, *joiner) : lists->osds;
   std::vector<Task<Result<MemberDigest>>> asks;
-  for (OsdId id : lists->osds)
-    if (id != without) asks.push_back(stat(group, chunk, id));
+  for (OsdId id : members) asks.push_back(stat(group, chunk, id));
   Survey all;
   auto results = co_await whenAll(env_.reactor, std::move(asks));
   for (auto& answer : results) {
@@ -53,7 +53,7 @@ Task<Result<ShardRebuilder::Survey>> ShardRebuilder::survey(GroupRef group, Chun
   co_return all;
 }
 
-Task<Result<bool>> ShardRebuilder::exists(GroupRef group, ChunkId chunk,
+Task<Result<bool>> ShardRebuilder::exists(GroupRef group, ChunkId chunk, std::vector<OsdId> members,
                                           std::optional<OsdId>& failed) {
   const PlacementGroup* lists = groups_.lists(group->id);
   if (group->over || lists == nullptr) co_return fail(ended());
@@ -61,14 +61,14 @@ Task<Result<bool>> ShardRebuilder::exists(GroupRef group, ChunkId chunk,
   auto own = co_await stat(group, chunk, map_.self());
   CO_TRY(own);
   if (own->exists) co_return true;
-  const std::vector<OsdId> others(lists->osds.begin() + 1, lists->osds.end());
+  std::erase(members, map_.self());
   std::vector<Task<Result<MemberDigest>>> asks;
-  for (OsdId id : others) asks.push_back(stat(group, chunk, id));
+  for (OsdId id : members) asks.push_back(stat(group, chunk, id));
   const auto answers = co_await whenAll(env_.reactor, std::move(asks));
   if (std::ranges::any_of(answers, [](const auto& a) { return a && a->exists; })) co_return true;
-  for (size_t i = 0; i < others.size(); ++i) {
+  for (size_t i = 0; i < members.size(); ++i) {
     if (answers[i]) continue;
-    failed = others[i];
+    failed = members[i];
     co_return fail(answers[i].error());
   }
   co_return false;

@@ -44,9 +44,10 @@ class ShardRebuilder {
   // Requires: `member` is another OSD, and the shard's other blocks are already up to date.
   Task<Result<uint64_t>> rows(GroupRef group, ChunkId chunk, Holder member, BlockSet rows,
                               Throttle& throttle);
-  // True if any in-sync member has the chunk, even if calls to others fail. If the error is that of
-  // another member, sets `failed` to that member. `failed` must outlive the call.
-  Task<Result<bool>> exists(GroupRef group, ChunkId chunk, std::optional<OsdId>& failed);
+  // True if this OSD or any of `members` has the chunk, even if calls to others fail. If the error
+  // is that of another member, sets `failed` to that member. `failed` must outlive the call.
+  Task<Result<bool>> exists(GroupRef group, ChunkId chunk, std::vector<OsdId> members,
+                            std::optional<OsdId>& failed);
   // Rewrites the blocks that in-sync members cannot read, and returns their count. Requires: the
   // rows are locked exclusively. Returns kCorrupt if some blocks cannot be rebuilt; the other
   // blocks are still repaired.
@@ -66,7 +67,8 @@ class ShardRebuilder {
     ChunkVersion version;
     uint32_t end = 0;  // end of the longest shard, in bytes
   };
-  Task<Result<Survey>> survey(GroupRef group, ChunkId chunk, OsdId without);
+  // If the survey is for the rebuild of a `joiner`, asks only MemberCalls::sources().
+  Task<Result<Survey>> survey(GroupRef group, ChunkId chunk, std::optional<OsdId> joiner);
   Task<Result<MemberDigest>> stat(GroupRef group, ChunkId chunk, OsdId member);
   // nullopt if the chunk was removed.
   Task<Result<std::optional<Equalizer::Progress>>> stretch(GroupRef group, ChunkId chunk,

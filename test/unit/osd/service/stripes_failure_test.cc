@@ -142,6 +142,58 @@ TEST_CASE("stripes: a read excludes no member that the group needs for writes") 
   CHECK(c.group().osds.size() == 6);
 }
 
+TEST_CASE("stripes: a rebuild does without a member that only the primary cannot reach") {
+  for (const std::string silent : {"osd4", "osd5"}) {  // a data shard, and the only parity
+    CAPTURE(silent);
+    TestCluster c({.data = 4, .parity = 2, .unit = 2, .minSize = 5});
+    Model m(c, 42, 16), removed(c, 43, 8);
+    m.write(0, 16 * kB, 1);
+    removed.write(0, 8 * kB, 2);
+    m.write(0, kB, 3);  // commits the chunks
+    rest(c);
+    c.lose(6);
+    c.waitForMap();
+    OutMessage q = c.request();
+    q.body<schema::OsdRequest>().initRemove().initChunks(1).set(0, 43);
+    REQUIRE(c.ask(1, std::move(q), schema::Hello::Role::MDS));
+    // Only osd.4 and osd.5 take part in these changes.
+    m.write(6 * kB, kB, 4);
+    constexpr uint64_t kEnd = 100;
+    for (uint64_t chunk = 50; chunk < kEnd; ++chunk) Model(c, chunk, 8).write(6 * kB, kB, 5);
+    rest(c);
+    for (size_t i = 1; i <= 5; ++i) {  // trims the removal
+      c.disk(i).removals.clear();
+      for (auto& [id, state] : c.disk(i).groups) state.trimmed = state.committed;
+    }
+    c.world.network().cut("osd1", silent);
+    c.restart(6);
+    REQUIRE(c.waitForCopies(6, 10s));  // too short for a timeout per chunk
+    c.world.network().healAll();
+    checkWords(c, 42, 4);
+    checkWords(c, 43, 2);
+    for (uint64_t chunk = 50; chunk < kEnd; ++chunk) checkWords(c, chunk, 2);
+    m.check();
+  }
+}
+
+TEST_CASE("stripes: a rebuild waits while the primary reaches too few shards") {
+  TestCluster c(kSix);
+  c.lose(6);
+  c.waitForMap();
+  Model(c, 42, 8).write(6 * kB, kB, 1);  // only osd.4 and osd.5 know the chunk
+  rest(c);
+  for (const char* host : {"osd4", "osd5"}) c.world.network().cut("osd1", host);
+  // A read shows the primary that both members are silent.
+  CHECK_FALSE(c.read(1, 42, 6 * kB, kB));
+  c.restart(6);
+  CHECK_FALSE(c.waitForCopies(6, 15s));
+  c.world.network().healAll();
+  c.world.network().cut("osd1", "osd4");
+  REQUIRE(c.waitForCopies(6));
+  c.world.network().healAll();
+  checkWords(c, 42, 2);
+}
+
 TEST_CASE("stripes: with one more gone nothing is served; what was acknowledged is there again") {
   TestCluster c(kSix);
   Model m(c, 42, 64);
