@@ -51,6 +51,8 @@ class Equalizer {
   // that our store has lost acknowledged changes: the store was reverted to an older state, or a
   // disk dropped writes. Returns the bytes replaced.
   Task<Result<uint64_t>> takeNewer(GroupRef group, ChunkId chunk, OsdId member, Throttle& throttle);
+  // True if the member's version is later than ours, as takeNewer() defines it.
+  Task<Result<bool>> isNewer(GroupRef group, ChunkId chunk, OsdId member);
   // Restores a chunk that is missing or incomplete in our store. Copies the chunk from the first
   // OSD in `members` that has the chunk. Returns whether we have the chunk afterwards.
   Task<Result<bool>> recall(GroupRef group, ChunkId chunk, std::vector<OsdId> members,
@@ -117,7 +119,6 @@ class Equalizer {
                                  BlockRange range);
   Task<Result<Progress>> compareDamaged(const GroupRef& group, ChunkId chunk, OsdId member,
                                         BlockRange range);
-  Task<Result<bool>> isNewer(GroupRef group, ChunkId chunk, OsdId member);
   Task<Result<uint64_t>> takeStretch(const GroupRef& group, ChunkId chunk, OsdId member,
                                      uint32_t offset);
   Task<Result<void>> takeVersion(const GroupRef& group, ChunkId chunk, ChunkVersion version);

@@ -68,7 +68,8 @@ struct Agreement {
 struct Mended {
   uint64_t blocks = 0;
   std::vector<BlockRange> lost;  // the blocks that cannot be repaired
-  // The members whose copy is left alone because it is damaged, but newer than the primary's.
+  // The members whose copy is left alone: it is newer than the primary's, but it is damaged or the
+  // primary has no room for it.
   uint64_t spared = 0;
 };
 

@@ -146,18 +146,14 @@ Task<Result<Mended>> ReplicatedPool::mend(GroupRef group, ChunkId chunk) {
   const uint64_t healedBefore = probe_.healed, unhealedBefore = probe_.unhealed;
   uint64_t sent = 0, spared = 0;
   bool lost = false;
-  // Leave a member alone if it has a newer version that we cannot copy: it may be the last copy.
   std::vector<OsdId> equal;
+  std::vector<std::pair<OsdId, Error>> notTaken;
   for (OsdId member : members) {
     auto taken = co_await equalizer_.takeNewer(group, chunk, member, throttle_);
-    // There is no room for it now. The next scrub tries again.
-    if (!taken && taken.error().code == Errc::kNoSpace) continue;
-    if (!taken && taken.error().code != Errc::kCorrupt) co_return fail(taken.error());
     if (!taken) {
-      env_.log.error("a member's copy of a chunk is newer but damaged, and is not repaired",
-                     {{"chunk", chunk.value}, {"osd", member.value}});
-      lost = true;
-      ++spared;
+      const Error why = taken.error();
+      if (why.code != Errc::kCorrupt && why.code != Errc::kNoSpace) co_return fail(why);
+      notTaken.emplace_back(member, why);
       continue;
     }
     equal.push_back(member);
@@ -165,6 +161,22 @@ Task<Result<Mended>> ReplicatedPool::mend(GroupRef group, ChunkId chunk) {
     env_.log.error("changes of a chunk were lost on this OSD and are copied from another member",
                    {{"chunk", chunk.value}, {"osd", member.value}});
     sent += *taken;
+  }
+  // Leave a member alone if it has a newer version that we cannot copy: it may be the last copy.
+  const bool hasOtherSource = !equal.empty();
+  for (const auto& [member, why] : notTaken) {
+    if (hasOtherSource) {  // we may have copied the same version from there
+      auto newer = co_await equalizer_.isNewer(group, chunk, member);
+      CO_TRY(newer);
+      if (!*newer) {
+        equal.push_back(member);
+        continue;
+      }
+    }
+    env_.log.error("a member's copy of a chunk is newer but cannot be copied, and is left alone",
+                   {{"chunk", chunk.value}, {"osd", member.value}, {"reason", why.text()}});
+    lost |= why.code == Errc::kCorrupt;
+    ++spared;
   }
   auto vote = co_await vote_.hold(group, chunk, equal);
   CO_TRY(vote);

@@ -255,3 +255,36 @@ TEST_CASE("a newer block that is damaged counts as an error, and the older one i
   CHECK(c.osd(1).service.scrub().errorsRepaired == 0);
   for (size_t i : {2, 3}) CHECK(c.disk(i).chunks[kChunk].blocks[0].crc == crc32c(bytesOf(kB, 2)));
 }
+
+TEST_CASE("a newer member that is damaged is repaired once another member has given its version") {
+  for (size_t damaged : {2, 3}) {
+    CAPTURE(damaged);
+    TestCluster c(3);
+    REQUIRE(c.write(1, 42, 0, bytesOf(kB, 1)));
+    const auto before = c.disk(1).chunks[kChunk];
+    REQUIRE(c.write(1, 42, 0, bytesOf(kB, 2)));
+    c.disk(1).chunks[kChunk] = before;
+    flipBit(c, damaged, 42, 0);
+    startScrubs(c, true);
+    REQUIRE(scrubsEnd(c));
+    CHECK(c.osd(1).service.scrub().errorsFound == c.osd(1).service.scrub().errorsRepaired);
+    CHECK(c.everywhere(42, 0, kB) == bytesOf(kB, 2));
+  }
+}
+
+TEST_CASE("a newer member counts as an error while the primary has no room for its copy") {
+  TestCluster c(3);
+  REQUIRE(c.write(1, 42, 0, bytesOf(kB, 1)));
+  const auto before = c.disk(1).chunks[kChunk];
+  REQUIRE(c.write(1, 42, kB, bytesOf(kB, 2)));
+  c.disk(1).chunks[kChunk] = before;
+  c.disk(1).capacityBlocks = c.disk(1).blocks();
+  startScrubs(c, true);
+  REQUIRE(scrubsEnd(c));
+  CHECK(c.osd(1).service.scrub().errorsFound == 2);
+  CHECK(c.osd(1).service.scrub().errorsRepaired == 0);
+  c.disk(1).capacityBlocks = UINT64_MAX;
+  startScrubs(c, false);
+  REQUIRE(scrubsEnd(c));
+  CHECK(c.everywhere(42, kB, kB) == bytesOf(kB, 2));
+}
