@@ -300,6 +300,18 @@ TEST_CASE("view store: a mount writes again after its session has expired in an 
   view.must(0, commitTexts(view.on(0), texts));
 }
 
+void fillPool(SharedCollection& view) {
+  client::Filesystem& fs = view.cluster.fs(0);
+  const auto filler =
+      view.must(0, fs.create(kRootInode, "filler", 0600, {}, O_WRONLY | O_DSYNC | O_APPEND));
+  for (const size_t size : {kMiB, 64 * kKiB, 4 * kKiB}) {
+    Buffer bytes = view.cluster.clientEnv(0).buffers.get(size);
+    std::memset(bytes.data(), 'x', size);
+    while (view.attempt(0, fs.write(filler.handle, 0, bytes))) continue;
+  }
+  REQUIRE(view.cluster.world.await(view.cluster.clientNode(0), fs.release(filler.handle)));
+}
+
 TEST_CASE("view store: a full pool refuses a save, and lets documents be removed") {
   SharedCollection view(1);
   const std::string small = R"({"v":1})";
@@ -311,13 +323,7 @@ TEST_CASE("view store: a full pool refuses a save, and lets documents be removed
   client::Filesystem& fs = view.cluster.fs(0);
   for (const auto& [name, text] : removed)  // so that a removal frees no room
     view.must(0, fs.link(view.must(0, fs.lookup(kRootInode, name)).ino, kRootInode, name + "~"));
-  const auto filler =
-      view.must(0, fs.create(kRootInode, "filler", 0600, {}, O_WRONLY | O_DSYNC | O_APPEND));
-  for (const size_t size : {kMiB, 64 * kKiB, 4 * kKiB}) {
-    Buffer bytes = view.cluster.clientEnv(0).buffers.get(size);
-    std::memset(bytes.data(), 'x', size);
-    while (view.attempt(0, fs.write(filler.handle, 0, bytes))) continue;
-  }
+  fillPool(view);
   const auto refused = view.attempt(0, commitTexts(view.on(0), {{"a.json", R"({"v":2})"}}));
   REQUIRE_FALSE(refused);
   CHECK(refused.error().code == Errc::kNoSpace);
@@ -329,12 +335,39 @@ TEST_CASE("view store: a full pool refuses a save, and lets documents be removed
   }
   CHECK(view.must(0, view.on(0).settle()).documents > 1);  // the catalog is behind
   view.cluster.world.run(10s);                             // this mount gives up
-  REQUIRE(view.cluster.world.await(view.cluster.clientNode(0), fs.release(filler.handle)));
   view.must(0, fs.unlink(kRootInode, "filler"));
   view.cluster.world.run(30s);
   view.must(1, view.on(1).settle());
   view.cluster.world.run(10s);
   CHECK(textsOn(view, 1) == Texts{{"a.json", small}});
+}
+
+TEST_CASE("view store: all documents expire in a full pool, and one that is saved again stays") {
+  SharedCollection view(1);
+  SimWorld& world = view.cluster.world;
+  client::Filesystem& fs = view.cluster.fs(0);
+  const std::string small = R"({"v":1})";
+  view.must(0, commitTexts(view.on(0), {{".settings.json", R"({"index":["v"],"ttl":"1h"})"}}));
+  Texts old;  // more than one step removes
+  for (int i = 0; i < 520; ++i) old[std::to_string(i) + ".json"] = small;
+  view.must(0, commitTexts(view.on(0), old));
+  for (const auto& [name, text] : old)  // so that a removal frees no room
+    view.must(0, fs.link(view.must(0, fs.lookup(kRootInode, name)).ino, kRootInode, name + "~"));
+  view.setClocks(30min, 30min, 30min);
+  view.must(0, commitTexts(view.on(0), {{"young.json", small}}));
+  fillPool(view);
+  view.setClocks(70min, 70min, 70min);
+  CHECK(view.must(0, view.on(0).settle()).documents == old.size() + 1);  // the catalog is behind
+  world.run(20s);
+  const auto names = view.must(0, client::views::namesIn(fs, kRootInode));
+  CHECK(std::ranges::count_if(names, documents::isDocumentName, &client::DirEntry::name) == 1);
+
+  view.must(0, fs.unlink(kRootInode, "filler"));
+  world.run(30s);
+  view.must(1, commitTexts(view.on(1), {{"0.json", small}, {"99.json", small}}));
+  view.must(0, view.on(0).settle());
+  world.run(10s);
+  CHECK(textsOn(view, 1) == Texts{{"0.json", small}, {"99.json", small}, {"young.json", small}});
 }
 
 }  // namespace

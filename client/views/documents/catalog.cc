@@ -108,6 +108,21 @@ Task<Result<std::vector<std::string>>> Catalog::savedUntil(uint64_t timeMs, size
   co_return names;
 }
 
+Task<Result<std::vector<std::string>>> Catalog::nextSavedUntil(uint64_t timeMs, size_t limit,
+                                                               std::string& position) {
+  const std::string from = std::max(position, kv::orderedKey(kAgePrefix, totals.oldestMs));
+  auto found = co_await transaction.scan({kAgePrefix}, from, limit);
+  CO_TRY(found);
+  std::vector<std::string> names;
+  for (const auto& entry : *found) {
+    auto [savedMs, name] = kv::splitOrderedKey(entry.first);
+    if (savedMs > timeMs) break;
+    names.push_back(std::move(name));
+    position = entry.first + '\0';
+  }
+  co_return names;
+}
+
 Task<Result<uint64_t>> Catalog::sequenceAt(std::string path) {
   auto entry = co_await transaction.get(path);
   CO_TRY(entry);

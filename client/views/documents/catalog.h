@@ -62,6 +62,10 @@ class Catalog {
   // Returns the names of up to `limit` documents that were last saved at or before `timeMs`. Also
   // sets `totals.oldestMs` to the lowest Record::savedMs of all documents.
   Task<Result<std::vector<std::string>>> savedUntil(uint64_t timeMs, size_t limit);
+  // Like savedUntil(), but begins at `position` and advances it. An empty `position` is the start.
+  // Does not change `totals`.
+  Task<Result<std::vector<std::string>>> nextSavedUntil(uint64_t timeMs, size_t limit,
+                                                        std::string& position);
 
   // The index is a tree of the paths ".by/FIELD/VALUE/NAME" and ".misfits/NAME". Returns the
   // Record::sequence of the document at such a path, or 0 if the index has no such path.

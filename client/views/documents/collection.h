@@ -112,8 +112,11 @@ class Collection {
   // The current time on the MDS's clock or on this machine's clock, whichever is earlier.
   [[nodiscard]] uint64_t expiryClockMs() const;
   [[nodiscard]] bool expiryDue(const Totals& totals) const;
-  Task<Result<void>> expire();
-  Task<Result<void>> enterExpired(Catalog& catalog, bool logged);
+  // Removes one page of expired documents. If the log has no room, removes them without the log,
+  // and still returns the log's error. With `inBackground`, it then removes all other pages too.
+  Task<Result<void>> expire(bool inBackground);
+  Task<Result<void>> enterExpired(Catalog& catalog);
+  Task<Result<void>> expireUnlogged(Catalog& catalog, std::string& position);
   Task<Result<void>> enterNoted(Catalog& catalog);
   Task<Result<bool>> surveyOnePage();
   Task<Result<SurveyPage>> nextPage(Catalog& catalog);

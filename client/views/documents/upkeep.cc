@@ -13,6 +13,7 @@ namespace cairn::client::views::documents {
 namespace {
 
 constexpr size_t kUpkeepStepBytes = 1 * kMiB;
+constexpr size_t kMaxExpiredDocuments = 256;  // in one step
 // A survey that stands still for so long on another mount is taken over.
 constexpr Duration kTakeOverTime = 1s;
 constexpr Duration kUpkeepPause = 5s;  // after a failure
@@ -20,6 +21,13 @@ constexpr Duration kUpkeepPause = 5s;  // after a failure
 Task<Result<Totals>> totalsOf(Catalog& catalog, const Collection::Step& reading) {
   if (reading) CO_TRY(co_await reading(catalog));
   co_return catalog.totals;
+}
+
+Task<Result<void>> removeIfPresent(Stage& stage, std::string name, std::shared_ptr<Handle> lock) {
+  auto file = co_await stage.current(name);
+  CO_TRY(file);
+  if (!*file) co_return {};
+  co_return co_await stage.removeUnlogged(std::move(name), {}, std::move(lock));
 }
 
 }  // namespace
@@ -49,18 +57,40 @@ Task<Result<Totals>> Collection::settle(Step reading) {
   auto now = co_await totals(reading);
   if (!now || store_.readOnly() || hasReadOnlyKey(env) || upkeep_.size() != 0) co_return now;
   (void)co_await stage_.refreshNotes();  // a later call tries again
-  if (expiryDue(*now) && co_await expire()) now = co_await totals(reading);
+  if (expiryDue(*now) && co_await expire(false)) now = co_await totals(reading);
   if (now && (now->survey.running || expiryDue(*now) || !stage_.notes().empty()) &&
       upkeep_.size() == 0 && !closing_.isSet())
     upkeep_.spawn(upkeep());
   co_return now;
 }
 
-Task<Result<void>> Collection::expire() {
-  auto done = co_await write([this](Catalog& c) { return enterExpired(c, true); });
-  if (!done && done.error().outOfSpace())
-    CO_TRY(co_await write([this](Catalog& c) { return enterExpired(c, false); }));
+Task<Result<void>> Collection::expire(bool inBackground) {
+  auto done = co_await write([this](Catalog& c) { return enterExpired(c); });
+  if (done || !done.error().outOfSpace()) co_return done;
+  for (std::string position; !closing_.isSet();) {
+    const std::string before = position;
+    auto removed = co_await write([&](Catalog& c) { return expireUnlogged(c, position); });
+    // The turn can fail for another step's append, which does not undo this one.
+    if (position == before) CO_TRY(removed);
+    if (position == before || !inBackground) break;
+  }
   co_return done;
+}
+
+// The catalog keeps the records of these documents, so `position` marks the progress. The notes
+// cannot: a document that is saved again keeps its note for a while.
+Task<Result<void>> Collection::expireUnlogged(Catalog& catalog, std::string& position) {
+  // A time to live that an earlier step of this turn has set may never be stored.
+  if (!expiryDue(catalog.totals) || stage_.changes(kSettingsName)) co_return {};
+  std::string next = position;
+  auto names = co_await catalog.nextSavedUntil(expiryClockMs() - rules_->settings.ttlMs,
+                                               kMaxExpiredDocuments, next);
+  CO_TRY(names);
+  CO_TRY(co_await forEach(env.reactor, names->size(), [&](size_t i) {
+    return removeIfPresent(stage_, (*names)[i], store_.fence());
+  }));
+  position = std::move(next);
+  co_return {};
 }
 
 // One call enters the removals, and the next call drops their notes.
@@ -84,16 +114,11 @@ Task<Result<void>> Collection::enterNoted(Catalog& catalog) {
   co_return {};
 }
 
-Task<Result<void>> Collection::enterExpired(Catalog& catalog, bool logged) {
-  constexpr size_t kMaxExpiredDocuments = 256;
+Task<Result<void>> Collection::enterExpired(Catalog& catalog) {
   if (!expiryDue(catalog.totals)) co_return {};
   const uint64_t untilMs = expiryClockMs() - rules_->settings.ttlMs;
   auto names = co_await catalog.savedUntil(untilMs, kMaxExpiredDocuments);
   CO_TRY(names);
-  if (!logged)
-    co_return co_await forEach(env.reactor, names->size(), [&](size_t i) {
-      return stage_.removeUnlogged((*names)[i], {}, store_.fence());
-    });
   size_t removed = 0;
   while (removed < names->size() && catalog.transaction.stepBytes() < kUpkeepStepBytes)
     CO_TRY(co_await enterRemoval(catalog, (*names)[removed++], "expire"));
@@ -173,7 +198,7 @@ Task<Result<void>> Collection::workOffBacklog() {
     auto now = co_await totals();
     CO_TRY(now);
     if (expiryDue(*now))
-      CO_TRY(co_await expire());
+      CO_TRY(co_await expire(true));
     else if (!stage_.notes().empty())
       CO_TRY(co_await write([this](Catalog& c) { return enterNoted(c); }));
     else if (!now->survey.running)
