@@ -13,12 +13,12 @@ import signal
 import subprocess
 import zlib
 
-from harness import CAIRN, Cluster, check, eventually, need, say, sh, write
+from harness import CAIRN, Cluster, check, error_of, eventually, need, say, sh, write
 from s3_classes import classes_are_pools
 from s3_customer_keys import clients_bring_keys
 from s3_events import events_reach_webhooks
 from s3_part_reads import objects_are_read_by_part
-from s3_parts import parts_share_blocks
+from s3_parts import Upload, parts_share_blocks
 from s3_tools import Gateway, command, gateway, make_certificate, refused, sha256
 from s3_transitions import transitions_move_objects
 
@@ -449,6 +449,34 @@ def wrong_settings() -> None:
         check(result.returncode == 1 and words in result.stderr, f"{settings}: {result.stderr}")
 
 
+def a_lost_part_fails_no_later_part(cluster: Cluster) -> None:
+    os.makedirs(f"{cluster.mount}/s3/slots")
+    first, second, filler = os.urandom(5 * MIB), os.urandom(5 * MIB), f"{cluster.mount}/filler"
+    with gateway(cluster) as g, g.connect() as slow:
+        u = Upload(cluster, g, "k")
+        g.sign("PUT", u.target(1), headers := {"content-length": str(len(first))})
+        slow.request("PUT", u.target(1), None, headers)
+        eventually(lambda: os.path.exists(f"{u.directory}/data"), "the part has a slot")
+        made = os.stat(f"{u.directory}/data").st_mtime_ns
+        with open(filler, "wb") as f:
+            for step in (32 * MIB, 4 * MIB, MIB // 2):
+                while not error_of(os.posix_fallocate, f.fileno(), f.seek(0, os.SEEK_END), step):
+                    pass
+        slow.send(first[:MIB])  # the gateway buffers this, unless it already knows that the pool is full
+        eventually(lambda: os.stat(f"{u.directory}/data").st_mtime_ns != made, "the gateway tries to store the data")
+        os.remove(filler)
+        eventually(lambda: (room := os.statvfs(cluster.mount)).f_bavail * room.f_frsize > 64 * MIB, "the space is back")
+        u.put(2, second)
+        with contextlib.suppress(ConnectionError):  # the reply can come before the end of the body
+            slow.send(first[MIB:])
+        check(slow.getresponse().status == 507, "the part that has lost data fails")
+        u.put(1, first)
+        u.complete()
+
+
+say("a_lost_part_fails_no_later_part")
+with Cluster("s3-full", osds=1, replicas=1, osd_size="512MiB") as c:
+    a_lost_part_fails_no_later_part(c)
 with Cluster("s3", replicas=2) as c:
     os.mkdir(f"{c.mount}/s3")
     certificate, private_key = make_certificate(c.root)

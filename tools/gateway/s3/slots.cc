@@ -109,7 +109,13 @@ Task<Outcome<File>> openSlotFile(Call& call, const Upload& upload) {
   if (!found) co_return uploadFault(found.error());
   auto opened = co_await store.fs.open(found->ino, O_WRONLY, false, store.caller);
   if (!opened) co_return uploadFault(opened.error());
-  co_return store.own(std::move(*opened));
+  const File file = store.own(std::move(*opened));
+  // A new handle inherits the error of an earlier part's lost data, unless a sync has reported it.
+  // An empty write shows that without waiting for other parts. The sync hides no loss: this handle
+  // has written nothing, and each other open handle still gets the error.
+  const auto usable = co_await store.fs.write(file->handle, 0, Buffer());
+  if (!usable) (void)co_await store.fs.fsync(file->handle);
+  co_return file;
 }
 
 // Returns nothing if another request may have claimed the slot before.
