@@ -334,6 +334,20 @@ def a_marker_in_a_full_bucket_keeps_its_id() -> None:
     check(b.get("k") == b"1", "the older version comes back")
 
 
+def the_first_deletion_of_a_key_needs_inodes() -> None:
+    b = Bucket("first")
+    b.put("d/k")
+    only = b.put("other")
+    c.cairn("quota", "set", b.top, "--inodes", "100")
+    used = 100 - os.statvfs(b.top).f_ffree
+    c.cairn("quota", "set", b.top, "--inodes", str(used + 3))
+    refused("QuotaExceeded", b.delete, key="d/k")
+    check(b.get("d/k") == b"x", "the key stays")
+    b.delete("other", only)
+    eventually(lambda: os.statvfs(b.top).f_ffree == 4, "a deletion by id makes room")
+    b.delete("d/k")
+
+
 def object_lock_survives_a_late_versioning_change() -> None:
     b = Bucket("relocked")
     s3.put_object_lock_configuration(Bucket=b.name, ObjectLockConfiguration={
@@ -492,6 +506,7 @@ with Cluster("s3_versions", osds=1, replicas=1) as c:
                      a_deletion_spares_what_a_mount_puts_at_the_key, removing_a_bucket_spares_new_versions,
                      an_early_reply_has_the_version_id_or_fails, a_marker_in_a_full_bucket_keeps_its_id,
                      object_lock_survives_a_late_versioning_change, a_refused_change_leaves_no_version,
+                     the_first_deletion_of_a_key_needs_inodes,
                      expiry_spares_a_file_that_changed_during_its_wait, expiry_reloads_the_file_after_the_older_versions):
             say(test.__name__)
             test()
