@@ -15,7 +15,7 @@ from cairn_deploy import gateway
 from cairn_deploy.addresses import UNCHECKED
 from cairn_deploy.clients import Clients
 from cairn_deploy.holder import (ELECTION_SECONDS, FAILED, HOLDS, LISTENS, REST_SECONDS, STANDS_BY, STARTS, UNHEALTHY,
-                                 parse_settings)
+                                 Health, parse_settings)
 from cairn_deploy.host import Done
 from cairn_deploy.steps import Failure
 
@@ -149,12 +149,17 @@ def a_hanging_rollback_is_reported() -> None:
           f"the run names both failures: {told!r}")
 
 
+def the_first_status_of_a_unit_is_recognized() -> None:
+    check(UNHEALTHY + Health({}).complaint == UNCHECKED, "addresses.py and holder.py have the same words")
+
+
 def main() -> None:
     an_interrupted_rollback_keeps_the_good_files()
     new_files_cure_an_address_that_no_host_serves()
     a_standby_follows_the_new_port_of_its_stopped_gateway()
     a_hanging_standby_ends_the_run()
     a_hanging_rollback_is_reported()
+    the_first_status_of_a_unit_is_recognized()
     say("ok")
 
 

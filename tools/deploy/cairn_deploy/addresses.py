@@ -10,7 +10,7 @@ from ipaddress import IPv4Address, IPv4Interface
 from . import file_service, gateway, keepalived, network, web
 from .address_spec import AddressSpec
 from .cluster import Cluster
-from .holder import FAILED, HOLDS, LACKS, LISTENS, NOT_CHECKED, STANDS_BY, STARTS, UNHEALTHY, parse_settings
+from .holder import FAILED, HOLDS, LACKS, LISTENS, STANDS_BY, STARTS, UNHEALTHY, parse_settings
 from .host import ADDRESSES, UNITS, Host
 from .packages import Packages
 from .service import Service, is_managed
@@ -18,7 +18,8 @@ from .steps import Failure, Step, in_parallel, say, wait_while
 
 OWN_CONFIGURATION = "/etc/keepalived/keepalived.conf"
 STOPPED = "stopped"
-UNCHECKED = UNHEALTHY + NOT_CHECKED
+# holder.py has no name for this status. Any change of that file restarts the units of all addresses.
+UNCHECKED = UNHEALTHY + "not checked yet"
 # Enough for a host's rest after a failure, an election, and the start of the file servers.
 SETTLE_SECONDS = 30
 

@@ -21,7 +21,7 @@ from collections.abc import Callable
 
 HOLDS, STANDS_BY, LISTENS, UNHEALTHY = "holds the address", "stands by", "listens for a holder", "unhealthy: "
 STARTS, LACKS = HOLDS + ", and starts ", HOLDS + ", but cannot serve "
-FAILED, NOT_CHECKED = " server has failed", "not checked yet"
+FAILED = " server has failed"
 # A standby that hears no holder takes the address within 4 s. So one that has waited longer does hear it.
 ELECTION_SECONDS = 4.5
 CHECK_SECONDS = 3
@@ -74,7 +74,7 @@ class Health(threading.Thread):
         checks = {"gateway": lambda: gateway_complaint(settings["gateway"]), "web": lambda: web_complaint(settings["web"]),
                   "cluster": lambda: cluster_complaint(settings["cluster"], settings["key"])}
         self.checks: dict[str, Callable[[], str]] = {name: check for name, check in checks.items() if name in settings}
-        self.complaint = NOT_CHECKED
+        self.complaint = "not checked yet"
         self.ending = threading.Event()
 
     def check(self) -> str:
