@@ -153,6 +153,16 @@ def the_first_status_of_a_unit_is_recognized() -> None:
     check(UNHEALTHY + Health({}).complaint == UNCHECKED, "addresses.py and holder.py have the same words")
 
 
+def a_unit_that_fails_with_new_checks_gets_its_files_back() -> None:
+    site = RunningSite()
+    del site.b.statuses[gateway.UNIT]
+    site.sleep(1)
+    site.hangs[site.b] = UNCHECKED
+    old = site.disks[site.b][f"{DIRECTORY}/settings"]
+    told = site.apply(GOOD.replace("[gateway]", '[gateway]\nmetrics_listen = "127.0.0.1:7710"'))
+    check("previous settings" in told and site.disks[site.b][f"{DIRECTORY}/settings"] == old, f"b has its old files: {told}")
+
+
 def main() -> None:
     an_interrupted_rollback_keeps_the_good_files()
     new_files_cure_an_address_that_no_host_serves()
@@ -160,6 +170,7 @@ def main() -> None:
     a_hanging_standby_ends_the_run()
     a_hanging_rollback_is_reported()
     the_first_status_of_a_unit_is_recognized()
+    a_unit_that_fails_with_new_checks_gets_its_files_back()
     say("ok")
 
 

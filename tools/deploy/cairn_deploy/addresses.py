@@ -332,7 +332,7 @@ class Addresses:
         self.restarted.append(service)
         if self.is_stopped(address, service):
             return service.start_step(f"start {service.unit}", partial(address.join, service))
-        return service.step(f"restart {service.unit} (new health checks)", partial(address.without, service, lambda: None))
+        return service.step(f"restart {service.unit} (new health checks)", partial(address.restart, service))
 
     def with_move(self, step: Step, address: Address, service: Service) -> Step:
         """Makes the step stop the unit before its work, and start it with the new files afterwards."""
