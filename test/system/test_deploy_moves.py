@@ -11,12 +11,13 @@ from unittest import mock
 from harness import check, say
 from test_deploy_planning import CLUSTER, EXPORT, S3, ImitatedHost, Site
 
-from cairn_deploy import gateway
-from cairn_deploy.addresses import UNCHECKED
+from cairn_deploy import gateway, power
+from cairn_deploy.addresses import UNCHECKED, Address
 from cairn_deploy.clients import Clients
 from cairn_deploy.holder import (ELECTION_SECONDS, FAILED, HOLDS, LISTENS, REST_SECONDS, STANDS_BY, STARTS, UNHEALTHY,
                                  Health, parse_settings)
 from cairn_deploy.host import Done
+from cairn_deploy.service import Service
 from cairn_deploy.steps import Failure
 
 UNIT, DIRECTORY = "cairn-address-s3.service", "/etc/cairn/addresses/s3"
@@ -163,6 +164,22 @@ def a_unit_that_fails_with_new_checks_gets_its_files_back() -> None:
     check("previous settings" in told and site.disks[site.b][f"{DIRECTORY}/settings"] == old, f"b has its old files: {told}")
 
 
+def a_failed_move_before_a_reboot_starts_the_other_addresses() -> None:
+    def leave(address: Address, service: Service) -> None:
+        if address.spec.name == "second":
+            raise Failure("no standby")
+        service.stop()
+
+    text = GOOD + S3.replace("s3", "second").replace(".100", ".101")
+    site = RunningSite()
+    plan = mock.MagicMock(addresses=site.parts(text)[2])
+    with (mock.patch.object(Address, "leave", leave), mock.patch.object(site.a, "attempt", partial(site.attempt, site.a)),
+          contextlib.suppress(Failure)):
+        power.reboot(plan, site.a)
+        check(False, "the run ends")
+    check(site.a.statuses.get(UNIT) == UNCHECKED, "the unit of the first address has started again")
+
+
 def main() -> None:
     an_interrupted_rollback_keeps_the_good_files()
     new_files_cure_an_address_that_no_host_serves()
@@ -171,6 +188,7 @@ def main() -> None:
     a_hanging_rollback_is_reported()
     the_first_status_of_a_unit_is_recognized()
     a_unit_that_fails_with_new_checks_gets_its_files_back()
+    a_failed_move_before_a_reboot_starts_the_other_addresses()
     say("ok")
 
 

@@ -60,6 +60,19 @@ def wait_for_boot(host: Host, old_boot: str) -> None:
     host.attempt("systemctl", "is-system-running", "--wait")
 
 
+def leave_addresses(plan: Plan, host: Host) -> None:
+    """If one address cannot move, the host does not reboot, so the units of the others start again."""
+    units = plan.addresses.on(host)
+    try:
+        for address, service in units:
+            address.leave(service)
+    except Failure:
+        with contextlib.suppress(Failure):
+            for _, service in units:
+                host.attempt("systemctl", "start", service.unit)
+        raise
+
+
 def reboot(plan: Plan, host: Host) -> None:
     def inactive() -> str:
         return "\n".join(f"{s.unit} does not run:\n{s.log()}" for s in plan.services if s.host is host and not s.runs())
@@ -71,8 +84,7 @@ def reboot(plan: Plan, host: Host) -> None:
     wait_for_metadata()
     with plan.storage.maintenance(host, plan.storage.on(host)):
         wait_for_metadata()  # the wait for the OSDs can have been long
-        for address, service in plan.addresses.on(host):
-            address.leave(service)
+        leave_addresses(plan, host)
         boot = host.read(BOOT_ID)
         complaint = ""
         with contextlib.suppress(Failure):  # the connection can end before the answer
