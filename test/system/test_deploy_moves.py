@@ -14,6 +14,7 @@ from test_deploy_planning import CLUSTER, EXPORT, S3, ImitatedHost, Site
 from cairn_deploy import gateway, power
 from cairn_deploy.addresses import UNCHECKED, Address
 from cairn_deploy.clients import Clients
+from cairn_deploy.file_server import START_SECONDS
 from cairn_deploy.holder import (ELECTION_SECONDS, FAILED, HOLDS, LISTENS, REST_SECONDS, STANDS_BY, STARTS, UNHEALTHY,
                                  Health, parse_settings)
 from cairn_deploy.host import Done
@@ -39,6 +40,7 @@ class RunningSite(Site):
         self.now = 0
         self.interruption = math.inf
         self.hangs: dict[ImitatedHost, str] = {}  # the status that the unit does not leave
+        self.failure_seconds = SECONDS[STARTING]  # how long a start with bad files takes
         self.output: list[str] = []
 
     def has_good_files(self, host: ImitatedHost) -> bool:
@@ -46,7 +48,8 @@ class RunningSite(Site):
 
     def next_status(self, host: ImitatedHost) -> str:
         status, disk = host.statuses[UNIT], self.disks[host]
-        if self.hangs.get(host) == status or self.now - self.since[host] < SECONDS.get(status, 0):
+        seconds = self.failure_seconds if status == STARTING and not self.has_good_files(host) else SECONDS.get(status, 0)
+        if self.hangs.get(host) == status or self.now - self.since[host] < seconds:
             return status
         checked = parse_settings(disk[f"{DIRECTORY}/settings"])["gateway"]
         if gateway.UNIT not in host.statuses or checked not in disk["/etc/cairn/gateway.conf"]:
@@ -180,6 +183,19 @@ def a_failed_move_before_a_reboot_starts_the_other_addresses() -> None:
     check(site.a.statuses.get(UNIT) == UNCHECKED, "the unit of the first address has started again")
 
 
+def new_files_do_not_wait_for_a_hanging_file_server() -> None:
+    for second in range(0, 2 * START_SECONDS + 20, 7):
+        site = RunningSite()
+        site.failure_seconds = START_SECONDS
+        for host, broken in zip(site.hosts, Site(BAD).hosts):
+            site.disks[host] = broken.files
+        site.a.statuses[UNIT] = STARTING
+        for _ in range(second):
+            site.sleep(1)
+        told = site.apply(GOOD)
+        check(not told and site.now - second < START_SECONDS, f"after {second} s, the cure takes {site.now - second} s: {told}")
+
+
 def main() -> None:
     an_interrupted_rollback_keeps_the_good_files()
     new_files_cure_an_address_that_no_host_serves()
@@ -189,6 +205,7 @@ def main() -> None:
     the_first_status_of_a_unit_is_recognized()
     a_unit_that_fails_with_new_checks_gets_its_files_back()
     a_failed_move_before_a_reboot_starts_the_other_addresses()
+    new_files_do_not_wait_for_a_hanging_file_server()
     say("ok")
 
 

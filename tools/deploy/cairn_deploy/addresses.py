@@ -108,18 +108,23 @@ class Address:
             return ""
         return f"{service.host.name}: {status_of(service)}"
 
+    def has_untried_files(self) -> bool:
+        """True if no host had the new files before this run. A rollback from them cannot be under way then."""
+        return all(service.changed_files() for service in self.services)
+
     def unsettled_hosts(self, service: Service) -> str:
         """Names the hosts whose next status decides whether this unit may stop.
 
         If the unit serves, a standby may be about to come. If no host serves, the unit may be about to, as after an
-        interrupted rollback. Its files can then be the only ones that work.
+        interrupted rollback. Its files can then be the only ones that work. Untried files do not wait: they may be the cure.
         """
         own = status_of(service)
         statuses = self.statuses() | {service.host.name: own}
         if serves(own):
             settled = STANDS_BY in statuses.values()
         else:
-            settled = any(map(serves, statuses.values())) or not (own == STANDS_BY or is_starting(own))
+            may_serve = own == STANDS_BY or is_starting(own)
+            settled = any(map(serves, statuses.values())) or not may_serve or self.has_untried_files()
         return "" if settled else "; ".join(f"{host}: {status}" for host, status in statuses.items()
                                             if is_starting(status) or status.endswith(FAILED))
 
