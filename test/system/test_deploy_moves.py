@@ -4,6 +4,7 @@
 import contextlib
 import itertools
 import math
+from collections.abc import Iterator
 from functools import partial
 from typing import Any
 from unittest import mock
@@ -101,18 +102,23 @@ class RunningSite(Site):
         return ""
 
 
-def an_interrupted_rollback_keeps_the_good_files() -> None:
+def interrupted_rollbacks() -> Iterator[tuple[RunningSite, str]]:
+    """Interrupts a run with BAD at each second. Yields the site, and a description of the moment."""
     for second in itertools.count(1):
         site = RunningSite()
         site.interruption = second
         if site.apply(BAD) != "interrupted":
             break
-        when = f"after an interruption at {second} s ({site.a.statuses.get(UNIT)}; {site.b.statuses.get(UNIT)})"
+        yield site, f"after an interruption at {second} s ({site.a.statuses.get(UNIT)}; {site.b.statuses.get(UNIT)})"
+    check(second > 10, "the interruptions reach the rollback")
+
+
+def an_interrupted_rollback_keeps_the_good_files() -> None:
+    for site, when in interrupted_rollbacks():
         told = site.apply(BAD)
         check(site.has_good_files(site.a), f"the old holder has its files {when}")
         check(FAILED in told and site.a.statuses[UNIT] == HOLDS, f"the old holder serves {when}: {told}")
         check(not site.apply(GOOD) and site.has_good_files(site.b), f"the old cluster file mends the standby {when}")
-    check(second > 10, "the interruptions reach the rollback")
 
 
 def new_files_cure_an_address_that_no_host_serves() -> None:
@@ -184,7 +190,7 @@ def a_failed_move_before_a_reboot_starts_the_other_addresses() -> None:
 
 
 def new_files_do_not_wait_for_a_hanging_file_server() -> None:
-    for second in range(0, 2 * START_SECONDS + 20, 7):
+    for second, stopped in itertools.product(range(0, 2 * START_SECONDS + 20, 7), (False, True)):
         site = RunningSite()
         site.failure_seconds = START_SECONDS
         for host, broken in zip(site.hosts, Site(BAD).hosts):
@@ -192,8 +198,26 @@ def new_files_do_not_wait_for_a_hanging_file_server() -> None:
         site.a.statuses[UNIT] = STARTING
         for _ in range(second):
             site.sleep(1)
+        if stopped:
+            del site.a.statuses[UNIT]
         told = site.apply(GOOD)
         check(not told and site.now - second < START_SECONDS, f"after {second} s, the cure takes {site.now - second} s: {told}")
+
+
+def a_corrected_file_follows_an_interrupted_rollback() -> None:
+    corrected = GOOD.replace('"192.0.2.0/24"', '"192.0.2.0/25"')
+    for text in (corrected, corrected.replace("7712", "443"),
+                 corrected.replace("[hosts.a]", '[hosts.a]\ngateway.s3_listen = "0.0.0.0:443"')):
+        for site, when in interrupted_rollbacks():
+            if text == corrected or site.a.statuses.get(UNIT) != HOLDS:
+                told = site.apply(text)
+                check(not told and site.has_good_files(site.b), f"the run succeeds {when}: {told}")
+
+
+def a_second_bad_file_keeps_the_good_files() -> None:
+    for site, when in interrupted_rollbacks():
+        told = site.apply(BAD.replace('"192.0.2.0/24"', '"192.0.2.0/25"'))
+        check(FAILED in told and site.has_good_files(site.a), f"the old holder has its files {when}: {told}")
 
 
 def main() -> None:
@@ -206,6 +230,8 @@ def main() -> None:
     a_unit_that_fails_with_new_checks_gets_its_files_back()
     a_failed_move_before_a_reboot_starts_the_other_addresses()
     new_files_do_not_wait_for_a_hanging_file_server()
+    a_corrected_file_follows_an_interrupted_rollback()
+    a_second_bad_file_keeps_the_good_files()
     say("ok")
 
 

@@ -73,6 +73,8 @@ class Address:
     spec: AddressSpec
     links: dict[str, network.Link]  # by host
     services: list[Service]  # one for each of its hosts
+    # The units that get their new files before the expected holder does. Their old files may have failed.
+    suspects: list[Service] = dataclasses.field(default_factory=list)
 
     def __str__(self) -> str:
         return f"the address {self.spec.name} ({self.spec.address.ip})"
@@ -132,6 +134,15 @@ class Address:
         statuses = self.statuses().values()
         return not any(map(serves, statuses)) and any(status != STOPPED for status in statuses)
 
+    def find_suspects(self, revived: list[Service]) -> None:
+        """If no host serves, a revived or starting unit is the expected holder. It must not hand over to failing files."""
+        if self.has_untried_files() and self.is_between_holders():
+            units = [(service, status_of(service)) for service in self.services if self.is_on(service.host)]
+            expected = ([service for service, _ in units if service in revived]
+                        or [service for service, status in units if claims(status)]
+                        or [service for service, status in units if is_starting(status)])
+            self.suspects = [service for service, _ in units if expected and service not in expected]
+
     def take_back(self, service: Service) -> str:
         """Starts the old holder with the files that it has. Returns the outcome, to be told after the standbys' failure."""
         try:
@@ -151,7 +162,8 @@ class Address:
                    advice=f"It is not safe to stop {self} on {service.host.name}; see `journalctl -u {service.unit}` on the "
                           f"named hosts. To give them new files at once, run `systemctl stop {service.unit}` there, "
                           "or on all hosts if none serves the address.")
-        held, has_standby = claims(status_of(service)), STANDS_BY in self.statuses().values()
+        status, has_standby = status_of(service), STANDS_BY in self.statuses().values()
+        held = serves(status) if service in self.suspects else claims(status)  # the standby's old files may fail too
         service.stop()
         if held and has_standby:
             try:
@@ -337,7 +349,8 @@ class Addresses:
         self.restarted.append(service)
         if self.is_stopped(address, service):
             return service.start_step(f"start {service.unit}", partial(address.join, service))
-        return service.step(f"restart {service.unit} (new health checks)", partial(address.restart, service))
+        reason = "new settings" if service in address.suspects else "new health checks"
+        return service.step(f"restart {service.unit} ({reason})", partial(address.restart, service))
 
     def with_move(self, step: Step, address: Address, service: Service) -> Step:
         """Makes the step stop the unit before its work, and start it with the new files afterwards."""
@@ -356,12 +369,14 @@ class Addresses:
     def around(self, restarts: list[Step]) -> Iterator[Step]:
         """Makes each restart of a role move the addresses that depend on it away first.
 
-        Units that are stopped or need new checks start before that, so that the addresses have standbys. If the new
-        checks of such a unit may need a restart on its host, the unit starts in that step, and that host comes first.
+        Units that are stopped, suspect or need new checks start before that, so that the addresses have standbys. If the
+        new checks of such a unit may need a restart on its host, the unit starts in that step, and that host comes first.
         """
+        for address in self.all:
+            address.find_suspects(self.revived)
         first_hosts = set()
         for address, service in self.units:
-            if self.is_stopped(address, service) or address.needs_new_checks(service):
+            if self.is_stopped(address, service) or service in address.suspects or address.needs_new_checks(service):
                 if any(address.is_interrupted_by(step, service.host) for step in restarts):
                     first_hosts.add(service.host.name)
                 else:
