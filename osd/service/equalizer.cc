@@ -326,16 +326,15 @@ Task<Result<uint64_t>> Equalizer::takeStretch(const GroupRef& group, ChunkId chu
   co_return uint64_t{kLength};
 }
 
-// Completes a restore: rewrites the first block with the member's version.
+// Completes a restore: gives the chunk the member's version, and changes no data.
 Task<Result<void>> Equalizer::takeVersion(const GroupRef& group, ChunkId chunk,
                                           ChunkVersion version) {
   auto first = co_await store_.read(chunk, 0, kBlockSize);
   CO_TRY(first);
   CO_TRY(still(group));
   const Stamp stamp{group->id, version, {}};
-  if (!first->hole)
-    co_return co_await store_.write(chunk, 0, std::move(first->data), std::move(first->crcs),
-                                    stamp);
+  // Unlike a write, this needs no room if the block is shared.
+  if (!first->hole) co_return co_await store_.allocate(chunk, 0, kBlockSize, stamp);
   co_return co_await zeroFirstBlock(env_, store_, chunk, stamp);
 }
 

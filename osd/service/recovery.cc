@@ -104,8 +104,7 @@ Task<void> Recovery::bringUp(GroupRef group, JoinerRef joiner) {
                                             {"group", group->id.pg.value},
                                             {"reason", done.error().text()}});
     joiner->failedAt = env_.reactor.now();
-    joiner->waitsForRoom = done.error().code == Errc::kNoSpace &&
-                           map_.spare(group->id.pool, group->id.pg) == MapState::kWhole;
+    joiner->waitsForRoom = done.error().code == Errc::kNoSpace;
     (void)co_await stop_.waitFor(kPause);
   }
   running_.erase(joiner);
@@ -297,7 +296,7 @@ RecoveryProgress Recovery::progress() {
   return p;
 }
 
-// ---- Room for moves ----
+// ---- Room on the joiner ----
 
 Task<Result<void>> Recovery::askForRoom(const GroupRef& group, const JoinerRef& joiner) {
   if (env_.reactor.now() >= joiner->nextRemovals) {
@@ -315,11 +314,13 @@ Task<Result<void>> Recovery::askForRoom(const GroupRef& group, const JoinerRef& 
 
 // Recovers only the chunks that were removed. That takes no room, and may free enough of it.
 Task<Result<void>> Recovery::passRemovals(const GroupRef& group, const JoinerRef& joiner) {
+  const auto moves = [&] { return map_.spare(group->id.pool, group->id.pg) == MapState::kWhole; };
+  const bool beganAsMove = moves();
   for (ChunkId chunk : joiner->behind.ids()) {
     co_await yield(env_.reactor);
     if (stopped_ || joiner->over || group->over) break;
     // A group that has lost a member needs the joiner at once, and may take its last room.
-    if (map_.spare(group->id.pool, group->id.pg) != MapState::kWhole) break;
+    if (beganAsMove && !moves()) break;
     const auto exists = co_await groups_.kind(group->id).exists(group, chunk);
     CO_TRY(exists);
     if (*exists || joiner->over || group->over) continue;

@@ -19,8 +19,7 @@ bool changedNothing(const Error& e) {
 }
 
 // The mutations that roll `m` back if a member is full. They restore the holes that `m` filled or
-// reserved, and spare all blocks that already had a place. Empty if `m` overwrites such blocks: it
-// then proceeds without that member.
+// reserved, and spare all blocks that already had a place. Empty if `m` overwrites such blocks.
 Result<std::vector<Mutation>> holesOf(Store& store, const Mutation& m) {
   std::vector<Mutation> holes;
   if (!m.takesRoom()) return holes;
@@ -37,6 +36,22 @@ Result<std::vector<Mutation>> holesOf(Store& store, const Mutation& m) {
     holes.push_back(std::move(hole));
   }
   return holes;
+}
+
+// The checksums of the data that `m` overwrites. Empty if it writes into reserved space: that write
+// has been promised its room, and proceeds without a member that is full.
+Result<std::vector<uint32_t>> checksumsToUndo(Store& store, const Mutation& m) {
+  std::vector<uint32_t> crcs;
+  if (m.kind != Mutation::Kind::kWrite) return crcs;
+  const BlockRange range = blocksOf(m.offset, m.length);
+  crcs.reserve(range.to - range.from);
+  for (uint32_t block = range.from; block < range.to; ++block) {
+    auto crc = store.checksum(m.chunk, block);
+    TRY(crc);
+    if (!*crc) return std::vector<uint32_t>{};
+    crcs.push_back(**crc);
+  }
+  return crcs;
 }
 
 // True for the write with which Equalizer::touch() creates an empty chunk on a member.
@@ -245,6 +260,8 @@ Task<Result<ChunkVersion>> Replicator::mutate(Placement at, GroupRef group, Muta
   const Counted counted(group->mutations);
   auto holes = holesOf(store_, mutation);
   CO_TRY(holes);
+  auto oldCrcs = holes->empty() ? checksumsToUndo(store_, mutation) : std::vector<uint32_t>{};
+  CO_TRY(oldCrcs);
   // Nothing suspends between here and the send, so mutations go out in number order.
   const uint64_t numbers = mutation.numbers();
   const ChunkVersion number = group->take(numbers);
@@ -272,7 +289,7 @@ Task<Result<ChunkVersion>> Replicator::mutate(Placement at, GroupRef group, Muta
   sends.push_back(members_.disks().own().run(mutation.crcs.size() * kBlockSize,
                                              apply(mutation, stamp, ownShard(group))));
   auto results = co_await whenAll(env_.reactor, std::move(sends));
-  const Result<void> ours = std::move(results.back());
+  Result<void> ours = std::move(results.back());
   for (size_t i = 0; i < outcomes.size(); ++i) outcomes[i].result = std::move(results[i]);
   std::vector<Outcome> joining(outcomes.begin() + static_cast<ptrdiff_t>(others), outcomes.end());
   outcomes.resize(others);
@@ -283,6 +300,13 @@ Task<Result<ChunkVersion>> Replicator::mutate(Placement at, GroupRef group, Muta
   };
   // The results count only if the primaryship has lasted.
   if (group->over) co_return unknown(Error(Errc::kStaleEpoch, "not the primary any more"));
+
+  // An overwrite that has been undone here counts as one that has failed here.
+  if (ours && !oldCrcs->empty() && std::ranges::any_of(outcomes, &Outcome::foundNoRoom)) {
+    auto undone = co_await undoOverwrite(group, mutation, *oldCrcs, number, outcomes);
+    if (!undone) co_return unknown(undone.error());
+    if (*undone) ours = std::ranges::find_if(outcomes, &Outcome::foundNoRoom)->result;
+  }
 
   // A reservation succeeds on all members or on none. Even if the range holds some data, a member
   // is not excluded for lacking space for the rest.
@@ -303,8 +327,7 @@ Task<Result<ChunkVersion>> Replicator::mutate(Placement at, GroupRef group, Muta
   }
 
   for (const Outcome& o : outcomes)
-    if (!o.result && o.result.error().code == Errc::kNoSpace && (reserves || !holes->empty()))
-      full = &o.result.error();
+    if (o.foundNoRoom() && (reserves || !holes->empty())) full = &o.result.error();
   if (full != nullptr) {
     // A fragmented chunk has thousands of holes. One sync for each would outlast the request.
     constexpr size_t kAtOnce = 256;
@@ -354,6 +377,45 @@ Task<Result<void>> Replicator::agree(const GroupRef& group, const Mutation& muta
     if (!equal) CO_TRY(co_await membership_.exclude(group, o.member));
   }
   co_return Result<void>{};
+}
+
+// A member had no room for `write`, and so still has the old data. Copies that data back to us and
+// to the members that took the write; agree() then checks them. Returns false, with nothing
+// changed, if the full member cannot supply the data that we had, or if we have no room for it.
+Task<Result<bool>> Replicator::undoOverwrite(const GroupRef& group, const Mutation& write,
+                                             const std::vector<uint32_t>& oldCrcs,
+                                             ChunkVersion number,
+                                             const std::vector<Outcome>& others) {
+  const OsdId source = std::ranges::find_if(others, &Outcome::foundNoRoom)->member;
+  auto old = co_await members_.fetch(source, group->id, write.chunk, write.offset, write.length);
+  if (group->over) co_return fail(Errc::kStaleEpoch, "not the primary any more");
+  if (!old || !group->counts(source)) co_return false;
+  Mutation undo = write;
+  undo.data = old->hole ? env_.buffers.zeroed(write.length) : std::move(old->data);
+  undo.crcs = old->hole ? std::vector(oldCrcs.size(), crc32cZeroBlock()) : std::move(old->crcs);
+  if (undo.crcs != oldCrcs) co_return false;
+  auto undone = co_await apply(undo, {group->id, number, group->told()}, 0);
+  if (!undone && undone.error().code == Errc::kNoSpace) co_return false;
+  CO_TRY(undone);
+
+  // With its older version, a full member would seem to have lost a write. This mutation changes no
+  // readable byte, and needs no room. The member may hold a block of zeros as a hole.
+  Mutation touch;
+  touch.kind = isZeroBlock(undo.data.data()) ? Mutation::Kind::kZero : Mutation::Kind::kAllocate;
+  touch.chunk = write.chunk;
+  touch.offset = write.offset;
+  touch.length = kBlockSize;
+  std::vector<OsdId> members;
+  std::vector<Task<Result<void>>> sends;
+  for (const Outcome& o : others) {
+    if (!o.result && !o.foundNoRoom()) continue;
+    members.push_back(o.member);
+    sends.push_back(toMember(group, o.member, o.result ? &undo : &touch, number, {}));
+  }
+  auto results = co_await whenAll(env_.reactor, std::move(sends));
+  for (size_t i = 0; i < members.size(); ++i)
+    if (!results[i]) CO_TRY(co_await membership_.exclude(group, members[i]));
+  co_return true;
 }
 
 // Restores a hole after a member had no space to fill it. Zeroing needs no space.

@@ -72,11 +72,17 @@ class Replicator {
   struct Outcome {
     OsdId member;
     Result<void> result;
+    [[nodiscard]] bool foundNoRoom() const {
+      return !result && result.error().code == Errc::kNoSpace;
+    }
   };
   Task<Result<void>> toMember(GroupRef group, Holder member, const Mutation* mutation,
                               ChunkVersion number, ChunkVersion committed);
   Task<Result<void>> agree(const GroupRef& group, const Mutation& mutation, const Error& ours,
                            const std::vector<Outcome>& others);
+  Task<Result<bool>> undoOverwrite(const GroupRef& group, const Mutation& write,
+                                   const std::vector<uint32_t>& oldCrcs, ChunkVersion number,
+                                   const std::vector<Outcome>& others);
   Task<Result<void>> takeBack(const GroupRef& group, const Mutation& hole,
                               std::vector<Outcome> joining);
   [[nodiscard]] bool tooFew(const GroupRef& group, const Mutation& mutation) const;

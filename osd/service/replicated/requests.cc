@@ -243,11 +243,12 @@ Task<Result<OutMessage>> ReplicatedPool::zero(Context ctx, ChunkId chunk, uint32
   }
   CO_TRY(edges);
   std::vector<Mutation> pieces;
-  for (const WholeBlocks& edge : *edges)
-    pieces.push_back(writeOf(chunk, edge, 0, static_cast<uint32_t>(kBlockSize)));
   const uint64_t from = roundUp(offset, kBlockSize);
   const uint64_t to = roundDown(uint64_t{offset} + length, kBlockSize);
+  // The whole blocks go first: they free room, and a shared edge needs some.
   if (from < to) pieces.push_back(changeOf(Mutation::Kind::kZero, chunk, from, to));
+  for (const WholeBlocks& edge : *edges)
+    pieces.push_back(writeOf(chunk, edge, 0, static_cast<uint32_t>(kBlockSize)));
   co_return co_await mutateAll(ctx, std::move(served), std::move(pieces), *locked);
 }
 

@@ -111,10 +111,15 @@ Task<Result<void>> FakeStore::write(ChunkId chunk, uint32_t offset, Buffer data,
   const uint32_t first = static_cast<uint32_t>(offset / kBlockSize);
   auto known = disk_->chunks.find(chunk);
   uint64_t fresh = 0;
+  const auto hasOwnPlace = [&](uint32_t block) {
+    if (known == disk_->chunks.end()) return false;
+    const auto& c = known->second;
+    const auto written = c.blocks.find(block);
+    return written == c.blocks.end() ? c.reserved.contains(block)
+                                     : written->second.place.use_count() <= 1;
+  };
   for (uint32_t i = 0; i < crcs.size(); ++i)
-    if (known == disk_->chunks.end() ||
-        (!known->second.blocks.contains(first + i) && !known->second.reserved.contains(first + i)))
-      ++fresh;
+    if (!hasOwnPlace(first + i)) ++fresh;
   if (charge == Charge::kGrowth) fresh = crcs.size();
   const uint64_t after = disk_->blocks() + fresh;
   const uint64_t reserve = charge == Charge::kReplacement ? disk_->reserveBlocks : 0;

@@ -65,6 +65,23 @@ TEST_CASE("a write into reserved space is not refused for a member that joined w
   CHECK(c.everywhere(42, 2 * kB, 2 * kB) == bytesOf(2 * kB, 2));
 }
 
+TEST_CASE("a full member that returns gets the removals that make room for the writes it missed") {
+  TestCluster c(3);
+  constexpr uint64_t kRemoved = 100;
+  REQUIRE(c.write(1, kRemoved, 0, bytesOf(8 * kB, 1)));
+  c.disk(3).capacityBlocks = c.disk(3).blocks();
+  c.lose(3);
+  c.waitForMap();
+  // These come first in the backlog, and outnumber the chunks that are recovered at once.
+  for (uint64_t chunk = 1; chunk <= 8; ++chunk) REQUIRE(c.writeUntilDone(chunk, 0, bytesOf(kB, 2)));
+  OutMessage m = c.request();
+  m.body<schema::OsdRequest>().initRemove().initChunks(1).set(0, kRemoved);
+  REQUIRE(c.ask(1, std::move(m), schema::Hello::Role::MDS));
+  c.restart(3);
+  REQUIRE(c.waitForCopies(3));
+  CHECK(c.everywhere(8, 0, kB) == bytesOf(kB, 2));
+}
+
 TEST_CASE("a primary says that a member is nearly full, for as long as it is") {
   TestCluster c(3);
   const auto says = [&] {
@@ -112,9 +129,67 @@ TEST_CASE("when every member is full, a failed overwrite leaves the old data rea
   CHECK(c.group().osds.size() == 2);
 }
 
-TEST_CASE("a member without room for an overwrite is taken out, and back in when it has some") {
+TEST_CASE("an overwrite of shared blocks is taken back if a member has no room for it") {
+  for (const size_t firstFull : {2, 3})
+    for (const bool overZeros : {false, true}) {
+      CAPTURE(firstFull);
+      CAPTURE(overZeros);
+      TestCluster c(3);
+      auto old = bytesOf(3 * kB, 1);
+      if (overZeros) std::fill_n(old.begin() + kB, 2 * kB, 0);
+      REQUIRE(c.write(1, 43, 0, old));
+      REQUIRE(c.clone(1, 43, 0, 42, 0, 3 * kB));
+      for (size_t i = firstFull; i <= 3; ++i) {
+        // A member that joined later holds zeros as holes.
+        for (uint32_t block : {1u, 2u})
+          if (overZeros) c.disk(i).chunks[kChunk].blocks.erase(block);
+        c.disk(i).capacityBlocks = c.disk(i).blocks();
+      }
+
+      // Clients repeat a refused write. By then, the blocks are shared only on the full members.
+      for (int attempt = 0; attempt < 2; ++attempt) {
+        const auto refused = c.write(1, 42, kB, bytesOf(2 * kB, 2));
+        REQUIRE_FALSE(refused);
+        CHECK(refused.error().code == Errc::kNoSpace);
+      }
+      CHECK(c.group().osds.size() == 3);
+      CHECK(c.everywhere(42, 0, 3 * kB) == old);
+      for (size_t i : {2, 3})
+        CHECK(c.disk(i).chunks[kChunk].version == c.disk(1).chunks[kChunk].version);
+
+      CHECK(c.zero(1, 42, 0, kB));
+      for (size_t i : {2, 3}) c.disk(i).capacityBlocks = UINT64_MAX;
+      CHECK(c.write(1, 42, 0, bytesOf(3 * kB, 2)));
+      CHECK(c.everywhere(42, 0, 3 * kB) == bytesOf(3 * kB, 2));
+    }
+}
+
+TEST_CASE("zeroing on a full member frees its whole blocks before it rewrites a shared edge") {
+  TestCluster c(2);
+  REQUIRE(c.write(1, 42, 0, bytesOf(3 * kB, 1)));
+  REQUIRE(c.clone(1, 42, 0, 43, 0, kB));
+  c.disk(2).capacityBlocks = c.disk(2).blocks();
+  REQUIRE(c.zero(1, 42, 100, 3 * kB - 100));
+  auto expected = bytesOf(100, 1);
+  expected.resize(3 * kB);
+  CHECK(c.everywhere(42, 0, 3 * kB) == expected);
+}
+
+TEST_CASE("an overwrite is not taken back with the data of a full member that has lost a block") {
+  TestCluster c(3);
+  REQUIRE(c.write(1, 43, 0, bytesOf(2 * kB, 1)));
+  REQUIRE(c.clone(1, 43, 0, 42, 0, 2 * kB));
+  c.disk(3).chunks[kChunk].blocks.erase(1);
+  c.disk(3).capacityBlocks = c.disk(3).blocks();
+  CHECK(c.write(1, 42, 0, bytesOf(2 * kB, 2)));
+  CHECK(c.group().osds == std::vector{OsdId{1}, OsdId{2}});
+  CHECK(c.disk(1).content(kChunk, 0, 2 * kB) == bytesOf(2 * kB, 2));
+}
+
+TEST_CASE("a full member whose old data is damaged is taken out, and back in when it has room") {
   TestCluster c(2);
   REQUIRE(c.write(1, 42, 0, bytesOf(kB, 1)));
+  c.disk(2).chunks[kChunk].blocks[0].bytes[17] ^= 1;
   c.disk(2).failMutations = Error(Errc::kNoSpace, "full");
   REQUIRE(c.write(1, 42, 0, bytesOf(kB, 2)));
   CHECK(c.group().osds == std::vector{OsdId{1}});

@@ -217,8 +217,9 @@ TEST_CASE("a member that leaves the group during a scrub loses its vote") {
   c.waitForMap();
   constexpr ChunkId kLast{1000};
   for (uint64_t chunk = 1; chunk <= 300; ++chunk) REQUIRE(c.write(1, chunk, 0, bytesOf(kB, 1)));
-  REQUIRE(c.write(1, kLast.value, 0, bytesOf(4 * kB, 1)));
-  c.disk(1).delay = 5ms;  // it takes a while to get to the last one
+  REQUIRE(c.write(1, kLast.value, kB, bytesOf(3 * kB, 1)));
+  REQUIRE(c.allocate(1, kLast.value, 0, kB));  // so that the write proceeds without full members
+  c.disk(1).delay = 5ms;                       // it takes a while to get to the last one
   startScrubs(c, true);
   c.run(100ms);  // the scrub has its list of members
   for (size_t i : {2, 3}) c.disk(i).failMutations = Error(Errc::kNoSpace, "full");

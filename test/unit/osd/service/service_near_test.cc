@@ -48,7 +48,7 @@ TEST_CASE("near reads: a referral waits for a write in flight, and reads no data
 
 TEST_CASE("near reads: no referral to a member that was dropped, and no data from a joiner") {
   TestCluster c(3);
-  REQUIRE(c.write(1, 42, 0, bytesOf(kB, 1)));
+  REQUIRE(c.allocate(1, 42, 0, kB));  // so that the write proceeds without a full member
   c.mds.mutedOsds[OsdId{2}] = true;
   c.disk(2).failMutations = Error(Errc::kNoSpace, "full");
   REQUIRE(c.write(1, 42, 0, bytesOf(kB, 2)));
