@@ -247,7 +247,9 @@ Task<Result<void>> File::zeroRefused(Errc why, uint64_t from, uint64_t to, Sessi
   if (why != Errc::kNoSpace || shared()) co_return Result<void>{};
   for (uint64_t at = std::max(from, state_.size(0)); at < to;) {
     const uint64_t next = std::min(to, roundDown(at, kChunkSize) + kChunkSize);
-    CO_TRY(co_await zeroLocked(at, next, session));
+    // A chunk whose last block is shared may have no room, while the next one took its part.
+    auto zeroed = co_await zeroLocked(at, next, session);
+    if (!zeroed && zeroed.error().code != Errc::kNoSpace) co_return zeroed;
     at = next;
   }
   co_return Result<void>{};
