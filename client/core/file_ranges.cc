@@ -40,6 +40,14 @@ Task<Result<void>> File::zeroRange(Handle& handle, uint64_t offset, uint64_t len
   holes_ = true;
   noteWriter(handle);
   dateChange();
+  // A full pool may refuse to reserve the blocks again once they are freed, so overwrite them.
+  if (keepSpace && core_.io.nearlyFull(pool())) {
+    CO_TRY(co_await reserve(offset, end, session));
+    const Buffer zeros = core_.env.buffers.zeroed(std::min<uint64_t>(length, kMaxIoBytes));
+    for (uint64_t at = offset; at < end; at += zeros.size())
+      CO_TRY(co_await writeThrough(at, zeros.slice(0, std::min(zeros.size(), end - at)), session));
+    co_return co_await commitIn(session, true);
+  }
   std::vector<Task<Result<void>>> parts;
   for (uint64_t at = offset; at < end;) {
     const uint64_t next = std::min(end, roundDown(at, kChunkSize) + kChunkSize);

@@ -203,7 +203,11 @@ Task<Result<void>> Volume::flush() {
 Task<Result<void>> Volume::trim(uint64_t offset, uint32_t length) {
   const uint64_t from = roundUp(offset, kBlockSize), to = roundDown(offset + length, kBlockSize);
   if (from >= to) co_return Result<void>{};
-  co_return co_await fs_->zeroRange(handle_, from, to - from, false);
+  auto freed = co_await fs_->zeroRange(handle_, from, to - from, false);
+  // Trimming a part of a shared stripe needs room. A trim is only advice, and a guest that waited
+  // for that room would never send the trims that free some.
+  if (!freed && freed.error().code == Errc::kNoSpace) co_return Result<void>{};
+  co_return freed;
 }
 
 Task<Result<void>> Volume::zero(uint64_t offset, uint32_t length, bool keepSpace) {

@@ -83,7 +83,8 @@ class Volume {
                                          uint32_t length);
   Task<Result<void>> write(uint64_t offset, Buffer data);
   Task<Result<void>> flush();
-  // Frees the blocks that lie entirely in the range; they then read as zeros.
+  // Frees the blocks that lie entirely in the range; they then read as zeros. In a full pool,
+  // blocks that need room to be freed keep their data.
   Task<Result<void>> trim(uint64_t offset, uint32_t length);
   // `keepSpace`: reserve the space for later writes to the range.
   Task<Result<void>> zero(uint64_t offset, uint32_t length, bool keepSpace);
