@@ -90,8 +90,13 @@ void disturb(Load& load, Duration most) {
 void untilStaged(Load& load) {
   SimCluster& c = load.cluster;
   if (!c.options().striped) return;
-  if (c.world.runUntil([&c] { return c.withStaged().has_value(); }, 2s))
-    c.world.run(upTo(c.world, 2ms));  // reach a later round of the change
+  // Each look searches all stores, which is too slow to do after every event.
+  const auto found = [&c, next = c.world.now()]() mutable {
+    if (c.world.now() < next) return false;
+    next = c.world.now() + 100us;
+    return c.withStaged().has_value();
+  };
+  if (c.world.runUntil(found, 2s)) c.world.run(upTo(c.world, 2ms));  // reach a later round
 }
 
 namespace {

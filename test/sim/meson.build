@@ -1,7 +1,8 @@
 # The whole cluster in one thread, from one seed: see README.md.
 # With sanitizers it is built and run only on request (tools/check --all).
 sim_by_default = get_option('b_sanitize') == 'none'
-cluster_sim = executable('test_cluster_sim',
+sim_dependencies = [dep_mds_group, dep_osd, dep_client, dep_tierd, dep_client_views]
+cases = static_library('sim_cases',
   'administrator.cc',
   'batch_sim_test.cc',
   'block_history.cc',
@@ -43,9 +44,10 @@ cluster_sim = executable('test_cluster_sim',
   'worker.cc',
   'worker_verify.cc',
   'view_stores_sim_test.cc',
-  dependencies: [dep_mds_group, dep_osd, dep_client, dep_tierd, dep_client_views],
-  build_by_default: sim_by_default,
-  kwargs: test_program)
+  dependencies: sim_dependencies, build_by_default: sim_by_default, kwargs: test_code)
+cluster_sim = executable('test_cluster_sim',
+  link_whole: [common_lib, mds_lib, group_lib, osd_lib, client_lib, cases, doctest_main],
+  dependencies: sim_dependencies, build_by_default: sim_by_default)
 if sim_by_default
   test('cluster_sim', cluster_sim, timeout: 900, priority: 2)  # the longest of all, so it begins early
 endif

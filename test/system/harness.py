@@ -101,7 +101,7 @@ def eventually(condition, what, seconds=30.0):
             return value
         waited = time.monotonic() - began
         check(waited < seconds, f"not within {seconds} s: {what}")
-        time.sleep(0.05 if waited < 1 else 0.2)  # many conditions start a process, and tests share the CPUs
+        time.sleep(min(0.2, 0.05 + waited / 2))  # many conditions start a process, and tests share the CPUs
 
 
 def fails(command: str, says: str, cwd: str = ".") -> None:

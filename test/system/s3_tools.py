@@ -5,6 +5,7 @@ import hashlib
 import hmac
 import http.client
 import subprocess
+import threading
 import time
 from collections.abc import Callable, Iterator
 
@@ -13,6 +14,9 @@ import botocore.config
 import botocore.exceptions
 
 from harness import BUILD, Cluster, check, sh
+
+# Each new session would parse the model of the service again. A session is not safe for threads, but its clients are.
+SESSION, SESSION_LOCK = boto3.session.Session(), threading.Lock()
 
 
 def command(cluster: Cluster, **more: str) -> list[str]:
@@ -25,8 +29,9 @@ def command(cluster: Cluster, **more: str) -> list[str]:
 def connect(url: str, key: str, secret: str, certificate: str | None = None, session_token: str | None = None, service: str = "s3"):
     """Returns a client of boto3 that does not hide errors by repeating requests."""
     config = botocore.config.Config(signature_version="s3v4" if service == "s3" else "v4", retries={"max_attempts": 0}, proxies={})
-    return boto3.session.Session().client(service, "us-east-1", endpoint_url=url, aws_access_key_id=key,
-                                          aws_secret_access_key=secret, aws_session_token=session_token, config=config, verify=certificate)
+    with SESSION_LOCK:
+        return SESSION.client(service, "us-east-1", endpoint_url=url, aws_access_key_id=key,
+                              aws_secret_access_key=secret, aws_session_token=session_token, config=config, verify=certificate)
 
 
 def make_certificate(directory: str) -> tuple[str, str]:
