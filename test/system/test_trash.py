@@ -132,6 +132,14 @@ def quotas_views_and_exceptions() -> None:
     told = trash("restore", f"{t}/a", code=1)
     check("quota exceeded. The rest stays in the trash" in told, f"a restore must fit the quota: {told}")
 
+    sh("mkdir v && cd v && touch f && rm f ../b && head -c 1M /dev/zero > f && rm f && head -c 1M /dev/zero > ../b && sync ../b &&"
+       "mkdir d && touch d/old && rm -r d && mkdir d && touch d/new && rm -r d", cwd=t)
+    trash("restore", f"{t}/v/.", "--since", "1h", code=1)
+    check(sh("find . -type f", cwd=f"{t}/v") == "./d/new\n", "no older version takes the place of one that does not fit")
+    c.cairn("quota", "rm", t)
+    trash("restore", f"{t}/v/.", "--since", "1h")
+    check(os.path.getsize(f"{t}/v/f") == MIB, "a repeat restores the newest version")
+
 
 def temporary_directories_are_not_kept() -> None:
     top = kept("transfers")

@@ -197,16 +197,21 @@ class Restorer {
  public:
   explicit Restorer(const Selection& selection) : s_(selection) {}
 
-  // A failure does not stop the other entries. finish() reports it.
+  // `all` has the newest first. A failure does not stop the other entries. finish() reports it.
   void restore(const std::vector<Removed>& all) {
     // The MDS refuses only the exact name, but a mount may ignore case. Such a mount lists the
     // directory again after each restore, so all lookups come first.
     std::vector<const Removed*> free;
+    std::set<std::string>
+        queued;  // if the newest version fails, an older one must not get its name
     for (const Removed& r : all) {
-      if (pathExists(destinationOf(r, s_)))
+      const std::string destination = destinationOf(r, s_);
+      if (pathExists(destination))
         taken_ += amountOf(r.top).entries;
-      else
+      else if (queued.insert(destination).second)
         free.push_back(&r);
+      else
+        earlier_ += amountOf(r.top).entries;
     }
     for (const Removed* r : free) restoreWithParents(*r);
   }
