@@ -259,6 +259,7 @@ Task<Result<void>> sendSnapshot(Site& site, const Request& request) {
   SendMeter meter{site.env.reactor, request.showsProgress};
   auto done =
       co_await writeStream(site, request, std::bind_front(&SendMeter::put, &meter), meter.coverage);
+  if (done) done = co_await syncStandardOutput(site.env.reactor);
   meter.show("\n");
   co_return done;
 }

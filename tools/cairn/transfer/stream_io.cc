@@ -1,5 +1,6 @@
 #include "tools/cairn/transfer/stream_io.h"
 
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/config/config.h"
@@ -8,14 +9,26 @@ namespace cairn::tools::transfer {
 
 namespace {
 
+// Describes errno.
+std::unexpected<Error> outputFailure() {
+  return fail(Errc::kCanceled, errnoError(errno, "the stream cannot be written").message +
+                                   "; check the receiver or the output file");
+}
+
 Result<void> writeOutput(std::string_view bytes) {
   while (!bytes.empty()) {
     const ssize_t n = ::write(STDOUT_FILENO, bytes.data(), bytes.size());
-    if (n < 0 && errno != EINTR)
-      return fail(Errc::kCanceled, errnoError(errno, "the stream cannot be written").message +
-                                       "; check the receiver or the output file");
+    if (n < 0 && errno != EINTR) return outputFailure();
     if (n > 0) bytes.remove_prefix(static_cast<size_t>(n));
   }
+  return {};
+}
+
+Result<void> syncOutput() {
+  struct stat st{};
+  if (::fstat(STDOUT_FILENO, &st) != 0) return outputFailure();
+  if ((S_ISREG(st.st_mode) || S_ISBLK(st.st_mode)) && ::fsync(STDOUT_FILENO) != 0)
+    return outputFailure();
   return {};
 }
 
@@ -65,6 +78,10 @@ ByteSink standardOutput(Reactor& reactor) {
   return [&reactor](std::string_view bytes) {
     return onPoolThread<Result<void>>(reactor, [bytes] { return writeOutput(bytes); });
   };
+}
+
+Task<Result<void>> syncStandardOutput(Reactor& reactor) {
+  return onPoolThread<Result<void>>(reactor, syncOutput);
 }
 
 ByteSource standardInput(Reactor& reactor) {

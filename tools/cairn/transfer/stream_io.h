@@ -12,6 +12,8 @@ using ByteSink = std::function<Task<Result<void>>(std::string_view)>;
 using ByteSource = std::function<Task<Result<std::string>>()>;
 
 ByteSink standardOutput(Reactor& reactor);
+// If standard output is a file or a disk, makes it durable and reports late write errors.
+Task<Result<void>> syncStandardOutput(Reactor& reactor);
 ByteSource standardInput(Reactor& reactor);
 
 // Parses the value of --bwlimit.
