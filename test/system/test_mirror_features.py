@@ -116,8 +116,31 @@ def failing_rollbacks_leave_no_snapshots() -> None:
         mirror("run", "--once", source, target, fails="z/old")
     equal(snapshots(target, "before-rollback"), [])
     sh(f"{CAIRN} readonly unset {target}; touch {target}/by-hand")
-    mirror("run", "--once", source, target, fails="z/old")
-    sh(f"test -e {target}/.snap/before-rollback-*/by-hand")
+    for _ in range(2):
+        mirror("run", "--once", source, target, fails="z/old")
+    kept, = snapshots(target, "before-rollback")
+    sh(f"test -e {target}/.snap/{kept}/by-hand")
+
+
+def a_failing_resync_keeps_each_change_once() -> None:
+    source, target = begin("retried", "mkdir z; head -c 2M /dev/urandom >z/big")
+    sh(f"{CAIRN} readonly unset {target}; rm {target}/z/big; {CAIRN} quota set {target}/z --size 1MiB")
+    mirror("resync", target)
+    for count, text in enumerate(("first", "second"), 1):
+        sh(f"{CAIRN} readonly unset {target}; echo {text} >{target}/mine")
+        for _ in range(2):
+            mirror("run", "--once", source, target, fails="partly changed")
+        equal(len(snapshots(target, "before-rollback")), count)
+    equal(sorted(sh(f"cat {target}/.snap/before-rollback-*/mine").split()), ["first", "second"])
+    for _ in range(2):  # a rollback by hand removes no snapshot
+        sh(f"! {CAIRN} snapshot rollback {target} {status(target)['snapshot']}")
+    mirror("run", "--once", source, target, fails="partly changed")
+    kept = snapshots(target, "before-rollback")
+    equal(len(kept), 5)
+    c.cairn("quota", "rm", f"{target}/z")
+    mirror("run", "--once", source, target)
+    equal(snapshots(target, "before-rollback"), kept)
+    sh(f"diff -r {source} {target}")
 
 
 def a_promotion_keeps_a_snapshot_received_by_hand() -> None:
@@ -187,7 +210,8 @@ with quick_cluster("mirror_features") as c, contextlib.chdir(c.mount):
     for part in (a_view_that_was_read_survives_a_promotion, unchanged_documents_are_not_rolled_back,
                  writers_find_a_view_that_was_rolled_back, a_seal_is_sent_and_stops_no_failback,
                  a_schedule_waits_for_the_whole_round, a_schedule_waits_for_the_whole_rollback,
-                 failing_rollbacks_leave_no_snapshots, a_promotion_keeps_a_snapshot_received_by_hand,
+                 failing_rollbacks_leave_no_snapshots, a_failing_resync_keeps_each_change_once,
+                 a_promotion_keeps_a_snapshot_received_by_hand,
                  a_promotion_does_not_go_back_past_a_removed_snapshot, a_promotion_does_not_undo_a_resync,
                  a_source_inside_a_target_is_refused, a_half_rolled_back_target_stays_in_its_mirror):
         say(part.__name__)

@@ -312,7 +312,7 @@ class TargetRound {
     CO_TRY(co_await noteBase(ledger, base));
     CO_TRY(co_await join(ledger));
     if (resync->empty() && change->allowsReceive()) co_return {};
-    CO_TRY(co_await transfer::rollBackTree(ledger, base));
+    CO_TRY(co_await transfer::rollBackTree(ledger, base, transfer::Rollback::kAutomatic));
     co_return co_await ledger.set(kResyncNote, "");
   }
 

@@ -13,6 +13,7 @@ class Ledger {
   static constexpr const char* kUnfinished = kUnfinishedNote;
   static constexpr const char* kRestored = "restored";
   static constexpr const char* kPartial = "partial";
+  static constexpr const char* kPartialRollback = "partial-rollback";
   static constexpr const char* kBeforeRollback = "before-rollback";
 
   // Locks the ledger of `dir` and runs `work`. Creates the ledger if necessary. Commands can run

@@ -170,10 +170,11 @@ Task<void> notePartial(Ledger& ledger, const Snapshot& base, const Applied& appl
   if (digest && !digest->empty()) (void)co_await ledger.set(Ledger::kPartial, *digest);
 }
 
-// Removes the snapshot `kept` if it holds exactly the state that notePartial() has seen. Returns
-// true if it did.
-Task<Result<bool>> dropIfPartial(Ledger& ledger, const Snapshot& base, const Snapshot& kept) {
-  auto partial = co_await ledger.get(Ledger::kPartial);
+// Removes the snapshot `kept` if it holds exactly the state whose digest is in `note`. Returns true
+// if it did.
+Task<Result<bool>> dropIfPartial(Ledger& ledger, const Snapshot& base, const Snapshot& kept,
+                                 std::string note) {
+  auto partial = co_await ledger.get(note);
   CO_TRY(partial);
   if (partial->empty()) co_return false;
   auto drift = co_await driftOf(ledger.site, base, kept.top);
@@ -181,18 +182,26 @@ Task<Result<bool>> dropIfPartial(Ledger& ledger, const Snapshot& base, const Sna
   const bool drops = *partial == digestOf(base, *drift);
   if (drops) {
     CO_TRY(co_await dropSnapshot(ledger.site, ledger.dir.ino, kept.name));
-    std::cerr << "cairn: that snapshot held only the failed receive, so it is removed again\n";
+    std::cerr << "cairn: that snapshot held only the failed "
+              << (note == Ledger::kPartial ? "receive" : "rollback")
+              << ", so it is removed again\n";
   }
-  CO_TRY(co_await ledger.set(Ledger::kPartial, ""));
+  CO_TRY(co_await ledger.set(note, ""));
   co_return drops;
 }
 
-// Like notePartial(), if the rollback of that receive has stopped too.
+// Like notePartial(), for a rollback that has stopped. If `kept` stays, it has all changes of other
+// programs, so the next automatic attempt need not save them again.
 Task<void> notePartialUndo(Ledger& ledger, const Snapshot& base, const Snapshot& kept,
-                           const Applied& applied) {
+                           const Applied& applied, Rollback kind) {
   auto digest = co_await digestOfOwnChanges(ledger, base, kept, applied);
-  if (digest && !digest->empty() && (co_await dropIfPartial(ledger, base, kept)).value_or(false))
+  if (!digest || digest->empty()) co_return;
+  if ((co_await dropIfPartial(ledger, base, kept, Ledger::kPartial)).value_or(false)) {
     (void)co_await ledger.set(Ledger::kPartial, *digest);
+  } else if (kind == Rollback::kAutomatic) {
+    (void)co_await dropIfPartial(ledger, base, kept, Ledger::kPartialRollback);
+    (void)co_await ledger.set(Ledger::kPartialRollback, *digest);
+  }
 }
 
 // The root holds the ledgers, the stored streams and the list of views.
@@ -236,7 +245,7 @@ Task<Result<InodeId>> noteAttempt(Ledger& ledger, const Snapshot& present, bool 
 }
 
 // Returns how the result differs from `snapshot`.
-Task<Result<Touched>> restoreTree(Ledger& ledger, const Snapshot& snapshot) {
+Task<Result<Touched>> restoreTree(Ledger& ledger, const Snapshot& snapshot, Rollback kind) {
   Site& site = ledger.site;
   auto own = co_await ledger.notedFlags(snapshot.number);
   CO_TRY(own);
@@ -270,7 +279,7 @@ Task<Result<Touched>> restoreTree(Ledger& ledger, const Snapshot& snapshot) {
     co_return fail(done.error());
   }
   if (!done && persists(done.error()))
-    co_await notePartialUndo(ledger, snapshot, *present, applied);
+    co_await notePartialUndo(ledger, snapshot, *present, applied, kind);
   if (!done) co_return fail(halfDone(ledger.dir, done.error()));
   auto touched = co_await touchedSince(site, snapshot, ledger.dir.ino);
   CO_TRY(touched);
@@ -279,7 +288,10 @@ Task<Result<Touched>> restoreTree(Ledger& ledger, const Snapshot& snapshot) {
   if (!done) co_return fail(halfDone(ledger.dir, done.error()));
   CO_TRY(co_await ledger.set(Ledger::kRestored, digestOf(snapshot, driftIn(*touched))));
   CO_TRY(co_await ledger.markFinished());
-  CO_TRY(co_await dropIfPartial(ledger, snapshot, *present));
+  auto dropped = co_await dropIfPartial(ledger, snapshot, *present, Ledger::kPartial);
+  CO_TRY(dropped);
+  if (!*dropped && kind == Rollback::kAutomatic)
+    CO_TRY(co_await dropIfPartial(ledger, snapshot, *present, Ledger::kPartialRollback));
   co_return touched;
 }
 
@@ -304,7 +316,7 @@ Task<Result<Touched>> startFrom(Ledger& ledger, const Snapshot& base) {
                                     dir + " " + name);
   }
   std::cerr << "cairn: an earlier receive was interrupted; rolling back to " << name << "\n";
-  co_return co_await restoreTree(ledger, base);
+  co_return co_await restoreTree(ledger, base, Rollback::kAutomatic);
 }
 
 Task<Result<void>> savedSteps(const Spool& spool, StreamInput& input, StepSink sink) {
@@ -392,7 +404,7 @@ Task<Result<void>> undoUnfinished(Ledger& ledger, Snapshot base) {
   co_return co_await ledger.markFinished();
 }
 
-Task<Result<void>> rollBackTree(Ledger& ledger, Snapshot snapshot) {
+Task<Result<void>> rollBackTree(Ledger& ledger, Snapshot snapshot, Rollback kind) {
   CO_TRY(checkNotRoot(ledger.dir));
   auto drift = co_await driftOf(ledger.site, snapshot, ledger.dir.ino);
   CO_TRY(drift);
@@ -405,7 +417,7 @@ Task<Result<void>> rollBackTree(Ledger& ledger, Snapshot snapshot) {
       co_return fail(Errc::kBusy, quotedName(ledger.dir.path + "/" + pair.after->path) +
                                       " got a confined key after this snapshot, so its earlier "
                                       "files cannot return in place; use: cairn snapshot clone");
-  CO_TRY(co_await restoreTree(ledger, snapshot));
+  CO_TRY(co_await restoreTree(ledger, snapshot, kind));
   co_return {};
 }
 

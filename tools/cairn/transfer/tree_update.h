@@ -31,9 +31,14 @@ Task<Result<void>> restoreFlags(Ledger& ledger, Snapshot snapshot);
 // Errors: kBusy if the directory differs from `base` for another reason.
 Task<Result<void>> undoUnfinished(Ledger& ledger, Snapshot base);
 
+// A mirror repeats a kAutomatic rollback until it has room. An attempt removes its new snapshot
+// again if only earlier attempts have changed the directory since the last saved state.
+enum class Rollback { kManual, kAutomatic };
+
 // Makes the directory equal to `snapshot`. If the two differ, first saves the present state as a
 // new snapshot, and prints the new snapshot's name.
-Task<Result<void>> rollBackTree(Ledger& ledger, Snapshot snapshot);
+Task<Result<void>> rollBackTree(Ledger& ledger, Snapshot snapshot,
+                                Rollback kind = Rollback::kManual);
 
 // Applies a stream to the directory, and takes the snapshot that the stream names.
 // Requires: input.start() was called. Errors: kBusy if the directory has changed since `base`.
