@@ -56,7 +56,7 @@ def new_dump() -> Path:
     return max(Path(c.data, "backup").glob("*.dump"))
 
 
-need("setpriv")
+need("prlimit", "setpriv")
 c = Cluster("mds-backup", osds=1, replicas=1, osd_size="512MiB")
 key, copy = f"{c.root}/disk.key", f"{c.root}/copy"
 c.cairn("key", "new", "--disk", key)
@@ -110,6 +110,20 @@ with c:
         new_dump()
         c.admin("mds", "backup", copy)
     check(not old & set(os.listdir(copy)) and "fourth" in drill(), "they are gone, and the copy is whole")
+
+    say("old files leave a full disk before the next dump arrives")
+    whole = set(Path(copy).glob("*.dump"))
+    stale = [Path(copy, f"2000-01-01T00-00-00Z.dump{suffix}") for suffix in ("", ".part")]
+    for path in stale:
+        write(path, b"old")
+        os.utime(path, (0, 0))
+    arriving = new_dump()
+    write(part := Path(copy, f"{arriving.name}.part"), arriving.read_bytes()[:100])
+    full = subprocess.run(["prlimit", "--fsize=100", CAIRN, "mds", "backup", copy, "--data", c.data],
+                          capture_output=True, restore_signals=False, check=False)  # SIGXFSZ stays ignored
+    check(full.returncode == 1 and not any(path.exists() for path in stale), f"they are gone although the copy fails: {full}")
+    check(set(Path(copy).glob("*.dump")) == whole and part.stat().st_size == 100, "the last dumps and the resumed part stay")
+    c.admin("mds", "backup", copy)
 
     say("an unreadable dump does not hold up newer ones")
     unreadable = new_dump()

@@ -120,15 +120,18 @@ Result<void> BackupDirectory::remove(const std::string& name) {
   return {};
 }
 
-Result<void> BackupDirectory::prune(const std::set<std::string>& listed) {
+Result<void> BackupDirectory::prune(const std::set<std::string>& listed,
+                                    const std::string& arriving) {
   const auto found = names();
   TRY(found);
   std::multimap<std::pair<time_t, long>, std::string, std::greater<>> newestFirst;
   for (const std::string& name : *found) {
-    if (name.ends_with(kUnfinished) && isBackupFileName(name.substr(0, name.rfind('.'))))
-      TRY(remove(name));
-    else if (struct stat st{}; isBackupFileName(name) && ::stat(at(name).c_str(), &st) == 0)
+    const std::string whole = name.substr(0, name.rfind('.'));
+    if (name.ends_with(kUnfinished) && isBackupFileName(whole)) {
+      if (arriving.empty() || (whole.ends_with(".dump") && whole != arriving)) TRY(remove(name));
+    } else if (struct stat st{}; isBackupFileName(name) && ::stat(at(name).c_str(), &st) == 0) {
       newestFirst.emplace(std::pair(st.st_mtim.tv_sec, st.st_mtim.tv_nsec), name);
+    }
   }
   int newerDumps = 0;
   for (const auto& [time, name] : newestFirst) {

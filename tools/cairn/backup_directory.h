@@ -34,8 +34,8 @@ class BackupDirectory {
   Result<void> remove(const std::string& name);
   // Deletes each file that is not `listed`, if three dumps have arrived since its last change. This
   // delay keeps the backup from being emptied when a server has lost its files. Also deletes all
-  // unfinished files.
-  Result<void> prune(const std::set<std::string>& listed);
+  // unfinished files; if the dump `arriving` is given, only those of other dumps.
+  Result<void> prune(const std::set<std::string>& listed, const std::string& arriving = "");
 
  private:
   [[nodiscard]] std::string at(const std::string& name) const { return path_ + "/" + name; }

@@ -85,24 +85,29 @@ Task<Result<bool>> BackupCopier::copyAll() {
 
   std::set<std::string> listed;
   std::map<std::string, uint64_t> dumps;
-  Result<void> others;  // one unreadable file must not hold up the rest
   for (const auto file : listing.getFiles()) {
     const std::string name = file.getName().cStr();
     if (!isBackupFileName(name)) continue;
     listed.insert(name);
-    if (name.ends_with(".dump")) {
-      dumps[name] = file.getBytes();
-      continue;
-    }
+    if (name.ends_with(".dump")) dumps[name] = file.getBytes();
+  }
+  if (!dumps.empty()) {
+    // Finish one dump before the next, or a slow link would never complete any.
+    if (!dumps.contains(dump_)) dump_ = dumps.rbegin()->first;
+    // Makes room on a full disk. A failure must not stop the copy; the second call reports it.
+    (void)directory_.prune(listed, dump_);
+  }
+  Result<void> others;  // one unreadable file must not hold up the rest
+  for (const auto file : listing.getFiles()) {
+    const std::string name = file.getName().cStr();
+    if (!listed.contains(name) || dumps.contains(name)) continue;
     Result<Copy> copied = Copy::kPartial;
     while (copied == Copy::kPartial) copied = co_await copyFile(name, file.getBytes());
     if (!copied && copied.error().retryable()) co_return fail(copied.error());
     if (!copied) others = fail(copied.error());
   }
   if (!dumps.empty()) {
-    // Finish one dump before the next, or a slow link would never complete any.
     const std::string& newest = dumps.rbegin()->first;
-    if (!dumps.contains(dump_)) dump_ = newest;
     const TimePoint pause = env_.reactor.now() + kInterval;
     Result<Copy> copied = Copy::kPartial;
     do copied = co_await copyFile(dump_, dumps[dump_]);
