@@ -1,6 +1,7 @@
 #include "tools/cairn/transfer/volume_backup.h"
 
 #include <fcntl.h>
+#include <unistd.h>
 
 #include <iostream>
 
@@ -78,7 +79,13 @@ struct BackupRun {
     const std::string path = series.imagePath(tag, !base);
     auto written = co_await writeImage(newer, path);
     if (written) std::cout << shownName(path) << std::endl;
-    if (written || !request.snapshot) co_await dropOwnSnapshotsExcept(written ? newer : older);
+    // If only the sync of its name has failed, the image is whole. The next backup then needs
+    // `newer`, or `older` if a power cut removes that name.
+    const auto imageExists = [&] { return ::access(path.c_str(), F_OK) == 0; };
+    bool keepsBoth = false;
+    if (!written) keepsBoth = co_await onBackupDisk(site, imageExists);
+    if (!keepsBoth && (written || !request.snapshot))
+      co_await dropOwnSnapshotsExcept(written ? newer : older);
     if (!written) co_return fail(errorAt(request.volume, written.error()));
     co_return {};
   }
