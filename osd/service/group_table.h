@@ -73,7 +73,7 @@ struct Joiner {
   // the joiner, or else the MDS must have confirmed that the joiner is excluded.
   bool announced = false;
   TimePoint failedAt{};  // when its recovery last failed
-  // True if the joiner has refused data because it is full, or keeps its room (Recovery::checkRoom).
+  // True if the joiner has refused data: it is full, or keeps its room (Recovery::checkRoom).
   bool waitsForRoom = false;
   // While `waitsForRoom` is set, the primary periodically sends the chunk removals that the joiner
   // has missed. This is the earliest time to send them again.
