@@ -45,10 +45,10 @@ class StagedSlots {
   // primaryship used counts as free, even if members still store it.
   std::optional<uint32_t> take(const GroupRef& group, ChunkId chunk, uint32_t blocks,
                                TimePoint now);
-  // Frees the slot for reuse at once. Call if the slot's change has failed.
+  // Frees the slot for reuse at once. Call if the slot's change could not be applied.
   void free(ChunkId chunk, uint32_t slot);
-  // Call when the slot's change, numbered `number`, has been applied everywhere. The slot stays on
-  // disk, and take() can reuse the slot once the change is committed.
+  // Call when the slot's change, numbered `number`, has been applied everywhere, or was not
+  // decided. The slot stays on disk, and take() can reuse it once the number is committed.
   void leave(ChunkId chunk, uint32_t slot, ChunkVersion number);
 
   struct Idle {

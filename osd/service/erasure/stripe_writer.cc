@@ -328,7 +328,11 @@ Task<Result<ChunkVersion>> StripeWriter::change(GroupRef group, ChunkId chunk, C
   CO_TRY(slot);
   op->staged.slot = *slot;
   if (auto staged = co_await begin(op, allowed); !staged) {
-    freeSlot(*op);
+    // Even a refused change raises the version of the staged chunk. Recovery::tidyStaged() then
+    // spares the slots that an earlier primary has left there, so the sweeper must remove them.
+    slots_.leave(chunk, *slot, op->staged.number);
+    sweeper_.begin();
+    group->changed.fire();
     co_return fail(staged.error());
   }
   const ChunkVersion number = op->staged.number;
@@ -473,7 +477,8 @@ Task<void> StripeWriter::complete(OpRef op) {
   } catch (const kj::Exception&) {  // `done` already holds the error
   }
   if (done) co_return;
-  freeSlot(*op);
+  slots_.free(op->chunk, op->staged.slot);
+  op->group->changed.fire();
   groups_.restart(op->group);
 }
 
@@ -551,11 +556,6 @@ Task<Result<uint32_t>> StripeWriter::takeSlot(GroupRef group, ChunkId chunk, uin
     co_await group->changed.wait();
   }
   co_return fail(Errc::kStaleEpoch, "not the primary any more");
-}
-
-void StripeWriter::freeSlot(const Op& op) {
-  slots_.free(op.chunk, op.staged.slot);
-  op.group->changed.fire();
 }
 
 }  // namespace cairn::osd

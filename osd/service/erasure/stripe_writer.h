@@ -134,7 +134,6 @@ class StripeWriter {
   Result<void> still(const Op& op) const;
 
   Task<Result<uint32_t>> takeSlot(GroupRef group, ChunkId chunk, uint32_t blocks);
-  void freeSlot(const Op& op);
 
   Env& env_;
   Store& store_;

@@ -271,6 +271,23 @@ TEST_CASE("stripes: full members take overwrites, but no change that needs more 
   CHECK(c.group().osds.size() == 6);
 }
 
+TEST_CASE("stripes: a refused write does not keep the slots of an earlier primary") {
+  TestCluster c(kSix);
+  Model m(c, 42, 64);
+  m.write(0, 2 * kB, 1);  // in a larger slot than the refused write will take
+  c.run(100ms);
+  // A fill has no slot, and tells the members that the first write is committed.
+  REQUIRE(c.write(1, 43, 0, bytesOf(256 * kB, 2)));
+  c.run(100ms);
+  c.kill(1);
+  c.restart(1);
+  REQUIRE(c.readUntilDone(42, 0, kB));
+  for (size_t i = 1; i <= 6; ++i) c.disk(i).capacityBlocks = 0;
+  REQUIRE(c.writeUntilDone(42, 32 * kB, bytesOf(kB, 9)).error().code == Errc::kNoSpace);
+  c.run(30s);
+  checkWords(c, 42, 16);
+}
+
 TEST_CASE("a write to a pool that the primary has not heard of is stored as stripes") {
   TestCluster c(TestCluster::Stripes{2, 1, 4});
   Pool added = c.mds.map.pools[kPool];
