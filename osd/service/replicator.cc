@@ -38,22 +38,6 @@ Result<std::vector<Mutation>> holesOf(Store& store, const Mutation& m) {
   return holes;
 }
 
-// The checksums of the data that `m` overwrites. Empty if it writes into reserved space: that write
-// has been promised its room, and proceeds without a member that is full.
-Result<std::vector<uint32_t>> checksumsToUndo(Store& store, const Mutation& m) {
-  std::vector<uint32_t> crcs;
-  if (m.kind != Mutation::Kind::kWrite) return crcs;
-  const BlockRange range = blocksOf(m.offset, m.length);
-  crcs.reserve(range.to - range.from);
-  for (uint32_t block = range.from; block < range.to; ++block) {
-    auto crc = store.checksum(m.chunk, block);
-    TRY(crc);
-    if (!*crc) return std::vector<uint32_t>{};
-    crcs.push_back(**crc);
-  }
-  return crcs;
-}
-
 // True for the write with which Equalizer::touch() creates an empty chunk on a member.
 bool createsEmptyChunk(const Mutation& m, const Stamp& stamp) {
   return !stamp.committed && m.offset == 0 && m.length == kBlockSize && isZeroBlock(m.data.data());
@@ -260,8 +244,8 @@ Task<Result<ChunkVersion>> Replicator::mutate(Placement at, GroupRef group, Muta
   const Counted counted(group->mutations);
   auto holes = holesOf(store_, mutation);
   CO_TRY(holes);
-  auto oldCrcs = holes->empty() ? checksumsToUndo(store_, mutation) : std::vector<uint32_t>{};
-  CO_TRY(oldCrcs);
+  auto before = holes->empty() ? overwrittenBy(group, mutation) : Overwritten{};
+  CO_TRY(before);
   // Nothing suspends between here and the send, so mutations go out in number order.
   const uint64_t numbers = mutation.numbers();
   const ChunkVersion number = group->take(numbers);
@@ -302,8 +286,8 @@ Task<Result<ChunkVersion>> Replicator::mutate(Placement at, GroupRef group, Muta
   if (group->over) co_return unknown(Error(Errc::kStaleEpoch, "not the primary any more"));
 
   // An overwrite that has been undone here counts as one that has failed here.
-  if (ours && !oldCrcs->empty() && std::ranges::any_of(outcomes, &Outcome::foundNoRoom)) {
-    auto undone = co_await undoOverwrite(group, mutation, *oldCrcs, number, outcomes);
+  if (ours && !before->crcs.empty() && std::ranges::any_of(outcomes, &Outcome::foundNoRoom)) {
+    auto undone = co_await undoOverwrite(group, mutation, *before, number, outcomes);
     if (!undone) co_return unknown(undone.error());
     if (*undone) ours = std::ranges::find_if(outcomes, &Outcome::foundNoRoom)->result;
   }
@@ -379,21 +363,57 @@ Task<Result<void>> Replicator::agree(const GroupRef& group, const Mutation& muta
   co_return Result<void>{};
 }
 
+// Has no checksums if `m` writes into reserved space. Such a write has been promised its room, and
+// proceeds without a member that is full.
+Result<Replicator::Overwritten> Replicator::overwrittenBy(const GroupRef& group,
+                                                          const Mutation& m) {
+  Overwritten old;
+  if (m.kind != Mutation::Kind::kWrite) return old;
+  const BlockRange range = blocksOf(m.offset, m.length);
+  for (uint32_t block = range.from; block < range.to; ++block) {
+    auto crc = store_.checksum(m.chunk, block);
+    TRY(crc);
+    if (!*crc) return Overwritten{};
+    old.crcs.push_back(**crc);
+  }
+  auto info = store_.stat(m.chunk);
+  TRY(info);
+  if (*info && (*info)->version <= group->committed()) old.version = (*info)->version;
+  return old;
+}
+
+// Reads the data that `write` has replaced here from a member that has refused `write`. Returns
+// nullopt if no such member has it: a member that has lost data must not spread that loss.
+Task<std::optional<Buffer>> Replicator::fetchOverwritten(const GroupRef& group,
+                                                         const Mutation& write,
+                                                         const Overwritten& before,
+                                                         const std::vector<Outcome>& others) {
+  for (const Outcome& o : others) {
+    if (!o.foundNoRoom()) continue;
+    auto old =
+        co_await members_.fetch(o.member, group->id, write.chunk, write.offset, write.length);
+    if (!old || old->version < before.version || !group->counts(o.member)) continue;
+    if (old->hole) {
+      old->data = env_.buffers.zeroed(write.length);
+      old->crcs.assign(before.crcs.size(), crc32cZeroBlock());
+    }
+    if (old->crcs == before.crcs) co_return std::move(old->data);
+  }
+  co_return std::nullopt;
+}
+
 // A member had no room for `write`, and so still has the old data. Copies that data back to us and
 // to the members that took the write; agree() then checks them. Returns false, with nothing
-// changed, if the full member cannot supply the data that we had, or if we have no room for it.
+// changed, if no full member can supply that data, or if we have no room for it.
 Task<Result<bool>> Replicator::undoOverwrite(const GroupRef& group, const Mutation& write,
-                                             const std::vector<uint32_t>& oldCrcs,
-                                             ChunkVersion number,
+                                             const Overwritten& before, ChunkVersion number,
                                              const std::vector<Outcome>& others) {
-  const OsdId source = std::ranges::find_if(others, &Outcome::foundNoRoom)->member;
-  auto old = co_await members_.fetch(source, group->id, write.chunk, write.offset, write.length);
+  auto old = co_await fetchOverwritten(group, write, before, others);
   if (group->over) co_return fail(Errc::kStaleEpoch, "not the primary any more");
-  if (!old || !group->counts(source)) co_return false;
+  if (!old) co_return false;
   Mutation undo = write;
-  undo.data = old->hole ? env_.buffers.zeroed(write.length) : std::move(old->data);
-  undo.crcs = old->hole ? std::vector(oldCrcs.size(), crc32cZeroBlock()) : std::move(old->crcs);
-  if (undo.crcs != oldCrcs) co_return false;
+  undo.data = std::move(*old);
+  undo.crcs = before.crcs;
   auto undone = co_await apply(undo, {group->id, number, group->told()}, 0);
   if (!undone && undone.error().code == Errc::kNoSpace) co_return false;
   CO_TRY(undone);

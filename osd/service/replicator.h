@@ -80,8 +80,17 @@ class Replicator {
                               ChunkVersion number, ChunkVersion committed);
   Task<Result<void>> agree(const GroupRef& group, const Mutation& mutation, const Error& ours,
                            const std::vector<Outcome>& others);
+  // Identifies the data that a write replaces.
+  struct Overwritten {
+    std::vector<uint32_t> crcs;
+    ChunkVersion version;  // that every in-sync member has reached; 0 if unknown
+  };
+  Result<Overwritten> overwrittenBy(const GroupRef& group, const Mutation& mutation);
+  Task<std::optional<Buffer>> fetchOverwritten(const GroupRef& group, const Mutation& write,
+                                               const Overwritten& before,
+                                               const std::vector<Outcome>& others);
   Task<Result<bool>> undoOverwrite(const GroupRef& group, const Mutation& write,
-                                   const std::vector<uint32_t>& oldCrcs, ChunkVersion number,
+                                   const Overwritten& before, ChunkVersion number,
                                    const std::vector<Outcome>& others);
   Task<Result<void>> takeBack(const GroupRef& group, const Mutation& hole,
                               std::vector<Outcome> joining);

@@ -30,8 +30,8 @@ Task<Result<WholeBlocks>> completeBlocks(Env& env, const BlockReader& read, uint
                                          Buffer payload, Bytes wireCrcs);
 
 // Prepares the zeroing of [offset, offset + length). If the range covers just a part of its first
-// or last block, returns a write of that whole block, with zeros in the covered part. A block that
-// is already a hole needs no write.
+// or last block, returns a write of that whole block, with zeros in the covered part. Only a block
+// that is a hole gets no write; erasure-coded pools rely on that.
 Task<Result<std::vector<WholeBlocks>>> zeroEdges(Env& env, const BlockReader& read, uint32_t offset,
                                                  uint32_t length);
 

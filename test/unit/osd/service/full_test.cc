@@ -175,15 +175,32 @@ TEST_CASE("zeroing on a full member frees its whole blocks before it rewrites a 
   CHECK(c.everywhere(42, 0, 3 * kB) == expected);
 }
 
-TEST_CASE("an overwrite is not taken back with the data of a full member that has lost a block") {
+TEST_CASE("an overwrite is not taken back with the data of a full member that has lost some") {
   TestCluster c(3);
   REQUIRE(c.write(1, 43, 0, bytesOf(2 * kB, 1)));
   REQUIRE(c.clone(1, 43, 0, 42, 0, 2 * kB));
-  c.disk(3).chunks[kChunk].blocks.erase(1);
-  c.disk(3).capacityBlocks = c.disk(3).blocks();
+  auto& stale = c.disk(2).chunks[kChunk];
+  SUBCASE("it has lost a block") {
+    stale.blocks.erase(1);
+  }
+  SUBCASE("it has lost a change, which the checksums do not show") {
+    --stale.version.value;
+  }
+  c.disk(2).capacityBlocks = c.disk(2).blocks();
   CHECK(c.write(1, 42, 0, bytesOf(2 * kB, 2)));
-  CHECK(c.group().osds == std::vector{OsdId{1}, OsdId{2}});
+  CHECK(c.group().osds == std::vector{OsdId{1}, OsdId{3}});
   CHECK(c.disk(1).content(kChunk, 0, 2 * kB) == bytesOf(2 * kB, 2));
+}
+
+TEST_CASE("an overwrite is taken back with the data of a second full member") {
+  TestCluster c(3);
+  REQUIRE(c.write(1, 43, 0, bytesOf(kB, 1)));
+  REQUIRE(c.clone(1, 43, 0, 42, 0, kB));
+  c.disk(2).chunks[kChunk].blocks[0].bytes[17] ^= 1;
+  for (size_t i : {2, 3}) c.disk(i).capacityBlocks = c.disk(i).blocks();
+  CHECK(c.write(1, 42, 0, bytesOf(kB, 2)).error().code == Errc::kNoSpace);
+  CHECK(c.group().osds.size() == 3);
+  CHECK(c.disk(1).content(kChunk, 0, kB) == bytesOf(kB, 1));
 }
 
 TEST_CASE("a full member whose old data is damaged is taken out, and back in when it has room") {
