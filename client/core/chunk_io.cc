@@ -299,6 +299,11 @@ std::optional<OsdId> ChunkIo::primaryOf(ChunkAddr at) const {
   return (*group)->osds.front();
 }
 
+bool ChunkIo::storesZeros(PoolId id) const {
+  const Pool* pool = maps_.map()->pool(id);
+  return pool != nullptr && !pool->erasureCoded() && pool->compression == Compression::kNone;
+}
+
 bool ChunkIo::erasureCoded(PoolId id) const {
   const Pool* pool = maps_.map()->pool(id);
   return pool != nullptr && pool->erasureCoded();

@@ -118,6 +118,8 @@ class ChunkIo {
   [[nodiscard]] bool sameGroup(ChunkAddr a, ChunkAddr b) const;
   [[nodiscard]] std::optional<OsdId> primaryOf(ChunkAddr at) const;
   [[nodiscard]] bool erasureCoded(PoolId pool) const;
+  // Whether written zeros take their whole space. An erasure code or compression saves it.
+  [[nodiscard]] bool storesZeros(PoolId pool) const;
   Task<Result<ChunkExtents>> extents(ChunkAddr at, uint32_t offset, SessionId session,
                                      Recalled recalled);
 

@@ -41,7 +41,7 @@ Task<Result<void>> File::zeroRange(Handle& handle, uint64_t offset, uint64_t len
   noteWriter(handle);
   dateChange();
   // A full pool may refuse to reserve the blocks again once they are freed, so overwrite them.
-  if (keepSpace && core_.io.nearlyFull(pool())) {
+  if (keepSpace && core_.io.nearlyFull(pool()) && core_.io.storesZeros(pool())) {
     CO_TRY(co_await reserve(offset, end, session));
     const Buffer zeros = core_.env.buffers.zeroed(std::min<uint64_t>(length, kMaxIoBytes));
     for (uint64_t at = offset; at < end; at += zeros.size())
