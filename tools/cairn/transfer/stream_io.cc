@@ -27,8 +27,9 @@ Result<void> writeOutput(std::string_view bytes) {
 Result<void> syncOutput() {
   struct stat st{};
   if (::fstat(STDOUT_FILENO, &st) != 0) return outputFailure();
-  if ((S_ISREG(st.st_mode) || S_ISBLK(st.st_mode)) && ::fsync(STDOUT_FILENO) != 0)
-    return outputFailure();
+  if (!S_ISREG(st.st_mode) && !S_ISBLK(st.st_mode)) return {};
+  // Some filesystems have no fsync.
+  if (::fsync(STDOUT_FILENO) != 0 && errno != EINVAL && errno != EOPNOTSUPP) return outputFailure();
   return {};
 }
 
