@@ -132,6 +132,10 @@ def a_failing_resync_keeps_each_change_once() -> None:
             mirror("run", "--once", source, target, fails="partly changed")
         equal(len(snapshots(target, "before-rollback")), count)
     equal(sorted(sh(f"cat {target}/.snap/before-rollback-*/mine").split()), ["first", "second"])
+    newest = snapshots(target, "before-rollback")[-1]
+    c.cairn("snapshot", "rm", target, newest)
+    mirror("run", "--once", source, target, fails="partly changed")
+    equal(len(snapshots(target, "before-rollback")), 2)  # without the removed one, it may be the only copy of a change
     for _ in range(2):  # a rollback by hand removes no snapshot
         sh(f"! {CAIRN} snapshot rollback {target} {status(target)['snapshot']}")
     mirror("run", "--once", source, target, fails="partly changed")

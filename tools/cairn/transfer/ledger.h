@@ -14,6 +14,7 @@ class Ledger {
   static constexpr const char* kRestored = "restored";
   static constexpr const char* kPartial = "partial";
   static constexpr const char* kPartialRollback = "partial-rollback";
+  static constexpr const char* kSavedIn = "saved-in";
   static constexpr const char* kBeforeRollback = "before-rollback";
 
   // Locks the ledger of `dir` and runs `work`. Creates the ledger if necessary. Commands can run

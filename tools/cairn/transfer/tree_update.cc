@@ -190,6 +190,19 @@ Task<Result<bool>> dropIfPartial(Ledger& ledger, const Snapshot& base, const Sna
   co_return drops;
 }
 
+// Like dropIfPartial(), for the state that an earlier attempt at this rollback has left. `kept`
+// stays if the snapshot with the changes of other programs has been removed since.
+Task<Result<bool>> dropIfRepeated(Ledger& ledger, const Snapshot& base, const Snapshot& kept) {
+  auto saved = co_await ledger.get(Ledger::kSavedIn);
+  CO_TRY(saved);
+  if (saved->empty()) co_return false;
+  auto earlier = co_await findSnapshot(ledger.site, ledger.dir, *saved);
+  if (earlier && earlier->number != kept.number)
+    co_return co_await dropIfPartial(ledger, base, kept, Ledger::kPartialRollback);
+  CO_TRY(co_await ledger.set(Ledger::kPartialRollback, ""));
+  co_return false;
+}
+
 // Like notePartial(), for a rollback that has stopped. If `kept` stays, it has all changes of other
 // programs, so the next automatic attempt need not save them again.
 Task<void> notePartialUndo(Ledger& ledger, const Snapshot& base, const Snapshot& kept,
@@ -199,7 +212,10 @@ Task<void> notePartialUndo(Ledger& ledger, const Snapshot& base, const Snapshot&
   if ((co_await dropIfPartial(ledger, base, kept, Ledger::kPartial)).value_or(false)) {
     (void)co_await ledger.set(Ledger::kPartial, *digest);
   } else if (kind == Rollback::kAutomatic) {
-    (void)co_await dropIfPartial(ledger, base, kept, Ledger::kPartialRollback);
+    auto dropped = co_await dropIfRepeated(ledger, base, kept);
+    if (!dropped) co_return;
+    if (!*dropped)
+      if (auto noted = co_await ledger.set(Ledger::kSavedIn, kept.name); !noted) co_return;
     (void)co_await ledger.set(Ledger::kPartialRollback, *digest);
   }
 }
@@ -291,7 +307,7 @@ Task<Result<Touched>> restoreTree(Ledger& ledger, const Snapshot& snapshot, Roll
   auto dropped = co_await dropIfPartial(ledger, snapshot, *present, Ledger::kPartial);
   CO_TRY(dropped);
   if (!*dropped && kind == Rollback::kAutomatic)
-    CO_TRY(co_await dropIfPartial(ledger, snapshot, *present, Ledger::kPartialRollback));
+    CO_TRY(co_await dropIfRepeated(ledger, snapshot, *present));
   co_return touched;
 }
 
