@@ -5,7 +5,7 @@ import json
 import os
 import subprocess
 
-from harness import Cluster, check, error_of, need, say, sh, write
+from harness import Cluster, check, error_of, need, say, write
 
 MIB = 1 << 20
 STEP = 64 << 10
