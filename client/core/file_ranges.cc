@@ -43,9 +43,10 @@ Task<Result<void>> File::zeroRange(Handle& handle, uint64_t offset, uint64_t len
   // A full pool may refuse to reserve the blocks again once they are freed, so overwrite them.
   if (keepSpace && core_.io.nearlyFull(pool()) && core_.io.storesZeros(pool())) {
     CO_TRY(co_await reserve(offset, end, session));
-    const Buffer zeros = core_.env.buffers.zeroed(std::min<uint64_t>(length, kMaxIoBytes));
-    for (uint64_t at = offset; at < end; at += zeros.size())
-      CO_TRY(co_await writeThrough(at, zeros.slice(0, std::min(zeros.size(), end - at)), session));
+    for (uint64_t at = offset; at < end; at += kPieceSize) {
+      Buffer zeros = core_.io.zeros(std::min<uint64_t>(kPieceSize, end - at));
+      CO_TRY(co_await writeThrough(at, std::move(zeros), session));
+    }
     co_return co_await commitIn(session, true);
   }
   std::vector<Task<Result<void>>> parts;
