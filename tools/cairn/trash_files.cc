@@ -202,8 +202,8 @@ class Restorer {
     // The MDS refuses only the exact name, but a mount may ignore case. Such a mount lists the
     // directory again after each restore, so all lookups come first.
     std::vector<const Removed*> free;
-    std::set<std::string>
-        queued;  // if the newest version fails, an older one must not get its name
+    // If the newest version of a name fails, an older one must not take that name.
+    std::set<std::string> queued;
     for (const Removed& r : all) {
       const std::string destination = destinationOf(r, s_);
       if (pathExists(destination))
