@@ -31,7 +31,7 @@ SECONDS = {UNCHECKED: 1, LISTENS: ELECTION_SECONDS, STARTING: 6, RESTING: REST_S
 
 
 class RunningSite(Site):
-    """The hosts match GOOD. Their units pass through the statuses of holder.py, one second for each sleep."""
+    """The hosts match GOOD. Their units pass through the statuses of holder.py, on a clock that tick() advances."""
 
     def __init__(self) -> None:
         super().__init__(GOOD)
@@ -61,7 +61,7 @@ class RunningSite(Site):
             return HOLDS if self.has_good_files(host) else RESTING
         return STANDS_BY if any(other.statuses.get(UNIT, "").startswith(HOLDS) for other in self.hosts) else STARTING
 
-    def sleep(self, _: float) -> None:
+    def tick(self) -> None:
         self.now += 1
         if self.now == self.interruption:
             raise KeyboardInterrupt
@@ -86,7 +86,7 @@ class RunningSite(Site):
     def apply(self, text: str) -> str:
         """Returns the failure."""
         with (contextlib.ExitStack() as patches, mock.patch("builtins.print", lambda line, **_: self.output.append(line)),
-              mock.patch.multiple("time", sleep=self.sleep, monotonic=lambda: self.now),
+              mock.patch.multiple("time", sleep=lambda _: self.tick(), monotonic=lambda: self.now),
               mock.patch.object(Clients, "start", lambda _, service: service.start())):
             for host in self.hosts:
                 host.files = dict(self.disks[host])
@@ -127,7 +127,7 @@ def new_files_cure_an_address_that_no_host_serves() -> None:
         for host, broken in zip(site.hosts, Site(BAD).hosts):
             site.disks[host] = broken.files
         for _ in range(second):
-            site.sleep(1)
+            site.tick()
         if stopped:
             del site.a.statuses[UNIT]
         told = site.apply(GOOD)
@@ -137,7 +137,7 @@ def new_files_cure_an_address_that_no_host_serves() -> None:
 def a_standby_follows_the_new_port_of_its_stopped_gateway() -> None:
     site = RunningSite()
     del site.b.statuses[gateway.UNIT]
-    site.sleep(1)
+    site.tick()
     told = site.apply(GOOD.replace("[gateway]", '[gateway]\nmetrics_listen = "127.0.0.1:7710"'))
     check(not told and "warning" not in "".join(site.output), f"a standby takes the address: {told}; {site.output}")
     check((site.a.statuses[UNIT], site.b.statuses[UNIT]) == (STANDS_BY, HOLDS), "both hosts are healthy")
@@ -166,7 +166,7 @@ def the_first_status_of_a_unit_is_recognized() -> None:
 def a_unit_that_fails_with_new_checks_gets_its_files_back() -> None:
     site = RunningSite()
     del site.b.statuses[gateway.UNIT]
-    site.sleep(1)
+    site.tick()
     site.hangs[site.b] = UNCHECKED
     old = site.disks[site.b][f"{DIRECTORY}/settings"]
     told = site.apply(GOOD.replace("[gateway]", '[gateway]\nmetrics_listen = "127.0.0.1:7710"'))
@@ -197,7 +197,7 @@ def new_files_do_not_wait_for_a_hanging_file_server() -> None:
             site.disks[host] = broken.files
         site.a.statuses[UNIT] = STARTING
         for _ in range(second):
-            site.sleep(1)
+            site.tick()
         if stopped:
             del site.a.statuses[UNIT]
         told = site.apply(GOOD)
