@@ -4,6 +4,7 @@
 #include <ctime>
 #include <memory>
 #include <set>
+#include <span>
 #include <utility>
 
 #include "common/audit/files.h"
@@ -178,7 +179,7 @@ void Backups::note(const Result<Backup>& made) {
                 options_.directory;
   (damaged ? damage_ : problem_) = damaged
                                        ? "the metadata is damaged: " + error.message + "; " + remedy
-                                       : "the metadata could not be dumped: " + error.message;
+                                       : std::string(kDumpFailed) + error.message;
   env_.log.error("metadata dump failed", {{"reason", error.message}});
 }
 
@@ -188,9 +189,6 @@ Task<Result<Backup>> Backups::makeAlone() {
   co_await offloaded(env_.reactor, [&] {
     static_cast<void>(files.CreateDir(options_.directory));  // the dump reports any failure
   });
-  auto free = co_await env_.disk.freeBytes(options_.directory);
-  CO_TRY(free);
-  const uint64_t room = *free - std::min(*free, options_.reserve);
   const WallNs now = env_.reactor.wallNow();
   Backup backup{backupName(now), 0};
   const std::string path = at(backup.name);
@@ -198,14 +196,20 @@ Task<Result<Backup>> Backups::makeAlone() {
   auto records = state_.records();
   CO_TRY(records);
   Result<DumpInfo> info = fail(Errc::kCanceled);
-  co_await offloaded(env_.reactor, [&] {
-    info = writeDump(files, path, **records, now, {&stop_, room});
-    if (info) static_cast<void>(files.GetFileSize(path, &backup.bytes));
-  });
-  if (!info && info.error().code == Errc::kNoSpace)
-    co_return fail(Errc::kNoSpace, options_.directory + ": " + std::to_string(room / kMiB) +
-                                       " MiB is not enough for a dump; free space there, or set "
-                                       "mds.backup to another directory");
+  while (true) {
+    auto free = co_await env_.disk.freeBytes(options_.directory);
+    CO_TRY(free);
+    const uint64_t room = *free - std::min(*free, options_.reserve);
+    co_await offloaded(env_.reactor, [&] {
+      info = writeDump(files, path, **records, now, {&stop_, room});
+      if (info) static_cast<void>(files.GetFileSize(path, &backup.bytes));
+    });
+    if (info || info.error().code != Errc::kNoSpace) break;
+    if (!co_await makeRoom(*free, room))
+      co_return fail(Errc::kNoSpace, options_.directory + ": " + std::to_string(room / kMiB) +
+                                         " MiB is not enough for a dump; free space there, or set "
+                                         "mds.backup to another directory");
+  }
   CO_TRY(info);
   backup.info = *info;
   newest_ = backup.name;
@@ -252,6 +256,29 @@ Task<void> Backups::prune() {
       if (const auto end = endOfChangeFile(name, newest.cluster); end && *end <= needed)
         static_cast<void>(files.RemoveFile(at(name)));
   });
+}
+
+Task<bool> Backups::makeRoom(uint64_t free, uint64_t room) {
+  const auto all = co_await list(SIZE_MAX);
+  if (all.size() <= 2) co_return false;
+  const auto older = std::span(all).first(all.size() - 2);
+  const uint64_t needed = options_.reserve + std::max(all.back().bytes, room + 1);
+  uint64_t mostFree = free;
+  for (const Backup& b : older) mostFree += b.bytes;
+  const std::vector<Backup> gone = outdated(all, options_.bytes);
+  bool any = false;
+  for (const Backup& b : older) {
+    const bool helps = free < needed && mostFree >= needed;
+    if (!helps && !std::ranges::contains(gone, b.name, &Backup::name)) continue;
+    bool removed = false;
+    co_await offloaded(env_.reactor,
+                       [&] { removed = env_.kv.files().RemoveFile(at(b.name)).ok(); });
+    if (!removed) continue;
+    env_.log.warning("a dump was deleted to make room", {{"file", at(b.name)}});
+    free += b.bytes;
+    any = true;
+  }
+  co_return any;
 }
 
 Task<void> Backups::serve(std::function<void()> work) {

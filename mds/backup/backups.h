@@ -15,6 +15,10 @@
 
 namespace cairn::mds {
 
+// The start of Backups::problem(). The leader of a group looks for this text in its followers'
+// replies, so all releases must agree on it.
+inline constexpr std::string_view kDumpFailed = "the metadata could not be dumped: ";
+
 struct Backup {
   std::string name;  // the file's name; the names of dumps sort by time
   uint64_t bytes = 0;
@@ -85,9 +89,12 @@ class Backups {
   Task<bool> changesLead(DumpInfo dump, CommandMark now);
   // Lists the newest `most` dumps, sorted by name. Skips a file if it was named by hand, or if the
   // date in its name is in the future. Also skips a file if its header is unreadable, or if the
-  // dump belongs to another cluster. prune() deletes only dumps in this list.
+  // dump belongs to another cluster. Only dumps in this list are ever deleted.
   Task<std::vector<Backup>> list(size_t most);
   Task<void> prune();
+  // Call when a dump did not fit into `room` bytes, with `free` bytes free on the file system.
+  // Returns true if it has deleted old dumps. Never deletes the newest two.
+  Task<bool> makeRoom(uint64_t free, uint64_t room);
   Task<Result<std::string>> readFrom(leveldb::Env& files, std::string name, uint64_t offset);
   // Runs the blocking work of requests, one request at a time. Does not use the database's threads:
   // repeated requests to a hanging disk would occupy them all, and stop the checkpoints.

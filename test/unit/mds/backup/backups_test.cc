@@ -142,6 +142,57 @@ TEST_CASE("backups: a dump that is named by hand or dated in the future is left 
   }
 }
 
+TEST_CASE("backups: old dumps make room for a new one, but only if that can help") {
+  Rig rig;
+  rig.stopMds();
+  rig.options.server.backup = {.directory = "backup", .interval = {}};
+  rig.startMds();
+  Client client(rig.world);
+  client.openSession();
+  SeededRandom random(1);
+  for (int i = 0; i < 10; ++i) {
+    std::string noise(30'000, 0);
+    for (char& c : noise) c = static_cast<char>(random.next());
+    const InodeId dir = inoOf(client.makeDirectory(kRootInode, std::to_string(i)));
+    REQUIRE(client.mutate(changes::setxattr(dir, "user.x", noise)).code() == Errc::kOk);
+  }
+  Peer admin(rig.world, "admin", {schema::Hello::Role::ADMIN, {}, 0});
+  const auto dump = [&] {
+    rig.world.run(1s);
+    return admin.call([](auto r) { r.initDump(); }).code();
+  };
+  sim::SimVolume& volume = rig.world.machine("mds").kv;
+  const auto dumps = [&] {
+    auto all = volume.list();
+    std::erase_if(all, [](const std::string& path) { return !path.ends_with(".dump"); });
+    return all;
+  };
+  for (int i = 0; i < 5; ++i) REQUIRE(dump() == Errc::kOk);
+  const auto before = dumps();
+  const uint64_t each = volume.find(before[0])->bytes.size();
+  const uint64_t noRoom = volume.usedBytes() + rig.options.server.dumps().reserve;
+
+  volume.faults.capacityBytes = noRoom - 5 * each / 2;
+  CHECK(dump() == Errc::kNoSpace);
+  CHECK(dumps() == before);
+  SUBCASE("the two oldest are enough") {
+    volume.faults.capacityBytes = noRoom - each / 2;
+    CHECK(dump() == Errc::kOk);
+    CHECK(dumps().size() == 4);
+    CHECK(dumps().front() == before[2]);
+  }
+  SUBCASE("a lower mds.backup_bytes takes effect, and leaves two") {
+    rig.stopMds();
+    rig.options.server.backup.bytes = 1;
+    rig.startMds();
+    volume.faults.capacityBytes = noRoom - 10 * each;
+    CHECK(Peer(rig.world, "admin", {schema::Hello::Role::ADMIN, {}, 0})
+              .call([](auto r) { r.initDump(); })
+              .code() == Errc::kNoSpace);
+    CHECK(dumps() == std::vector{before[3], before[4]});
+  }
+}
+
 TEST_CASE("backups: the dump of another cluster is left alone") {
   std::string foreign;
   {
