@@ -22,6 +22,8 @@ constexpr size_t kNewest = 24, kDays = 7;
 constexpr size_t kReadBytes = kMiB / 2;  // a message has at most 1 MiB
 constexpr Duration kLookInterval = 1min;
 constexpr Duration kFlushPatience = 10s;
+// A younger unfinished dump may belong to another server that shares the directory.
+constexpr Duration kLongestDump = 6h;
 // A dump is due after this many commands, to bound their space and the time of their replay. A
 // database with more records allows as many commands as it has records.
 constexpr uint64_t kCommandsPerDump = 1u << 24;
@@ -35,6 +37,16 @@ bool isPartOfBackup(std::string_view name, Uuid cluster) {
   return isBackupName(name) || endOfChangeFile(name, cluster) ||
          (name.ends_with(kJournalSuffix) &&
           name.find_first_not_of("0123456789-") == name.rfind('.'));
+}
+
+// Removes the files that were begun before `before`, and whose writer was killed.
+void removeUnfinishedDumps(leveldb::Env& files, const std::string& directory, WallNs before) {
+  std::vector<std::string> names;
+  static_cast<void>(files.GetChildren(directory, &names));  // the next dump tries again
+  for (const std::string& name : names)
+    if (name.ends_with(".new") && isBackupName(name.substr(0, name.rfind('.'))) &&
+        name < backupName(before))
+      static_cast<void>(files.RemoveFile(directory + "/" + name));
 }
 
 }  // namespace
@@ -186,8 +198,10 @@ void Backups::note(const Result<Backup>& made) {
 Task<Result<Backup>> Backups::makeAlone() {
   if (stop_) co_return fail(Errc::kCanceled);
   leveldb::Env& files = env_.kv.secretFiles();
+  const WallNs cutoff = env_.reactor.wallNow() - kLongestDump.count();
   co_await offloaded(env_.reactor, [&] {
     static_cast<void>(files.CreateDir(options_.directory));  // the dump reports any failure
+    removeUnfinishedDumps(files, options_.directory, cutoff);
   });
   const WallNs now = env_.reactor.wallNow();
   Backup backup{backupName(now), 0};

@@ -193,6 +193,19 @@ TEST_CASE("backups: old dumps make room for a new one, but only if that can help
   }
 }
 
+TEST_CASE("backups: an unfinished dump is deleted, unless another server may still write it") {
+  DumpingRig rig;
+  leveldb::Env& files = rig.env->kv.files();
+  const auto begun = [&](Duration ago) {
+    const auto path = "backup/" + backupName(rig.env->reactor.wallNow() - ago.count()) + ".new";
+    REQUIRE(leveldb::WriteStringToFile(&files, "part", path).ok());
+    return path;
+  };
+  const std::string old = begun(7h), recent = begun(1h);
+  CHECK(rig.until([&] { return !files.FileExists(old); }));
+  CHECK(files.FileExists(recent));
+}
+
 TEST_CASE("backups: the dump of another cluster is left alone") {
   std::string foreign;
   {
