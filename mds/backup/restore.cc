@@ -1,5 +1,7 @@
 #include "mds/backup/restore.h"
 
+#include <filesystem>
+
 #include "leveldb/env.h"
 #include "mds/log/command_log.h"
 #include "mds/server/data_directory.h"
@@ -7,6 +9,33 @@
 #include "mds/tiering/journal.h"
 
 namespace cairn::mds {
+namespace {
+
+Task<Result<Rebuilt>> buildMetadata(Env& env, const RestoreOptions& options, Rebuild& rebuild,
+                                    std::string fresh) {
+  auto rebuilt = co_await rebuild.run(fresh + "/meta");
+  CO_TRY(rebuilt);
+  SingleLogOptions log;
+  log.path = fresh + "/log";
+  log.bytes = options.logBytes;
+  log.identity = rebuild.cluster();
+  CO_TRY(co_await CommandLog::makeSingle(env, std::move(log)));
+  // The restored metadata needs the journal to find chunks that moved after the dump.
+  CO_TRY(adoptJournal(env, rebuilt->dump, options.backups));
+  if (options.beforeReplacing) CO_TRY(co_await options.beforeReplacing(rebuild.cluster()));
+  co_return rebuilt;
+}
+
+// If there is no old metadata, the empty subdirectory stays. It keeps the daemon from starting.
+void abandonRestore(DataDirectory& directory) {
+  const auto emptied = directory.prepareRestore();
+  std::error_code ec;
+  if (emptied && (std::filesystem::exists(directory.path() + "/member", ec) ||
+                  std::filesystem::exists(directory.path() + "/log", ec)))
+    std::filesystem::remove(*emptied, ec);
+}
+
+}  // namespace
 
 Task<Result<Restored>> restoreMetadata(Env& env, RestoreOptions options) {
   options.from.oldLogs = {options.directory + "/log"};
@@ -26,16 +55,9 @@ Task<Result<Restored>> restoreMetadata(Env& env, RestoreOptions options) {
   if (env.diskKeys != nullptr) CO_TRY(directory->markEncrypted());
   auto fresh = directory->prepareRestore();
   CO_TRY(fresh);
-  auto rebuilt = co_await rebuild->run(*fresh + "/meta");
+  auto rebuilt = co_await buildMetadata(env, options, *rebuild, *fresh);
+  if (!rebuilt) abandonRestore(*directory);
   CO_TRY(rebuilt);
-  SingleLogOptions log;
-  log.path = *fresh + "/log";
-  log.bytes = options.logBytes;
-  log.identity = rebuild->cluster();
-  CO_TRY(co_await CommandLog::makeSingle(env, std::move(log)));
-  // The restored metadata needs the journal to find chunks that moved after the dump.
-  CO_TRY(adoptJournal(env, rebuilt->dump, options.backups));
-  if (options.beforeReplacing) CO_TRY(co_await options.beforeReplacing(rebuild->cluster()));
   auto replaced = directory->replaceMetadata(env.reactor.wallNow());
   CO_TRY(replaced);
   co_return Restored{*rebuilt, *replaced};

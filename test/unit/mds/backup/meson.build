@@ -1,1 +1,1 @@
-mds_tests += files('backups_test.cc', 'rebuild_test.cc')
+mds_tests += files('backups_test.cc', 'rebuild_test.cc', 'restore_test.cc')
