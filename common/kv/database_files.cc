@@ -6,10 +6,12 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstdio>
+#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <iterator>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "common/kv/host_env.h"
@@ -88,7 +90,39 @@ Result<void> writeCurrent(const std::string& path, const std::string& manifest) 
   return {};
 }
 
+// A MANIFEST that has lost its end looks whole. But it then lists files that LevelDB has deleted,
+// and a repair needs the unlisted tables that replaced them.
+//
+// Tables that were listed earlier stay, because the change that deleted them may not be durable.
+bool removeUnlistedUnderLock(leveldb::Env& files, const std::string& path) {
+  std::string current, bytes;
+  if (!leveldb::ReadFileToString(&files, path + "/CURRENT", &current).ok()) return false;
+  if (current.ends_with('\n')) current.pop_back();
+  if (!leveldb::ReadFileToString(&files, path + "/" + current, &bytes).ok()) return false;
+  const auto manifest = readManifest(bytes);
+  std::vector<std::string> names;
+  if (!manifest || !files.GetChildren(path, &names).ok()) return false;
+  std::set<std::string> left(names.begin(), names.end());
+  if (!left.contains(numbered(manifest->log, "log"))) return false;
+  for (uint64_t table : manifest->tables)
+    if (!left.contains(numbered(table, "ldb"))) return false;
+  for (uint64_t table : manifest->everListed) left.erase(numbered(table, "ldb"));
+  bool any = false;
+  for (const std::string& name : left)
+    if (name == numbered(std::strtoull(name.c_str(), nullptr, 10), "ldb"))
+      any = files.RemoveFile(path + "/" + name).ok() || any;
+  return any;
+}
+
 }  // namespace
+
+bool removeUnlistedTables(leveldb::Env& files, const std::string& path) {
+  leveldb::FileLock* lock = nullptr;
+  if (!files.LockFile(path + "/LOCK", &lock).ok()) return false;
+  const bool any = removeUnlistedUnderLock(files, path);
+  static_cast<void>(files.UnlockFile(lock));
+  return any;
+}
 
 Result<bool> completeDatabaseFiles(const std::string& path, const DiskKeys* keys) {
   std::error_code ec;

@@ -10,6 +10,10 @@
 
 #include "common/base/result.h"
 
+namespace leveldb {
+class Env;
+}
+
 namespace cairn {
 
 class DiskKeys;
@@ -26,5 +30,10 @@ class DiskKeys;
 // Errors: kNotFound or kCorrupt, with the name of the missing or damaged file and the remedy;
 // kInvalid if the database needs a disk key that `keys` lacks.
 Result<bool> completeDatabaseFiles(const std::string& path, const DiskKeys* keys = nullptr);
+
+// Deletes the tables that the MANIFEST has never listed: the output of a failed compaction. Returns
+// true if there were any. Deletes nothing if the database is open, if the MANIFEST is damaged, or
+// if a listed file is missing. `files` may be any file system, and must decrypt. The call blocks.
+bool removeUnlistedTables(leveldb::Env& files, const std::string& path);
 
 }  // namespace cairn

@@ -207,6 +207,12 @@ class LevelKvFactory final : public KvFactory {
     if (env_ == nullptr && !options.createIfMissing && !options.readOnly)
       TRY(completeDatabaseFiles(path, keys_));
     auto kv = LevelKv::open(reactor, env_, keys_, path, options);
+    // LevelDB deletes the output of a failed compaction only after it has written new files.
+    if (!kv && kv.error().code == Errc::kNoSpace && !options.readOnly) {
+      LogOrderEnv reader(env_, encrypted_.get());
+      if (removeUnlistedTables(reader, path))
+        kv = LevelKv::open(reactor, env_, keys_, path, options);
+    }
     // A missing key looks like damage to LevelDB.
     if (std::vector<std::string> names; !kv && files().GetChildren(path, &names).ok())
       for (const std::string& name : names)

@@ -74,7 +74,7 @@ bool applyChange(std::string_view record, Manifest& manifest) {
         break;
       case kNewFile:
         change.varint();
-        manifest.tables.insert(change.varint());
+        manifest.everListed.insert(*manifest.tables.insert(change.varint()).first);
         change.varint();
         change.skipText();
         change.skipText();

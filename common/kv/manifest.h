@@ -9,8 +9,9 @@
 namespace cairn {
 
 struct Manifest {
-  std::set<uint64_t> tables;  // file numbers
-  uint64_t log = 0;           // number of the oldest write-ahead log still needed; 0: none yet
+  std::set<uint64_t> tables;      // file numbers
+  std::set<uint64_t> everListed;  // `tables`, and the tables that later changes have deleted
+  uint64_t log = 0;               // number of the oldest write-ahead log still needed; 0: none yet
 };
 
 // Returns nullopt if the MANIFEST is damaged or empty. A partly written record at the end does not

@@ -108,6 +108,33 @@ TEST_CASE("database files: CURRENT is written anew for the only MANIFEST") {
   }
 }
 
+TEST_CASE("database files: unlisted tables are deleted only if the MANIFEST is to be trusted") {
+  Database db;
+  const std::string manifest = db.path + "/" + db.named("MANIFEST"), table = db.named(".ldb");
+  std::unique_ptr<Kv> running;
+  bool trusted = false;
+  SUBCASE("whole") {
+    trusted = true;
+  }
+  SUBCASE("damaged") {
+    std::fstream(manifest, std::ios::in | std::ios::out).write("?", 1);
+  }
+  SUBCASE("without its end") {
+    fs::resize_file(manifest, fs::file_size(manifest) - 1);
+  }
+  SUBCASE("with a table missing") {
+    fs::remove(db.path + "/" + table);
+  }
+  SUBCASE("in use") {
+    running = db.factory->open(db.node.reactor(), db.path, {}).value();
+  }
+  std::ofstream(db.path + "/000900.ldb") << "unlisted";
+  auto expected = db.files();
+  if (trusted) expected.erase("000900.ldb");
+  CHECK(removeUnlistedTables(db.factory->files(), db.path) == trusted);
+  CHECK(db.files() == expected);
+}
+
 TEST_CASE("database files: a directory that is gone is named") {
   CHECK(completeDatabaseFiles("/nowhere/db").error().code == Errc::kNotFound);
 }

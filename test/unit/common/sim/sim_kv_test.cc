@@ -288,6 +288,21 @@ TEST_CASE("kv: a full file system refuses writes, and damages nothing") {
   CHECK(checkPrefix(*kv, n) == n - 1);
 }
 
+TEST_CASE("kv: it opens on a file system that a failed compaction has filled") {
+  SimWorld world(1);
+  SimNode& node = world.addNode("host");
+  SimVolume& volume = world.machine("host").kv;
+  for (uint64_t n = 1; n <= 3; ++n) {  // each open turns the previous log into a table
+    KvBatch b = batchOf(n);
+    REQUIRE(openKv(node)->write(b).has_value());
+  }
+  const std::string output = "/db/000900.ldb";
+  REQUIRE(leveldb::WriteStringToFile(&node.kvEnv(), std::string(50'000, 'x'), output).ok());
+  volume.faults.capacityBytes = volume.usedBytes();
+  CHECK(checkPrefix(*openKv(node), 3) == 3);
+  CHECK(volume.find(output) == nullptr);
+}
+
 // Opens a database whose `which`-th file has a flipped bit in the middle. True if there is such a
 // file; `refused` counts the opens that failed.
 bool openDamaged(size_t which, int& refused) {
