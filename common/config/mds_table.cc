@@ -121,8 +121,10 @@ constexpr Setting kMds[] = {
     {"mds.cache_bytes", "Memory for the blocks of the metadata store.", Unit::kBytes, "256MiB",
      8 * kMi, 1 * kTi},
     {"mds.reserve",
-     "Free space kept on the file system of mds.data, so that the metadata store always has room. "
-     "With less free space, no new files can be created; removals still work.",
+     "Free space kept on the file system of mds.data for the metadata store. With less free space, "
+     "no new files can be created; removals still work. The store needs up to 512MiB to compact "
+     "itself, and the server exits if the disk is full. So set 512MiB if the directory meta or "
+     "meta-b in mds.data is larger than 64MiB.",
      Unit::kBytes, "128MiB", 16 * kMi, 1 * kTi},
     {"mds.backup",
      "Directory for backups of the metadata, preferably on another disk. Unset: the directory "
