@@ -69,6 +69,12 @@ std::string FollowerLink::problem() const {
   return unreadable.empty() ? problem_ : "the leader cannot read a file for it: " + unreadable;
 }
 
+bool FollowerLink::canRelieve() const {
+  const std::string text = problem();
+  return freeBytes_ >= term_.options.ampleSpaceBytes() &&
+         (text.empty() || text.starts_with(kDumpFailed));
+}
+
 Duration FollowerLink::preferredFor() const {
   return preferredSince_ ? term_.env.reactor.now() - *preferredSince_ : Duration();
 }

@@ -47,6 +47,9 @@ class FollowerLink {
 
   [[nodiscard]] const MemberStatus& reported() const { return reported_; }
   [[nodiscard]] uint64_t freeBytes() const { return freeBytes_; }
+  // True if the follower should take over from a leader whose disk fills: it has ample space, and
+  // no problem except a dump that could not be written.
+  [[nodiscard]] bool canRelieve() const;
   // Describes a minor problem: the follower can still be in sync.
   [[nodiscard]] std::string problem() const;
   // For how long a preferred follower has been *fit to lead* without a break: connected, in sync,

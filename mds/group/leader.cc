@@ -152,13 +152,13 @@ Task<Result<void>> Leader::shareFiles(FileArea area) {
 // Heartbeats go on while a disk hangs or fills, so the followers would not take over by themselves.
 Task<void> Leader::watchDisk() {
   const Duration slow = kSlowDiskTimeouts * term_.options.timeout;
-  const uint64_t low = term_.options.lowSpaceBytes(), ample = term_.options.ampleSpaceBytes();
+  const uint64_t low = term_.options.lowSpaceBytes();
   while (!co_await term_.ended.waitFor(term_.record.timing.heartbeat())) {
     const FollowerLink* next = roster_.successor();
     if (next == nullptr) continue;
     if (writingSince_ && term_.env.reactor.now() >= *writingSince_ + slow && next->has(log_.last()))
       term_.end("the disk of " + next->member.label() + " is much faster");
-    if (term_.replica.freeBytes() < low && next->freeBytes() >= ample && next->problem().empty())
+    if (term_.replica.freeBytes() < low && next->canRelieve())
       term_.end(next->member.label() + " has more free space");
   }
 }

@@ -31,7 +31,8 @@ Roster::Roster(Term& term, Arbiter& arbiter)
 FollowerLink* Roster::successor() {
   if (!arbiterProblem_.empty()) return nullptr;
   const auto fitness = [](const FollowerLink& link) {
-    return std::tuple(link.problem().empty(), link.preferredFor(), link.freeBytes());
+    return std::tuple(link.canRelieve(), link.problem().empty(), link.preferredFor(),
+                      link.freeBytes());
   };
   FollowerLink* best = nullptr;
   for (FollowerLink& link : links_)

@@ -27,9 +27,9 @@ class Roster {
   // True if `test` holds for each follower that a commit must wait for (kJoining or kInSync).
   [[nodiscard]] bool allNeeded(const std::function<bool(const FollowerLink&)>& test) const;
   [[nodiscard]] const std::list<FollowerLink>& links() const { return links_; }
-  // The in-sync follower that should take over. The criteria are, in this order: no reported
-  // problem, the longest FollowerLink::preferredFor(), and the most free space. Null if no follower
-  // could take over.
+  // The in-sync follower that should take over. The criteria are, in this order:
+  // FollowerLink::canRelieve(), no reported problem, the longest FollowerLink::preferredFor(), and
+  // the most free space. Null if no follower could take over.
   [[nodiscard]] FollowerLink* successor();
   [[nodiscard]] GroupStatus status() const;
 

@@ -259,6 +259,20 @@ TEST_CASE("group: a leader whose disk fills hands over") {
   CHECK(c.group().record().epoch == 2);
 }
 
+TEST_CASE("group: a leader whose disk fills hands over to a follower whose dump has failed") {
+  SimCluster c(1, groupOf(3));
+  SimGroup& group = c.group();
+  group.dumpsFail.insert(1);
+  group.end(1);
+  group.settle();
+  c.world.machine(SimGroup::host(2)).kv.faults.capacityBytes =
+      mds::MemberOptions().ampleSpaceBytes() - kMiB;
+  pass(group, 1s);
+  REQUIRE(reports(c, 1, "could not be dumped"));
+  c.world.machine(SimGroup::host(0)).kv.faults.capacityBytes = 64 * kMiB;
+  CHECK(comesToLead(group, 1, 5s));
+}
+
 TEST_CASE("group: a preferred member gets the lead, and each change happens once") {
   forSeeds(4, [](uint64_t seed) {
     bool stop = false;

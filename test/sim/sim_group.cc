@@ -11,6 +11,8 @@
 
 namespace cairn::sim::test {
 
+constexpr const char* kUnwritable = "unwritable";
+
 class SimGroup::Link final : public mds::Arbiter {
  public:
   Link(SimGroup& group, SimNode& node) : group_(group), node_(node) {}
@@ -53,9 +55,18 @@ class SimGroup::Files final : public KvFactory, private leveldb::EnvWrapper {
   }
   Result<void> destroy(const std::string& path) override { return real_.destroy(path); }
   leveldb::Env& files() override { return *this; }
-  leveldb::Env& secretFiles() override { return real_.secretFiles(); }
+  leveldb::Env& secretFiles() override { return secret_; }
 
  private:
+  struct Secret final : leveldb::EnvWrapper {
+    using EnvWrapper::EnvWrapper;
+    leveldb::Status NewWritableFile(const std::string& path,
+                                    leveldb::WritableFile** file) override {
+      if (path.starts_with(kUnwritable)) return leveldb::Status::IOError(path);
+      return target()->NewWritableFile(path, file);
+    }
+  };
+
   leveldb::Status GetChildren(const std::string& path, std::vector<std::string>* names) override {
     const bool backup = path == group_.options_.server.backup.directory;
     if (backup && group_.backupFails.contains(i_)) return leveldb::Status::IOError(path);
@@ -72,6 +83,7 @@ class SimGroup::Files final : public KvFactory, private leveldb::EnvWrapper {
   SimGroup& group_;
   const size_t i_;
   KvFactory& real_;
+  Secret secret_{&real_.secretFiles()};
 };
 
 SimGroup::SimGroup(SimWorld& world, size_t members, mds::MdsOptions options, NodeOptions node)
@@ -108,6 +120,7 @@ void SimGroup::start(size_t i) {
   mds::MemberOptions o{.mds = options_, .address = address(i).text(), .catchUpBytes = 16 * kKiB};
   if (advertised.contains(i)) o.address = advertised[i];
   o.preferred = preferred.contains(i);
+  if (dumpsFail.contains(i)) o.mds.server.backup = {.directory = kUnwritable};
   o.mds.directory = p.directory;
   o.mds.listen = address(i);
   o.mds.server.audit = {.on = true, .sealInterval = 2s};

@@ -53,6 +53,7 @@ class SimGroup {
   std::map<size_t, std::string> advertised;  // mds.advertise at the next start; default: address()
   // Faults of the members' directory mds.backup. In a hanging one, a listing takes 2 to 4 min.
   std::set<size_t> backupHangs, backupFails;
+  std::set<size_t> dumpsFail;  // from their next start, these members try to dump, and fail
 
  private:
   class Link;
