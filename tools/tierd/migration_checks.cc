@@ -6,6 +6,7 @@
 #include "common/cluster/health.h"
 #include "common/config/config.h"
 #include "common/tiering/rule.h"
+#include "tools/tierd/room.h"
 
 namespace cairn::tiering {
 namespace {
@@ -13,8 +14,8 @@ namespace {
 // The space that `bytes` of the pool take on each of its OSDs, if all groups get the same amount.
 std::map<OsdId, uint64_t> spreadOver(const Pool& pool, uint64_t bytes) {
   std::map<OsdId, uint64_t> space;
-  for (const PlacementGroup& group : pool.pgs)
-    for (OsdId id : group.osds) space[id] += bytes / pool.needed() / pool.pgs.size();
+  for (const auto& [id, share] : groupShares(pool))
+    space[id] = static_cast<uint64_t>(share * static_cast<double>(bytes / pool.needed()));
   return space;
 }
 

@@ -24,14 +24,22 @@ double overhead(const ClusterMap& map, const Pool& pool, const OsdEntry* osd) {
   return 0;
 }
 
-// The space that the move takes on each OSD of the lane, as a fraction of the OSD's size.
-double growth(const Move& move, const Pool& pool, const Lane& lane) {
-  double total = 1;
-  for (const OsdEntry* osd : lane.osds) total += usableBytes(*osd);
-  return static_cast<double>(bytesPerMember(pool, move.file.bytes()) * lane.members) / total;
+// The space that the move takes on an OSD that is in `share` of the pool's groups.
+uint64_t growth(const Move& move, const Pool& pool, double share) {
+  return static_cast<uint64_t>(share *
+                               static_cast<double>(bytesPerMember(pool, move.file.bytes())));
 }
 
 }  // namespace
+
+std::map<OsdId, double> groupShares(const Pool& pool) {
+  std::map<OsdId, double> shares;
+  for (const PlacementGroup& group : pool.pgs)
+    for (const auto* members : {&group.osds, &group.joining})
+      for (OsdId id : *members) ++shares[id];
+  for (auto& [id, share] : shares) share /= static_cast<double>(pool.pgs.size());
+  return shares;
+}
 
 uint64_t bytesPerMember(const Pool& pool, uint64_t bytes) {
   return roundUp(roundUp(bytes, kBlockSize) / pool.needed(), kBlockSize);
@@ -40,6 +48,10 @@ uint64_t bytesPerMember(const Pool& pool, uint64_t bytes) {
 std::string fullPoolText(const Pool& pool) {
   return "pool " + pool.name + " is full: no move fills an OSD above " +
          std::to_string(kFullPercent) + " %; add OSDs or delete files";
+}
+
+Room::Room(ClusterMap map) : map_(std::move(map)) {
+  for (const auto& [id, pool] : map_.pools) shares_[id] = groupShares(pool);
 }
 
 const OsdEntry* Room::fullest(PoolId id) const {
@@ -65,11 +77,14 @@ bool Room::crowded(const Rule& rule) const {
 }
 
 bool Room::fits(const Move& move, unsigned mark) const {
-  if (fullest(move.to.pool) == nullptr) return false;
+  if (fullest(move.to.pool) == nullptr || percent(move.to.pool) > mark) return false;
   const Pool& pool = *map_.pool(move.to.pool);
-  for (const Lane& lane : lanesOf(map_, pool))
-    for (const double part = growth(move, pool, lane); const OsdEntry* osd : lane.osds)
-      if (osd->up && 100 * fillOf(*osd) + 100 * part > mark) return false;
+  for (const auto& [id, share] : shares_.at(move.to.pool)) {
+    const OsdEntry* osd = map_.osd(id);
+    if (osd != nullptr && osd->up && serves(*osd, pool) &&
+        osd->bytesUsed + growth(move, pool, share) > bytesAtMark(*osd, mark))
+      return false;
+  }
   return true;
 }
 
@@ -87,9 +102,8 @@ bool Room::relieves(PoolId from, PoolId to) const {
 
 void Room::apply(const Move& move) {
   const Pool& target = *map_.pool(move.to.pool);
-  for (const Lane& lane : lanesOf(map_, target))
-    for (const double part = growth(move, target, lane); const OsdEntry* osd : lane.osds)
-      map_.osds.at(osd->id).bytesUsed += static_cast<uint64_t>(part * usableBytes(*osd));
+  for (const auto& [id, share] : shares_.at(move.to.pool))
+    map_.osds[id].bytesUsed += growth(move, target, share);
   for (const FileChunk& chunk : move.file.chunks) {
     const Pool* pool = map_.pool(chunk.pool);
     if (pool == nullptr) continue;  // made after the map was fetched

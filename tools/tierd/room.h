@@ -9,7 +9,7 @@ namespace cairn::tiering {
 
 class Room {
  public:
-  explicit Room(ClusterMap map) : map_(std::move(map)) {}
+  explicit Room(ClusterMap map);
 
   [[nodiscard]] const ClusterMap& map() const { return map_; }
   [[nodiscard]] double percent(PoolId pool) const;
@@ -17,7 +17,7 @@ class Room {
   // not checked.
   [[nodiscard]] bool crowded(const Rule& rule) const;
   // True if the target pool is at most `mark` per cent full after the move. Assumes that the chunks
-  // spread evenly over the pool's OSDs.
+  // spread evenly over the pool's groups.
   [[nodiscard]] bool fits(const Move& move, unsigned mark) const;
   // True if moving data from `from` to `to` frees space on the fullest OSD of `from`.
   [[nodiscard]] bool relieves(PoolId from, PoolId to) const;
@@ -27,8 +27,11 @@ class Room {
   [[nodiscard]] const OsdEntry* fullest(PoolId pool) const;
 
   ClusterMap map_;
+  std::map<PoolId, std::map<OsdId, double>> shares_;  // see groupShares()
 };
 
+// For each member or joiner of the pool's groups, the fraction of the groups that it is in.
+std::map<OsdId, double> groupShares(const Pool& pool);
 // How many bytes each member of a group stores if a chunk holds `bytes` bytes. For 4 MiB, the
 // result is 4 MiB in a replicated pool, and 1 MiB with the erasure code 4+2.
 uint64_t bytesPerMember(const Pool& pool, uint64_t bytes);

@@ -110,6 +110,20 @@ TEST_CASE_FIXTURE(Site, "a hybrid pool takes only as much as its SSDs hold") {
   CHECK(pass().moves.size() == 3);
 }
 
+TEST_CASE_FIXTURE(Site, "a hot file must fit a small OSD that holds a copy of every chunk") {
+  OsdEntry& large = map.osds[OsdId(3)] = osdOf(kFast);
+  large.id = OsdId(3);
+  large.bytesTotal *= 3;
+  map.pools[kFast].replicas = 2;
+  map.pools[kFast].pgs[0].osds.push_back(large.id);
+  add(kSlow, 0, 85 * kMiB);
+  add(kSlow, 0, 60 * kMiB);
+  pins[0] = pins[1] = {kFast, kNever, true};
+  pass();
+  CHECK(poolOf(0) == kSlow);
+  CHECK(poolOf(1) == kFast);
+}
+
 TEST_CASE_FIXTURE(Site, "a full target takes nothing, also from a pin") {
   add(kSlow, 0, 895 * kMiB);
   add(kFast, 40);
