@@ -64,10 +64,14 @@ Task<Result<std::optional<ChunkAddr>>> File::cloneTarget(
   if (*there && !unseen) co_return std::nullopt;
   std::vector<ChunkId> near;
   for (const auto& source : sources) {
+    // New chunks are in this file's pool. There, the id of another pool's chunk would select an
+    // arbitrary group, even one with a full OSD.
+    if (!source || source->pool != pool()) break;
     // The MDS may know a smaller size, so only chunks past our end of file are past it for both.
-    if (!source || (!near.empty() && !unseen)) break;
+    if (!near.empty() && !unseen) break;
     near.push_back(source->chunk);
   }
+  if (near.empty()) co_return std::nullopt;
   auto made = co_await chunks_.makeNear(index, std::move(near), unseen, session);
   if (!made && unseen) doubtChange(made.error());
   CO_TRY(made);

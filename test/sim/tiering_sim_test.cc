@@ -235,6 +235,28 @@ TEST_CASE_FIXTURE(Tiers, "tiering: a full pool overflows, and drains to its low 
   CHECK(one.movedBytes("fast") + other.movedBytes("fast") == 0);
 }
 
+// A chunk "near" a chunk of another pool would be in an arbitrary group, even in a full one.
+TEST_CASE_FIXTURE(Tiers, "tiering: a copy into another pool keeps the group that the MDS chose") {
+  const InodeId source = make('a');
+  SUBCASE("the source has moved") {
+    REQUIRE(admin.finish(admin.copy(source, slow)) == Errc::kOk);
+  }
+  SUBCASE("the copy overflows") {
+    rule.overflow = true;
+    admin.setRule(kRootInode, rule);
+    while (poolOf(make()) == fast) c.world.run(400ms);
+  }
+  const auto in = must(c.fs(0).open(source, O_RDONLY)).handle;
+  for (const char* name : {"a", "b", "c", "d"}) {
+    const auto out = must(c.fs(0).create(kRootInode, name, 0644, {}, O_RDWR | O_CREAT | O_DIRECT));
+    const auto chosen = c.metadata().chunks(out.attr.ino, 0, 1)->at(0);
+    REQUIRE(chosen.pool != poolOf(source));
+    CHECK(must(c.fs(0).copyRange(in, 0, out.handle, 0, kBytes)) == kBytes);
+    CHECK(c.metadata().chunks(out.attr.ino, 0, 1)->at(0).id == chosen.id);
+    CHECK(read(out.attr.ino) == 'a');
+  }
+}
+
 TEST_CASE_FIXTURE(Tiers, "tiering: a full target is left alone and named") {
   admin.setRule(kRootInode, {{{slow}}});
   while (files * kBytes < c.osd(0).store().space().totalBytes) make();
