@@ -57,7 +57,7 @@ Result<void> checkRoomToMigrate(const ClusterMap& map, const Pool& from, const P
                   "pool " + to.name + " lacks room for the " + formatBytes(bytes) + " of pool " +
                       from.name + ": osd." + std::to_string(id.value) + " would hold " +
                       formatBytes(most) + ", and moves fill it only to " + formatBytes(mark) +
-                      " (" + std::to_string(kFullPercent) + " %); add OSDs or delete files");
+                      " (" + std::to_string(kFullPercent) + " %); " + kRoomAdvice);
   }
   return {};
 }

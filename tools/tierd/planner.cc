@@ -87,7 +87,7 @@ std::string Planner::noRoomText(const Move& move) {
     text = "pool " + pool.name + " lacks room for large files, such as " +
            quotedName(move.file.path) + " (" + formatBytes(move.file.bytes()) +
            (move.file.uncounted ? " with its holes); if it is sparse, see cairn-tierd(8)"
-                                : "); add OSDs or delete files");
+                                : std::string("); ") + kRoomAdvice);
   return text;
 }
 

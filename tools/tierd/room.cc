@@ -47,7 +47,7 @@ uint64_t bytesPerMember(const Pool& pool, uint64_t bytes) {
 
 std::string fullPoolText(const Pool& pool) {
   return "pool " + pool.name + " is full: no move fills an OSD above " +
-         std::to_string(kFullPercent) + " %; add OSDs or delete files";
+         std::to_string(kFullPercent) + " %; " + kRoomAdvice;
 }
 
 Room::Room(ClusterMap map) : map_(std::move(map)) {

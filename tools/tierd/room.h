@@ -35,6 +35,10 @@ std::map<OsdId, double> groupShares(const Pool& pool);
 // How many bytes each member of a group stores if a chunk holds `bytes` bytes. For 4 MiB, the
 // result is 4 MiB in a replicated pool, and 1 MiB with the erasure code 4+2.
 uint64_t bytesPerMember(const Pool& pool, uint64_t bytes);
+// The end of a message about a pool that lacks room. Deleted files keep their space in the trash,
+// which is purged early only far above kFullPercent.
+inline constexpr char kRoomAdvice[] =
+    "add OSDs, or delete files and, if there is a trash, run: cairn trash purge";
 // The message for a target pool that is too full for further moves.
 std::string fullPoolText(const Pool& pool);
 

@@ -133,6 +133,7 @@ TEST_CASE_FIXTURE(Site, "a full target takes nothing, also from a pin") {
   CHECK(plan.moves.empty());
   CHECK(plan.waiting == 2);
   CHECK(plan.problems.contains(fullPoolText(map.pools[kSlow])));
+  CHECK(fullPoolText(map.pools[kSlow]).contains("cairn trash purge"));
 }
 
 TEST_CASE_FIXTURE(Site, "a full pool that keeps a crowded one from draining is named") {
