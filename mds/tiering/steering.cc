@@ -1,5 +1,8 @@
 #include "mds/tiering/steering.h"
 
+#include <algorithm>
+
+#include "common/cluster/capacity.h"
 #include "common/cluster/health.h"
 #include "mds/tiering/records.h"
 
@@ -9,13 +12,17 @@ void Steering::findFullPools() {
   if (reactor_.now() < validUntil_) return;
   validUntil_ = reactor_.now() + 100ms;  // heartbeats bring news less often
   const auto nearlyFull = osds_.nearlyFull();
-  full_ = {nearlyFull.begin(), nearlyFull.end()};
   const ClusterMap map = osds_.currentMap();
+  full_.clear();
   for (const auto& [id, pool] : map.pools) {
-    if (countPgs(map, pool).unavailable == pool.pgs.size()) full_.insert(id);
-    for (const auto& [number, osd] : map.osds)
-      if (serves(osd, pool) && osd.bytesUsed > tiering::bytesAtMark(osd, tiering::kFullPercent))
-        full_.insert(id);
+    const auto aboveMark = [&](const auto& entry) {
+      const OsdEntry& osd = entry.second;
+      return serves(osd, pool) && osd.bytesUsed > tiering::bytesAtMark(osd, tiering::kFullPercent);
+    };
+    if (countPgs(map, pool).unavailable == pool.pgs.size())
+      full_[id] = 0;
+    else if (std::ranges::contains(nearlyFull, id) || std::ranges::any_of(map.osds, aboveMark))
+      full_[id] = capacity(map, pool).bytesFree;
   }
 }
 
@@ -42,9 +49,12 @@ PoolId Steering::overflowPool(const Inode& inode) {
   if (!overflows_) return {};
   findFullPools();
   if (!full_.contains(inode.pool)) return {};
-  for (PoolId pool : poolsOf(inode))
+  PoolId roomiest = inode.pool;  // statfs shows the free space of this pool
+  for (PoolId pool : poolsOf(inode)) {
     if (!full_.contains(pool)) return pool;
-  return {};
+    if (full_.at(pool) > full_.at(roomiest)) roomiest = pool;
+  }
+  return roomiest == inode.pool ? PoolId() : roomiest;
 }
 
 std::vector<PoolId> Steering::poolsOf(const Inode& inode) {

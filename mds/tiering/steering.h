@@ -5,7 +5,7 @@
 // One thread.
 #pragma once
 
-#include <set>
+#include <map>
 
 #include "mds/server/osd_monitor.h"
 #include "mds/state/state_machine.h"
@@ -36,7 +36,8 @@ class Steering {
   StateMachine& state_;
   const OsdMonitor& osds_;
   bool overflows_ = false;
-  std::set<PoolId> full_;  // pools that are full or accept no writes
+  // The pools that are full or accept no writes, and the bytes that each can still take.
+  std::map<PoolId, uint64_t> full_;
   TimePoint validUntil_{};
 };
 

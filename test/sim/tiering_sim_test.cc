@@ -235,6 +235,12 @@ TEST_CASE_FIXTURE(Tiers, "tiering: a full pool overflows, and drains to its low 
   CHECK(one.movedBytes("fast") + other.movedBytes("fast") == 0);
 }
 
+TEST_CASE_FIXTURE(Tiers, "tiering: overflow uses the last room of every stage") {
+  rule.overflow = true;
+  admin.setRule(kRootInode, rule);
+  for (; std::min(admin.percent(fast), admin.percent(slow)) <= 92; c.world.run(400ms)) make();
+}
+
 // A chunk "near" a chunk of another pool would be in an arbitrary group, even in a full one.
 TEST_CASE_FIXTURE(Tiers, "tiering: a copy into another pool keeps the group that the MDS chose") {
   const InodeId source = make('a');
