@@ -140,6 +140,31 @@ TEST_CASE(
   });
 }
 
+TEST_CASE("migration: on shared OSDs, it waits for the room that its own moves free") {
+  constexpr uint32_t kBytes = 256 * kKiB;  // 2.6 % of an OSD: there is room for one copy
+  constexpr PoolId kOld{1};
+  SimCluster c(1, {.osds = 2, .replicas = 2, .storeBytes = 16 * kMiB, .compresses = false});
+  TierAdmin admin(c);
+  const PoolId target = admin.makePool("new", false);
+  c.mount(0);
+  const auto must = [&](auto task) { return succeeded(c.clientNode(0), std::move(task)); };
+  for (int i = 0; admin.percent(kOld) < 85; ++i, c.world.run(400ms)) {
+    const auto made =
+        must(c.fs(0).create(kRootInode, std::to_string(i), 0644, {}, O_RDWR | O_CREAT | O_DIRECT));
+    Buffer data = c.clientEnv(0).buffers.get(kBytes);
+    std::ranges::fill(data.bytes(), 'a');
+    must(c.fs(0).write(made.handle, 0, std::move(data)));
+    c.world.await(c.clientNode(0), c.fs(0).release(made.handle));
+  }
+  std::optional<Result<void>> outcome;
+  tiering::Migration migration(admin.link, kOld, target, 100, false);
+  succeeded(admin.node, migration.prepare());
+  admin.node.spawn(VersionedFile::runTo(migration, outcome));
+  REQUIRE(c.world.runUntil([&] { return outcome.has_value(); }, 300s));
+  CHECK_MESSAGE(outcome->has_value(), outcome->error().text());
+  CHECK(migration.left().unused());
+}
+
 TEST_CASE("migration: a version does not inherit the unnoticed damage of its base") {
   VersionedFile v(1, false);
   v.snapshot();

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/cluster/health.h"
 #include "tools/tierd/migration_checks.h"
 #include "tools/tierd/room.h"
 
@@ -237,12 +238,25 @@ Task<Result<void>> Mover::reserve(Batch& batch, std::vector<ChunkCopy>& copies) 
       return osd != nullptr && osd->bytesUsed + more <= bytesAtMark(*osd, kFullPercent);
     });
   };
-  while (true) {
+  // A migration on shared OSDs depends on the room that its moves free. That room shows in the map
+  // only after a garbage pass of the MDS and a heartbeat. A larger batch is split first.
+  const Pool* source = map->pool(batch.chunks.front().pool);
+  const auto servesSource = [&](const auto& need) {
+    const OsdEntry* osd = map->osd(need.first);
+    return osd != nullptr && source != nullptr && serves(*osd, *source);
+  };
+  const bool awaitsFreeing = batch.move.reason == Reason::kMigration && copies.size() == 1 &&
+                             std::ranges::any_of(needed, servesSource);
+  for (TimePoint lastCopy = reactor_.now();;) {
     CO_TRY(co_await link_.refresh());
     for (; !showing_.empty() && showing_.front().first <= reactor_.now(); showing_.pop_front())
       for (auto [member, bytes] : showing_.front().second) reserved_[member] -= bytes;
     if (fits(true)) break;
-    if (!fits(false)) co_return fail(Errc::kNoSpace, fullPoolText(*pool));
+    if (std::ranges::any_of(reserved_, [](const auto& osd) { return osd.second != 0; }))
+      lastCopy = reactor_.now();
+    if (reactor_.now() - lastCopy >= kCommandPatience) waitedInVain_ = true;
+    if (!fits(false) && (!awaitsFreeing || waitedInVain_))
+      co_return fail(Errc::kNoSpace, fullPoolText(*pool));
     // Reserved bytes may count twice for a moment: wait until the map shows the truth.
     if (co_await stop_.waitFor(kBetweenTries)) co_return fail(Errc::kCanceled);
     batch.rested = reactor_.now();

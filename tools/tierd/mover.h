@@ -87,6 +87,7 @@ class Mover {
   size_t queued_ = 0;                      // files that wait for a turn
   Event oneDone_;                          // set when a turn or a move ends
   std::optional<TimePoint> stalledSince_;  // the first temporary error since a batch has moved
+  bool waitedInVain_ = false;              // see reserve()
   // For each OSD, the bytes reserved for this mover's copies. The cluster map may not show these
   // bytes as used yet.
   std::map<OsdId, uint64_t> reserved_;
