@@ -19,8 +19,12 @@ Move Planner::eviction(const Rule& rule, const FileInfo& file) {
     for (const Stage& stage : std::span(rule.stages).subspan(at + 1)) {
       move.to = stage;
       if (file.size <= stage.largerBytes || !room_.relieves(from, stage.pool)) continue;
-      if (room_.fits(move, kFullPercent)) return move;
-      plan_.problems.insert(noRoomText(move));
+      // Age never moves a file back up, so a short outage must not send files past their stage.
+      // They skip it only if writers are about to run out of space.
+      const std::string& why = obstacle(stage.pool, true);
+      const bool skips = !why.empty() && room_.percent(from) > kFullPercent;
+      if (!skips && room_.fits(move, kFullPercent)) return move;
+      plan_.problems.insert(skips ? why : noRoomText(move));
     }
   }
   return {};
@@ -44,8 +48,9 @@ WallNs Planner::consider(const Policy& policy, const FileInfo& file, bool pinned
       if (room_.percent(stage.pool) > rule.highPercent) crowded_[stage.pool] = rule.highPercent;
     Move early = move.reason == Reason::kPin ? Move() : eviction(rule, file);
     move.urgent = !early.file.chunks.empty();
-    const bool leavesAnyway =
-        move.reason == Reason::kAge && !move.file.chunks.empty() && room_.fits(move, kFullPercent);
+    const bool leavesAnyway = move.reason == Reason::kAge && !move.file.chunks.empty() &&
+                              room_.fits(move, kFullPercent) &&
+                              obstacle(move.to.pool, true).empty();
     if (move.urgent && !leavesAnyway) move = std::move(early);
   }
   if (move.file.chunks.empty() || !allNamesAgree(move, pinnedItself)) return next;

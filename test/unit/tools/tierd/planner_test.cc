@@ -142,6 +142,20 @@ TEST_CASE_FIXTURE(Site, "a full pool that keeps a crowded one from draining is n
   CHECK(pass().problems.contains(fullPoolText(map.pools[kSlow])));
 }
 
+TEST_CASE_FIXTURE(Site, "a full pool drains past a stage that lacks copies") {
+  map.pools[kSlow].replicas = 2;
+  int days = 0;
+  SUBCASE("young files") {}
+  SUBCASE("files that are due for that stage") {
+    days = 40;
+  }
+  add(kFast, days, 85 * kMiB);
+  CHECK(pass().moves.empty());  // above the high mark only, the files can wait
+  add(kFast, 0);
+  CHECK(pass().problems.begin()->contains("lacks copies"));
+  CHECK(poolOf(0) == kArchive);
+}
+
 TEST_CASE_FIXTURE(Site, "an empty pool that is too small for a file is not called full") {
   for (size_t i = 0; i < 2; ++i) {
     add(kSlow, 0, 2 * kChunkSize).chunks.assign(2, {0, {}, kSlow, kChunkSize});
