@@ -3,6 +3,8 @@
 import concurrent.futures
 import os
 import re
+import signal
+import socket
 import subprocess
 from pathlib import Path
 from urllib.parse import quote
@@ -253,6 +255,11 @@ def failed_uploads_store_nothing() -> None:
     c.cairn("quota", "set", str(top), "--size", "100MiB")
     with one.begin("PUT", "/quota/f", b"half", Content_Length=8):
         pass
+    os.kill(osd := c.pid("osd1"), signal.SIGSTOP)
+    with one.begin("PUT", "/quota/f", bytes(100_000)) as abandoned:
+        abandoned.sock.shutdown(socket.SHUT_WR)
+        os.kill(osd, signal.SIGCONT)
+        check(abandoned.getresponse().status == 503, "an upload is dropped if its client leaves during a stall")
     with gateway(c, "users3") as victim, victim.begin("PUT", "/quota/f", bytes(24 * MIB), Content_Length=64 * MIB):
         victim.process.kill()
         victim.process.wait()

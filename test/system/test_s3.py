@@ -10,6 +10,7 @@ import os
 import random
 import re
 import signal
+import socket
 import subprocess
 import zlib
 
@@ -474,8 +475,44 @@ def a_lost_part_fails_no_later_part(cluster: Cluster) -> None:
         u.complete()
 
 
-say("a_lost_part_fails_no_later_part")
+def abandoned_requests_undo_nothing(cluster: Cluster) -> None:
+    def abandon(method: str, target: str, body: bytes = b"") -> http.client.HTTPConnection:
+        """Closes only the sending side, so that the reply shows when the request has ended."""
+        connection = connections.enter_context(g.connect())
+        g.sign(method, target, headers := {})
+        connection.request(method, target, body, headers)
+        connection.sock.shutdown(socket.SHUT_WR)
+        return connection
+
+    os.makedirs(top := f"{cluster.mount}/s3/late")
+    with gateway(cluster) as g, contextlib.ExitStack() as connections:
+        g.s3.create_bucket(Bucket="versions")
+        g.s3.put_bucket_versioning(Bucket="versions", VersioningConfiguration={"Status": "Enabled"})
+        os.kill(osd := cluster.pid("osd1"), signal.SIGSTOP)
+        try:
+            late = [abandon("PUT", target, bytes(100_000)) for target in ("/late/k", "/late/deleted", "/versions/k")]
+            for name in ("late", "versions"):
+                g.s3.put_object(Bucket=name, Key="k")
+            g.s3.delete_object(Bucket="late", Key="deleted")
+        finally:
+            os.kill(osd, signal.SIGCONT)
+        check([put.getresponse().status for put in late] == [503] * 3, "the late uploads are refused")
+        check(read(f"{top}/k") == read(f"{top}/../versions/k") == b"" and not os.path.exists(f"{top}/deleted"), "later changes stay")
+
+        upload = g.s3.create_multipart_upload(Bucket="late", Key="parts")["UploadId"]
+        etag = g.s3.upload_part(Bucket="late", Key="parts", UploadId=upload, PartNumber=1, Body=b"x")["ETag"]
+        parts = f"<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>{etag}</ETag></Part></CompleteMultipartUpload>"
+        with open(f"{top}/.cairn-s3/locks", "r+b") as locks:
+            fcntl.lockf(locks, fcntl.LOCK_EX)
+            deletion, completion = abandon("DELETE", "/late/k"), abandon("POST", f"/late/parts?uploadId={upload}", parts.encode())
+        check(deletion.getresponse().status == 503 and os.path.exists(f"{top}/k"), "a late deletion is refused")
+        check(b"<ETag>" in completion.getresponse().read() and read(f"{top}/parts") == b"x", "a completion goes on")
+
+
 with Cluster("s3-full", osds=1, replicas=1, osd_size="512MiB") as c:
+    say("abandoned_requests_undo_nothing")
+    abandoned_requests_undo_nothing(c)
+    say("a_lost_part_fails_no_later_part")
     a_lost_part_fails_no_later_part(c)
 with Cluster("s3", replicas=2) as c:
     os.mkdir(f"{c.mount}/s3")

@@ -60,6 +60,9 @@ class HttpConnection final : Timer {
   // True if the server has closed this connection to make room for a new one. The new connection
   // waits until this connection's handler returns.
   [[nodiscard]] bool evicted() const { return evicted_; }
+  // True if the client has closed the connection, or only its sending side. Such a client may have
+  // sent a newer change on another connection, which the current request must not undo.
+  [[nodiscard]] bool clientGone() const { return stream_.peerGone(); }
   // Call this before closing the stream. Closing it with unread bytes would reset the connection,
   // and the peer would lose the last reply.
   Task<void> discardInput();

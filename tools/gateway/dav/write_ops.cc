@@ -50,6 +50,8 @@ Task<Outcome<int>> finishUpload(Call& call, File draft, InodeId directory) {
       if (!inherited && inherited.error().status == 404) continue;
       CO_TRY(inherited);
     }
+    if (call.http.clientGone())
+      co_return refuse(503, "the client has closed the connection; keep it open for the reply");
     auto published = co_await publish(call.tree, draft, *target, call.conditional());
     if (published) co_return target->attr ? 204 : 201;
     if (target->attr || published.error().status != 409) co_return fail(published.error());

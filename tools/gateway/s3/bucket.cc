@@ -93,7 +93,13 @@ Outcome<void> checkPath(std::string_view key) {
   return checkNotReserved(key);
 }
 
+Outcome<void> Conditions::testClient() const {
+  if (!clientGone || !clientGone()) return {};
+  return refuse(kUnavailable, "the client has closed the connection; keep it open for the reply");
+}
+
 Outcome<void> Conditions::test(const std::optional<Object>& old) const {
+  TRY(testClient());
   if (!old && !ifMatch.empty()) return noSuchKey();
   if (!old) return {};
   const std::string& etag = old->record.etag;
@@ -206,7 +212,7 @@ Task<Outcome<void>> Bucket::check(InodeId directory, std::string name, Condition
     if (!now->off()) co_return refuse(kVersioningBegan, "versioning was turned on meanwhile");
   }
   if (conditions.ifMatch.empty() && conditions.ifNoneMatch.empty() && !conditions.only)
-    co_return Outcome<void>{};
+    co_return conditions.testClient();
   auto old = co_await store_.object(directory, std::move(name), false);
   CO_TRY(old);
   co_return conditions.test(*old);
@@ -241,7 +247,7 @@ Task<Outcome<bool>> Bucket::publishIn(File draft, InodeId directory, std::string
     auto old = co_await store_.find(directory, name);
     CO_TRY(old);
     if (!*old) {
-      if (!conditions.ifMatch.empty()) co_return noSuchKey();
+      CO_TRY(conditions.test(std::nullopt));
       auto linked = co_await store_.fs.link(draft->attr.ino, directory, name, store_.caller);
       if (!linked && linked.error().code == Errc::kExists) continue;
       if (!linked && vanished(linked.error())) {  // either the directory or the draft

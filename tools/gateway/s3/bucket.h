@@ -25,8 +25,12 @@ struct Conditions {
   // For the removal of a directory that still has entries. If true, the directory becomes implied
   // (README.md), and so is removed with its last object.
   bool onceEmpty = false;
+  std::function<bool()> clientGone = {};  // if it returns true, the change is not made
 
-  // Errors: kPreconditionFailed; kNoSuchKey if `ifMatch` is set and there is no object.
+  // Errors: kUnavailable.
+  [[nodiscard]] Outcome<void> testClient() const;
+  // Errors: those of testClient(); kPreconditionFailed; kNoSuchKey if `ifMatch` is set and there is
+  // no object.
   [[nodiscard]] Outcome<void> test(const std::optional<Object>& old) const;
 };
 

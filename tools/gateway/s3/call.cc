@@ -145,7 +145,9 @@ Task<Outcome<void>> Call::replyWhenDone(Task<Outcome<std::string>> work) {
 }
 
 Conditions Call::conditions() const {
-  return {std::string(request.header("if-match")), std::string(request.header("if-none-match"))};
+  return {.ifMatch = std::string(request.header("if-match")),
+          .ifNoneMatch = std::string(request.header("if-none-match")),
+          .clientGone = [this] { return http.clientGone(); }};
 }
 
 Task<Outcome<File>> Call::draftIn(std::string storageClass) {
@@ -233,8 +235,11 @@ Task<Outcome<std::string>> Call::storeFile(EventKind kind, File draft, Record re
                                            Protection protection) {
   auto notice = co_await prepareEvents(kind, request.key);
   CO_TRY(notice);
+  Conditions asked = conditions();
+  // A completion can outlast each timeout of its client. A later attempt then finds the object.
+  if (kind == kUploadCompleted) asked.clientGone = nullptr;
   auto id = co_await storeObject(*bucket, request.key, draft, record, std::move(protection),
-                                 conditions());
+                                 std::move(asked));
   CO_TRY(id);
   const ChangedObject stored{*id, record.etag,
                              record.plainSize.value_or(client::lastKnownAttr(*draft->handle).size)};

@@ -232,8 +232,9 @@ Task<Outcome<Version>> removeListed(Call& call, const Deletions::Entry& entry, b
   CO_TRY(call.rights.check(call.named, "DeleteObject", entry.key, !entry.version.empty()));
   if (!entry.etag.empty() && entry.etag != "*")
     CO_TRY(call.rights.check(call.named, "GetObject", entry.key, !entry.version.empty()));
-  co_return co_await removeAndNotify(call, entry.key, entry.version,
-                                     {.ifMatch = entry.etag, .onceEmpty = onceEmpty});
+  Conditions conditions{
+      .ifMatch = entry.etag, .onceEmpty = onceEmpty, .clientGone = call.conditions().clientGone};
+  co_return co_await removeAndNotify(call, entry.key, entry.version, std::move(conditions));
 }
 
 }  // namespace
