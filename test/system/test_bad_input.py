@@ -10,10 +10,11 @@ import struct
 import subprocess
 import threading
 
-from harness import CAIRN, CAIRN_MDS, CAIRN_OSD, Cluster, check, eventually, reserved_port, say, sh, write
+from harness import CAIRN, CAIRN_MDS, CAIRN_OSD, Cluster, check, eventually, need, reserved_port, say, sh, write
 
 FLAT = ["--set", "mds.metrics_listen="]
 ROOT = os.geteuid() == 0
+need("strace")
 
 
 def refused(command, *words, code=1, timeout=60, **more):
@@ -189,6 +190,14 @@ with Cluster("bad-input", osds=1, replicas=1, osd_size="512MiB") as c:
     say("up that contradicts what is there")
     refused([CAIRN, "up", "--data", c.data, "--replicas", "3"], "1 cop", "3")
     refused([CAIRN, "up", "--data", d], "not empty")
+    os.mkdir(other := f"{d}/other")
+    write(plan := f"{other}/embedded.json", b'{"format": 1, "mds_port": 1, "replicas": 1, "osds": [], "cluster": "lost"}')
+    traced, up = ["strace", "-ELSAN_OPTIONS=detect_leaks=0", "-o/dev/null"], [CAIRN, "up", "--data", other, "--osd-size", "1MiB"]
+    refused([*traced, "-P", plan, "--inject=/access:error=EIO:when=2", *up])
+    check(os.listdir(other) == ["embedded.json"], "a failed call does not make a cluster count as new")
+    os.rename(plan, f"{other}/mine")
+    refused([*traced, "-P", other, "--inject=getdents64:error=EIO:when=1", *up], "cannot list")
+    check(os.listdir(other) == ["mine"], "a directory that cannot be listed is not empty")
     refused([CAIRN, "up", "--data", f"{d}/new", "--osds", "2", "--replicas", "3"], "replicas", "osds")
     check(not os.path.exists(f"{d}/new"), "a refused up leaves nothing behind")
     refused([CAIRN, "up", "--data", f"{d}/new", "--mount", f"{d}/point", "--osd-size", "900TiB"], "free")

@@ -71,11 +71,12 @@ Result<bool> isMounted(const Embedded& e) {
 }
 
 // Everything in the cluster's directory except the user's settings.
-std::vector<std::filesystem::path> contents(const Embedded& e) {
+Result<std::vector<std::filesystem::path>> contents(const Embedded& e) {
   std::vector<std::filesystem::path> paths;
   std::error_code ec;
-  for (const auto& entry : std::filesystem::directory_iterator(e.directory, ec))
-    if (entry.path().filename() != Embedded::kConfigName) paths.push_back(entry.path());
+  for (std::filesystem::directory_iterator at(e.directory, ec), end; at != end; at.increment(ec))
+    if (at->path().filename() != Embedded::kConfigName) paths.push_back(at->path());
+  if (ec) return fail(errnoError(ec.value(), quotedName(e.directory) + ": cannot list"));
   return paths;
 }
 
@@ -102,15 +103,17 @@ Result<void> checkHidesNothing(const std::string& mount, const std::filesystem::
                   quotedName(directory.string()) + "; choose another directory with --mount");
 }
 
-// The cluster that `options` ask for: the one in the directory, or a new one.
-Result<Embedded> planned(const UpOptions& o, const std::string& directory) {
+// The cluster that `options` ask for: the one in the directory, or a new one. `fresh` becomes true
+// for a new one. The directory then holds nothing that abandon() would remove.
+Result<Embedded> planned(const UpOptions& o, const std::string& directory, bool& fresh) {
   if (o.osds != 0 && o.classes.size() > o.osds)
     return fail(Errc::kInvalid, "--osd-class names " + std::to_string(o.classes.size()) +
                                     " OSDs, and --osds is " + std::to_string(o.osds) +
                                     "; leave --osds out");
   Embedded e = Embedded::make(directory);
-  if (Embedded::exists(directory)) {
-    auto loaded = Embedded::load(directory);
+  auto loaded = Embedded::load(directory);
+  fresh = !loaded && loaded.error().code == Errc::kNotFound;
+  if (!fresh) {
     TRY(loaded);
     e = std::move(*loaded);
     if (o.replicas != 0 && o.replicas != e.replicas)
@@ -130,7 +133,9 @@ Result<Embedded> planned(const UpOptions& o, const std::string& directory) {
                                         e.osds[i].deviceClass +
                                         "; add others: cairn osd add --class CLASS");
   } else {
-    if (!contents(e).empty())
+    const auto found = contents(e);
+    TRY(found);
+    if (!found->empty())
       return fail(Errc::kExists, directory +
                                      ": not empty and not an embedded cluster; choose an empty or "
                                      "new directory with --data");
@@ -351,15 +356,16 @@ void abandon(const Embedded& e) {
     (void)DaemonProcess(e, "osd" + std::to_string(o.number)).stop(SIGKILL, kStopSec);
   for (const std::string& name : e.mdsNames()) (void)DaemonProcess(e, name).stop(SIGKILL, kStopSec);
   std::error_code ec;
-  for (const auto& path : contents(e)) std::filesystem::remove_all(path, ec);
+  if (const auto paths = contents(e))
+    for (const auto& path : *paths) std::filesystem::remove_all(path, ec);
 }
 
 Result<void> upLocked(const UpOptions& o, const std::string& directory) {
-  auto plan = planned(o, directory);
+  bool fresh = false;
+  auto plan = planned(o, directory, fresh);
   TRY(plan);
   Embedded e = std::move(*plan);
   if (!e.mount.empty()) TRY(checkHidesNothing(e.mount, directory));  // it may be the stored one
-  const bool fresh = !Embedded::exists(directory);
   if (!fresh) TRY(e.checkMetadata());
   const std::string knownKey = e.diskKey;
   TRY(planDiskKey(e, fresh, o.diskKey));
