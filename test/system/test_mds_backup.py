@@ -56,7 +56,7 @@ def new_dump() -> Path:
     return max(Path(c.data, "backup").glob("*.dump"))
 
 
-need("prlimit", "setpriv")
+need("prlimit", "setpriv", "strace")
 c = Cluster("mds-backup", osds=1, replicas=1, osd_size="512MiB")
 key, copy = f"{c.root}/disk.key", f"{c.root}/copy"
 c.cairn("key", "new", "--disk", key)
@@ -72,6 +72,10 @@ with c:
     eventually(lambda: Path(c.data, "log/mds.log").read_bytes().count(b"metadata dumped") == 2, "the restored server makes a dump")
     c.admin("mds", "backup", copy)
     check("second" in drill(), "the copy has all changes from before the command")
+    size = (dump := max(Path(copy).glob("*.dump"))).stat().st_size
+    failed = subprocess.run(["strace", "-f", "-ELSAN_OPTIONS=detect_leaks=0", "-P", dump, "--inject=%%stat:error=EIO:when=3",
+                             CAIRN, "mds", "backup", copy, "--data", c.data], capture_output=True, check=False)
+    check(failed.returncode == 1 and dump.stat().st_size == size, f"a file of unknown size does not count as empty: {failed}")
     refused("backup", f"{c.data}/backup", why="did not write")
     os.mkdir(foreign := f"{c.root}/foreign")
     write(f"{foreign}/cluster", b"another")

@@ -35,8 +35,10 @@ Result<std::set<std::string>> BackupDirectory::names() const {
   DIR* directory = ::opendir(path_.c_str());
   if (directory == nullptr) return failure("");
   std::set<std::string> all;
-  while (const dirent* entry = ::readdir(directory)) all.insert(entry->d_name);
+  for (errno = 0; const dirent* entry = ::readdir(directory); errno = 0) all.insert(entry->d_name);
+  const int error = errno;
   ::closedir(directory);
+  if (error != 0) return fail(errnoError(error, quotedName(path_)));
   return all;
 }
 
@@ -60,7 +62,9 @@ Result<void> BackupDirectory::open() {
 
 Result<void> BackupDirectory::claim(const std::string& cluster) {
   if (holds(kOwnerFile, 0, cluster)) return {};
-  if (sizeOf(kOwnerFile))
+  const auto owner = sizeOf(kOwnerFile);
+  TRY(owner);
+  if (*owner)
     return fail(Errc::kWrongCluster, quotedName(path_) +
                                          ": holds the backup of another cluster than " + cluster +
                                          "; if the server has lost its metadata, restore it from "
@@ -71,10 +75,11 @@ Result<void> BackupDirectory::claim(const std::string& cluster) {
   return file.finish();
 }
 
-std::optional<uint64_t> BackupDirectory::sizeOf(const std::string& name) const {
+Result<std::optional<uint64_t>> BackupDirectory::sizeOf(const std::string& name) const {
   struct stat st{};
-  if (::stat(at(name).c_str(), &st) != 0) return std::nullopt;
-  return st.st_size;
+  if (::stat(at(name).c_str(), &st) == 0) return st.st_size;
+  if (errno != ENOENT) return failure(name);
+  return std::nullopt;
 }
 
 bool BackupDirectory::holds(const std::string& name, uint64_t offset,
@@ -106,9 +111,10 @@ Result<void> BackupDirectory::append(const std::string& name, std::string_view b
 }
 
 Result<void> BackupDirectory::finish(const std::string& name) {
-  if (name.ends_with(".moves") && sizeOf(name)) {
+  if (name.ends_with(".moves")) {
     const std::string aside = name + ".replaced-" + std::to_string(std::time(nullptr));
-    if (::rename(at(name).c_str(), at(aside).c_str()) != 0) return failure(aside);
+    if (::rename(at(name).c_str(), at(aside).c_str()) != 0 && errno != ENOENT)
+      return failure(aside);
   }
   if (::rename(at(name + kUnfinished).c_str(), at(name).c_str()) != 0 || ::fsync(opened_->fd) != 0)
     return failure(name);

@@ -24,7 +24,7 @@ class BackupDirectory {
   Result<void> claim(const std::string& cluster);
 
   // nullopt if the file is missing.
-  [[nodiscard]] std::optional<uint64_t> sizeOf(const std::string& name) const;
+  [[nodiscard]] Result<std::optional<uint64_t>> sizeOf(const std::string& name) const;
   [[nodiscard]] bool holds(const std::string& name, uint64_t offset, std::string_view bytes) const;
   // Creates the file if it is missing.
   Result<void> append(const std::string& name, std::string_view bytes);

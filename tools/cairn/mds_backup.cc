@@ -135,8 +135,11 @@ Task<Result<bool>> BackupCopier::copyAll() {
 // Never returns kDiffers.
 Task<Result<BackupCopier::Copy>> BackupCopier::copyFile(std::string name, uint64_t size) {
   const std::string unfinished = name + BackupDirectory::kUnfinished;
-  if (const auto have = directory_.sizeOf(name); have && !directory_.sizeOf(unfinished)) {
-    if (*have >= size && compared_.contains(name)) co_return Copy::kWhole;
+  const auto have = directory_.sizeOf(name), arriving = directory_.sizeOf(unfinished);
+  CO_TRY(have);
+  CO_TRY(arriving);
+  if (*have && !*arriving) {
+    if (**have >= size && compared_.contains(name)) co_return Copy::kWhole;
     const auto grown = co_await extend(name, name, size);
     if (grown == Copy::kWhole) compared_.insert(name);
     if (grown != Copy::kDiffers) co_return grown;
@@ -150,9 +153,11 @@ Task<Result<BackupCopier::Copy>> BackupCopier::copyFile(std::string name, uint64
 
 Task<Result<BackupCopier::Copy>> BackupCopier::extend(std::string local, std::string name,
                                                       uint64_t size) {
-  const uint64_t have = directory_.sizeOf(local).value_or(0);
+  const auto have = directory_.sizeOf(local);
+  CO_TRY(have);
   // A copy that is longer than the server's file stays as it is, if they agree.
-  const uint64_t common = std::min(have, size), from = common - std::min(common, kOverlap);
+  const uint64_t common = std::min(have->value_or(0), size),
+                 from = common - std::min(common, kOverlap);
   std::string bytes;  // of the server's file, beginning at `from`
   while (from + bytes.size() < size && bytes.size() < kBytesPerSync) {
     const uint64_t again = std::min<uint64_t>(bytes.size(), kOverlap);
