@@ -224,6 +224,9 @@ def deletes_with_care() -> None:
         with mounted(f"{public}/holder/bound", "mount", "--bind", f"{public}/{shown}"):
             check("shows files" in cp("--delete", "holder", "m/p", code=1)["told"] and names("m/p") == before, shown)
     check("shows files" in cp("--delete", "m/d/both/.snap/s", "m/d", code=1)["told"], "a snapshot of a subdirectory")
+    here("mkdir -p bare/kv")
+    told = traced("-e trace=getxattr --inject=getxattr:error=ETIMEDOUT", "--delete bare m/p", 1)
+    check("cannot tell" in told and names("m/p") == before, f"a view stays if its mark cannot be read: {told}")
     with mounted(f"{public}/m/p/old/point", "mount", "--bind", f"{public}/m/d/both"):
         done = cp("--delete", "--max-delete", "9", "--exclude", "*.o", "void", "m/p", code=1)
     check(done["errors"] == 3 and names("m/d/both") == ["a", "b"], f"{done}")
@@ -236,6 +239,8 @@ def deletes_with_care() -> None:
     check(here("cd m/moved && cat file dir/f .volumes/v") == "only\n" * 3, "a volume and data that was moved by hand stay")
     for target in ("m/moved/.volumes", "m/moved/.volumes/."):
         check(cp("--delete", "--max-delete", "9", "void", target, code=1)["deleted"] == 0, f"so does a volume in {target}")
+    told = traced("-e trace=openat -P m/moved/.volumes --inject=openat:error=EIO", "--delete --max-delete 9 void m/moved/.volumes", 1)
+    check(names("m/moved/.volumes") == ["v"], f"and if its directory cannot be examined: {told}")
     here("mkdir -p root/.transfers m/.transfers && echo ours >m/.transfers/1 && echo theirs | tee root/.transfers/1 root/.transfers/2")
     spared = [word for name in os.listdir(c.mount) if name != ".transfers" for word in ("--exclude", f"/{name}")]
     cp("--delete", *spared, "root", "m")

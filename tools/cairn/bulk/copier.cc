@@ -92,7 +92,7 @@ bool Copier::listed(TreeEntry& entry) {
 bool Copier::replacesLedgers(const TreeEntry& entry) {
   if (entry.name != kLedgers) return false;
   const std::optional<Node>& copy = directoryOf(*entry.parent).copy;
-  return copy && isLedgers(copy->fd(), entry.name);
+  return copy && isLedgers(*copy, entry.name);
 }
 
 Copier::Directory& Copier::directoryOf(const TreeEntry& entry) {
@@ -189,7 +189,9 @@ Result<void> Copier::openDirectory(const TreeEntry& entry, Directory& directory)
     return fail(Errc::kInvalid, "is the target itself; use --exclude");
   if (target_ && isMountedFrom(source, *target_))
     return fail(Errc::kInvalid, "is a mount of a part of the target; unmount it, or use --exclude");
-  if (isView(source))
+  const auto view = isView(source);
+  TRY(view);
+  if (*view)
     return fail(Errc::kNotSupported,
                 "is a view; use --exclude, and copy it with cairn snapshot send");
   TRY(readXattrsOf(entry, source));

@@ -152,28 +152,29 @@ Result<void> checkOverlays(const std::vector<std::string>& sourceMounts, const N
   return checkHoldsNoLayerFile(options, overlays);
 }
 
+}  // namespace
+
 // The top bit of the number marks the entries that a view derives.
 bool isInSnapshots(const Node& node) {
   const InodeId ino(node.status.stx_ino);
   return isOnCairn(node) && inSnapshot(ino) && viewOf(ino) <= kListView;
 }
 
-}  // namespace
-
 bool isOnCairn(const Node& node) {
   return isOnCairn(node.status);
 }
 
-bool isLedgers(int directory, const std::string& name) {
-  if (name != kLedgers) return false;
-  const Node in(directory, ".");
-  return in.error == 0 && in.status.stx_ino == kRootInode.value && isOnCairn(in);
+bool isLedgers(const Node& directory, const std::string& name) {
+  return name == kLedgers && directory.status.stx_ino == kRootInode.value && isOnCairn(directory);
 }
 
-bool isView(const Node& directory) {
-  const std::string mark(client::kViewMark);
-  if (!isOnCairn(directory) || ::getxattr(directory.path().c_str(), mark.c_str(), nullptr, 0) < 0)
-    return false;
+Result<bool> isView(const Node& directory) {
+  if (!isOnCairn(directory)) return false;
+  const std::string mark(client::kViewMark), path = directory.path();
+  if (::getxattr(path.c_str(), mark.c_str(), nullptr, 0) < 0) {
+    if (errno == ENODATA || errno == EOPNOTSUPP || errno == EACCES) return false;
+    return callFailed("cannot tell whether it is a view");
+  }
   Node listed(directory.fd(), ".");
   listed.readXattrs();
   return !listed.xattrs.contains(mark);
@@ -213,7 +214,9 @@ Result<void> checkTakesCopies(const Node& directory, const std::string& path) {
   if (isInSnapshots(directory))
     return fail(Errc::kReadOnly,
                 quotedName(path) + " is in .snap, which is read-only; choose another target");
-  if (isView(directory))
+  const auto view = isView(directory);
+  if (!view) return fail(view.error().code, quotedName(path) + ": " + view.error().message);
+  if (*view)
     return fail(Errc::kNotSupported,
                 quotedName(path) + " is a view or in one; write there with cp(1)");
   return {};

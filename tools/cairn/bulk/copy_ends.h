@@ -16,18 +16,20 @@ struct CopyEnds {
 Result<CopyEnds> findEnds(std::string source, std::string target);
 
 bool isOnCairn(const Node& node);
+bool isInSnapshots(const Node& node);  // also true for .snap itself
 // True if the name in `directory` is where a Cairn filesystem records its mirrors and received
 // snapshots. Those records refer to its inode numbers, so a copy must leave them alone.
-bool isLedgers(int directory, const std::string& name);
-// True if `directory` is a Cairn view. Always false on a mount with the option noviews.
-bool isView(const Node& directory);
+bool isLedgers(const Node& directory, const std::string& name);
+// True if `directory` is a Cairn view. Always false on a mount with the option noviews, and if this
+// user may not read the directory.
+Result<bool> isView(const Node& directory);
 // Also true if two mounts of one cluster show the same inode.
 bool isSameInode(const Node& a, const Node& b);
 // True if `directory` is a mount point, and the directory mounted there is also part of `tree`
 // through another mount. An example is a bind mount of a subdirectory of `tree`.
 bool isMountedFrom(const Node& directory, const Node& tree);
-// Fails if `directory` is a Cairn view, is .snap, or is inside .snap. Creating a name there does
-// not make an ordinary entry. For example, mkdir in .snap takes a snapshot.
+// Fails if `directory` may be a Cairn view, is .snap, or is inside .snap. Creating a name there
+// does not make an ordinary entry. For example, mkdir in .snap takes a snapshot.
 Result<void> checkTakesCopies(const Node& directory, const std::string& path);
 
 // Fails if a removal in `target`, the existing top of the copy, could remove a part of the source.

@@ -2,10 +2,12 @@
 
 #include <filesystem>
 #include <mutex>
+#include <optional>
 #include <unordered_map>
 
 #include "common/base/reserved_names.h"
 #include "common/base/text.h"
+#include "common/mirror/ledger_names.h"
 #include "tools/cairn/bulk/exclusion.h"
 
 namespace cairn::tools::bulk {
@@ -17,8 +19,13 @@ class Pruner : public TreeVisitor {
  public:
   enum class Mode { kCount, kList, kRemove };
 
-  Pruner(const CopyOptions& options, const CopyEnds& ends, const ChangeSink& onChange, Mode mode)
-      : options_(options), ends_(ends), onChange_(onChange), mode_(mode) {}
+  Pruner(const CopyOptions& options, const CopyEnds& ends, const Node& target,
+         const ChangeSink& onChange, Mode mode)
+      : options_(options),
+        ends_(ends),
+        onChange_(onChange),
+        mode_(mode),
+        topName_(realName(target)) {}
 
   Pruned run() {
     walkTrees({top_}, *this, {.filesTogether = true, .keepsParentsOpen = true});
@@ -45,7 +52,14 @@ class Pruner : public TreeVisitor {
 
   bool listed(TreeEntry& entry) override {
     const bool directory = entry.type == DT_DIR;
-    if (excluded(entry, directory) || isLedgers(entry.at(), entry.name)) return keep(entry);
+    if (excluded(entry, directory)) return keep(entry);
+    const bool inVolumes = (entry.parent->parent ? entry.parent->name : topName_) == kVolumesName;
+    std::optional<Node> parent;
+    if (inVolumes || entry.name == kLedgers) {
+      if (const int error = parent.emplace(entry.at(), ".").error)
+        return keep(entry, errnoError(error, "cannot open its directory").message);
+      if (isLedgers(*parent, entry.name)) return keep(entry);
+    }
     if ((entry.parent->note & kSurplus) == 0) {
       const Original& in = originalOf(*entry.parent);
       const auto known = in.types.find(entry.name);
@@ -65,7 +79,7 @@ class Pruner : public TreeVisitor {
         return keep(entry, errnoError(source.error, "cannot look for its source").message);
       }
     }
-    if (holdsVolumes(*entry.parent, entry.at()))
+    if (inVolumes && isOnCairn(*parent))
       return keep(entry, "is a volume; use cairn volume rm, or --exclude");
     entry.note |= kSurplus;
     return true;
@@ -77,8 +91,9 @@ class Pruner : public TreeVisitor {
     const Node copy(entry.at(), entry.name);
     if (copy.error != 0) return keep(entry, errnoError(copy.error, "cannot open").message);
     if (isSameInode(copy, *ends_.top)) return keep(entry, "is the source itself; use --exclude");
-    if (!checkTakesCopies(copy, entry.name))
-      return keep(entry, "is a view or a snapshot; use --exclude");
+    auto view = isView(copy);
+    if (!view) return keep(entry, view.error().message);
+    if (*view || isInSnapshots(copy)) return keep(entry, "is a view or a snapshot; use --exclude");
     if ((entry.note & kSurplus) != 0) {
       const std::string& name = entry.name;
       if (isOnCairn(copy) && (name == kBucketWorkName || name == kEventQueues))
@@ -90,7 +105,9 @@ class Pruner : public TreeVisitor {
                      : std::make_unique<Original>(ends_.top->fd(), ".");
     if (const int error = list(*original))
       return keep(entry, errnoError(error, "cannot list its source").message);
-    if (isView(original->node)) return false;  // the copy reports it
+    view = isView(original->node);
+    if (!view) return keep(entry, "its source: " + view.error().message);
+    if (*view) return false;  // the copy reports it
     const std::lock_guard lock(mutex_);
     originals_.emplace(&entry, std::move(original));
     return true;
@@ -114,15 +131,12 @@ class Pruner : public TreeVisitor {
     return std::to_string(deleted_) + (mode_ == Mode::kRemove ? " deleted" : " to delete");
   }
 
-  // `fd` is the open `directory`. The user may have given the top another name, such as ".".
-  [[nodiscard]] bool holdsVolumes(const TreeEntry& directory, int fd) const {
-    return (directory.parent ? directory.name : topName_) == kVolumesName &&
-           isOnCairn(Node(fd, "."));
-  }
-
-  static std::string realName(const std::string& path) {
-    std::error_code ignored;
-    return std::filesystem::canonical(path, ignored).filename();
+  // The user may have given the top another name, such as ".". Reading the link in /proc asks no
+  // filesystem, and fails only for a path above PATH_MAX.
+  [[nodiscard]] std::string realName(const Node& top) const {
+    std::error_code tooLong;
+    const auto path = std::filesystem::read_symlink(top.path(), tooLong);
+    return tooLong ? ends_.name : path.filename().string();
   }
 
   // Returns 0 or an errno, as does removeName().
@@ -211,7 +225,7 @@ class Pruner : public TreeVisitor {
   const ChangeSink& onChange_;
   const Mode mode_;
   const std::string top_ = ends_.parent->path() + "/" + ends_.name;
-  const std::string topName_ = realName(top_);
+  const std::string topName_;
   std::atomic<uint64_t> attempts_ = 0, deleted_ = 0, errors_ = 0;
 
   std::mutex mutex_;                                                 // guards the members below
@@ -232,7 +246,9 @@ Result<Pruned> pruneTarget(const CopyOptions& options, const CopyEnds& ends,
   const Node target(openMounting(ends.parent->fd(), ends.name));
   if (!options.deletes || target.type() != S_IFDIR) return Pruned{};
   TRY(checkSourceIsOutside(ends, target, options));
-  const auto walk = [&](Pruner::Mode mode) { return Pruner(options, ends, onChange, mode).run(); };
+  const auto walk = [&](Pruner::Mode mode) {
+    return Pruner(options, ends, target, onChange, mode).run();
+  };
   // An empty source is most often a mount point without its filesystem.
   const bool limited = options.maxDelete || isEmptyDirectory(*ends.top);
   if (!limited) return walk(options.dryRun ? kList : kRemove);
