@@ -11,6 +11,7 @@ namespace {
 
 constexpr Duration kBulkTimeout = 1min;  // the last part of a copy makes a new log
 constexpr Duration kAfterFailedCopy = 5s;
+constexpr Duration kAfterFullDisk = 1min;  // each attempt fills the follower's disk again
 constexpr int kRestTimeouts = 10;
 
 RpcClient::Options linkOptions(Term& term, const GroupMember& to) {
@@ -207,7 +208,8 @@ Task<Result<void>> FollowerLink::sendBatch() {
   if (auto copied = co_await sendDatabase(); !copied) {
     if (copied.error().retryable()) co_return copied;
     noteFailure(logFailure_, "the copy of the metadata failed: " + copied.error().text());
-    co_await closed_.waitFor(kAfterFailedCopy);
+    const bool full = copied.error().code == Errc::kNoSpace;
+    co_await closed_.waitFor(full ? kAfterFullDisk : kAfterFailedCopy);
   }
   co_return Result<void>{};
 }

@@ -39,7 +39,11 @@ Task<Result<void>> Replica::open() {
 
 Task<Result<void>> Replica::openData() {
   const MdsOptions& o = options_.mds;
-  auto state = StateMachine::open(env_, databasePath(file_.generation), o.cacheBytes, false);
+  const std::string database = databasePath(file_.generation);
+  auto state = StateMachine::open(env_, database, o.cacheBytes, false);
+  // Not after other errors: if this database is missing, the other one may be the only one.
+  if (!state && state.error().code == Errc::kNoSpace && dropSpare())
+    state = StateMachine::open(env_, database, o.cacheBytes, false);
   CO_TRY(state);
   state_ = std::move(*state);
   const std::string path = o.directory + MemberFile::kLogName;
@@ -49,7 +53,7 @@ Task<Result<void>> Replica::openData() {
         co_await MemberLog::make(env_, path, roundDown(o.logBytes, kBlockSize), identity, *base));
     CO_TRY(co_await update([](MemberFile& file) { file.newLog.reset(); }));
   }
-  CO_TRY(env_.kv.destroy(databasePath(file_.generation + 1)));
+  CO_TRY(dropSpare());
   auto log = co_await MemberLog::open(env_, path, identity, state_->applied());
   CO_TRY(log);
   log_ = std::move(*log);
@@ -140,18 +144,23 @@ Result<void> Replica::apply(uint64_t index, const CommandLog::OnCommitted& throu
   return {};
 }
 
-Task<Result<void>> Replica::receive(LogPosition of, uint64_t part, bool last, Buffer records) {
+Result<void> Replica::dropSpare() {
+  copy_.reset();
+  return env_.kv.destroy(databasePath(file_.generation + 1));
+}
+
+Task<Result<void>> Replica::storePart(uint64_t part, bool last, Buffer records) {
   if (part == 0) {
-    env_.log.info("receiving a copy of the metadata", {{"up_to", of.index}});
-    copy_.reset();
+    CO_TRY(dropSpare());
     const std::string path = databasePath(file_.generation + 1);
-    CO_TRY(env_.kv.destroy(path));
     auto made = env_.kv.open(env_.reactor, path, {.errorIfExists = true});
     CO_TRY(made);
     copy_ = std::move(*made);
     nextPart_ = 0;
   }
   if (!copy_ || part != nextPart_) co_return fail(Errc::kUnavailable, "the copy was interrupted");
+  const auto free = co_await env_.disk.freeBytes(options_.mds.directory);
+  if (free && *free < options_.mds.server.reserve) co_return fail(Errc::kNoSpace);
   KvBatch batch;
   for (Decoder in(asText(records.bytes())); !in.done();) {
     const std::string_view key = in.bytes(), value = in.bytes();
@@ -160,9 +169,19 @@ Task<Result<void>> Replica::receive(LogPosition of, uint64_t part, bool last, Bu
   }
   Result<void> done;
   co_await offloaded(env_.reactor, [&] { done = copy_->write(batch, last); });
-  CO_TRY(done);
   ++nextPart_;
-  if (!last) co_return done;
+  co_return done;
+}
+
+Task<Result<void>> Replica::receive(LogPosition of, uint64_t part, bool last, Buffer records) {
+  if (part == 0) env_.log.info("receiving a copy of the metadata", {{"up_to", of.index}});
+  Result<void> done = co_await storePart(part, last, std::move(records));
+  if (!done) static_cast<void>(dropSpare());  // the next copy tries again
+  if (!done && done.error().code == Errc::kNoSpace)
+    done.error().message = options_.mds.directory +
+                           ": has no room for a copy of the metadata and mds.reserve; free space "
+                           "there, or see cairn-mds-group(7)";
+  if (!done || !last) co_return done;
 
   copy_.reset();
   co_await closeData();

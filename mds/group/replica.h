@@ -42,7 +42,8 @@ class Replica {
 
   // Stores one part of a copy of the leader's database. `of` is the position of the last command
   // that the copy includes. Part 0 begins a new copy. With the last part, the call replaces this
-  // member's database and log, atomically and durably.
+  // member's database and log, atomically and durably. A part that fails deletes the copy.
+  // Errors: kNoSpace if less than mds.reserve is free.
   Task<Result<void>> receive(LogPosition of, uint64_t part, bool last, Buffer records);
 
   // Turns periodic dumps on or off. A follower writes dumps just as the leader's Server does, and
@@ -61,6 +62,9 @@ class Replica {
   Task<Result<void>> update(std::function<void(MemberFile&)> change);
   Task<Result<void>> openData();
   Task<void> closeData();
+  Task<Result<void>> storePart(uint64_t part, bool last, Buffer records);
+  // Deletes the database that is not in use: a partial copy, or the one that a copy has replaced.
+  Result<void> dropSpare();
   Task<void> takeCheckpoints();
   Task<void> measureSpace();
   [[nodiscard]] std::string databasePath(uint64_t generation) const;

@@ -3,8 +3,10 @@
 
 #include <algorithm>
 
+#include "common/audit/files.h"
 #include "common/base/codec.h"
 #include "common/crc/crc32c.h"
+#include "leveldb/env.h"
 #include "test/sim/failures.h"
 #include "test/sim/seeds.h"
 #include "test/sim/shared_locks.h"
@@ -271,6 +273,42 @@ TEST_CASE("group: a leader whose disk fills hands over to a follower whose dump 
   REQUIRE(reports(c, 1, "could not be dumped"));
   c.world.machine(SimGroup::host(0)).kv.faults.capacityBytes = 64 * kMiB;
   CHECK(comesToLead(group, 1, 5s));
+}
+
+TEST_CASE("group: a copy that does not fit is deleted, and comes again when there is room") {
+  SimCluster c(1, groupOf(3));
+  c.mount(0);
+  SimGroup& group = c.group();
+  group.end(2);
+  for (int n = 0; n < 300; ++n)  // enough for a copy in several parts
+    REQUIRE(c.world
+                .await(c.clientNode(0),
+                       c.fs(0).symlink(kRootInode, std::to_string(n), std::string(4000, 'x'), {}))
+                ->has_value());
+  SimVolume& volume = c.world.machine(SimGroup::host(2)).kv;
+  const uint64_t used = volume.usedBytes();
+  volume.faults.capacityBytes = used + mds::ServerOptions().reserve + 100 * kKiB;
+  group.loseDisk(2);
+  group.start(2);
+  pass(group, 3s);
+  CHECK(reports(c, 0, "no room for a copy"));
+  CHECK(volume.usedBytes() < used + 100 * kKiB);
+  volume.faults.capacityBytes.reset();
+  CHECK(group.runUntil([&] { return group.record().inSyncCount() == 3; }, 70s));
+}
+
+TEST_CASE("group: a member starts on a disk that a partial copy has filled") {
+  SimCluster c(1, groupOf(2));
+  SimGroup& group = c.group();
+  Env env = c.world.addNode(SimGroup::host(0)).env();
+  c.world.kill(group.node(0));
+  group.end(0);
+  REQUIRE(env.kv.files().CreateDir("mds/meta-b").ok());
+  REQUIRE(audit::appendDurably(env.kv.files(), "mds/meta-b/000003.log", std::string(kMiB, 'x')));
+  SimVolume& volume = c.world.machine(SimGroup::host(0)).kv;
+  volume.faults.capacityBytes = volume.usedBytes();
+  group.start(0);
+  CHECK(!volume.anyBelow("mds/meta-b"));
 }
 
 TEST_CASE("group: a preferred member gets the lead, and each change happens once") {
