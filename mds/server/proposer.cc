@@ -50,6 +50,9 @@ Result<void> Proposer::onCommitted(LogIndex first, std::span<const Bytes> comman
 
 Task<Result<std::string>> Proposer::propose(Draft draft) {
   CAIRN_ASSERT(log_ != nullptr, "commands are proposed once the log is there");
+  // The caller may have taken a failed read for a missing record, and so have recalled no lease. If
+  // its command were logged, the next start would execute it.
+  if (const auto& failure = state_.failure()) fatal(*failure);
   if (failed_) co_return fail(Errc::kUnavailable, "this metadata server is stopping");
   auto command = draft.command();
   uint64_t random = env_.random.next();

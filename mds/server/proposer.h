@@ -56,7 +56,8 @@ class Proposer {
 
   // Logs and applies the command. Returns the state machine's serialized MdsReply (see Applied), or
   // the command's Error. The command is durable when the call completes. If an error stops the log,
-  // onFatal is called before propose() returns.
+  // onFatal is called before propose() returns. After StateMachine::failure(), the call logs
+  // nothing, and calls onFatal.
   Task<Result<std::string>> propose(Draft draft);
   // See CommandLog::shareFiles(). Call after writing records to the area's files, and before
   // proposing the command that deletes those records from the database.

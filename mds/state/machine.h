@@ -21,6 +21,7 @@ class Machine final : public StateMachine {
                                      std::span<const schema::Command::Reader> commands) override;
   Result<void> writeBack() override;
   Task<Result<void>> sync() override;
+  const std::optional<Error>& failure() const override { return state_.txn.failure(); }
 
   Result<Inode> inode(InodeId ino) override;
   Result<Inode> lookup(InodeId parent, std::string_view name) override;

@@ -219,6 +219,9 @@ class StateMachine {
   // Makes all applied commands durable. The log may then be trimmed up to the value that applied()
   // had when sync() was called.
   virtual Task<Result<void>> sync() = 0;
+  // The first failed read or write of the database, also by a query. No command can be executed
+  // after such a failure.
+  [[nodiscard]] virtual const std::optional<Error>& failure() const = 0;
 
   // Queries see the state after the last apply(). Errors: kStale if the inode is gone; kNotFound if
   // the name is absent or the directory is removed; kIo and kCorrupt from the database.

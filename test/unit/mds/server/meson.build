@@ -22,6 +22,7 @@ mds_tests += files(
   'locks_test.cc',
   'osds_test.cc',
   'osd_leases_test.cc',
+  'proposer_test.cc',
   'queries_test.cc',
   'race_test.cc',
   'retention_test.cc',
