@@ -43,6 +43,9 @@ class Stream {
   // Ends both directions; pending and later operations fail soon. May be called at any time, any
   // number of times.
   virtual void shutdown() = 0;
+  // Like shutdown(), but the destructor then drops the written bytes that have not arrived yet.
+  // Otherwise they can arrive minutes later, when a cut link heals.
+  virtual void abandon() { shutdown(); }
   // True if the peer is known to have closed its end. There may still be unread data from the peer.
   [[nodiscard]] virtual bool peerGone() const { return false; }
   // The peer's numeric address, as HOST:PORT.

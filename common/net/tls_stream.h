@@ -38,6 +38,8 @@ class TlsStream final : public Stream {
   Task<Result<size_t>> read(std::span<const iovec> parts) override;
   Task<Result<void>> write(std::span<const iovec> parts) override;
   void shutdown() override { below_->shutdown(); }
+  void abandon() override { below_->abandon(); }
+  [[nodiscard]] bool peerGone() const override { return below_->peerGone(); }
   [[nodiscard]] std::string peer() const override { return below_->peer(); }
   [[nodiscard]] std::string local() const override { return below_->local(); }
 

@@ -143,6 +143,12 @@ class UringStream final : public Stream {
     ::shutdown(fd_, SHUT_RDWR);  // wakes and fails the socket's pending ring operations
   }
 
+  void abandon() override {
+    const linger none{.l_onoff = 1, .l_linger = 0};
+    (void)::setsockopt(fd_, SOL_SOCKET, SO_LINGER, &none, sizeof none);  // cannot fail on a socket
+    shutdown();
+  }
+
   [[nodiscard]] bool peerGone() const override {
     pollfd p{fd_, POLLRDHUP, 0};
     return ::poll(&p, 1, 0) > 0 && (p.revents & (POLLRDHUP | POLLHUP | POLLERR)) != 0;

@@ -230,4 +230,14 @@ void SimStream::shutdown() {
   c_->close(me_);
 }
 
+bool SimStream::peerGone() const {
+  return c_->pipe[1 - me_].end || c_->side[me_].broken;
+}
+
+// On a link that works, the bytes may have left the machine already.
+void SimStream::abandon() {
+  if (!c_->side[me_].closed && !c_->passable(me_)) c_->pipe[me_].dropInFlight();
+  shutdown();
+}
+
 }  // namespace cairn::sim

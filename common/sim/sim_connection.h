@@ -86,6 +86,8 @@ class SimStream final : public Stream {
   Task<Result<size_t>> read(std::span<const iovec> parts) override;
   Task<Result<void>> write(std::span<const iovec> parts) override;
   void shutdown() override;
+  void abandon() override;
+  [[nodiscard]] bool peerGone() const override;
   [[nodiscard]] std::string peer() const override { return c_->side[1 - me_].name; }
   [[nodiscard]] std::string local() const override { return c_->side[me_].name; }
 

@@ -150,6 +150,8 @@ class RpcPeer {
   // connection is gone. Never blocks.
   virtual void push(OutMessage message) = 0;
   virtual void disconnect() = 0;
+  // True if the connection has ended, even if requests are still unread. Costs a system call.
+  [[nodiscard]] virtual bool gone() const = 0;
 };
 
 // State of one connection, in which RpcHandler::screen() records its checks. The RpcServer owns it.

@@ -52,7 +52,7 @@ void RpcClient::broken(Connection& conn, Error why) {
   conn.why = std::move(why);
   conn.dead.set();
   conn.wake.set();
-  conn.stream->shutdown();
+  conn.stream->abandon();  // the callers go on as if their requests were lost
   for (auto& [id, call] : conn.pending) {
     call->result = fail(conn.why);
     call->done.set();

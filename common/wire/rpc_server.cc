@@ -42,6 +42,7 @@ struct RpcServer::Conn final : RpcPeer {
 
   [[nodiscard]] const Identity& identity() const override { return self; }
   [[nodiscard]] std::string address() const override { return stream->peer(); }
+  [[nodiscard]] bool gone() const override { return dead.isSet() || stream->peerGone(); }
   Result<void> screen() { return screener ? screener->screen(*this, screenMemo) : Result<void>{}; }
   void push(OutMessage message) override {
     if (dead.isSet()) return;

@@ -152,6 +152,17 @@ Result<Served> RequestGate::recheck(const Context& ctx, Need need, std::optional
   return served;
 }
 
+// A client that gives up closes its connection, and may then pass its lease on. The deadline does
+// not cover that: it begins only when we read the request.
+Result<Served> RequestGate::allowChange(const Context& ctx, const Served& served) {
+  auto now = recheck(ctx, Need::kPrimary, std::nullopt);
+  TRY(now);
+  if (now->group != served.group)
+    return fail(Errc::kUnavailable, "the group was restarted during the request");
+  if (ctx.sender.gone()) return fail(Errc::kUnavailable, "the sender has given the request up");
+  return now;
+}
+
 // Other OSDs learn of our registration before we have stored our first map. If we refused their
 // requests in that time, each primary would exclude us from its groups.
 bool RequestGate::isBehind(const Context& ctx) const {

@@ -20,6 +20,7 @@ struct Context {
   SessionId session;   // unset unless the sender is a client
   MapEpoch mapEpoch;   // our map must be at least this new
   bool written;        // true if the sender knows that data was stored in the chunk
+  const RpcPeer& sender;
 };
 
 // The group in which a request is served. `at` is the group's entry in the cluster map. `group` is
@@ -72,6 +73,9 @@ class RequestGate {
   // Makes the checks of admit() without waiting. Call it after taking the request's locks, because
   // the map, lease or fence may have changed meanwhile.
   Result<Served> recheck(const Context& ctx, Need need, std::optional<ChunkId> chunk);
+  // The last check before a client's change is numbered and sent. Nothing may suspend in between.
+  // `served` is from the check that followed the locks.
+  Result<Served> allowChange(const Context& ctx, const Served& served);
   // True if the sender's map is newer than ours. Always false after our lease has expired.
   [[nodiscard]] bool isBehind(const Context& ctx) const;
   // Fetches a newer map from the MDS. Returns kUnavailable if our map is still older than the

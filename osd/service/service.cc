@@ -298,7 +298,8 @@ Task<Result<OutMessage>> Service::dispatch(const InMessage& request, RpcPeer& pe
       limitMs == 0 ? TimePoint::max() : clock.now() + std::chrono::milliseconds(limitMs),
       SessionId{body.getSession()},
       MapEpoch{body.getMapEpoch()},
-      body.getWritten()};
+      body.getWritten(),
+      peer};
   if (peer.identity().key.id) CO_TRY(co_await gate_.admitKey(peer, body));
   // The pool's kind decides how data is stored, so a new pool must be known before it is chosen.
   if (gate_.isBehind(ctx) && groups_.pool({ctx.target.pool, ctx.target.pg}) == nullptr)

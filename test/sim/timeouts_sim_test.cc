@@ -99,6 +99,39 @@ TEST_CASE_FIXTURE(TimedMounts, "timeouts: a late removal of chunks leaves no byt
   CHECK(!contents(0).contains('a'));
 }
 
+TEST_CASE_FIXTURE(TimedMounts,
+                  "timeouts: a change behind a cut link spares another mount's write") {
+  const std::string mount = SimCluster::clientHost(0), osd = SimCluster::osdHost(0);
+  c.world.network().cut(mount, osd);
+  SUBCASE("a punched hole") {
+    constexpr int kPunch = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE;
+    REQUIRE(!*c.world.await(c.clientNode(0), c.fs(0).fallocate(writer, kPunch, 0, kBlockSize)));
+  }
+  SUBCASE("a write") {
+    must(0, c.fs(0).write(writer, 0, block(0, 'x')));
+    REQUIRE(!*c.world.await(c.clientNode(0), c.fs(0).fsync(writer)));
+  }
+  store(1, 'b');
+  c.world.network().heal(mount, osd);
+  c.world.run(2s);
+  const auto direct = must(1, c.fs(1).open(file, O_RDONLY | O_DIRECT)).handle;
+  CHECK(must(1, c.fs(1).read(direct, 0, kBlockSize, {})).at(0).data()[200] == 'b');
+}
+
+TEST_CASE_FIXTURE(TimedMounts, "timeouts: a write that a paused OSD reads late spares the next") {
+  store(1, 'b');  // connects
+  store(0, 'c');
+  c.world.pause(c.osdNode(0));
+  const Buffer large = c.clientEnv(0).buffers.copyOf(std::vector<uint8_t>(128 * kKiB, 'x'));
+  must(0, c.fs(0).write(writer, 0, large));
+  REQUIRE(!*c.world.await(c.clientNode(0), c.fs(0).fsync(writer)));
+  c.world.after(50ms, [this] { c.world.resume(c.osdNode(0)); });
+  store(1, 'b');
+  c.world.run(1s);
+  const auto direct = must(1, c.fs(1).open(file, O_RDONLY | O_DIRECT)).handle;
+  CHECK(must(1, c.fs(1).read(direct, 0, kBlockSize, {})).at(0).data()[0] == 'b');
+}
+
 TEST_CASE_FIXTURE(TimedMounts, "timeouts: a write behind a late truncation revives no bytes") {
   c.world.pause(c.mdsNode());
   std::optional<Result<client::Attr>> truncated;

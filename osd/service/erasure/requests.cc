@@ -263,10 +263,7 @@ Task<Result<OutMessage>> ErasurePool::changeAll(Context ctx, Served served, Chun
                                                 Held lock) {
   const ShardLayout layout = ShardLayout::of(*erasurePool(ctx));
   auto allowed = [&]() -> Result<void> {
-    auto now = gate_.recheck(ctx, Need::kPrimary, std::nullopt);
-    TRY(now);
-    if (now->group != served.group)
-      return fail(Errc::kUnavailable, "the group was restarted during the request");
+    TRY(gate_.allowChange(ctx, served));
     return {};
   };
   std::vector<Task<Result<ChunkVersion>>> tasks;

@@ -190,11 +190,8 @@ Task<Result<OutMessage>> ReplicatedPool::mutateAll(Context ctx, Served served,
   ChunkVersion version;
   for (Mutation& piece : pieces) {
     // A fence or a new map may have arrived while we read the edges or stored the previous piece.
-    // Nothing suspends between this check and numbering and sending the mutation.
-    auto now = gate_.recheck(ctx, Need::kPrimary, std::nullopt);
+    auto now = gate_.allowChange(ctx, served);
     CO_TRY(now);
-    if (now->group != served.group)
-      co_return fail(Errc::kUnavailable, "the group was restarted during the request");
     auto done = co_await replicator_.mutate(std::move(now->at), served.group, std::move(piece));
     CO_TRY(done);
     version = *done;

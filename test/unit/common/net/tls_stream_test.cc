@@ -115,6 +115,20 @@ TEST_CASE("bytes arrive whole and in order inside TLS, also while keys change") 
   }
 }
 
+TEST_CASE("a TLS stream knows without a read that its peer has left") {
+  SimWorld world(3);
+  SimNode& server = world.addNode("server");
+  SimNode& client = world.addNode("client");
+  std::optional<std::unique_ptr<Stream>> below;
+  server.spawn(cairn::detail::storeResult(accepted(server, 7000), below));
+  const auto peer = *world.await(client, dialled(client, 7000));
+  REQUIRE(world.runUntil([&] { return below.has_value(); }, 1s));
+  const TlsStream stream(std::move(*below), TlsStream::Role::kServer, {secret(1)});
+  CHECK(!stream.peerGone());
+  peer->abandon();
+  CHECK(world.runUntil([&] { return stream.peerGone(); }, 1s));
+}
+
 TEST_CASE("without the secret the handshake fails at both ends, and other connections go on") {
   SimWorld world(3);
   SimNode& server = world.addNode("server");

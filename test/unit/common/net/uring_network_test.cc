@@ -9,11 +9,13 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstring>
 #include <string>
 
 #include "common/base/buffer.h"
 #include "common/net/socket_address.h"
+#include "common/net/stream_socket.h"
 #include "test/unit/common/reactor/make_reactor.h"
 #include "test/unit/random_bytes.h"
 
@@ -123,6 +125,26 @@ TEST_CASE("what is written comes back from an echo, in several sizes") {
     }
     p.client->shutdown();
     co_await scope.join();
+  };
+  NetFixture f;
+  f.reactor->run(body(f));
+}
+
+TEST_CASE("an abandoned stream sends no more of what was written") {
+  static constexpr auto body = [](NetFixture& f) -> Task<void> {
+    for (const bool abandons : {false, true}) {
+      SocketPair p = co_await connectPair(f);
+      // The peer does not read yet, so the last bytes stay with the sender, as behind a cut link.
+      std::vector<uint8_t> bytes(64 * kKiB);
+      size_t written = 0;
+      for (ssize_t n = 0; n >= 0; written += static_cast<size_t>(std::max<ssize_t>(n, 0)))
+        n = ::send(socketOf(*p.client), bytes.data(), bytes.size(), MSG_DONTWAIT);
+      if (abandons) p.client->abandon();
+      p.client.reset();
+      bytes.resize(written);
+      const Result<void> arrived = co_await readAll(*p.server, bytes);
+      CHECK(arrived.has_value() != abandons);
+    }
   };
   NetFixture f;
   f.reactor->run(body(f));
