@@ -71,6 +71,7 @@ class Mount final : public Filesystem, private Succession {
   Trash& trash() override { return trash_; }
   Task<Result<void>> sync() override;
   Task<Result<void>> syncNames() override;
+  void withdrawMutations() override { session_.withdrawMutations(); }
   Task<Result<void>> audit(Audited what, InodeId ino, std::string path, Caller caller) override;
 
   Task<Result<Opened>> open(InodeId ino, int flags, bool clearSuid = false,

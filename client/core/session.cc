@@ -287,7 +287,10 @@ Task<Result<InMessage>> Session::numbered(Fill fill, uint32_t count, Repeat repe
       outcome = fail(Errc::kCanceled, "the calling process was killed");
       break;
     }
+    const bool cancelable = !only && !gone;
+    cancelable_ += cancelable;
     outcome = co_await attempt(fill, session, seq, retry.limit(kAttemptTimeout), gone);
+    cancelable_ -= cancelable;
     if (outcome || (gone && outcome.error().code == Errc::kCanceled)) break;
     Error why = outcome.error();
     if (!refused(why)) mayHaveHappened = true;

@@ -123,6 +123,10 @@ class Session {
   Task<void> giveUp();
   // Closes the connection. The next request opens a new connection, which begins with a reclaim.
   void reconnect() { mds_.disconnect(); }
+  // See Filesystem::withdrawMutations().
+  void withdrawMutations() {
+    if (cancelable_ != 0) reconnect();
+  }
   // Whether the MDS accepts reports of local opens (open_reports.h).
   [[nodiscard]] bool takesOpens() const { return takesOpens_; }
   // Tells the MDS that the session is over. Gives up if the MDS does not answer soon. The caller
@@ -179,6 +183,7 @@ class Session {
   Passes passes_{hooks_.inUse};
   uint64_t nextSeq_ = 1;
   std::set<uint64_t> unanswered_;  // sequence numbers in session `id_` that await a reply
+  size_t cancelable_ = 0;          // the mutations in flight that a caller can cancel
   AsyncMutex renewing_;
   bool takesOpens_ = false;
 };

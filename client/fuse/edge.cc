@@ -550,11 +550,14 @@ bool FuseEdge::expected(uint64_t unique) {
 
 Task<void> FuseEdge::dismissCallers() {
   constexpr Duration kPatience = 1s;  // age of a request at which its caller is checked
-  while (!co_await gone_.waitFor(kPatience))
-    for (uint64_t unique : callers_.abandoned(reactor.now() - kPatience)) {
+  while (!co_await gone_.waitFor(kPatience)) {
+    const std::vector<uint64_t> dying = callers_.abandoned(reactor.now() - kPatience);
+    if (!dying.empty()) fs.withdrawMutations();
+    for (uint64_t unique : dying) {
       (void)tell(unique, EINTR, {});
       if (auto given = onGivenUp.extract(unique)) given.mapped()();
     }
+  }
 }
 
 Buffer FuseEdge::takeWritten(const char* data, size_t size) {

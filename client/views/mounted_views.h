@@ -72,6 +72,7 @@ class MountedViews final : public Filesystem, private KernelCache, private Succe
   [[nodiscard]] InodeId root() const override { return below_->root(); }
   Task<Result<void>> sync() override { return below_->sync(); }
   Task<Result<void>> syncNames() override { return below_->syncNames(); }
+  void withdrawMutations() override { below_->withdrawMutations(); }
   Task<Result<void>> audit(Audited what, InodeId ino, std::string path, Caller caller) override {
     return below_->audit(what, ino, std::move(path), std::move(caller));
   }

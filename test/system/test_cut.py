@@ -376,6 +376,26 @@ def lost(cut):
     writer.end()
 
 
+def removes(path):
+    os.stat(path)  # so that the removal is the next request
+    yield "seen"
+    os.unlink(path)
+
+
+def killed(cut):
+    """What a killed process had asked for does not arrive when a short cut ends."""
+    write(f"{cut.a}/wanted", OLD)
+    remover = Process(removes, f"{cut.b}/wanted")
+    check(remover.answer() == "seen", "cached")
+    cut.cut()
+    remover.go()
+    eventually(lambda: read(f"/proc/{remover.pid}/wchan") == b"request_wait_answer", "it waits")
+    remover.end()
+    cut.heal()
+    os.mkdir(f"{cut.b}/behind")
+    check(os.path.exists(f"{cut.a}/wanted"), "the file was removed after the end of the process")
+
+
 def read_ahead(path):
     """What the kernel has asked for when this process has ended."""
     fd = os.open(path, os.O_RDONLY)
@@ -415,7 +435,7 @@ if not os.path.exists("/dev/fuse"):
     skip("no /dev/fuse on this machine: modprobe fuse")
 with Cut("cut") as c:
     chosen = os.environ.get("CAIRN_PARTS", "").split()
-    for part in (stale, kept, kept_unseen, lost, unmounted):
+    for part in (stale, kept, kept_unseen, lost, killed, unmounted):
         if chosen and part.__name__ not in chosen:
             continue
         say(part.__doc__)
