@@ -103,7 +103,7 @@ Task<Result<InMessage>> ChunkIo::attempt(const ClusterMap& map, ChunkAddr at, co
   for (const Buffer& part : payload) message.addPayload(part);
   auto reply = co_await (*link)->call(std::move(message), timeout);
   links_.note(*primary, reply);
-  // Late requests die with their connection, see rpc.capnp.
+  // Late requests die with their connection, see common/wire/PROTOCOL.md.
   if (!reply && reply.error().code == Errc::kTimeout) (*link)->disconnect();
   co_return reply;
 }
@@ -333,6 +333,16 @@ Task<Result<ChunkExtents>> ChunkIo::extents(ChunkAddr at, uint32_t offset, Sessi
   };
   CO_TRY(co_await ask(session, at, std::move(fill), {}, std::move(take), std::move(recalled)));
   co_return out;
+}
+
+Task<Result<void>> ChunkIo::awaitPrimary(ChunkAddr at, SessionId session, Recalled recalled) {
+  Fill fill = [=](schema::OsdRequest::Builder request) {
+    request.initStat().setChunk(at.chunk.value);
+  };
+  auto answer = co_await ask(session, at, std::move(fill), {}, anyAnswer, std::move(recalled));
+  const Errc why = answer ? Errc::kOk : answer.error().code;
+  if (why == Errc::kLeaseLost || why == Errc::kIo) co_return answer;
+  co_return Result<void>{};
 }
 
 Task<Result<uint64_t>> ChunkIo::storedBlocks(ChunkAddr at, SessionId session, Recalled recalled) {

@@ -123,6 +123,10 @@ class ChunkIo {
   Task<Result<ChunkExtents>> extents(ChunkAddr at, uint32_t offset, SessionId session,
                                      Recalled recalled);
 
+  // Waits until the chunk's primary answers. Needs no lease, and changes nothing.
+  // Errors: kLeaseLost and kIo. The next request meets any other error.
+  Task<Result<void>> awaitPrimary(ChunkAddr at, SessionId session, Recalled recalled);
+
   // Counts the chunk's stored blocks. In replicated pools, reserved blocks count too.
   Task<Result<uint64_t>> storedBlocks(ChunkAddr at, SessionId session, Recalled recalled);
 

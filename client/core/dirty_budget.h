@@ -17,12 +17,13 @@ class DirtyBudget {
   DirtyBudget(Reactor& reactor, uint64_t limitBytes) : limit_(limitBytes), freed_(reactor) {}
 
   // Waits until there is room, or until `waived` returns true. Errors: kCanceled once `stop` is
-  // set. Call wake() when `stop` or the result of `waived` may have changed.
+  // set. Call wake() when `stop` or the result of `waived` may have changed. `waived` is also
+  // checked after each kStall.
   Task<Result<void>> admit(Event& stop, std::function<bool()> waived) {
     if (idle_ != 0 && used_ >= limit_ / 2) onPressure();
     while (used_ >= limit_ && !waived()) {
       if (stop.isSet()) co_return fail(Errc::kCanceled, "unmounting");
-      co_await freed_.wait();
+      if (!co_await freed_.event().waitFor(kStall) && used_ >= limit_) stalled_ = true;
       if (idle_ != 0 && used_ >= limit_ / 2) onPressure();
     }
     co_return Result<void>{};
@@ -36,6 +37,7 @@ class DirtyBudget {
   void give(uint64_t bytes) {
     used_ -= bytes;
     --usedExtents_;
+    stalled_ = false;
     freed_.fire();
     if (onFreed) onFreed();
   }
@@ -49,6 +51,8 @@ class DirtyBudget {
   }
   void wake() { freed_.fire(); }
 
+  // Whether the budget is used up, and nothing was freed during a writer's wait of kStall.
+  [[nodiscard]] bool stalled() const { return stalled_; }
   [[nodiscard]] uint64_t usedBytes() const { return used_; }
   // The part of usedBytes() that is not yet queued for flushing.
   [[nodiscard]] uint64_t idleBytes() const { return idle_; }
@@ -62,7 +66,10 @@ class DirtyBudget {
   std::function<void()> onFreed;  // called by give(); may be empty
 
  private:
+  static constexpr Duration kStall = 1s;
+
   const uint64_t limit_;
+  bool stalled_ = false;
   uint64_t used_ = 0;
   uint64_t idle_ = 0;
   uint64_t usedExtents_ = 0, idleExtents_ = 0;

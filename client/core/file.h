@@ -422,7 +422,10 @@ class File : public std::enable_shared_from_this<File> {
   Task<Result<LeaseTable::Use>> enterShared(uint64_t from, uint64_t to, Urgency urgency,
                                             PageRequest* request);
 
-  // file_pace.cc. Both require the write lease.
+  // file_pace.cc
+  // Whether a write need not wait for room in the buffer.
+  [[nodiscard]] bool passesFullBuffer(bool fromMapping) const;
+  // The next two require the write lease.
   // Waits until a write may add to the buffer without exceeding the allowance (flush_rate.h).
   Task<void> awaitAllowance();
   // Call when data was stored. During a long recall, tells the MDS that the flush makes progress.
@@ -448,6 +451,8 @@ class File : public std::enable_shared_from_this<File> {
   void reachedEnd(Duration took);
   Task<Result<std::vector<Buffer>>> readHeld(Handle& handle, uint64_t offset, uint32_t length,
                                              Reading how, SessionId session);
+  // Ends `use`, and waits until the primaries of [from, to) answer.
+  Task<Result<void>> awaitOsds(LeaseTable::Use use, uint64_t from, uint64_t to, SessionId session);
   Task<Result<std::vector<Buffer>>> collect(std::vector<Task<Result<Buffer>>> reads);
   void readAhead(uint64_t from, uint64_t to, SessionId session);
   // Fetches from several chunks at once, ahead of the read of [offset, position), up to `stop`.
@@ -492,6 +497,7 @@ class File : public std::enable_shared_from_this<File> {
   // session has ended, these functions neither read nor change anything.
   Task<Result<uint64_t>> seekHeld(uint64_t offset, bool data, SessionId session);
   Task<Result<Attr>> resize(AttrChange change, SessionId session);
+  Task<Result<void>> cleanTailEarly(SessionId session);
   Task<Result<void>> punch(uint64_t from, uint64_t to, SessionId session);
   Task<Result<void>> punchStored(uint64_t from, uint64_t to, SessionId session);
   Task<Result<void>> zeroStored(uint64_t from, uint64_t to, SessionId session);

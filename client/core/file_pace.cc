@@ -14,6 +14,13 @@ Task<void> File::awaitAllowance() {
   }
 }
 
+// The data for one unreachable OSD can fill the buffer. Other files then write without it. Dirty
+// mapped pages may overfill it while they are being dropped, because no more of them can follow.
+bool File::passesFullBuffer(bool fromMapping) const {
+  if (!fromMapping) return core_.budget.stalled() && flushesInFlight_ == 0;
+  return !core_.leases.standing() || (core_.budget.stalled() && core_.leases.dropping(ino_));
+}
+
 Task<void> File::reportProgress(SessionId session) {
   constexpr Duration kReportEvery = 10s;  // the MDS waits for 60 s
   const auto recalledAt = core_.leases.recalledAt(ino_);

@@ -43,10 +43,36 @@ Task<Result<std::vector<Buffer>>> File::read(Handle& handle, uint64_t offset, ui
     const bool last = offset + length >= size();
     const TimePoint began = last ? core_.env.reactor.now() : TimePoint{};
     auto parts = co_await readHeld(handle, offset, length, how, session);
-    if (use->lost() || (!parts && leaseWent(parts.error()))) continue;
+    if (use->lost()) continue;
+    if (!parts && leaseWent(parts.error())) {
+      PageRequest::Waiting waiting(&request);
+      CO_TRY(co_await awaitOsds(std::move(*use), offset, offset + length, session));
+      continue;
+    }
     if (last) reachedEnd(core_.env.reactor.now() - began);
     if (!parts || !(request.lapsed() || request.overwritten())) co_return parts;
   }
+}
+
+// Call when a read has given way to a recall. If it asked for the lease again at once, each of its
+// attempts would hold up the mounts that do reach the OSD.
+Task<Result<void>> File::awaitOsds(LeaseTable::Use use, uint64_t from, uint64_t to,
+                                   SessionId session) {
+  std::vector<ChunkAddr> needed;
+  for (uint32_t index = chunkOf(from); index * kChunkSize < to; ++index)
+    if (const auto chunk = chunks_.cached(index)) needed.push_back(*chunk);
+  use = {};
+  constexpr Duration kLookAgain = 30s;  // another mount may have replaced the chunks
+  const TimePoint began = core_.env.reactor.now();
+  const auto waited = [&] { return core_.env.reactor.now() - began; };
+  const Duration timeout = core_.options.requestTimeout;
+  const bool timed = timeout != Duration::zero();
+  const ChunkIo::Recalled enough = [&] { return !timed && waited() >= kLookAgain; };
+  for (const ChunkAddr& chunk : needed) {
+    auto answered = co_await core_.io.awaitPrimary(chunk, session, enough);
+    if (!answered && timed && waited() >= timeout) co_return answered;
+  }
+  co_return Result<void>{};
 }
 
 // If another mount appends between any two reads, a program such as cat(1) never sees the end of

@@ -79,12 +79,22 @@ Task<Result<Attr>> File::resize(AttrChange change, SessionId session) {
   if (to < before) chunks_.truncated(chunkOf(roundUp(to, kChunkSize)));
   changedOnDisk(std::min(to, before), UINT64_MAX);
   if (to < before && state_.server().tailUnclean) {
-    // This could wait until the file is extended, but cleaning at once frees the space. On failure
-    // tailUnclean stays set.
-    auto cleaned = co_await cleanTail(session);
+    auto cleaned = co_await cleanTailEarly(session);  // on failure tailUnclean stays set
     if (!cleaned && cleaned.error().code == Errc::kCanceled) co_return fail(cleaned.error());
   }
   co_return this->attr();
+}
+
+// Cleaning could wait until the file is extended, but it frees space. It must not hold up a recall
+// while the OSD is out of reach. Once the zeroing is sent, it is too late to give way: the request
+// could still land after another mount's write.
+Task<Result<void>> File::cleanTailEarly(SessionId session) {
+  if (const uint64_t end = state_.server().size; end % kChunkSize != 0) {
+    auto last = co_await chunks_.find(chunkOf(end));
+    CO_TRY(last);
+    if (*last) CO_TRY(co_await core_.io.awaitPrimary(**last, session, recalled()));
+  }
+  co_return co_await cleanTail(session);
 }
 
 Task<Result<void>> File::extendTo(uint64_t size, SessionId session, Caller caller) {

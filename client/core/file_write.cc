@@ -50,13 +50,10 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
   }
   PageRequest request(kernel_, pages);
   const uint64_t lossesBefore = kernel_.losses();
-  // Wait for memory before entering the lease; a flush of any file frees some. After the leases
-  // have lapsed, dirty mapped pages are admitted without waiting; no more of them can follow.
+  // Wait for memory before entering the lease; a flush of any file frees some.
   if (!through)
-    CO_TRY(co_await core_.budget.admit(core_.stop,
-                                       [&leases = core_.leases, fromMapping = how.fromMapping] {
-                                         return fromMapping && !leases.standing();
-                                       }));
+    CO_TRY(
+        co_await core_.budget.admit(core_.stop, [&] { return passesFullBuffer(how.fromMapping); }));
   if (how.fromMapping) CO_TRY(checkMapping(handle, lossesBefore));
   const bool shares = mayShare(flags, how) && checkEnd(offset, data.size());
   auto use = co_await (shares ? enterShared(offset, offset + data.size(), urgency, &request)
@@ -143,7 +140,7 @@ Task<Result<void>> File::write(Handle& handle, uint64_t offset, Buffer data, Wri
   }
   noteWriter(handle);
   if (!how.fromMapping) ErrorSeq::wroteAgain(handle.seen);
-  if (through || scarce) {
+  if (through || scarce || (!how.fromMapping && core_.budget.stalled())) {
     CO_TRY(co_await writeThrough(offset, data, accepted));
     if (append && !how.intoPages) protectAppend(handle, asked, offset, data.bytes());
     // Without O_SYNC the size may follow later.

@@ -28,8 +28,9 @@ constexpr Setting kClient[] = {
      "the cache. Unset: no encryption.",
      Unit::kPath, ""},
     {"client.write_buffer_bytes",
-     "Unflushed data a mount may hold. Writers wait once it is reached.", Unit::kBytes, "128MiB",
-     4 * kMi, 64 * kGi},
+     "Unflushed data a mount may hold. Writers wait once it is reached. If none of that data is "
+     "stored for a second, write(2) to other files bypasses the buffer.",
+     Unit::kBytes, "128MiB", 4 * kMi, 64 * kGi},
     {"client.flush_age",
      "Longest time before written data is sent to the OSDs, even without fsync or close. The data "
      "of a file that is no longer being written is sent after a sixth of this time.",

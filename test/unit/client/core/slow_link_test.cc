@@ -115,4 +115,22 @@ TEST_CASE_FIXTURE(Writer, "slow link: a stuck file shows no progress, and blocks
   CHECK(c.count("mds commit") == 0);
 }
 
+TEST_CASE_FIXTURE(Writer, "slow link: a stuck file that fills the buffer blocks no other file") {
+  c.options.writeBufferBytes = 4 * kMiB;
+  c.remount();
+  file = c.open("f", O_WRONLY);
+  c.eachOsd([](FakeOsd& osd) { osd.delay = [] { return Duration(5s); }; });
+  start(6 * kMiB);
+  c.world.run(100ms);
+  REQUIRE(accepted < wanted);
+  c.eachOsd([](FakeOsd& osd) { osd.delay = {}; });
+  const auto other = c.create("other");
+  const TimePoint began = c.world.now();
+  for (uint64_t at = 0; at < 40; at += 4) REQUIRE(c.write(other, at, "data"));
+  REQUIRE(c.run(c.fs->fsync(other)));
+  CHECK(c.world.now() - began < 2s);
+  CHECK(c.stored("other").size() == 40);
+  CHECK(accepted < wanted);
+}
+
 }  // namespace cairn::client::test::slow_link_test
