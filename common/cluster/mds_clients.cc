@@ -1,6 +1,7 @@
 #include "common/cluster/mds_clients.h"
 
 #include <algorithm>
+#include <map>
 
 #include "common/schema/group.capnp.h"
 #include "common/schema/mds.capnp.h"
@@ -80,7 +81,8 @@ Task<Result<InMessage>> MdsClients::call(OutMessage message, Duration timeout) {
 
 Task<Result<InMessage>> MdsClients::callAny(std::function<OutMessage()> make, Duration timeout) {
   TimePoint deadline = TimePoint::max();
-  std::optional<Error> refusal;  // says more than a failure to connect to another member
+  std::optional<Error> refusal;             // of a member that does not lead
+  std::map<size_t, std::string> unreached;  // by server; one of them may be the leader
   for (size_t tried = 1;; ++tried) {
     OutMessage message = make();
     const bool changes = message.body<schema::MdsRequest>().isMutate();
@@ -88,6 +90,11 @@ Task<Result<InMessage>> MdsClients::callAny(std::function<OutMessage()> make, Du
     const uint64_t before = connections_;
     auto reply = co_await call(std::move(message), timeout);
     if (reply || !reply.error().retryable()) co_return reply;
+    if (reply.error().code != Errc::kNotLeader && !asked().isConnected())
+      unreached[asked_] = "; this machine does not reach " + asked().endpoint().text() + ": " +
+                          reply.error().message;
+    else
+      unreached.erase(asked_);
     if (reply.error().code == Errc::kNotLeader) {
       refusal = reply.error();
     } else if (watching_ && (connected || connections_ != before)) {  // the leader may have got it
@@ -100,7 +107,11 @@ Task<Result<InMessage>> MdsClients::callAny(std::function<OutMessage()> make, Du
     deadline = std::min(deadline, env_.reactor.now() + kLeaderPatience);
     if (!watching_ && tried >= configured_) co_return reply;
     if (!watching_) continue;
-    if (env_.reactor.now() >= deadline) co_return fail(refusal.value_or(reply.error()));
+    if (env_.reactor.now() >= deadline) {
+      if (!refusal) co_return reply;
+      for (const auto& [server, why] : unreached) refusal->message += why;
+      co_return fail(*refusal);
+    }
     if (servers_[current_].leadsIn == 0 || current_ == asked_)
       co_await announced_.event().waitFor(kWatchAgainAfter);
   }

@@ -144,8 +144,9 @@ Task<Result<InMessage>> MdsConnection::ask(std::function<void(schema::MdsRequest
   if (reply || !reply.error().retryable()) co_return reply;
   const Error& last = reply.error();
   if (last.code == Errc::kNotLeader)
-    co_return fail(Errc::kUnavailable, "the group of metadata servers does not serve (" +
-                                           last.message + "); see: cairn mds ls");
+    co_return fail(Errc::kUnavailable,
+                   "the group of metadata servers does not serve this machine (" + last.message +
+                       "); see: cairn mds ls");
   std::string names;
   for (const Endpoint& server : servers_) names += (names.empty() ? "" : ", ") + server.text();
   co_return fail(Errc::kUnavailable,
