@@ -184,7 +184,8 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
       co_return out;
     }
     case MdsRequest::KEEPALIVE: {
-      if (session) unreached_.heard(session, request.getKeepalive().getUnreached());
+      if (session)
+        unreached_.heard(session, request.getKeepalive().getUnreached(), env_.reactor.now());
       OutMessage out;
       auto reply = out.body<schema::MdsReply>().initKeepalive();
       reply.setWantsLoad(load_.heard(session, request.getKeepalive().getActivity()));

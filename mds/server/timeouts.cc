@@ -73,13 +73,15 @@ void Server::passSilent(TimePoint now) {
 Result<void> Server::checkWritersInContact(InodeId dir) {
   constexpr Duration kLongestDelay = 10min;
   const TimePoint now = env_.reactor.now();
+  const auto mayReturn = [&](SessionId id) {
+    if (!sessions_.fading(id, now)) return unreached_.beganWithin(id, kLongestDelay, now);
+    const Sessions::State& writer = *sessions_.find(id);
+    return (writer.absent ? writer.absent->cutOff : peerOf_.contains(id)) &&
+           now - writer.heard < kLongestDelay;
+  };
   for (InodeId ino : leases_.table().written())
     for (SessionId id : leases_.table().holders(ino)) {
-      if (!sessions_.fading(id, now)) continue;
-      const Sessions::State& writer = *sessions_.find(id);
-      const bool mayReturn = writer.absent ? writer.absent->cutOff : peerOf_.contains(id);
-      if (mayReturn && now - writer.heard < kLongestDelay &&
-          state_.maybeBelow(ino, dir).value_or(true))
+      if (mayReturn(id) && state_.maybeBelow(ino, dir).value_or(true))
         return fail(Errc::kBusy,
                     "client " + std::to_string(id.value) +
                         " writes there and is cut off; wait for it, or see: cairn client evict");
@@ -100,6 +102,12 @@ std::vector<SessionId> Server::toExpire() {
   };
   passSilent(now);
   refuse(sessions_.expired(now));
+  // The grace also covers a live writer that lacks an OSD. Its time to answer is the last part.
+  for (const auto& debtor : leases_.table().debtors())
+    if (unreached_.beganWithin(debtor.session, sessions_.patience.grace - options_.recallTimeout,
+                               now))
+      for (const auto& owed : leases_.table().owedBy(debtor.session))
+        leases_.progressed(debtor.session, owed.ino, now);
   refuse(leases_.overdue(now, silence, options_.recallTimeout, osds_.writableSince()));
   refuse(locks_.overdue(now, silence));
   std::vector<SessionId> over = sessions_.refused(now, silence);

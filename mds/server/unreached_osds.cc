@@ -14,18 +14,24 @@ std::string adviceOnReaching(const OsdEntry& osd) {
 
 }  // namespace
 
-void UnreachedOsds::heard(SessionId session, capnp::List<schema::UnreachedOsd>::Reader osds) {
+void UnreachedOsds::heard(SessionId session, capnp::List<schema::UnreachedOsd>::Reader osds,
+                          TimePoint now) {
   constexpr size_t kMaxOsds = 256, kMaxReason = 256;
   if (osds.size() == 0) {
     bySession_.erase(session);
     return;
   }
-  auto& said = bySession_[session];
+  auto& said = bySession_.try_emplace(session, now).first->second.reasons;
   said.clear();
   for (auto osd : osds) {
     if (said.size() == kMaxOsds) break;
     said[OsdId{osd.getOsd()}] = std::string(osd.getReason().cStr()).substr(0, kMaxReason);
   }
+}
+
+bool UnreachedOsds::beganWithin(SessionId session, Duration time, TimePoint now) const {
+  const auto at = bySession_.find(session);
+  return at != bySession_.end() && now - at->second.since < time;
 }
 
 std::vector<HistoryEvent> UnreachedOsds::problems(const ClusterMap& map,
@@ -38,7 +44,7 @@ std::vector<HistoryEvent> UnreachedOsds::problems(const ClusterMap& map,
   for (const SessionInfo& s : sessions) {
     auto at = bySession_.find(s.id);
     if (at == bySession_.end()) continue;
-    for (const auto& [id, reason] : at->second) {
+    for (const auto& [id, reason] : at->second.reasons) {
       const OsdEntry* osd = map.osd(id);
       if (osd == nullptr || !osd->up) continue;
       Said& said = osds[id];

@@ -17,16 +17,21 @@ namespace cairn::mds {
 class UnreachedOsds {
  public:
   // Records the report in a session's keepalive.
-  void heard(SessionId session, capnp::List<schema::UnreachedOsd>::Reader osds);
+  void heard(SessionId session, capnp::List<schema::UnreachedOsd>::Reader osds, TimePoint now);
   // The session is over.
   void forget(SessionId session) { bySession_.erase(session); }
+  // Whether the session lacks an OSD, and began to report that less than `time` ago.
+  [[nodiscard]] bool beganWithin(SessionId session, Duration time, TimePoint now) const;
   // An alert for each OSD that is up and that some client cannot reach.
   [[nodiscard]] std::vector<HistoryEvent> problems(const ClusterMap& map,
                                                    const std::vector<SessionInfo>& sessions) const;
 
  private:
-  // For each session: the OSDs that it cannot reach, each with the reason.
-  std::map<SessionId, std::map<OsdId, std::string>> bySession_;
+  struct Report {
+    TimePoint since;
+    std::map<OsdId, std::string> reasons = {};
+  };
+  std::map<SessionId, Report> bySession_;
 };
 
 }  // namespace cairn::mds

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "common/cluster/mds_clients.h"
 #include "test/sim/batch_run.h"
 #include "test/sim/seeds.h"
 
@@ -50,6 +51,10 @@ class OutageRun : public BatchRun {
   }
   void cutOff(size_t m) {
     cluster.world.network().partition({SimCluster::clientHost(m)}, cluster.daemonHosts());
+  }
+  void cutFromOsds(size_t m) {
+    cluster.world.network().partition({SimCluster::clientHost(m)},
+                                      {SimCluster::osdHost(0), SimCluster::osdHost(1)});
   }
   // Ends all cuts. True if mount 0 has kept its data and its lock.
   bool survives() {
@@ -141,19 +146,78 @@ TEST_CASE("outage: a snapshot does not pass an absent writer") {
 
 TEST_CASE("outage: a schedule of snapshots waits for an absent writer") {
   OutageRun run(1);
-  run.cutOff(0);
-  run.cluster.world.run(run.kSilence);
+  SUBCASE("it reaches no daemon") {
+    run.cutOff(0);
+  }
+  SUBCASE("it reaches only the MDS") {
+    run.cutFromOsds(0);
+  }
+  run.cluster.world.run(20s);  // the MDS knows by then
   run.cluster.administer([&](schema::Mutation::Builder m) {
     auto schedule = m.initSnapshotSchedule();
     schedule.setDir(run.top.value);
     schedule.setEverySec(60);
     schedule.setKeep("24h");
   });
-  run.cluster.world.run(130s);
+  run.cluster.world.run(140s);
   CHECK(run.cluster.metadata().snapshots().empty());
   CHECK(run.survives());
   run.cluster.world.run(70s);
   CHECK_FALSE(run.cluster.metadata().snapshots().empty());
+}
+
+TEST_CASE("outage: the grace covers a writer that reaches no OSD") {
+  for (const Duration cut : {100s, 170s}) {
+    OutageRun run(1, 2min);
+    run.cutFromOsds(0);
+    run.cluster.world.after(cut, [&run] { run.cluster.world.network().healAll(); });
+    const Duration waited = run.timeOf([&] { run.stat(1, "log"); });
+    CHECK(waited > std::min<Duration>(cut, 2min));
+    CHECK(waited < 160s);
+    CHECK(run.survives() == (cut < 2min));
+  }
+}
+
+TEST_CASE("outage: a mount that reaches no OSD holds up no writer by a read or a truncation") {
+  OutageRun run(1);
+  SimCluster& c = run.cluster;
+  run.append();
+  const auto other = run.open(1, run.file, O_RDWR | O_DIRECT);
+  run.cutFromOsds(1);
+  std::optional<Result<std::vector<Buffer>>> read;
+  std::optional<Result<client::Attr>> truncated;
+  SUBCASE("a read") {
+    c.clientNode(1).spawn(cairn::detail::storeResult(c.fs(1).read(other, 0, kBlockSize, {}), read));
+  }
+  SUBCASE("a truncation") {
+    client::AttrChange change;
+    change.size = --run.size;
+    c.clientNode(1).spawn(cairn::detail::storeResult(c.fs(1).setattr(run.file, change), truncated));
+  }
+  c.world.run(1s);
+  const Duration took = run.timeOf([&] {
+    for (int i = 0; i < 10; ++i, c.world.run(100ms)) run.append();
+  });
+  CHECK(took < 6s);
+  CHECK(run.survives());
+  REQUIRE(c.world.runUntil([&] { return read || truncated; }, 5s));
+  CHECK((read ? read->has_value() : truncated->has_value()));
+  CHECK(run.lostSessions == 0);
+}
+
+TEST_CASE("outage: a read ends when another mount has removed the chunk that it waits for") {
+  OutageRun run(1);
+  SimCluster& c = run.cluster;
+  const auto other = run.open(1, run.file, O_RDONLY | O_DIRECT);
+  run.cutFromOsds(1);
+  std::optional<Result<std::vector<Buffer>>> read;
+  c.clientNode(1).spawn(cairn::detail::storeResult(c.fs(1).read(other, 0, kBlockSize, {}), read));
+  c.world.run(1s);
+  client::AttrChange change;
+  change.size = 0;
+  run.value(0, c.fs(0).setattr(run.file, change));
+  REQUIRE(c.world.runUntil([&] { return read.has_value(); }, 40s));
+  CHECK((*read && (*read)->empty()));
 }
 
 TEST_CASE("outage: an absent waiter is granted no lock") {
@@ -204,6 +268,24 @@ TEST_CASE("outage: a waiter that was cut off too lets the lock's holder return")
     run.close(0, run.log);
     CHECK(world.runUntil([&] { return run.granted; }, 10s));
   });
+}
+
+TEST_CASE("outage: a tool that is cut from the leader alone says so") {
+  SimCluster c(1, {.osds = 1, .replicas = 1, .clients = 1, .members = 3});
+  c.mount(0);
+  SimGroup& group = c.group();
+  const Endpoint leader = group.address(*group.leader());
+  c.world.network().cut(SimCluster::clientHost(0), leader.host);
+  MdsClients tool(c.clientEnv(0), {group.address(0), group.address(1), group.address(2)}, {});
+  const auto status = [] {
+    OutMessage message;
+    message.body<schema::MdsRequest>().setMap(0);
+    return message;
+  };
+  const auto reply = c.world.await(c.clientNode(0), tool.callAny(status, 10s));
+  c.world.await(c.clientNode(0), tool.close());
+  REQUIRE(!*reply);
+  CHECK(reply->error().message.contains("this machine does not reach " + leader.text()));
 }
 
 }  // namespace cairn::sim::test
