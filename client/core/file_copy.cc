@@ -62,11 +62,13 @@ Task<Result<std::optional<ChunkAddr>>> File::cloneTarget(
   // the source of the copy is known. A chunk with visible data stays in its group.
   const bool unseen = size() <= index * kChunkSize;
   if (*there && !unseen) co_return std::nullopt;
+  // New chunks may overflow into another pool than the file's. Its last chunk shows where they go.
+  const auto last = *there || index == 0 ? *there : chunks_.cached(index - 1);
+  const PoolId target = last ? last->pool : pool();
   std::vector<ChunkId> near;
   for (const auto& source : sources) {
-    // New chunks are in this file's pool. There, the id of another pool's chunk would select an
-    // arbitrary group, even one with a full OSD.
-    if (!source || source->pool != pool()) break;
+    // The id of another pool's chunk would select an arbitrary group, even one with a full OSD.
+    if (!source || source->pool != target) break;
     // The MDS may know a smaller size, so only chunks past our end of file are past it for both.
     if (!near.empty() && !unseen) break;
     near.push_back(source->chunk);

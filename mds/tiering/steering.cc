@@ -39,8 +39,6 @@ void Steering::steer(schema::Command::Builder command, InodeId above) {
   if (!inode) return;
   const PoolId other = overflowPool(*inode);
   command.setOverflowPool(other.value);
-  // `near` names chunks of the file's own pool. In another pool, it would select arbitrary groups.
-  if (other && mutation.isAllocChunks()) command.getMutation().getAllocChunks().disownNear();
   if (auto it = scarce.find(other ? other : inode->pool); it != scarce.end())
     writeScarceOsds(it->second, command);
 }

@@ -263,6 +263,23 @@ TEST_CASE_FIXTURE(Tiers, "tiering: a copy into another pool keeps the group that
   }
 }
 
+TEST_CASE_FIXTURE(Tiers, "tiering: a copy that overflows shares the blocks of a source there") {
+  rule.overflow = true;
+  admin.setRule(kRootInode, rule);
+  InodeId source;
+  while (poolOf(source = make('a')) == fast) c.world.run(400ms);
+  const auto in = must(c.fs(0).open(source, O_RDONLY)).handle;
+  const Pool pool = *c.metadata().map().pool(slow);
+  const auto groupOf = [&](InodeId file) {
+    return pool.pgOf(c.metadata().chunks(file, 0, 1)->at(0).id);
+  };
+  for (const char* name : {"a", "b", "c", "d"}) {
+    const auto out = must(c.fs(0).create(kRootInode, name, 0644, {}, O_RDWR | O_CREAT | O_DIRECT));
+    CHECK(must(c.fs(0).copyRange(in, 0, out.handle, 0, kBytes)) == kBytes);
+    CHECK(groupOf(out.attr.ino) == groupOf(source));
+  }
+}
+
 TEST_CASE_FIXTURE(Tiers, "tiering: a full target is left alone and named") {
   admin.setRule(kRootInode, {{{slow}}});
   while (files * kBytes < c.osd(0).store().space().totalBytes) make();
