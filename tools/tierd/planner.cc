@@ -24,6 +24,8 @@ Move Planner::eviction(const Rule& rule, const FileInfo& file) {
       const std::string& why = obstacle(stage.pool, true);
       const bool skips = !why.empty() && room_.percent(from) > kFullPercent;
       if (!skips && room_.fits(move, kFullPercent)) return move;
+      if (skips)
+        move.lowPercent = std::max<decltype(move.lowPercent)>(move.lowPercent, kFullPercent);
       plan_.problems.insert(skips ? why : noRoomText(move));
     }
   }

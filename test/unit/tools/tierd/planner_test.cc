@@ -156,6 +156,12 @@ TEST_CASE_FIXTURE(Site, "a full pool drains past a stage that lacks copies") {
   CHECK(poolOf(0) == kArchive);
 }
 
+TEST_CASE_FIXTURE(Site, "no more files skip a stage than keep their pool from filling") {
+  map.pools[kSlow].replicas = 2;
+  for (int i = 0; i < 19; ++i) add(kFast, 0, 5 * kMiB);
+  CHECK(pass().moves.size() == 1);
+}
+
 TEST_CASE_FIXTURE(Site, "an empty pool that is too small for a file is not called full") {
   for (size_t i = 0; i < 2; ++i) {
     add(kSlow, 0, 2 * kChunkSize).chunks.assign(2, {0, {}, kSlow, kChunkSize});
