@@ -110,6 +110,7 @@ Task<Outcome<Version>> removeObject(Bucket& bucket, std::string key, std::string
   CO_TRY(checkPath(key));
   auto history = co_await History::lock(bucket, key);
   CO_TRY(history);
+  CO_TRY(conditions.testClient());
   if (id.empty()) {
     if (history->versions().empty()) CO_TRY(checkKey(key));  // only a mount makes longer keys
     auto marker = co_await history->pushMarker(std::move(conditions));
