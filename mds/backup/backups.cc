@@ -49,6 +49,33 @@ void removeUnfinishedDumps(leveldb::Env& files, const std::string& directory, Wa
       static_cast<void>(files.RemoveFile(directory + "/" + name));
 }
 
+// Stores nothing, and counts the bytes of the file that is written to it.
+class CountingFiles final : public leveldb::EnvWrapper {
+ public:
+  using EnvWrapper::EnvWrapper;
+  leveldb::Status NewWritableFile(const std::string&, leveldb::WritableFile** file) override {
+    *file = new Sink(bytes);
+    return {};
+  }
+  leveldb::Status RenameFile(const std::string&, const std::string&) override { return {}; }
+  leveldb::Status RemoveFile(const std::string&) override { return {}; }
+
+  uint64_t bytes = 0;
+
+ private:
+  struct Sink final : leveldb::WritableFile {
+    explicit Sink(uint64_t& counter) : bytes(counter) {}
+    leveldb::Status Append(const leveldb::Slice& data) override {
+      bytes += data.size();
+      return {};
+    }
+    leveldb::Status Close() override { return {}; }
+    leveldb::Status Flush() override { return {}; }
+    leveldb::Status Sync() override { return {}; }
+    uint64_t& bytes;
+  };
+};
+
 }  // namespace
 
 std::string backupName(WallNs now) {
@@ -219,7 +246,12 @@ Task<Result<Backup>> Backups::makeAlone() {
       if (info) static_cast<void>(files.GetFileSize(path, &backup.bytes));
     });
     if (info || info.error().code != Errc::kNoSpace) break;
-    if (!co_await makeRoom(*free, room))
+    // The last dump says little about this one's size, and old dumps must not go in vain.
+    CountingFiles counted(&files);
+    co_await offloaded(env_.reactor,
+                       [&] { info = writeDump(counted, path, **records, now, {&stop_}); });
+    CO_TRY(info);
+    if (!co_await makeRoom(*free, std::max(counted.bytes, room + 1)))
       co_return fail(Errc::kNoSpace, options_.directory + ": " + std::to_string(room / kMiB) +
                                          " MiB is not enough for a dump; free space there, or set "
                                          "mds.backup to another directory");
@@ -272,11 +304,11 @@ Task<void> Backups::prune() {
   });
 }
 
-Task<bool> Backups::makeRoom(uint64_t free, uint64_t room) {
+Task<bool> Backups::makeRoom(uint64_t free, uint64_t dumpBytes) {
   const auto all = co_await list(SIZE_MAX);
   if (all.size() <= 2) co_return false;
   const auto older = std::span(all).first(all.size() - 2);
-  const uint64_t needed = options_.reserve + std::max(all.back().bytes, room + 1);
+  const uint64_t needed = options_.reserve + dumpBytes;
   uint64_t mostFree = free;
   for (const Backup& b : older) mostFree += b.bytes;
   const std::vector<Backup> gone = outdated(all, options_.bytes);

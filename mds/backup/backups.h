@@ -92,9 +92,9 @@ class Backups {
   // dump belongs to another cluster. Only dumps in this list are ever deleted.
   Task<std::vector<Backup>> list(size_t most);
   Task<void> prune();
-  // Call when a dump did not fit into `room` bytes, with `free` bytes free on the file system.
+  // Call when a dump of `dumpBytes` did not fit, with `free` bytes free on the file system.
   // Returns true if it has deleted old dumps. Never deletes the newest two.
-  Task<bool> makeRoom(uint64_t free, uint64_t room);
+  Task<bool> makeRoom(uint64_t free, uint64_t dumpBytes);
   Task<Result<std::string>> readFrom(leveldb::Env& files, std::string name, uint64_t offset);
   // Runs the blocking work of requests, one request at a time. Does not use the database's threads:
   // repeated requests to a hanging disk would occupy them all, and stop the checkpoints.

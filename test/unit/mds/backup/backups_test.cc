@@ -150,12 +150,15 @@ TEST_CASE("backups: old dumps make room for a new one, but only if that can help
   Client client(rig.world);
   client.openSession();
   SeededRandom random(1);
-  for (int i = 0; i < 10; ++i) {
-    std::string noise(30'000, 0);
-    for (char& c : noise) c = static_cast<char>(random.next());
-    const InodeId dir = inoOf(client.makeDirectory(kRootInode, std::to_string(i)));
-    REQUIRE(client.mutate(changes::setxattr(dir, "user.x", noise)).code() == Errc::kOk);
-  }
+  const auto grow = [&](int from, int to) {
+    for (int i = from; i < to; ++i) {
+      std::string noise(30'000, 0);
+      for (char& c : noise) c = static_cast<char>(random.next());
+      const InodeId dir = inoOf(client.makeDirectory(kRootInode, std::to_string(i)));
+      REQUIRE(client.mutate(changes::setxattr(dir, "user.x", noise)).code() == Errc::kOk);
+    }
+  };
+  grow(0, 10);
   Peer admin(rig.world, "admin", {schema::Hello::Role::ADMIN, {}, 0});
   const auto dump = [&] {
     rig.world.run(1s);
@@ -180,6 +183,13 @@ TEST_CASE("backups: old dumps make room for a new one, but only if that can help
     CHECK(dump() == Errc::kOk);
     CHECK(dumps().size() == 4);
     CHECK(dumps().front() == before[2]);
+  }
+  SUBCASE("the metadata has outgrown all old dumps together") {
+    volume.faults.capacityBytes = noRoom + 100 * each;
+    grow(10, 60);
+    volume.faults.capacityBytes = volume.usedBytes() + rig.options.server.dumps().reserve + each;
+    CHECK(dump() == Errc::kNoSpace);
+    CHECK(dumps() == before);
   }
   SUBCASE("a lower mds.backup_bytes takes effect, and leaves two") {
     rig.stopMds();
