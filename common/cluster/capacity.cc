@@ -19,16 +19,6 @@ uint64_t usable(const OsdEntry& osd) {
   return osd.bytesTotal - std::min(osd.bytesReserved, osd.bytesTotal);
 }
 
-// For each OSD, the fraction of the pool's groups that it is in.
-std::map<OsdId, double> sharesOf(const Pool& pool) {
-  std::map<OsdId, double> shares;
-  for (const PlacementGroup& group : pool.pgs)
-    for (const auto* members : {&group.osds, &group.joining})
-      for (OsdId id : *members) ++shares[id];
-  for (auto& [id, share] : shares) share /= static_cast<double>(pool.pgs.size());
-  return shares;
-}
-
 // The data that a pool can take before an OSD with `room` bytes is full. Of n new chunks the OSD
 // gets m = n * share on average, with a standard deviation of sqrt(m * (1 - share)). At worst it
 // gets all of them.
@@ -58,6 +48,15 @@ bool unplaced(const Pool& pool) {
 }
 
 }  // namespace
+
+std::map<OsdId, double> groupShares(const Pool& pool) {
+  std::map<OsdId, double> shares;
+  for (const PlacementGroup& group : pool.pgs)
+    for (const auto* members : {&group.osds, &group.joining})
+      for (OsdId id : *members) ++shares[id];
+  for (auto& [id, share] : shares) share /= static_cast<double>(pool.pgs.size());
+  return shares;
+}
 
 uint64_t dataBytes(uint64_t raw, const Pool& pool) {
   if (pool.replicas != 0) return raw / pool.replicas;
@@ -93,7 +92,7 @@ Capacity capacity(const ClusterMap& map, const Pool& pool) {
   if (!least) return {};
   const uint64_t used = least->bytesTotal - least->bytesFree;
   uint64_t free = unplaced(pool) ? 0 : least->bytesFree;
-  for (const auto& [id, share] : sharesOf(pool)) {
+  for (const auto& [id, share] : groupShares(pool)) {
     const OsdEntry* osd = map.osd(id);
     if (osd == nullptr || !osd->up || !serves(*osd, pool) || osd->bytesTotal == 0) continue;
     free = std::min(free, fitting(roomOn(*osd), share, pool));

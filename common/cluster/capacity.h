@@ -37,4 +37,7 @@ bool hasRoomForMoves(const OsdEntry& osd);
 // first counts, with its own number of copies.
 Capacity capacity(const ClusterMap& map, const Pool& pool);
 
+// For each member or joiner of the pool's groups, the fraction of the groups that it is in.
+std::map<OsdId, double> groupShares(const Pool& pool);
+
 }  // namespace cairn

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/cluster/capacity.h"
 #include "common/cluster/domains.h"
 #include "common/cluster/health.h"
 
@@ -31,15 +32,6 @@ uint64_t growth(const Move& move, const Pool& pool, double share) {
 }
 
 }  // namespace
-
-std::map<OsdId, double> groupShares(const Pool& pool) {
-  std::map<OsdId, double> shares;
-  for (const PlacementGroup& group : pool.pgs)
-    for (const auto* members : {&group.osds, &group.joining})
-      for (OsdId id : *members) ++shares[id];
-  for (auto& [id, share] : shares) share /= static_cast<double>(pool.pgs.size());
-  return shares;
-}
 
 uint64_t bytesPerMember(const Pool& pool, uint64_t bytes) {
   return roundUp(roundUp(bytes, kBlockSize) / pool.needed(), kBlockSize);

@@ -30,8 +30,6 @@ class Room {
   std::map<PoolId, std::map<OsdId, double>> shares_;  // see groupShares()
 };
 
-// For each member or joiner of the pool's groups, the fraction of the groups that it is in.
-std::map<OsdId, double> groupShares(const Pool& pool);
 // How many bytes each member of a group stores if a chunk holds `bytes` bytes. For 4 MiB, the
 // result is 4 MiB in a replicated pool, and 1 MiB with the erasure code 4+2.
 uint64_t bytesPerMember(const Pool& pool, uint64_t bytes);
