@@ -33,12 +33,23 @@ def suspend() -> None:
     os.truncate(slept, os.path.getsize(slept) + 8 * 3600)
 
 
+stats: list[subprocess.Popen[str]] = []
+
+
 def waits(fd: int) -> bool:
+    stats.append(subprocess.Popen(["stat", "--format=%s", "-"], stdin=fd, stdout=subprocess.PIPE, text=True))
     try:
-        subprocess.run(["stat", "--format=%s", "-"], stdin=fd, stdout=subprocess.DEVNULL, timeout=1, check=True)
+        stats[-1].wait(1)
     except subprocess.TimeoutExpired:
         return True
     return False
+
+
+def resume() -> None:
+    """Awaits each stat. If it were killed, its request would go on unseen, and could hold off the next reload."""
+    c.kill("mds", signal.SIGCONT)
+    while stats:
+        check(stats.pop().communicate(timeout=30)[0] == "8\n", "the mount goes on")
 
 
 need(CC[0])
@@ -66,8 +77,7 @@ with c:
     c.kill("mds", signal.SIGSTOP)
     suspend()
     eventually(lambda: waits(path), "stat waits for the metadata server", 10)
-    c.kill("mds", signal.SIGCONT)
-    check(os.fstat(path).st_size == 8, "the mount goes on")
+    resume()
 
     say("nor after a suspend in the middle of a reload")
     with open(file, "rb"):  # a reload hands over only what it knows of open files
@@ -79,6 +89,5 @@ with c:
         os.truncate(f"{slept}.pid", c.pid("mount"))
         c.cairn("reload", c.mount)
         eventually(lambda: waits(path), "stat waits for the metadata server", 5)
-        c.kill("mds", signal.SIGCONT)
-    check(os.fstat(path).st_size == 8, "the mount goes on")
+        resume()
     os.close(path)
