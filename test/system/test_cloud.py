@@ -9,7 +9,7 @@ import shutil
 import signal
 import subprocess
 
-from harness import CAIRN, CAIRN_OSD, SETTINGS, Cluster, check, eventually, fingerprint, same, say, sh, write
+from harness import CAIRN, CAIRN_OSD, SETTINGS, Cluster, alive, check, eventually, fingerprint, need, same, say, sh, write
 from s3_encryption import make_key_for_policies
 from s3_tools import gateway, make_certificate
 
@@ -61,6 +61,12 @@ def refuses_bad_settings() -> None:
                               capture_output=True, text=True, check=False)
         check(told.returncode == 1 and cause in told.stderr, f"the error names {cause}: {told.stderr}")
     check(c.osd_names() == ["osd1"], "a refused OSD leaves no directory")
+    killed_while_it_waits = ["strace", "-o/dev/null", "--inject=/^p?poll$:signal=KILL"]
+    subprocess.run([*killed_while_it_waits, CAIRN, "osd", "add", "--data", c.data, "--bucket", f"{service.url}/typo",
+                    "--credentials", f"{c.root}/a", "--size", "1GiB"], check=False)
+    eventually(lambda: not alive(c.pid("osd2")), "the OSD of an interrupted command fails")
+    said = c.up()
+    check("osd2 has never joined" in said and "not started" not in said, f"up drops that OSD: {said}")
 
 
 def moves_files() -> None:
@@ -207,6 +213,7 @@ def frees_objects() -> None:
         check(f'cairn_osd_bucket_{name}_total{{method="DELETE"}}' in served, f"the alert finds the {name} of removals")
 
 
+need("strace")
 with Cluster("cloud-service", osds=1, replicas=1) as far:
     os.makedirs(f"{far.mount}/s3/cold")
     make_key_for_policies(far)

@@ -14,6 +14,7 @@
 #include "tools/cairn/daemon_starts.h"
 #include "tools/cairn/embedded_metrics.h"
 #include "tools/cairn/embedded_ports.h"
+#include "tools/cairn/osd_stores.h"
 
 namespace cairn::tools {
 
@@ -115,6 +116,25 @@ Result<void> addRunning(Embedded& e, unsigned count, const std::vector<std::stri
                    : " the pools of the class cloud (cairn pool create NAME --class cloud).");
   }
   return {};
+}
+
+Result<void> dropIfNeverJoined(Embedded& e, unsigned number) {
+  const std::string name = "osd" + std::to_string(number);
+  bool known = true;  // also if the MDS does not answer
+  Target cluster;
+  cluster.data = e.directory;
+  withClusterView(cluster, [&](const ClusterView& v) {
+    known = std::ranges::any_of(v.map.osds, [&](const auto& osd) {
+      const EmbeddedOsd* daemon = daemonOf(e, v.map, osd.second);
+      return daemon != nullptr && daemon->number == number;
+    });
+    return Result<void>();
+  });
+  if (known || (::rmdir(e.path(name).c_str()) != 0 && errno != ENOENT)) return {};
+  std::erase_if(e.osds, [&](const EmbeddedOsd& osd) { return osd.number == number; });
+  TRY(e.save());
+  step(name + " has never joined the cluster and is dropped; to try again: cairn osd add");
+  return updateMetrics(e);
 }
 
 void addOsdAddCommand(CLI::App& osd, int& exitCode) {

@@ -21,5 +21,8 @@ Result<void> addOsds(Embedded& e, unsigned wanted, const std::vector<std::string
 // `bytes` is EmbeddedOsd::bytes.
 Result<void> addRunning(Embedded& e, unsigned count, const std::vector<std::string>& classes,
                         const EmbeddedBucket& bucket = {}, uint64_t bytes = 0);
+// For an OSD that has failed to start: drops it from the plan if it has no files and the MDS does
+// not know it. An interrupted addRunning() leaves such an OSD.
+Result<void> dropIfNeverJoined(Embedded& e, unsigned number);
 
 }  // namespace cairn::tools

@@ -317,8 +317,9 @@ Result<void> mountHere(const Embedded& e) {
 }
 
 // Starts the OSDs that are not running, and mounts. Returns the cluster's problems.
-Result<std::vector<std::string>> startAll(const Embedded& e, bool fresh, unsigned members) {
+Result<std::vector<std::string>> startAll(Embedded& e, bool fresh, unsigned members) {
   std::vector<std::string> problems;
+  std::vector<unsigned> failed;
   unsigned osds = 0;
   for (const auto& osd : e.osds) {
     auto running = startOsd(e, osd);
@@ -326,6 +327,7 @@ Result<std::vector<std::string>> startAll(const Embedded& e, bool fresh, unsigne
     if (running) continue;
     if (fresh) return fail(running.error());
     step(running.error().message);  // other OSDs may have all its data
+    failed.push_back(osd.number);
   }
   int code = runInWorld(
       [&](Env& env, UringReactor&) {
@@ -333,6 +335,7 @@ Result<std::vector<std::string>> startAll(const Embedded& e, bool fresh, unsigne
       },
       e.keyFile());
   if (code != 0) return fail(Errc::kCanceled);  // printed already
+  for (unsigned number : failed) TRY(dropIfNeverJoined(e, number));
   if (osds < e.osds.size())
     problems.insert(problems.begin(),
                     std::to_string(e.osds.size() - osds) + " OSDs have not started");
