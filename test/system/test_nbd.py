@@ -107,6 +107,13 @@ with Cluster("nbd", osds=3, replicas=2) as c:
     check("vm1 uses" in refused([*small, "--socket", export("vm1")[1]]), "so does the socket of another export")
     with create_server(f"{c.root}/foreign.sock", family=AF_UNIX):
         check("another server" in refused([*small, "--socket", f"{c.root}/foreign.sock"]), "and that of another server")
+    c.kill("mds", signal.SIGSTOP)
+    with subprocess.Popen(small) as waiting:
+        eventually(lambda: os.path.exists(f"{c.data}/nbd/small.conf"), "the export waits for the MDS")
+        waiting.terminate()  # like Ctrl-C, which a test in the background would ignore
+    left = os.path.exists(f"{c.data}/nbd/small.conf") or alive(c.pid("nbd-small"))
+    c.kill("mds", signal.SIGCONT)
+    check(waiting.returncode == -signal.SIGTERM and not left, "an interrupted export leaves no settings and no daemon")
     check("no such group" in refused([*small, "--group", "no-such-group"]), "an unknown group is named")
     shared = sh([*small, "--shared", "--socket", f"{c.root}/small.sock", "--group", "daemon"])
     check(sh(["stat", "-c", "%G %a", f"{c.root}/small.sock"]) == "daemon 660\n", "the group may use the socket")
@@ -240,6 +247,7 @@ with Cluster("nbd", osds=3, replicas=2) as c:
         again = subprocess.run([os.path.join(BUILD, "tools/nbd/cairn-nbd"), "--config", f"{c.data}/nbd/{name}.conf"],
                                text=True, capture_output=True, timeout=60, check=False)
         check(again.returncode == 3 and f"was {name} while" in again.stderr, f"and does not start by itself: {again.stderr}")
+    check("cairn volume unexport restored --data" in c.up(), "up says how to give up an export that does not start")
     client = Client(sockets["idle"], "idle")
     check(not any(client.read(0, BLOCK)) and alive(pids["idle"]), "an unchanged volume goes on")
     client.close()

@@ -18,6 +18,7 @@
 
 #include "tools/cairn/embedded.h"
 #include "tools/cairn/inherited_fds.h"
+#include "tools/cairn/speed/stop_signals.h"
 
 namespace cairn::tools {
 
@@ -171,14 +172,13 @@ Result<void> DaemonProcess::start(const std::vector<std::string>& argv, int time
 
   auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(timeoutSec);
   std::string got;
-  bool timedOut = false;
-  while (got.find('\n') == std::string::npos) {
+  bool gaveUp = false;
+  while (!gaveUp && !got.contains('\n')) {
+    constexpr int kCheckEveryMs = 100;  // a signal may arrive just before poll()
     pollfd p{ready[0], POLLIN, 0};
-    int n = ::poll(&p, 1, remainingMs(deadline));
-    if (n < 0 && errno == EINTR) continue;
-    if (n == 0) {
-      timedOut = true;
-      break;
+    if (::poll(&p, 1, kCheckEveryMs) <= 0) {
+      gaveUp = speed::stopSignalled() || remainingMs(deadline) == 0;
+      continue;
     }
     char buf[256];
     ssize_t r = ::read(ready[0], buf, sizeof buf);
@@ -187,9 +187,11 @@ Result<void> DaemonProcess::start(const std::vector<std::string>& argv, int time
   }
   ::close(ready[0]);
   if (got.starts_with("ready")) return {};
-  if (timedOut) {
+  if (gaveUp) {
     ::kill(pid, SIGKILL);
     ::waitpid(pid, nullptr, 0);
+    if (speed::stopSignalled())
+      return fail(Errc::kInterrupted, "interrupted; " + name_ + " was not ready and was stopped");
     return fail(Errc::kTimeout, name_ + " was not ready after " + std::to_string(timeoutSec) +
                                     " s and was stopped; its log is " + logFile_);
   }

@@ -30,6 +30,7 @@
 #include "tools/cairn/embedded_metrics.h"
 #include "tools/cairn/embedded_ports.h"
 #include "tools/cairn/limit.h"
+#include "tools/cairn/speed/stop_signals.h"
 #include "tools/cairn/volume.h"
 #include "tools/nbd/credentials.h"
 #include "tools/nbd/nvme/access.h"
@@ -40,6 +41,7 @@ namespace {
 
 constexpr int kAttachSec = 60;  // the session of a dead owner must expire first
 constexpr int kDetachSec = 60;
+constexpr int kUndoSec = 10;  // after a stop signal
 
 struct ExportCommand {
   Target target;
@@ -383,8 +385,10 @@ Result<void> exportIt(const ExportCommand& o) {
                     ": exported already; to change the options, first run: cairn volume unexport " +
                     o.what);
   if (!running) {
-    // A killed export restarts with its previous settings.
     TRY(prepareCredentials(o));
+    // Ctrl-C must undo the start, because a repeat cannot tell whether a running daemon is ready.
+    speed::catchStopSignals(kUndoSec);
+    // A killed export restarts with its previous settings.
     TRY(!known || otherwise ? startWith(*e, o, *limits) : startExport(*e, mayTakeOver(o, known)));
   }
   auto config = Config::load(nbdSettings(), e->config());
@@ -427,7 +431,9 @@ std::vector<std::string> startExports(const Embedded& cluster) {
     if (e.process().running()) continue;
     std::cout << "exporting volume " << e.name << std::endl;
     if (auto started = startExport(e, false); !started)
-      problems.push_back("volume " + e.name + " is not exported: " + started.error().message);
+      problems.push_back("volume " + e.name + " is not exported: " + started.error().message +
+                         " (to give it up: cairn volume unexport " + e.name + " --data " +
+                         quotedName(e.base) + ")");
   }
   return problems;
 }
@@ -511,7 +517,11 @@ void addExportCommands(CLI::App& volume, int& exitCode) {
         return std::string(at->port == 0 ? "Prometheus needs a fixed port; choose one" : "");
       });
   addLimitFlags(*c, e->limits, "-limit");
-  c->callback([e, &exitCode] { exitCode = exitCodeOf(exportIt(*e)); });
+  c->callback([e, &exitCode] {
+    exitCode = exitCodeOf(exportIt(*e));
+    std::cout.flush();
+    speed::raiseStopSignal();
+  });
   auto u = std::make_shared<ExportCommand>();
   auto* d = volume.add_subcommand("unexport", "Stop serving a volume that was exported");
   addTargetOptions(*d, u->target);
