@@ -86,6 +86,21 @@ def a_held_directory_comes_back_twice() -> None:
     os.close(dead)
 
 
+def an_interrupted_restore_is_explained() -> None:
+    t = kept("interrupted")
+    sh("mkdir d && rmdir d", cwd=t)  # the repeat with --as finds this older version
+    for name, says in (("d", "give another name"), ("e", "nothing in the trash"), ("f", "nothing in the trash")):
+        sh(f"mkdir {name} && touch {name}/1 {name}/2 && rm -r {name}", cwd=t)
+        option, back = (["--id", str(listed(t)[-1]["id"])], name) if name == "f" else (["--as", f"{name}2"], f"{name}2")
+        words = ["restore", f"{t}/{name}/", *option]
+        subprocess.run(["strace", "-o/dev/null", "--inject=fsetxattr:signal=KILL:when=2", CAIRN, "trash", *words], check=False)
+        told = trash(*words, code=1)
+        check(says in told and "2 entries" in told and f"restore {t}/{back}/.\n" in told, f"a repeat names the rest: {told}")
+        trash("restore", f"{t}/{back}/.")
+        check(sorted(os.listdir(f"{t}/{back}")) == ["1", "2"], "the advised command completes the restore")
+    check("interrupted," not in trash(*words, code=1), "a complete restore needs no advice")
+
+
 def versions_and_open_files() -> None:
     t = kept("versions")
     sh("for i in 1 2 3; do echo $i > new && mv new f; done", cwd=t)
@@ -246,7 +261,7 @@ def bad_input() -> None:
 
 if os.geteuid() != 0:
     skip("acting as several users needs root")
-need("setfacl")
+need("setfacl", "strace")
 # Other users may be unable to reach the build directory.
 with Cluster("trash", osds=2, replicas=2, osd_size="512MiB") as c, tempfile.TemporaryDirectory() as public:
     os.chmod(public, 0o755)
@@ -255,9 +270,9 @@ with Cluster("trash", osds=2, replicas=2, osd_size="512MiB") as c, tempfile.Temp
     os.mkdir(other)
     c.cairn("mount", c.status()["mds"][0]["addr"], other)
     try:
-        for part in (a_tree_comes_back, a_held_directory_comes_back_twice, versions_and_open_files, rights,
-                     quotas_views_and_exceptions, temporary_directories_are_not_kept, an_incomplete_tree_is_reported,
-                     paths_beyond_path_max, old_files_make_room, bad_input):
+        for part in (a_tree_comes_back, a_held_directory_comes_back_twice, an_interrupted_restore_is_explained,
+                     versions_and_open_files, rights, quotas_views_and_exceptions, temporary_directories_are_not_kept,
+                     an_incomplete_tree_is_reported, paths_beyond_path_max, old_files_make_room, bad_input):
             say(part.__name__.replace("_", " "))
             part()
     finally:

@@ -193,6 +193,24 @@ std::string destinationOf(const Removed& r, const Selection& s) {
   return std::filesystem::path(r.path()).replace_filename(s.newName.value_or(r.top.name));
 }
 
+// An interrupted restore has taken its top entry from the trash, so a repeat cannot find that
+// entry. Adds advice to the repeat's error if the trash has entries below the destination.
+std::unexpected<Error> withRest(Error error, std::filesystem::path path, const Selection& s) {
+  if (!s.id && !s.newName) return fail(error);
+  if (!path.has_filename()) path = path.parent_path();
+  if (s.newName) path.replace_filename(*s.newName);
+  if (path.filename() != ".") path /= ".";
+  Amount rest;
+  if (const auto found = removedBelow(path))
+    for (const Removed& r : *found) rest = amountOf(r.top, rest);
+  if (rest.entries == 0) return fail(error);
+  const std::string name = quotedName(path.string());
+  return fail(error.code,
+              error.message + ". Still in the trash, and to be purged: " +
+                  entriesText(rest.entries) + " below " + name +
+                  ". If a restore was interrupted, complete it with: cairn trash restore " + name);
+}
+
 class Restorer {
  public:
   explicit Restorer(const Selection& selection) : s_(selection) {}
@@ -357,9 +375,11 @@ Result<void> restoreFiles(const std::string& path, const Selection& s) {
   const bool below = chosen && chosen->empty() && !s.newName;
   if (below) chosen = chooseBelow(path, s);
   TRY(chosen);
-  if (chosen->empty()) return nothingFound();
+  if (chosen->empty()) return withRest(nothingFound().error(), path, s);
   if (s.newName && pathExists(destinationOf(chosen->front(), s)))
-    return fail(Errc::kExists, quotedName(*s.newName) + " exists; give another name with --as");
+    return withRest(
+        Error(Errc::kExists, quotedName(*s.newName) + " exists; give another name with --as"), path,
+        s);
   Restorer restorer(s);
   restorer.restore(*chosen);
   const auto done = restorer.finish();
