@@ -173,6 +173,13 @@ def locked_snapshots() -> None:
     c.cairn("snapshot", "create", top, "year", "--lock", "10y", "--key", key)
     c.cairn("snapshot", "create", f"{top}/ledger", "one")
     c.cairn("snapshot", "lock", f"{top}/ledger", "one")
+    again = [CAIRN, "snapshot", "create", top]
+    check("not locked" not in complaint([*again, "year", "--lock", "1d"]), "a locked snapshot needs no advice")
+    c.cairn("snapshot", "create", top, "cut")  # as an interrupted `create --lock` leaves it
+    said = complaint([*again, "cut", "--lock", "10y"])
+    check("not locked" in said, f"a repeat does not mention the missing lock: {said}")
+    sh(f"{CAIRN} {said.partition('with: cairn ')[2]}")
+    check("locked until 2" in complaint([CAIRN, "snapshot", "rm", top, "cut"]), "the advised command locks it")
     for says, *words in (("locked until 2", "rm", top, "free", "year"), ("locked forever", "rm", top, "one"),
                          ("cluster's key", "unlock", top, "year", "--key", key),
                          ("none was changed", "lock", top, "free", "absent"),

@@ -76,6 +76,25 @@ Task<Result<void>> changeSnapshot(MdsConnection& mds, const SnapshotOptions& o, 
   co_return {};
 }
 
+// `create --lock` takes two requests, so an interruption can leave the snapshot unlocked. Fails
+// with advice if the named snapshot is in that state.
+Task<Result<void>> checkNotUnlocked(MdsConnection& mds, const SnapshotOptions& o, InodeId dir) {
+  auto listed = co_await askForSnapshots(mds, o, dir);
+  CO_TRY(listed);
+  const std::string& name = o.names.front();
+  for (auto s : listed->entries)
+    if (s.getDir() == dir.value && nameText(s.getFile()) == o.file &&
+        nameText(s.getName()) == name && !s.getRemoved() && s.getLockedUntilNs() == 0)
+      co_return fail(
+          Errc::kExists,
+          quotedName(o.path) + " has a snapshot " + quotedName(name) + " already, from " +
+              timeText(s.getTimeNs()) +
+              ", but it is not locked; choose another name, or lock it with: cairn snapshot lock " +
+              quotedName(o.path) + " " + quotedName(name) + " --for " +
+              formatDuration(std::chrono::seconds(*o.lockSec)));
+  co_return {};
+}
+
 Task<Result<void>> createSnapshot(Env&, MdsConnection& mds, const SnapshotOptions& o, InodeId dir) {
   if (o.missing) co_return fail(*o.missing);
   if (!o.names.empty() && o.names.front().empty())
@@ -92,6 +111,8 @@ Task<Result<void>> createSnapshot(Env&, MdsConnection& mds, const SnapshotOption
   if (!reply && reply.error().code == Errc::kNotFound && !o.file.empty())
     co_return fail(Errc::kNotFound,
                    quotedName(o.path) + ": no such file; spell its name exactly as ls shows it");
+  if (!reply && reply.error().code == Errc::kExists && o.lockSec && !o.names.empty())
+    CO_TRY(co_await checkNotUnlocked(mds, o, dir));
   if (!reply) co_return fail(explainedForSnapshots(std::move(reply).error()));
   auto list = reply->body<schema::MdsReply>().getSnapshots();
   for (uint32_t i = list.size(); i-- > 0;) {
