@@ -4,9 +4,10 @@ import atexit
 import json
 import os
 import shutil
+import signal
 import subprocess
 
-from harness import CAIRN, CAIRN_OSD, Cluster, check, say, sh, write
+from harness import CAIRN, CAIRN_OSD, Cluster, check, need, say, sh, write
 
 
 def refused(command, *words):
@@ -14,6 +15,7 @@ def refused(command, *words):
     check(r.returncode == 1 and all(word in r.stderr for word in words), f"{command}: {r}")
 
 
+need("strace")
 say("settings in cairn.conf")
 c = Cluster("embedded", osds=1, replicas=1, osd_size="512MiB")
 os.makedirs(c.data, exist_ok=True)
@@ -66,6 +68,16 @@ with c:
     c.down()
     c.up()
     check([o["id"] for o in c.status()["osds"] if o["up"]] == [1, 4, 5], "neither has undone what the other did")
+
+    say("a restore of a group that is interrupted")
+    c.admin("mds", "dump", f"{c.root}/dump")
+    c.down()
+    plan = json.loads(sh(["cat", f"{c.data}/embedded.json"]))  # a real second member takes seconds to join
+    write(f"{c.data}/embedded.json", json.dumps(plan | {"mds_ports": [plan["mds_port"], plan["mds_port"] + 1]}).encode())
+    os.makedirs(f"{c.data}/mds2/meta")
+    ended = subprocess.run(["strace", "-o/dev/null", "--inject=wait4:signal=TERM:when=1",
+                            CAIRN, "mds", "restore", f"{c.root}/dump", "--data", c.data], capture_output=True, check=False)
+    check(ended.returncode == -signal.SIGTERM and not os.path.exists(f"{c.data}/mds2"), f"the other member is set aside: {ended}")
 
     if os.geteuid() == 0:
         say("the ports of a stopped cluster")

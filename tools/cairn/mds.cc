@@ -17,6 +17,7 @@
 #include "tools/cairn/mds_group.h"
 #include "tools/cairn/output.h"
 #include "tools/cairn/spawn.h"
+#include "tools/cairn/speed/stop_signals.h"
 #include "tools/cairn/whole_file.h"
 
 namespace cairn::tools {
@@ -135,6 +136,8 @@ Result<int> restore(const RestoreOptions& o) {
   std::ranges::copy(embedded->mdsArguments(o.member), std::back_inserter(command));
   if (const std::string file = embedded->configFile(); !file.empty())
     command.insert(command.end(), {"--config", file});
+  // cairn-mds finishes its work after the first Ctrl-C, so the steps below must follow then too.
+  speed::catchStopSignals();
   const int code = runAndWait(command);
   if (code != 0) return code;
   TRY(gatherJournals(*embedded, o.member));
@@ -187,6 +190,8 @@ void addRestoring(CLI::App* c, std::shared_ptr<RestoreOptions> o, int& exitCode)
     auto code = restore(*o);
     if (!code) printError(code.error());
     exitCode = code ? *code : 1;
+    std::cout.flush();
+    speed::raiseStopSignal();
   });
 }
 
