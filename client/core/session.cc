@@ -149,7 +149,7 @@ Task<Result<void>> Session::reclaim(RpcClient& client) {
 }
 
 Task<Result<InMessage>> Session::attempt(const Fill& fill, SessionId session, uint64_t seq,
-                                         Duration timeout, bool onlyIfDone) {
+                                         Duration timeout, bool onlyIfDone, const bool* withdrawn) {
   OutMessage message;
   auto request = message.body<schema::MdsRequest>();
   request.setSession(session.value);
@@ -159,7 +159,9 @@ Task<Result<InMessage>> Session::attempt(const Fill& fill, SessionId session, ui
   fill(request);
   passes_.addTo(request);
   const TimePoint sentAt = env_.reactor.now();
-  auto reply = co_await mds_.call(std::move(message), timeout);
+  const auto listed = cancelable_.insert(cancelable_.end(), withdrawn);
+  KJ_DEFER(cancelable_.erase(listed));
+  auto reply = co_await mds_.call(std::move(message), timeout, withdrawn);
   if (reply && session && session == id_) {
     auto barrier = decode(*reply, [](const InMessage& m) -> Result<uint64_t> {
       return m.body<schema::MdsReply>().getBarrier();
@@ -282,15 +284,15 @@ Task<Result<InMessage>> Session::numbered(Fill fill, uint32_t count, Repeat repe
     }
     // A killed caller's mutation must not undo later changes by others. (A lease holder's mutation
     // cannot, because others wait for it.)
-    const bool gone = !only && co_await unwanted();
+    const bool* flag = co_await CancelFlag();
+    if (only) flag = nullptr;
+    const bool gone = flag != nullptr && *flag;
     if (gone && !mayHaveHappened) {
       outcome = fail(Errc::kCanceled, "the calling process was killed");
       break;
     }
-    const bool cancelable = !only && !gone;
-    cancelable_ += cancelable;
-    outcome = co_await attempt(fill, session, seq, retry.limit(kAttemptTimeout), gone);
-    cancelable_ -= cancelable;
+    if (gone) flag = nullptr;  // this attempt only asks for the outcome
+    outcome = co_await attempt(fill, session, seq, retry.limit(kAttemptTimeout), gone, flag);
     if (outcome || (gone && outcome.error().code == Errc::kCanceled)) break;
     Error why = outcome.error();
     if (!refused(why)) mayHaveHappened = true;
@@ -310,6 +312,11 @@ Task<Result<InMessage>> Session::numbered(Fill fill, uint32_t count, Repeat repe
   if (session == id_)
     unanswered_.erase(unanswered_.lower_bound(seq), unanswered_.lower_bound(seq + count));
   co_return outcome;
+}
+
+void Session::withdrawMutations() {
+  if (std::ranges::any_of(cancelable_, [](const bool* flag) { return flag != nullptr && *flag; }))
+    reconnect();
 }
 
 Task<void> Session::giveUp() {

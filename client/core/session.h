@@ -18,6 +18,7 @@
 #pragma once
 
 #include <functional>
+#include <list>
 #include <memory>
 #include <optional>
 #include <set>
@@ -124,9 +125,7 @@ class Session {
   // Closes the connection. The next request opens a new connection, which begins with a reclaim.
   void reconnect() { mds_.disconnect(); }
   // See Filesystem::withdrawMutations().
-  void withdrawMutations() {
-    if (cancelable_ != 0) reconnect();
-  }
+  void withdrawMutations();
   // Whether the MDS accepts reports of local opens (open_reports.h).
   [[nodiscard]] bool takesOpens() const { return takesOpens_; }
   // Tells the MDS that the session is over. Gives up if the MDS does not answer soon. The caller
@@ -154,7 +153,8 @@ class Session {
  private:
   RpcClient::Options connectionOptions();
   Task<Result<InMessage>> attempt(const Fill& fill, SessionId session, uint64_t seq,
-                                  Duration timeout, bool onlyIfDone = false);
+                                  Duration timeout, bool onlyIfDone = false,
+                                  const bool* withdrawn = nullptr);
   Task<Result<InMessage>> numbered(Fill fill, uint32_t count, Repeat repeat,
                                    std::optional<SessionId> only);
   [[nodiscard]] bool limited() const;
@@ -182,8 +182,8 @@ class Session {
   UserMap users_;
   Passes passes_{hooks_.inUse};
   uint64_t nextSeq_ = 1;
-  std::set<uint64_t> unanswered_;  // sequence numbers in session `id_` that await a reply
-  size_t cancelable_ = 0;          // the mutations in flight that a caller can cancel
+  std::set<uint64_t> unanswered_;      // sequence numbers in session `id_` that await a reply
+  std::list<const bool*> cancelable_;  // for each attempt in flight, its `withdrawn`
   AsyncMutex renewing_;
   bool takesOpens_ = false;
 };

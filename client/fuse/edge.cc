@@ -552,11 +552,11 @@ Task<void> FuseEdge::dismissCallers() {
   constexpr Duration kPatience = 1s;  // age of a request at which its caller is checked
   while (!co_await gone_.waitFor(kPatience)) {
     const std::vector<uint64_t> dying = callers_.abandoned(reactor.now() - kPatience);
-    if (!dying.empty()) fs.withdrawMutations();
-    for (uint64_t unique : dying) {
-      (void)tell(unique, EINTR, {});
+    if (dying.empty()) continue;
+    for (uint64_t unique : dying)
       if (auto given = onGivenUp.extract(unique)) given.mapped()();
-    }
+    fs.withdrawMutations();
+    for (uint64_t unique : dying) (void)tell(unique, EINTR, {});
   }
 }
 

@@ -58,13 +58,14 @@ Task<Result<void>> MdsClients::onConnect(RpcClient& client) {
   co_return Result<void>{};
 }
 
-Task<Result<InMessage>> MdsClients::call(OutMessage message, Duration timeout) {
+Task<Result<InMessage>> MdsClients::call(OutMessage message, Duration timeout,
+                                         const bool* withdrawn) {
   if (const Server& s = servers_[current_];
       watching_ && s.leadsIn == 0 && !s.calls.isConnected() && !closed_.isSet())
     co_await announced_.event().waitFor(std::min(timeout, kAnnouncementWait));
   const size_t asked = current_;
   Server& server = servers_[asked];
-  auto reply = co_await server.calls.call(std::move(message), timeout);
+  auto reply = co_await server.calls.call(std::move(message), timeout, withdrawn);
   asked_ = asked;
   if (reply) co_return reply;
   const Errc code = reply.error().code;

@@ -24,7 +24,8 @@ class MdsClients {
 
   // One attempt, like RpcClient::call(). After kTimeout the connection is closed, so that a retry
   // cannot overtake the request (see Hello.peer in rpc.capnp).
-  Task<Result<InMessage>> call(OutMessage message, Duration timeout);
+  Task<Result<InMessage>> call(OutMessage message, Duration timeout,
+                               const bool* withdrawn = nullptr);
   // For tools. Tries each address once. If the servers form a group, keeps trying for up to 5 s
   // while the group finds a leader. `make` builds the request of each attempt. If the connection to
   // a group's leader ends during a mutation, the leader may have made the change. The call then

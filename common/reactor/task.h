@@ -159,18 +159,26 @@ class [[nodiscard]] Task {
   bool started_ = false;
 };
 
-class [[nodiscard]] Unwanted {
+// `co_await CancelFlag()` is the coroutine's cancellation flag, or null. Does not suspend.
+class [[nodiscard]] CancelFlag {
  public:
   bool await_ready() const noexcept { return false; }
   template <std::derived_from<detail::PromiseBase> P>
   bool await_suspend(std::coroutine_handle<P> h) noexcept {
-    gone_ = h.promise().unwanted != nullptr && *h.promise().unwanted;
+    flag_ = h.promise().unwanted;
     return false;
   }
-  bool await_resume() const noexcept { return gone_; }
+  const bool* await_resume() const noexcept { return flag_; }
 
  private:
-  bool gone_ = false;
+  const bool* flag_ = nullptr;
+};
+
+struct [[nodiscard]] Unwanted : CancelFlag {
+  bool await_resume() const noexcept {
+    const bool* flag = CancelFlag::await_resume();
+    return flag != nullptr && *flag;
+  }
 };
 // `co_await unwanted()` is true if the coroutine's cancellation flag is set. Does not suspend.
 inline Unwanted unwanted() {

@@ -82,8 +82,10 @@ class RpcClient {
   //   - kUnavailable if connecting failed or the connection broke. If the request was already sent,
   //     the peer may have executed it;
   //   - kTimeout after `timeout` (but see Options::waitsForSlowLink);
-  //   - kInvalid if the message exceeds Options::limits.
-  Task<Result<InMessage>> call(OutMessage message, Duration timeout);
+  //   - kInvalid if the message exceeds Options::limits;
+  //   - kBusyTryLater if `*withdrawn` is true once there is a connection. Nothing was sent.
+  Task<Result<InMessage>> call(OutMessage message, Duration timeout,
+                               const bool* withdrawn = nullptr);
   // Like call(), but uses the connection that is being set up. Only onConnect may call this.
   Task<Result<InMessage>> callNow(OutMessage message, Duration timeout);
   // Fails every waiting call with kCanceled, closes the connection and waits until the client's own

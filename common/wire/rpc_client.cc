@@ -300,10 +300,13 @@ Task<Result<void>> RpcClient::tryEstablish() {
   co_return Result<void>{};
 }
 
-Task<Result<InMessage>> RpcClient::call(OutMessage message, Duration timeout) {
+Task<Result<InMessage>> RpcClient::call(OutMessage message, Duration timeout,
+                                        const bool* withdrawn) {
   TimePoint deadline = env_.reactor.now() + timeout;
   auto conn = co_await connected(deadline);
   CO_TRY(conn);
+  if (withdrawn != nullptr && *withdrawn)
+    co_return fail(Errc::kBusyTryLater, "the request was withdrawn");
   co_return co_await exchange(std::move(*conn), std::move(message), deadline - env_.reactor.now());
 }
 

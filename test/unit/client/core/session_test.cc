@@ -259,6 +259,27 @@ TEST_CASE("session: a mutation that nobody wants any more is done by then, or no
   }
 }
 
+TEST_CASE("session: a mutation that is still wanted keeps its connection") {
+  const bool gone = false;
+  FakeCluster c;
+  (void)c.create("f");
+  int sent = 0;
+  c.mds.delay = 200ms;
+  c.mds.fault = [&](schema::MdsRequest::Reader r) {
+    sent += r.isMutate() && r.getMutate().isRemove();
+    return Fault::kNone;
+  };
+  auto removed = started(c, c.fs->unlink(kRootInode, "f").unless(gone));
+  c.world.run(100ms);
+  REQUIRE(c.run([](Filesystem& fs) -> Task<Result<void>> {
+    fs.withdrawMutations();
+    co_return Result<void>{};
+  }(*c.fs)));
+  REQUIRE(c.world.runUntil([&] { return removed->has_value(); }, 5s));
+  CHECK(**removed);
+  CHECK(sent == 1);
+}
+
 TEST_CASE("session: the time of a lost write does not hide later ones") {
   FakeCluster c(1, {.mds = {}, .flushAge = 1h});
   auto h = c.create("f");
