@@ -38,6 +38,13 @@ bool isHolders(Mutation::Reader m) {
   }
 }
 
+// A sender withdraws its mutation by closing the connection. After a stall of this server, the
+// request can be read before the close. A mount repeats the mutations that it still wants.
+Result<void> checkAwaited(const RpcPeer& peer) {
+  if (peer.gone()) return fail(Errc::kUnavailable, "the sender has given the request up");
+  return {};
+}
+
 // The mutations of isHolders() that a shared lease allows. None replaces or removes a chunk.
 bool isSharers(Mutation::Reader m) {
   if (m.isAllocChunks()) return !m.getAllocChunks().getOwn() && !m.getAllocChunks().hasNear();
@@ -206,8 +213,10 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
   if (m.isOsdRegister()) co_await osds_.recordProgress();  // the store is judged by the record
   if (search_.lasts() && isOfOsds(m)) co_return co_await searched(m, peer);
   if (m.isGroupReport()) co_return co_await groupReport(m, peer);
+  const bool readOnly = m.isReadonlySet() || m.isReadonlyUnset();
+  if (m.isSnapshotCreate() || readOnly || isInSnapshotList(m)) CO_TRY(checkAwaited(peer));
   if (m.isSnapshotCreate()) co_return co_await snapshotCreate(request, peer);
-  if (m.isReadonlySet() || m.isReadonlyUnset()) co_return co_await changeReadOnly(request, peer);
+  if (readOnly) co_return co_await changeReadOnly(request, peer);
   if (isInSnapshotList(m)) co_return co_await changeSnapshots(request, peer);
   std::vector<NameLocks::Guard> locks;
   if (m.isOsdRegister()) {
@@ -299,6 +308,7 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
     moving = std::move(*moves);
   }
   // From here on, wait only for the log.
+  if (!repeated && !isHolders(m)) CO_TRY(checkAwaited(peer));
   if (!repeated && !sessions_.ignoresReadOnly(session) &&
       !state_.remembers(session, request.getSeq()))
     CO_TRY(readOnly_.check(m, victim));

@@ -9,11 +9,12 @@ namespace {
 
 // Mount 0 has written two blocks of 'a', and has them in its cache. Mount 1 has not seen the file.
 struct TimedMounts {
-  SimCluster c{1, {.osds = 1, .replicas = 1, .clients = 2, .requestTimeout = 1s}};
+  SimCluster c;
   InodeId file;
   std::shared_ptr<client::Handle> writer;
 
-  TimedMounts() {
+  explicit TimedMounts(Duration timeout = 1s)
+      : c(1, {.osds = 1, .replicas = 1, .clients = 2, .requestTimeout = timeout}) {
     c.mount(0);
     c.mount(1);
     file = must(0, c.fs(0).mknod(kRootInode, "file", S_IFREG | 0644, 0, {})).ino;
@@ -196,6 +197,57 @@ TEST_CASE_FIXTURE(TimedMounts, "timeouts: a write times out while a removal is i
   c.world.run(2s);
   store(0, 'c');
   checkBothRead('c');
+}
+
+// Mount 0 changes a name for a process that is then killed.
+struct KilledProcess : TimedMounts {
+  KilledProcess() : TimedMounts(0s) {}
+  bool killed = false;
+  std::optional<Result<void>> done;
+
+  void killDuring(Task<Result<void>> change) {
+    c.clientNode(0).spawn(cairn::detail::storeResult(std::move(change).unless(killed), done));
+    c.world.run(10ms);
+    killed = true;
+    must(0, [](client::Filesystem& fs) -> Task<Result<bool>> {
+      fs.withdrawMutations();
+      co_return true;
+    }(c.fs(0)));
+    c.world.run(10ms);
+  }
+  void checkSpared(InodeId dir, const char* name) {
+    REQUIRE(c.world.runUntil([&] { return done.has_value(); }, 5s));
+    REQUIRE(!*done);
+    CHECK(done->error().code == Errc::kCanceled);
+    c.world.run(2s);
+    must(1, c.fs(1).lookup(dir, name));
+  }
+};
+
+TEST_CASE_FIXTURE(KilledProcess, "timeouts: a paused MDS drops a killed process's unlink") {
+  c.world.pause(c.mdsNode());
+  killDuring(c.fs(0).unlink(kRootInode, "file"));
+  c.world.resume(c.mdsNode());
+  checkSpared(kRootInode, "file");
+}
+
+TEST_CASE_FIXTURE(KilledProcess, "timeouts: a paused MDS spares a killed process's snapshot") {
+  const InodeId list = must(0, c.fs(0).lookup(kRootInode, ".snap")).ino;
+  must(0, c.fs(0).mkdir(list, "kept", 0755, {}));
+  c.world.pause(c.mdsNode());
+  killDuring(c.fs(0).rmdir(list, "kept"));
+  c.world.resume(c.mdsNode());
+  checkSpared(list, "kept");
+}
+
+TEST_CASE_FIXTURE(KilledProcess, "timeouts: a new connection carries no killed process's unlink") {
+  const std::string mount = SimCluster::clientHost(0), mds = SimCluster::mdsHost();
+  c.world.network().reset(mount, mds);
+  c.world.network().cut(mount, mds);
+  c.world.run(1ms);
+  killDuring(c.fs(0).unlink(kRootInode, "file"));
+  c.world.network().heal(mount, mds);
+  checkSpared(kRootInode, "file");
 }
 
 }  // namespace
