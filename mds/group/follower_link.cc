@@ -144,6 +144,7 @@ Task<void> FollowerLink::sendCommands() {
   while (!over()) {
     if (auto sent = co_await sendBatch(); !sent) {
       down_ = true;
+      copyAgainAt_ = {};  // a restart may come with more room
       caughtUp_ = false;
       noteFailure(logFailure_,
                   sent.error().message.empty() ? sent.error().text() : sent.error().message);
@@ -204,12 +205,16 @@ Task<Result<void>> FollowerLink::sendBatch() {
     if (sent_ < committed) noteFailure(logFailure_, "it is catching up");
     co_return Result<void>{};
   }
+  if (term_.env.reactor.now() < copyAgainAt_) {  // the orders go on, to show whether it runs
+    co_await closed_.waitFor(term_.record.timing.heartbeat());
+    co_return Result<void>{};
+  }
   noteFailure(logFailure_, "it is receiving a copy of the metadata");
   if (auto copied = co_await sendDatabase(); !copied) {
     if (copied.error().retryable()) co_return copied;
     noteFailure(logFailure_, "the copy of the metadata failed: " + copied.error().text());
     const bool full = copied.error().code == Errc::kNoSpace;
-    co_await closed_.waitFor(full ? kAfterFullDisk : kAfterFailedCopy);
+    copyAgainAt_ = term_.env.reactor.now() + (full ? kAfterFullDisk : kAfterFailedCopy);
   }
   co_return Result<void>{};
 }

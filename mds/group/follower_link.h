@@ -82,6 +82,7 @@ class FollowerLink {
   std::array<std::string, kFileAreas> fileFailure_, unreadable_;
   std::set<std::string> skipped_;  // old files that the leader cannot read
   TimePoint skippedUntil_;         // when to try them again
+  TimePoint copyAgainAt_;          // after a failed copy of the database
   MemberStatus reported_;
   uint64_t freeBytes_ = 0;
   std::optional<TimePoint> preferredSince_;

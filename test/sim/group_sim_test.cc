@@ -294,7 +294,16 @@ TEST_CASE("group: a copy that does not fit is deleted, and comes again when ther
   CHECK(reports(c, 0, "no room for a copy"));
   CHECK(volume.usedBytes() < used + 100 * kKiB);
   volume.faults.capacityBytes.reset();
-  CHECK(group.runUntil([&] { return group.record().inSyncCount() == 3; }, 70s));
+  Duration patience = 70s;
+  SUBCASE("while the member runs") {}
+  SUBCASE("at once after its restart") {
+    group.end(2);
+    pass(group, 2s);
+    CHECK(!reports(c, 0, "no room for a copy"));
+    group.start(2);
+    patience = 10s;
+  }
+  CHECK(group.runUntil([&] { return group.record().inSyncCount() == 3; }, patience));
 }
 
 TEST_CASE("group: a member starts on a disk that a partial copy has filled") {
