@@ -118,6 +118,9 @@ class MemberCalls {
   // out the suspect peers (peers.h), if the other members are enough to read the group. Those then
   // know every change: a change of a stripe affects M+1 shards, and so one of any K.
   [[nodiscard]] std::vector<OsdId> sources(GroupId group, OsdId without = {}) const;
+  // A caller that leaves out a suspect peer must ping it, or the peer may stay suspect for ever.
+  [[nodiscard]] bool isSuspect(OsdId peer) const { return peers_.isSuspect(peer); }
+  void ping(OsdId peer) { peers_.ping(peer, timeout_); }
   DiskQueues& disks() { return peers_.disks(); }
 
  private:

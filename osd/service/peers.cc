@@ -133,6 +133,17 @@ Task<bool> Peers::probe(OsdId peer, Duration timeout) {
   co_return true;
 }
 
+void Peers::ping(OsdId peer, Duration timeout) {
+  if (!closed_ && pinging_.insert(peer).second) scope_.spawn(pingOnce(peer, timeout));
+}
+
+Task<void> Peers::pingOnce(OsdId peer, Duration timeout) {
+  OutMessage message;
+  message.body<schema::OsdRequest>().setPing();
+  (void)co_await call(peer, std::move(message), timeout);
+  pinging_.erase(peer);
+}
+
 Task<void> Peers::close() {
   closed_ = true;
   routes_.stop();

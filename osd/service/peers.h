@@ -33,6 +33,9 @@ class Peers {
   Task<Result<InMessage>> call(OsdId to, OutMessage message, Duration timeout);
   // Pings a suspect peer. If the ping succeeds, clears the suspicion and returns true.
   Task<bool> probe(OsdId peer, Duration timeout);
+  // Pings the peer in the background, unless such a ping is in flight. The result updates
+  // isSuspect(). A timeout drops the connection, so pass the timeout of ordinary calls.
+  void ping(OsdId peer, Duration timeout);
 
   PeerRoutes& routes() { return routes_; }
   DiskQueues& disks() { return disks_; }
@@ -63,6 +66,7 @@ class Peers {
   bool busyOnDetour(OsdId to);
   Task<void> awaitChangeover(OsdId to, Changeover& change);
   Task<Result<InMessage>> attempt(OsdId to, OutMessage message, Duration timeout);
+  Task<void> pingOnce(OsdId peer, Duration timeout);
   Result<std::shared_ptr<RpcClient>> client(OsdId to);
   static Task<Result<void>> verifyPeer(RpcClient& client, OsdId expected);
   static Task<void> retire(std::shared_ptr<RpcClient> client);
@@ -75,7 +79,7 @@ class Peers {
   std::map<OsdId, std::shared_ptr<RpcClient>> clients_;
   std::map<OsdId, Changeover> changeovers_;
   std::map<OsdId, uint64_t> timeouts_;  // how often a timeout made us drop the connection
-  std::set<OsdId> suspects_;
+  std::set<OsdId> suspects_, pinging_;
   std::map<OsdId, TimePoint> saidNearlyFull_;
   bool closed_ = false;
   TaskScope scope_;

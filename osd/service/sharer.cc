@@ -286,7 +286,7 @@ Task<Result<ReadData>> Sharer::expected(const Job& job, BlockRange rows) {
     co_return co_await store_.read(inStore(job.chunk, job.joiner.shard),
                                    static_cast<uint32_t>(rows.from * kBlockSize),
                                    static_cast<uint32_t>((rows.to - rows.from) * kBlockSize));
-  auto decoded = co_await reader_.rows(job.group, job.chunk, bit(job.joiner.shard), rows);
+  auto decoded = co_await reader_.contents(job.group, job.chunk, bit(job.joiner.shard), rows);
   CO_TRY(decoded);
   co_return std::move(decoded->rows.at(job.joiner.shard));
 }

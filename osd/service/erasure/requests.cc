@@ -70,6 +70,11 @@ Task<Result<std::shared_ptr<ErasurePool::RowLock>>> ErasurePool::lockRowsToChang
 }
 
 Task<Result<bool>> ErasurePool::hasShards(GroupRef group, ChunkId chunk) {
+  // One shard proves that the chunk exists, so first ask only the members that answer.
+  if (shards_.suspect(group) != 0) {
+    const auto seen = co_await exists(group, chunk);
+    if (seen.value_or(false)) co_return true;
+  }
   std::optional<OsdId> failed;
   auto there = co_await rebuilder_.exists(group, chunk, group->inSync, failed);
   if (failed) CO_TRY(co_await membership_.excludeIfUnavailable(group, *failed, there.error()));
@@ -127,12 +132,12 @@ Task<Result<ReadData>> ErasurePool::readBlocks(GroupRef group, ChunkId chunk, Bl
   const BlockRange rows = layout.rowsOf(blocks);
   const ShardSet wanted = layout.shardsOf(blocks);
   // A range within one unit is read from one shard and returned as it is.
-  if (std::popcount(wanted) == 1) {
+  if (std::popcount(wanted) == 1 && (wanted & shards_.suspect(group)) == 0) {
     auto one =
         co_await shards_.direct(group, chunk, layout.shardOf(blocks.from), rows, Via::kCache);
     if (one || isDamage(one.error())) co_return one;
   }
-  auto decoded = co_await shards_.rows(group, chunk, wanted, rows, 0, Via::kCache);
+  auto decoded = co_await shards_.contents(group, chunk, wanted, rows, Via::kCache);
   CO_TRY(decoded);
   if (decoded->damaged != 0) co_return fail(Errc::kCorrupt, "some shards are damaged");
   co_return joined(layout, blocks, decoded->rows, rows);
@@ -162,7 +167,8 @@ Task<Result<ReadData>> ErasurePool::decodeBlock(GroupRef group, ChunkId chunk, u
   if (pool == nullptr) co_return fail(Errc::kStaleEpoch, "the pool is not in the map");
   const ShardLayout layout = ShardLayout::of(*pool);
   const BlockRange block = blocksOf(offset, kBlockSize);
-  auto decoded = co_await shards_.rows(group, chunk, layout.shardsOf(block), layout.rowsOf(block));
+  auto decoded =
+      co_await shards_.contents(group, chunk, layout.shardsOf(block), layout.rowsOf(block));
   CO_TRY(decoded);
   co_return std::move(decoded->rows.at(layout.shardOf(block.from)));
 }

@@ -56,6 +56,18 @@ ShardSet ShardReader::preferred(const GroupRef& group) const {
   return set;
 }
 
+ShardSet ShardReader::suspect(const GroupRef& group) {
+  const PlacementGroup* lists = groups_.lists(group->id);
+  if (lists == nullptr) return 0;
+  bool any = false;
+  for (OsdId id : lists->osds) {
+    if (!members_.isSuspect(id)) continue;
+    members_.ping(id);
+    any = true;
+  }
+  return any ? held(group) & ~preferred(group) : 0;
+}
+
 Task<Result<ReadData>> ShardReader::direct(GroupRef group, ChunkId chunk, uint8_t shard,
                                            BlockRange rows, Via via) {
   const auto offset = static_cast<uint32_t>(rows.from * kBlockSize);
@@ -123,6 +135,16 @@ Task<Result<ShardReader::Decoded>> ShardReader::rows(GroupRef group, ChunkId chu
                          std::to_string(layout.data) + " shards of chunk " +
                          std::to_string(chunk.value) + " that are needed can be read");
   }
+}
+
+Task<Result<ShardReader::Decoded>> ShardReader::contents(GroupRef group, ChunkId chunk,
+                                                         ShardSet wanted, BlockRange rows,
+                                                         Via via) {
+  if (const ShardSet avoid = wanted & suspect(group); avoid != 0) {
+    auto decoded = co_await this->rows(group, chunk, wanted, rows, avoid, via);
+    if (decoded) co_return decoded;
+  }
+  co_return co_await this->rows(group, chunk, wanted, rows, 0, via);
 }
 
 Result<void> ShardReader::decode(const ShardLayout& layout, ShardSet missing, uint32_t blocks,

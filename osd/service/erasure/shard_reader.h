@@ -41,6 +41,14 @@ class ShardReader {
   // Errors: kCorrupt if too few shards are intact; kUnavailable if too few shards are reachable.
   Task<Result<Decoded>> rows(GroupRef group, ChunkId chunk, ShardSet wanted, BlockRange rows,
                              ShardSet avoid = 0, Via via = Via::kDisk);
+  // Like rows(), but decodes the suspect() shards, and asks their holders only if that fails. So
+  // kCorrupt never hides rows that such a holder may have. Not for scrubs and repairs, which must
+  // see the stored rows.
+  Task<Result<Decoded>> contents(GroupRef group, ChunkId chunk, ShardSet wanted, BlockRange rows,
+                                 Via via = Via::kDisk);
+  // The shards whose holders did not answer lately, if the other shards are enough to decode them.
+  // Pings these holders, so that they are used again when they answer.
+  ShardSet suspect(const GroupRef& group);
 
   // The holders of the data shards with these blocks of a chunk. Needs no lock.
   [[nodiscard]] std::vector<OsdId> holdersOf(const GroupId& group, BlockRange blocks) const;

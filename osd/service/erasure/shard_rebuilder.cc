@@ -82,7 +82,7 @@ Task<Result<ShardRebuilder::Expected>> ShardRebuilder::expected(const GroupRef& 
                                                                 BlockRange rows) {
   const PlacementGroup* lists = groups_.lists(group->id);
   if (group->over || lists == nullptr) co_return fail(ended());
-  auto decoded = co_await reader_.rows(group, chunk, ShardSet{1} << member.shard, rows);
+  auto decoded = co_await reader_.contents(group, chunk, ShardSet{1} << member.shard, rows);
   CO_TRY(decoded);
   const bool firstStored = rows.from == 0 && std::ranges::any_of(decoded->rows, [](const auto& r) {
                              return !r.second.hole && r.second.crcs.front() != crc32cZeroBlock();

@@ -221,7 +221,7 @@ Task<Result<bool>> StripeWriter::prepareByDelta(Op& op, const Change& change) {
     co_return false;
   const ShardSet needed = touched | l.parityShards();
   if ((needed & ~reader_.held(op.group)) != 0) co_return false;
-  auto old = co_await reader_.rows(op.group, op.chunk, needed, op.staged.rows);
+  auto old = co_await reader_.contents(op.group, op.chunk, needed, op.staged.rows);
   CO_TRY(old);
   const size_t length = bytesOf(op.rows());
   const Buffer zeros = env_.buffers.zeroed(length);
@@ -252,7 +252,7 @@ Task<Result<void>> StripeWriter::prepareWhole(Op& op, const Change& change) {
   // A chunk's last stripe may be short; its missing part needs no read.
   const bool whole = l.wholeStripes(change.blocks);
   if (wanted != 0 && !whole) {
-    auto read = co_await reader_.rows(op.group, op.chunk, wanted, op.staged.rows);
+    auto read = co_await reader_.contents(op.group, op.chunk, wanted, op.staged.rows);
     CO_TRY(read);
     old = std::move(*read);
   }

@@ -24,6 +24,7 @@ osd_tests += files(
   'sharer_test.cc',
   'small_chunks_test.cc',
   'staged_slots_test.cc',
+  'stripes_cut_test.cc',
   'stripes_damage_test.cc',
   'stripes_failure_test.cc',
   'stripes_resolve_test.cc',
