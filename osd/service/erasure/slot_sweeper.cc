@@ -69,8 +69,16 @@ Task<Result<void>> SlotSweeper::trySweep(GroupRef group, const std::vector<Chunk
   const ChunkVersion committed = group->told();
   if (!committed) co_return fail(Errc::kUnavailable, "absent OSDs may return and need the slots");
   std::vector<Task<Result<void>>> sends;
-  for (OsdId id : lists->osds)
-    sends.push_back(replicator_.send(group, id, lists->shardOf(id), gone, {}, committed));
+  Result<void> outcome;
+  for (OsdId id : lists->osds) {
+    // Writes to these chunks wait for the sweep, so the sweep must not wait for a timeout.
+    if (members_.isSuspect(id)) {
+      members_.ping(id);
+      outcome = fail(Errc::kUnavailable, "osd." + std::to_string(id.value) + " does not answer");
+    } else {
+      sends.push_back(replicator_.send(group, id, lists->shardOf(id), gone, {}, committed));
+    }
+  }
   const size_t counted = sends.size();
   std::vector<std::shared_ptr<Joiner>> following;
   for (const auto& [id, joiner] : group->joiners) {
@@ -85,7 +93,7 @@ Task<Result<void>> SlotSweeper::trySweep(GroupRef group, const std::vector<Chunk
     if (i < counted || following[i - counted]->announced) co_return fail(results[i].error());
     following[i - counted]->following = false;  // until its recovery is retried
   }
-  co_return Result<void>{};
+  co_return outcome;
 }
 
 Task<void> SlotSweeper::sweepIdle() {

@@ -16,9 +16,11 @@ namespace cairn::osd {
 class SlotSweeper {
  public:
   // The references must outlive this object.
-  SlotSweeper(Env& env, const GroupTable& groups, Replicator& replicator, StagedSlots& slots)
+  SlotSweeper(Env& env, const GroupTable& groups, MemberCalls& members, Replicator& replicator,
+              StagedSlots& slots)
       : env_(env),
         groups_(groups),
+        members_(members),
         replicator_(replicator),
         slots_(slots),
         stop_(env.reactor),
@@ -45,6 +47,7 @@ class SlotSweeper {
 
   Env& env_;
   const GroupTable& groups_;
+  MemberCalls& members_;
   Replicator& replicator_;
   StagedSlots& slots_;
   bool sweeping_ = false;

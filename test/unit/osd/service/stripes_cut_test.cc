@@ -63,6 +63,25 @@ TEST_CASE("cut link: after it heals, a read that cannot be decoded asks the memb
   CHECK(c.read(1, 42, 2 * kB, kB));
 }
 
+TEST_CASE("cut link: the removal of slots holds up no write") {
+  TestCluster c(TestCluster::Stripes{5, 1, 2});  // a small write concerns only osd.1 and osd.6
+  Model m(c, 42, 10);
+  m.write(0, 10 * kB, 1);
+  rest(c);
+  c.world.network().cut("osd1", "osd4");
+  m.write(0, kB, 1);
+  c.run(6s);
+  for (uint32_t i = 0; i < 8; ++i) {
+    CHECK(millisecondsOf(c, [&] { m.write(0, kB, 2 + i); }) < 100);
+    c.run(2300ms);
+  }
+  CHECK(c.group().osds.size() == 6);
+  CHECK_FALSE(c.disk(6).chunks.contains(inStore(staged(kChunk), 5)));
+  c.world.network().healAll();
+  checkWords(c, 42, 2);
+  m.check();
+}
+
 TEST_CASE("cut link: a shard moves without its old holder") {
   TestCluster c(TestCluster::Stripes{2, 2, 2});
   c.mds.map.pools[kPool].ecParity = 1;  // osd.4 is spare
