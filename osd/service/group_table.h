@@ -78,7 +78,8 @@ struct Joiner {
   // While `waitsForRoom` is set, the primary periodically sends the chunk removals that the joiner
   // has missed. This is the earliest time to send them again.
   TimePoint nextRemovals{};
-  bool over = false;  // set once the joiner leaves or is in sync, or the primaryship ends
+  TimePoint nextComparison{};  // while `waitsForRoom` is set: the earliest time to try the backlog
+  bool over = false;           // set once the joiner leaves or is in sync, or the primaryship ends
 
   [[nodiscard]] bool lacks(ChunkId chunk) const {
     return behind.contains(chunk) || working.contains(chunk);

@@ -17,6 +17,7 @@ constexpr Duration kPause = 200ms;  // after a failure
 constexpr Duration kProbe = 1s;
 constexpr Duration kTidyEvery = 2s;
 constexpr Duration kRemovalsEvery = 30s;  // for a joiner that waits for room
+constexpr Duration kCompareEvery = 5s;    // likewise
 constexpr Duration kLeftFor = 10s;
 constexpr Duration kStagedFor = 4s;
 constexpr size_t kStagedAtOnce = 1024;
@@ -308,6 +309,10 @@ Task<Result<void>> Recovery::askForRoom(const GroupRef& group, const JoinerRef& 
   Mutation none;
   none.kind = Mutation::Kind::kNone;
   CO_TRY(co_await replicator_.send(group, joiner->id, joiner->shard, none, {}, {}));
+  // That refuses only moves. Any other full joiner fails later, after chunks have been compared.
+  if (env_.reactor.now() < joiner->nextComparison)
+    co_return fail(Errc::kNoSpace, "it was full a moment ago");
+  joiner->nextComparison = env_.reactor.now() + kCompareEvery;
   joiner->waitsForRoom = false;
   co_return Result<void>{};
 }

@@ -82,6 +82,22 @@ TEST_CASE("a full member that returns gets the removals that make room for the w
   CHECK(c.everywhere(8, 0, kB) == bytesOf(kB, 2));
 }
 
+TEST_CASE("a full member that returns is compared only every few seconds") {
+  TestCluster c(3);
+  c.disk(3).capacityBlocks = 0;
+  c.lose(3);
+  c.waitForMap();
+  REQUIRE(c.writeUntilDone(42, 0, bytesOf(kB, 1)));
+  c.restart(3);
+  c.run(2s);
+  const uint64_t reads = c.disk(1).dataReads;
+  c.run(20s);
+  CHECK(c.disk(1).dataReads - reads <= 5);
+  c.disk(3).capacityBlocks = UINT64_MAX;
+  REQUIRE(c.waitForCopies(3, 6s));
+  CHECK(c.everywhere(42, 0, kB) == bytesOf(kB, 1));
+}
+
 TEST_CASE("a primary says that a member is nearly full, for as long as it is") {
   TestCluster c(3);
   const auto says = [&] {
