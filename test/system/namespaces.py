@@ -7,7 +7,7 @@ import shutil
 import socket
 import subprocess
 
-from harness import BUILD, CAIRN, check, check_reports, sh, skip
+from harness import BUILD, CAIRN, CAIRN_MDS, CAIRN_OSD, SETTINGS, check, check_reports, sh, skip
 
 CLONE_NEWNET = 0x40000000
 NOBODY = "02:00:00:00:00:fe"
@@ -152,6 +152,9 @@ class Programs:
 
     def start(self, program, *command):
         """It says on a descriptor that it is ready."""
+        section = {CAIRN_MDS: "mds", CAIRN_OSD: "osd", CAIRN: "client"}.get(command[0])
+        if section and SETTINGS:  # tests share the CPUs
+            command += ("--set", f"{section}.poll=0s")
         ours, theirs = os.pipe()
         with open(os.path.join(self.root, program + ".log"), "ab") as log:
             self.processes[program] = subprocess.Popen(

@@ -14,7 +14,7 @@ from two_sites import TwoSites
 SIZE = 256 << 10
 need("ip", "nsenter")
 
-with TwoSites("near_reads", "size=512MiB", "wal_bytes=32MiB", "poll=0s") as c:
+with TwoSites("near_reads", "size=512MiB", "wal_bytes=32MiB") as c:
     files: dict[str, bytes] = {}
 
     def store(*names: str) -> None:

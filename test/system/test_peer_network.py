@@ -35,7 +35,7 @@ def notice() -> str:
     return "".join(text for text in c.status()["notices"] if "peer_network" in text)
 
 
-with TwoSites("peer_network", "size=512MiB", "wal_bytes=32MiB", "poll=0s", "peer_network=198.51.100.0/24") as c:
+with TwoSites("peer_network", "size=512MiB", "wal_bytes=32MiB", "peer_network=198.51.100.0/24") as c:
     say("the OSDs start without the second network")
     eventually(lambda: "no address" in notice(), "the status names the cause")
 

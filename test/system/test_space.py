@@ -109,6 +109,8 @@ with Cluster("space", osds=3, replicas=2, osd_size="512MiB") as c:
     os.remove(f"{m}/large")
 
     say("full: what write(2) has taken without an error is there, without fsync(2)")
+    with open(f"{m}/ballast", "wb") as f:  # takes space faster than writes do
+        os.posix_fallocate(f.fileno(), 0, 320 * MIB)
     pick = random.Random(6)
     files = {path: {} for path in (f"{m}/flood", f"{m}/random")}
     refused = 0
@@ -132,8 +134,8 @@ with Cluster("space", osds=3, replicas=2, osd_size="512MiB") as c:
             os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_DONTNEED)
             for block, tag in blocks.items():
                 check(os.pread(fd, 65536, block * 65536) == tag * 4096, f"{path}: block {block} is as it was written")
-    os.remove(f"{m}/random")
-    os.remove(f"{m}/flood")
+    for path in (*files, f"{m}/ballast"):
+        os.remove(path)
     eventually(lambda: taken() - empty_taken < 5 * MIB, "the flood's space is back", 20)
     with open(f"{m}/after", "wb") as f:
         f.write(b"room again")
