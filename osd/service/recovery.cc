@@ -359,18 +359,14 @@ bool Recovery::isMovingHere(GroupId group) const {
          map_.spare(group.pool, group.pg) == MapState::kWhole;
 }
 
-// A group whose primary is down or unreachable cannot move, and must not hold up the others.
+// A group whose primary is down cannot move, and must not hold up the others.
 bool Recovery::isFirstMove(GroupId group) const {
   for (const auto& [id, pool] : map_.map()->pools)
     for (uint32_t i = 0; i < pool.pgs.size(); ++i) {
       const GroupId other{id, PgIndex{i}};
       if (!isMovingHere(other) || pool.pgs[i].osds.empty()) continue;
       const OsdEntry* primary = map_.map()->osd(pool.pgs[i].osds.front());
-      if (primary == nullptr || !primary->up) continue;
-      if (other == group) return true;
-      // Silence would prove nothing: a move may wait for its turn on the primary for a long time.
-      members_.ping(primary->id);
-      if (!members_.isSuspect(primary->id)) return false;
+      if (primary != nullptr && primary->up) return other == group;
     }
   return false;
 }

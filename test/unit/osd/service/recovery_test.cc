@@ -477,14 +477,16 @@ TEST_CASE("a joiner that waits for room gets the removals that it has missed") {
 }
 
 TEST_CASE("a nearly full OSD takes one moving group at a time") {
-  TestCluster c(4);
-  // A pool with a smaller id, whose group also moves to osd.3. The MDS never completes that move.
+  TestCluster c(3);
+  // A pool with a smaller id, whose group also moves to osd.3, and never arrives.
   Pool other = c.mds.map.pools[kPool];
   other.id = PoolId{0};
   other.replicas = other.minSize = 1;
-  other.pgs[0].osds = {OsdId{4}};
+  other.pgs[0].osds = {OsdId{9}};
   other.pgs[0].joining = {OsdId{3}};
   c.mds.map.pools[other.id] = other;
+  OsdEntry& source = c.mds.map.osds[OsdId{9}] = c.mds.map.osds[OsdId{1}];
+  source.id = OsdId{9};
   startMove(c, 200 * kMiB);
   c.run(5s);
   CHECK(c.disk(3).blocks() == 0);
@@ -492,10 +494,7 @@ TEST_CASE("a nearly full OSD takes one moving group at a time") {
     c.mds.map.pools.erase(other.id);
   }
   SUBCASE("the source of the first move goes down") {
-    c.lose(4);
-  }
-  SUBCASE("the source of the first move cannot reach it") {
-    c.world.network().cut("osd3", "osd4");
+    c.mds.map.osds[OsdId{9}].up = false;
   }
   c.mds.newEpoch();
   REQUIRE(c.waitForCopies(2));
