@@ -69,16 +69,8 @@ Task<Result<void>> SlotSweeper::trySweep(GroupRef group, const std::vector<Chunk
   const ChunkVersion committed = group->told();
   if (!committed) co_return fail(Errc::kUnavailable, "absent OSDs may return and need the slots");
   std::vector<Task<Result<void>>> sends;
-  Result<void> outcome;
-  for (OsdId id : lists->osds) {
-    // Writes to these chunks wait for the sweep, so the sweep must not wait for a timeout.
-    if (members_.isSuspect(id)) {
-      members_.ping(id);
-      outcome = fail(Errc::kUnavailable, "osd." + std::to_string(id.value) + " does not answer");
-    } else {
-      sends.push_back(replicator_.send(group, id, lists->shardOf(id), gone, {}, committed));
-    }
-  }
+  for (OsdId id : lists->osds)
+    sends.push_back(replicator_.send(group, id, lists->shardOf(id), gone, {}, committed));
   const size_t counted = sends.size();
   std::vector<std::shared_ptr<Joiner>> following;
   for (const auto& [id, joiner] : group->joiners) {
@@ -93,7 +85,17 @@ Task<Result<void>> SlotSweeper::trySweep(GroupRef group, const std::vector<Chunk
     if (i < counted || following[i - counted]->announced) co_return fail(results[i].error());
     following[i - counted]->following = false;  // until its recovery is retried
   }
-  co_return outcome;
+  co_return Result<void>{};
+}
+
+// Writes wait for a sweep of their chunk, so a sweep should not wait for a timeout.
+bool SlotSweeper::allAnswer(const GroupRef& group) {
+  const PlacementGroup* lists = groups_.lists(group->id);
+  if (lists == nullptr) return true;
+  const auto silent =
+      std::ranges::find_if(lists->osds, [&](OsdId id) { return members_.isSuspect(id); });
+  if (silent != lists->osds.end()) members_.ping(*silent);
+  return silent == lists->osds.end();
 }
 
 Task<void> SlotSweeper::sweepIdle() {
@@ -101,7 +103,7 @@ Task<void> SlotSweeper::sweepIdle() {
     if (co_await stop_.waitFor(kSweepEvery)) break;
     slots_.forgetOthers();
     for (auto& [group, chunks] : slots_.idleSince(env_.reactor.now() - kSweepEvery))
-      if (!stop_.isSet()) (void)co_await sweep(group, std::move(chunks));
+      if (!stop_.isSet() && allAnswer(group)) (void)co_await sweep(group, std::move(chunks));
   }
   sweeping_ = false;
 }

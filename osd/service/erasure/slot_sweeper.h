@@ -43,6 +43,7 @@ class SlotSweeper {
  private:
   Task<Result<void>> sweepSome(GroupRef group, std::vector<ChunkId> chunks);
   Task<Result<void>> trySweep(GroupRef group, const std::vector<ChunkId>& chunks);
+  bool allAnswer(const GroupRef& group);
   Task<void> sweepIdle();
 
   Env& env_;

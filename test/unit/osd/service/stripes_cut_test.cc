@@ -76,8 +76,9 @@ TEST_CASE("cut link: the removal of slots holds up no write") {
     c.run(2300ms);
   }
   CHECK(c.group().osds.size() == 6);
-  CHECK_FALSE(c.disk(6).chunks.contains(inStore(staged(kChunk), 5)));
   c.world.network().healAll();
+  c.run(5s);
+  CHECK_FALSE(c.disk(6).chunks.contains(inStore(staged(kChunk), 5)));
   checkWords(c, 42, 2);
   m.check();
 }
