@@ -105,7 +105,9 @@ Task<void> Recovery::bringUp(GroupRef group, JoinerRef joiner) {
                                             {"group", group->id.pg.value},
                                             {"reason", done.error().text()}});
     joiner->failedAt = env_.reactor.now();
-    joiner->waitsForRoom = done.error().code == Errc::kNoSpace;
+    const bool waited = std::exchange(joiner->waitsForRoom, done.error().code == Errc::kNoSpace);
+    if (joiner->waitsForRoom && !waited)
+      joiner->nextComparison = env_.reactor.now() + kCompareEvery;
     (void)co_await stop_.waitFor(kPause);
   }
   running_.erase(joiner);
@@ -312,7 +314,6 @@ Task<Result<void>> Recovery::askForRoom(const GroupRef& group, const JoinerRef& 
   // That refuses only moves. Any other full joiner fails later, after chunks have been compared.
   if (env_.reactor.now() < joiner->nextComparison)
     co_return fail(Errc::kNoSpace, "it was full a moment ago");
-  joiner->nextComparison = env_.reactor.now() + kCompareEvery;
   joiner->waitsForRoom = false;
   co_return Result<void>{};
 }
