@@ -108,6 +108,12 @@ Result<void> setOthersAside(const Embedded& e, const std::string& kept) {
   return {};
 }
 
+// cairn-mds finishes a restore after Ctrl-C, so this process must stay until then too.
+int runToEnd(const std::vector<std::string>& command) {
+  speed::catchStopSignals();
+  return runAndWait(command);
+}
+
 // Delegates to cairn-mds, which knows the layout of its files.
 Result<int> restore(const RestoreOptions& o) {
   auto binary = siblingBinary("cairn-mds");
@@ -118,7 +124,7 @@ Result<int> restore(const RestoreOptions& o) {
   if (o.loseData) command.emplace_back("--lose-data");
   if (!o.config.empty()) {
     command.insert(command.end(), {"--config", o.config});
-    return runAndWait(command);
+    return runToEnd(command);
   }
   const std::string directory = o.data.empty() ? defaultDataDirectory() : o.data;
   auto lock = EmbeddedLock::take(directory);
@@ -136,9 +142,7 @@ Result<int> restore(const RestoreOptions& o) {
   std::ranges::copy(embedded->mdsArguments(o.member), std::back_inserter(command));
   if (const std::string file = embedded->configFile(); !file.empty())
     command.insert(command.end(), {"--config", file});
-  // cairn-mds finishes its work after the first Ctrl-C, so the steps below must follow then too.
-  speed::catchStopSignals();
-  const int code = runAndWait(command);
+  const int code = runToEnd(command);
   if (code != 0) return code;
   TRY(gatherJournals(*embedded, o.member));
   TRY(setOthersAside(*embedded, o.member));
