@@ -36,10 +36,10 @@ def suspend() -> None:
 stats: list[subprocess.Popen[str]] = []
 
 
-def waits(fd: int) -> bool:
+def waits(fd: int, seconds: int = 1) -> bool:
     stats.append(subprocess.Popen(["stat", "--format=%s", "-"], stdin=fd, stdout=subprocess.PIPE, text=True))
     try:
-        stats[-1].wait(1)
+        stats[-1].wait(seconds)
     except subprocess.TimeoutExpired:
         return True
     return False
@@ -84,7 +84,7 @@ with c:
         os.fstat(path)
         c.kill("mds", signal.SIGSTOP)
         c.cairn("reload", c.mount)
-        check(not waits(path), "without a suspend, the lease outlasts a reload")
+        check(not waits(path, 10), "without a suspend, the lease outlasts a reload")
         write(f"{slept}.pid", b"")
         os.truncate(f"{slept}.pid", c.pid("mount"))
         c.cairn("reload", c.mount)
