@@ -13,11 +13,12 @@ constexpr Duration kWatchTimeout = 30s;  // longer than a member holds the reque
 constexpr Duration kWatchAgainAfter = 250ms;
 constexpr Duration kAnnouncementWait = 1s;
 constexpr Duration kLeaderPatience = 5s;
+constexpr Duration kBriefConnect = 1s;
 
 RpcClient::Options watchOptions(const Endpoint& to) {
   RpcClient::Options options;
   options.to = to;
-  options.connectTimeout = 1s;
+  options.connectTimeout = kBriefConnect;
   return options;
 }
 
@@ -34,6 +35,9 @@ MdsClients::MdsClients(Env& env, const std::vector<Endpoint>& addresses, RpcClie
       announced_(env.reactor),
       closed_(env.reactor),
       scope_(env.reactor) {
+  // Each run of a tool begins with the first address, even if that machine has long been off.
+  if (addresses.size() > 1 && options_.self.role == schema::Hello::Role::ADMIN)
+    options_.connectTimeout = std::min(options_.connectTimeout, kBriefConnect);
   for (const Endpoint& address : addresses) add(address);
 }
 

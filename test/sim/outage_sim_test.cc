@@ -270,6 +270,25 @@ TEST_CASE("outage: a waiter that was cut off too lets the lock's holder return")
   });
 }
 
+static OutMessage askForMap() {
+  OutMessage message;
+  message.body<schema::MdsRequest>().setMap(0);
+  return message;
+}
+
+TEST_CASE("outage: a tool soon passes a first address that is silent") {
+  SimCluster c(1, {.osds = 1, .replicas = 1, .clients = 1, .members = 3});
+  c.mount(0);
+  SimGroup& group = c.group();
+  const Endpoint off = group.address((*group.leader() + 1) % 3);
+  c.world.network().cut(SimCluster::clientHost(0), off.host);
+  MdsClients tool(c.clientEnv(0), {off, group.address(*group.leader())}, {});
+  const TimePoint began = c.world.now();
+  CHECK(c.world.await(c.clientNode(0), tool.callAny(askForMap, 10s))->has_value());
+  c.world.await(c.clientNode(0), tool.close());
+  CHECK(c.world.now() - began < 1500ms);
+}
+
 TEST_CASE("outage: a tool that is cut from the leader alone says so") {
   SimCluster c(1, {.osds = 1, .replicas = 1, .clients = 1, .members = 3});
   c.mount(0);
@@ -277,12 +296,7 @@ TEST_CASE("outage: a tool that is cut from the leader alone says so") {
   const Endpoint leader = group.address(*group.leader());
   c.world.network().cut(SimCluster::clientHost(0), leader.host);
   MdsClients tool(c.clientEnv(0), {group.address(0), group.address(1), group.address(2)}, {});
-  const auto status = [] {
-    OutMessage message;
-    message.body<schema::MdsRequest>().setMap(0);
-    return message;
-  };
-  const auto reply = c.world.await(c.clientNode(0), tool.callAny(status, 10s));
+  const auto reply = c.world.await(c.clientNode(0), tool.callAny(askForMap, 10s));
   c.world.await(c.clientNode(0), tool.close());
   REQUIRE(!*reply);
   CHECK(reply->error().message.contains("this machine does not reach " + leader.text()));
