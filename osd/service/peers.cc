@@ -138,9 +138,7 @@ void Peers::ping(OsdId peer, Duration timeout) {
 }
 
 Task<void> Peers::pingOnce(OsdId peer, Duration timeout) {
-  OutMessage message;
-  message.body<schema::OsdRequest>().setPing();
-  (void)co_await call(peer, std::move(message), timeout);
+  (void)co_await probe(peer, timeout);
   pinging_.erase(peer);
 }
 

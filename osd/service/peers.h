@@ -33,8 +33,8 @@ class Peers {
   Task<Result<InMessage>> call(OsdId to, OutMessage message, Duration timeout);
   // Pings a suspect peer. If the ping succeeds, clears the suspicion and returns true.
   Task<bool> probe(OsdId peer, Duration timeout);
-  // Pings the peer in the background, unless such a ping is in flight. The result updates
-  // isSuspect(). A timeout drops the connection, so pass the timeout of ordinary calls.
+  // Runs probe() in the background, unless an earlier ping() of the peer is still running. A
+  // timeout drops the connection, so pass the timeout of ordinary calls.
   void ping(OsdId peer, Duration timeout);
 
   PeerRoutes& routes() { return routes_; }
