@@ -369,8 +369,8 @@ class Filesystem {
   // Makes all earlier changes of names durable; so do fsync() and sync(). Once batched changes have
   // been lost, these calls and all further changes fail with kIo.
   virtual Task<Result<void>> syncNames() = 0;
-  // Call after canceling a task (Task::unless). Its mutation may be on its way to the MDS, and must
-  // not arrive after the changes of others. If so, the requests of other tasks are sent again.
+  // Call after canceling a task (Task::unless). If that task has a mutation in flight, this closes
+  // the connection, so that the MDS drops the mutation. Other tasks then repeat their requests.
   virtual void withdrawMutations() = 0;
 
   // Adds an audit record for an operation that the MDS does not see. The record names `path` inside

@@ -205,7 +205,8 @@ Task<Result<void>> FollowerLink::sendBatch() {
     if (sent_ < committed) noteFailure(logFailure_, "it is catching up");
     co_return Result<void>{};
   }
-  if (term_.env.reactor.now() < copyAgainAt_) {  // the orders go on, to show whether it runs
+  // Wait for only one heartbeat, so that the next order shows whether the follower still runs.
+  if (term_.env.reactor.now() < copyAgainAt_) {
     co_await closed_.waitFor(term_.record.timing.heartbeat());
     co_return Result<void>{};
   }

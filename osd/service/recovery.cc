@@ -311,7 +311,8 @@ Task<Result<void>> Recovery::askForRoom(const GroupRef& group, const JoinerRef& 
   Mutation none;
   none.kind = Mutation::Kind::kNone;
   CO_TRY(co_await replicator_.send(group, joiner->id, joiner->shard, none, {}, {}));
-  // That refuses only moves. Any other full joiner fails later, after chunks have been compared.
+  // A full joiner refuses the empty mutation only in a move. Otherwise it fails only after a costly
+  // comparison of chunks, so pause between those.
   if (env_.reactor.now() < joiner->nextComparison)
     co_return fail(Errc::kNoSpace, "it was full a moment ago");
   joiner->waitsForRoom = false;
