@@ -35,7 +35,7 @@ cairn_sources += files('cairn/snapshot_versions.cc', 'cairn/worm.cc')
 cairn_sources += files('cairn/client.cc', 'cairn/config.cc', 'cairn/osd_disks.cc', 'cairn/osd_maintenance.cc', 'cairn/exit_note.cc', 'cairn/umount.cc', 'cairn/utab.cc')
 cairn_sources += files('cairn/keeper.cc', 'cairn/limit.cc', 'cairn/mount_control.cc', 'cairn/mount_process.cc', 'cairn/reload.cc', 'cairn/successor.cc',
   'cairn/watchdog.cc')
-work_sources += files('cairn/long_paths.cc', 'cairn/metrics_port.cc')
+work_sources += files('cairn/long_paths.cc', 'cairn/metrics_port.cc', 'cairn/stop_signals.cc')
 cairn_sources += files('cairn/snapshot_schedule.cc', 'cairn/snapshot_transfer.cc')
 work_sources += files('cairn/transfer/applier.cc', 'cairn/transfer/commands.cc', 'cairn/transfer/file_changes.cc',
   'cairn/transfer/checkpoints.cc', 'cairn/transfer/flag_changes.cc', 'cairn/transfer/resume_point.cc',
@@ -79,7 +79,7 @@ web_page_lib = static_library('cairn_web_page', web_page, include_directories: r
 
 cairn_sources += files('cairn/bench.cc', 'cairn/trace.cc')
 work_sources += files('cairn/speed/bench_files.cc', 'cairn/speed/bench_report.cc', 'cairn/speed/bench_run.cc', 'cairn/speed/figures.cc',
-  'cairn/speed/stop_signals.cc', 'cairn/speed/trace_paths.cc', 'cairn/speed/trace_run.cc', 'cairn/speed/trace_stream.cc',
+  'cairn/speed/trace_paths.cc', 'cairn/speed/trace_run.cc', 'cairn/speed/trace_stream.cc',
   'cairn/speed/trace_summary.cc')
 
 cairn_sources += files('cairn/watch.cc')

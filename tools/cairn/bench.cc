@@ -5,7 +5,7 @@
 #include "tools/cairn/command.h"
 #include "tools/cairn/speed.h"
 #include "tools/cairn/speed/bench_run.h"
-#include "tools/cairn/speed/stop_signals.h"
+#include "tools/cairn/stop_signals.h"
 
 namespace cairn::tools::speed {
 

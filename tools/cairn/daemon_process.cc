@@ -18,7 +18,7 @@
 
 #include "tools/cairn/embedded.h"
 #include "tools/cairn/inherited_fds.h"
-#include "tools/cairn/speed/stop_signals.h"
+#include "tools/cairn/stop_signals.h"
 
 namespace cairn::tools {
 
@@ -177,7 +177,7 @@ Result<void> DaemonProcess::start(const std::vector<std::string>& argv, int time
     constexpr int kCheckEveryMs = 100;  // a signal may arrive just before poll()
     pollfd p{ready[0], POLLIN, 0};
     if (::poll(&p, 1, kCheckEveryMs) <= 0) {
-      gaveUp = speed::stopSignalled() || remainingMs(deadline) == 0;
+      gaveUp = stopSignalled() || remainingMs(deadline) == 0;
       continue;
     }
     char buf[256];
@@ -190,7 +190,7 @@ Result<void> DaemonProcess::start(const std::vector<std::string>& argv, int time
   if (gaveUp) {
     ::kill(pid, SIGKILL);
     ::waitpid(pid, nullptr, 0);
-    if (speed::stopSignalled())
+    if (stopSignalled())
       return fail(Errc::kInterrupted, "interrupted; " + name_ + " was not ready and was stopped");
     return fail(Errc::kTimeout, name_ + " was not ready after " + std::to_string(timeoutSec) +
                                     " s and was stopped; its log is " + logFile_);

@@ -111,7 +111,7 @@ class DaemonProcess {
   // Starts `argv` with setsid(2), and sends the process's output to its log file. Waits until the
   // process prints "ready ...". If the process exits before that, the error message is the last
   // line of its output. The process runs in "/", so all paths in `argv` must be absolute.
-  // If the caller catches stop signals (speed/stop_signals.h), such a signal ends the wait and
+  // If the caller catches stop signals (stop_signals.h), such a signal ends the wait and
   // kills the process; the error is kInterrupted.
   [[nodiscard]] Result<void> start(const std::vector<std::string>& argv, int timeoutSec) const;
   // Sends `signal` and waits for the process to exit. Errors: kTimeout if it keeps running.

@@ -17,7 +17,7 @@
 #include "tools/cairn/mds_group.h"
 #include "tools/cairn/output.h"
 #include "tools/cairn/spawn.h"
-#include "tools/cairn/speed/stop_signals.h"
+#include "tools/cairn/stop_signals.h"
 #include "tools/cairn/whole_file.h"
 
 namespace cairn::tools {
@@ -110,7 +110,7 @@ Result<void> setOthersAside(const Embedded& e, const std::string& kept) {
 
 // cairn-mds finishes a restore after Ctrl-C, so this process must stay until then too.
 int runToEnd(const std::vector<std::string>& command) {
-  speed::catchStopSignals();
+  catchStopSignals();
   return runAndWait(command);
 }
 
@@ -195,7 +195,7 @@ void addRestoring(CLI::App* c, std::shared_ptr<RestoreOptions> o, int& exitCode)
     if (!code) printError(code.error());
     exitCode = code ? *code : 1;
     std::cout.flush();
-    speed::raiseStopSignal();
+    raiseStopSignal();
   });
 }
 

@@ -20,7 +20,7 @@
 #include "tools/cairn/cluster_view.h"
 #include "tools/cairn/iscsi/target.h"
 #include "tools/cairn/loop_device.h"
-#include "tools/cairn/speed/stop_signals.h"
+#include "tools/cairn/stop_signals.h"
 #include "tools/cairn/transfer/file_changes.h"
 #include "tools/cairn/tree_diff.h"
 #include "tools/cairn/volume_list.h"
@@ -221,8 +221,7 @@ Task<Result<void>> copyVolume(Session s, const VolumeCommand& o, const Filesyste
   uint64_t done = 0;
   while (done < before->size) {
     auto copied = co_await s.fs.copyRange(from.handle, done, to.handle, done, before->size - done);
-    if (speed::stopSignalled())
-      co_return fail(Errc::kInterrupted, "interrupted; no volume was made");
+    if (stopSignalled()) co_return fail(Errc::kInterrupted, "interrupted; no volume was made");
     CO_TRY(copied);
     if (*copied == 0) break;
     done += *copied;
@@ -237,7 +236,7 @@ Task<Result<void>> copyVolume(Session s, const VolumeCommand& o, const Filesyste
 
 Task<Result<void>> clone(Session s, const VolumeCommand& o) {
   // The unnamed copy counts for quotas until the session ends, so a signal must not skip that end.
-  speed::catchStopSignals(kStopWithinSec);
+  catchStopSignals(kStopWithinSec);
   auto source = co_await findSource(s.fs, o.source);
   CO_TRY(source);
   auto from = co_await s.fs.open(source->ino, O_RDONLY, false, client::ownCaller());
@@ -389,7 +388,7 @@ std::shared_ptr<VolumeCommand> addCommand(CLI::App& volume, int& exitCode, const
   addTargetOptions(*c, o->target);
   c->callback([o, body, &exitCode] {
     exitCode = runInSession(*o, body);
-    if (exitCode != 0) speed::raiseStopSignal();
+    if (exitCode != 0) raiseStopSignal();
   });
   return o;
 }

@@ -30,7 +30,7 @@
 #include "tools/cairn/embedded_metrics.h"
 #include "tools/cairn/embedded_ports.h"
 #include "tools/cairn/limit.h"
-#include "tools/cairn/speed/stop_signals.h"
+#include "tools/cairn/stop_signals.h"
 #include "tools/cairn/volume.h"
 #include "tools/nbd/credentials.h"
 #include "tools/nbd/nvme/access.h"
@@ -387,7 +387,7 @@ Result<void> exportIt(const ExportCommand& o) {
   if (!running) {
     TRY(prepareCredentials(o));
     // Ctrl-C must undo the start, because a repeat cannot tell whether a running daemon is ready.
-    speed::catchStopSignals(kUndoSec);
+    catchStopSignals(kUndoSec);
     // A killed export restarts with its previous settings.
     TRY(!known || otherwise ? startWith(*e, o, *limits) : startExport(*e, mayTakeOver(o, known)));
   }
@@ -520,7 +520,7 @@ void addExportCommands(CLI::App& volume, int& exitCode) {
   c->callback([e, &exitCode] {
     exitCode = exitCodeOf(exportIt(*e));
     std::cout.flush();
-    speed::raiseStopSignal();
+    raiseStopSignal();
   });
   auto u = std::make_shared<ExportCommand>();
   auto* d = volume.add_subcommand("unexport", "Stop serving a volume that was exported");

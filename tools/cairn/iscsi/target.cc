@@ -12,7 +12,7 @@
 #include "common/crypto/secret_file.h"
 #include "common/daemon/daemon.h"
 #include "tools/cairn/iscsi/tgtd.h"
-#include "tools/cairn/speed/stop_signals.h"
+#include "tools/cairn/stop_signals.h"
 
 namespace cairn::tools::iscsi {
 
@@ -136,7 +136,7 @@ Result<TargetSettings> prepare(const TargetOptions& options) {
 
 Result<void> serve(const TargetSettings& settings, const volume::LockedVolume& volume) {
   constexpr int kStopWithinSec = 30, kCheckEveryMs = 500;
-  speed::catchStopSignals(kStopWithinSec);
+  catchStopSignals(kStopWithinSec);
   std::optional<OwnedFd> holder;
   const auto device = volume::startMapping(*volume.file, volume.readOnly, &holder);
   TRY(device);
@@ -148,7 +148,7 @@ Result<void> serve(const TargetSettings& settings, const volume::LockedVolume& v
   for (const Endpoint& portal : settings.portals)
     std::cout << "iscsi://" << portal.text() << "/" << id.iqn << "/1" << std::endl;
   notifyServiceManager("READY=1");
-  while (!speed::stopSignalled()) {
+  while (!stopSignalled()) {
     TRY(tgtd.checkRunning());
     TRY(checkLockHeld(*volume.file));
     ::poll(nullptr, 0, kCheckEveryMs);  // a signal ends the wait

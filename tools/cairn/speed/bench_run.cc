@@ -15,7 +15,7 @@
 #include "common/config/config.h"
 #include "tools/cairn/speed/bench_files.h"
 #include "tools/cairn/speed/bench_report.h"
-#include "tools/cairn/speed/stop_signals.h"
+#include "tools/cairn/stop_signals.h"
 
 namespace cairn::tools::speed {
 

@@ -8,9 +8,9 @@
 
 #include "common/base/text.h"
 #include "tools/cairn/output.h"
-#include "tools/cairn/speed/stop_signals.h"
 #include "tools/cairn/speed/trace_paths.h"
 #include "tools/cairn/speed/trace_summary.h"
+#include "tools/cairn/stop_signals.h"
 
 namespace cairn::tools::speed {
 

@@ -14,7 +14,7 @@
 #include "tools/cairn/cluster_view.h"
 #include "tools/cairn/long_paths.h"
 #include "tools/cairn/path_walk.h"
-#include "tools/cairn/speed/stop_signals.h"
+#include "tools/cairn/stop_signals.h"
 #include "tools/cairn/watch/arrivals.h"
 #include "tools/cairn/watch/closes.h"
 #include "tools/cairn/watch/inotify.h"
@@ -75,7 +75,7 @@ class Watcher {
     }
     CO_TRY(co_await begin(at.ino));
     if (!gap_.empty()) co_return gap_;
-    speed::catchStopSignals(kStopPatienceSec);
+    catchStopSignals(kStopPatienceSec);
     tell("watching " + quotedName(o_.directory) + " after record " +
          std::to_string(position_.mark.number));
     auto followed = co_await follow();
@@ -113,7 +113,7 @@ class Watcher {
 
   Task<Result<void>> follow() {
     bool connected = true;
-    for (uint64_t round = 0; gap_.empty() && !speed::stopSignalled(); ++round) {
+    for (uint64_t round = 0; gap_.empty() && !stopSignalled(); ++round) {
       auto atEnd = co_await collect(round);
       if (!atEnd && !atEnd.error().retryable()) co_return fail(atEnd.error());
       if (std::exchange(connected, atEnd.has_value()) != atEnd.has_value())
@@ -150,7 +150,7 @@ class Watcher {
 
   Task<Result<void>> deliver() {
     Duration backoff = kFirstBackoff;
-    while (!position_.undelivered.empty() && !speed::stopSignalled()) {
+    while (!position_.undelivered.empty() && !stopSignalled()) {
       const Change& change = position_.undelivered.front();
       const std::string message = messageOf(change, o_);
       const auto taken = message.empty() ? Result<void>() : receiver_(change, message);
@@ -171,7 +171,7 @@ class Watcher {
   }
 
   Task<Result<void>> relay() {
-    while (!position_.undelivered.empty() && !speed::stopSignalled()) {
+    while (!position_.undelivered.empty() && !stopSignalled()) {
       const auto relayed = inotify_->relay(position_.undelivered);
       if (!relayed && relayed.error().code != Errc::kBusyTryLater) co_return relayed;
       if (!relayed) co_await pause(kPollInterval);
@@ -182,7 +182,7 @@ class Watcher {
   }
 
   Task<void> pause(Duration time) {
-    for (; time > 0s && !speed::stopSignalled(); time -= kPollInterval)
+    for (; time > 0s && !stopSignalled(); time -= kPollInterval)
       co_await sleepFor(reactor_, kPollInterval);
   }
 
@@ -260,7 +260,7 @@ int run(Options o) {
                                      return watchUntilGap(env, mds, o, *receiver, *at, gap);
                                    });
   if (code != 0) return code;
-  speed::raiseStopSignal();
+  raiseStopSignal();
   tell("events are missing: " + gap + "; " +
        (o.position.empty() ? "" : "remove " + quotedName(o.position) + ", ") +
        "start the watcher again, and then scan " + quotedName(o.directory));

@@ -1,11 +1,11 @@
-#include "tools/cairn/speed/stop_signals.h"
+#include "tools/cairn/stop_signals.h"
 
 #include <unistd.h>
 
 #include <atomic>
 #include <csignal>
 
-namespace cairn::tools::speed {
+namespace cairn::tools {
 
 namespace {
 std::atomic<int> caughtSignal = 0;
@@ -32,4 +32,4 @@ void raiseStopSignal() {
   std::raise(caughtSignal);
 }
 
-}  // namespace cairn::tools::speed
+}  // namespace cairn::tools
