@@ -108,6 +108,21 @@ def a_schedule_waits_for_the_whole_rollback() -> None:
     eventually(lambda: snapshots("rolled", "@"), "the snapshot that has waited")
 
 
+def a_rollback_keeps_its_snapshot_from_the_mirror() -> None:
+    source, target = begin("pinned", "mkdir z; head -c 2M /dev/urandom >z/big")
+    mirror("set", source, "--keep=2")
+    goal, = snapshots(source)
+    sh(f"rm z/big && {CAIRN} quota set z --size 1MiB && ! {CAIRN} snapshot rollback z {goal}", cwd=source)
+    for name in ("a", "b"):
+        os.mknod(f"{source}/{name}")
+        mirror("run", "--once", source, target)
+    c.cairn("quota", "rm", f"{source}/z")
+    c.cairn("snapshot", "rollback", f"{source}/z", goal)
+    mirror("run", "--once", source, target)
+    equal(os.path.getsize(f"{target}/z/big"), 2 << 20)
+    check(goal not in snapshots(source), "the snapshot outlasts the rollback")
+
+
 def failing_rollbacks_leave_no_snapshots() -> None:
     source, target = begin("stuck", "mkdir z; head -c 3M /dev/urandom >z/old")
     os.remove(f"{source}/z/old")
@@ -214,6 +229,7 @@ with quick_cluster("mirror_features") as c, contextlib.chdir(c.mount):
     for part in (a_view_that_was_read_survives_a_promotion, unchanged_documents_are_not_rolled_back,
                  writers_find_a_view_that_was_rolled_back, a_seal_is_sent_and_stops_no_failback,
                  a_schedule_waits_for_the_whole_round, a_schedule_waits_for_the_whole_rollback,
+                 a_rollback_keeps_its_snapshot_from_the_mirror,
                  failing_rollbacks_leave_no_snapshots, a_failing_resync_keeps_each_change_once,
                  a_promotion_keeps_a_snapshot_received_by_hand,
                  a_promotion_does_not_go_back_past_a_removed_snapshot, a_promotion_does_not_undo_a_resync,

@@ -166,9 +166,24 @@ Task<uint64_t> Ledger::pinSnapshot(uint64_t number) {
   else if (previous)
     done = co_await site.fs.removexattr(all->ino, name, caller);
   if (!done)
-    std::cerr << "cairn: warning: a schedule may " << (number != 0 ? "remove" : "keep")
+    std::cerr << "cairn: warning: a schedule or a mirror may " << (number != 0 ? "remove" : "keep")
               << " the snapshot of this rollback: " << done.error().text() << "\n";
   co_return previous ? std::strtoull(previous->c_str(), nullptr, 10) : 0;
+}
+
+Task<Result<bool>> Ledger::isPinned(uint64_t number) {
+  auto all = co_await site.fs.lookup(kRootInode, kLedgers);
+  CO_TRY(all);
+  auto names = co_await site.fs.listxattr(all->ino);
+  CO_TRY(names);
+  for (const std::string& name : *names) {
+    if (!name.starts_with(kRestoringPrefix)) continue;
+    auto pinned = co_await site.fs.getxattr(all->ino, name);
+    if (failedWith(pinned, Errc::kNoAttribute)) continue;  // that rollback has just ended
+    CO_TRY(pinned);
+    if (*pinned == std::to_string(number)) co_return true;
+  }
+  co_return false;
 }
 
 Task<Result<void>> Ledger::markFinished() {

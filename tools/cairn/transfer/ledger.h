@@ -41,9 +41,11 @@ class Ledger {
   // that snapshot. Durable when it returns.
   Task<Result<void>> noteFlags(uint64_t snapshot, FlagMap flags);
   Task<Result<FlagMap>> notedFlags(uint64_t snapshot);
-  // Keeps schedules from removing the snapshot with this number; 0 ends that. A failure only warns,
-  // because it must not stop a rollback. Returns the previous number.
+  // Keeps schedules and mirrors from removing the snapshot with this number; 0 ends that. A failure
+  // only warns, because it must not stop a rollback. Returns the previous number.
   Task<uint64_t> pinSnapshot(uint64_t number);
+  // True if the ledger of any directory has pinned the snapshot.
+  Task<Result<bool>> isPinned(uint64_t number);
   // Removes kUnfinished, kRollingBackNote, kBeforeRollback, the pin and the noted flags.
   Task<Result<void>> markFinished();
 
