@@ -201,6 +201,21 @@ def a_promotion_does_not_undo_a_resync() -> None:
     equal(os.listdir(source), ["good"])
 
 
+def a_demoted_directory_is_promoted_only_when_whole() -> None:
+    sh(f"""set -e; mkdir -p seed/z; echo old >seed/state; mkdir seed/.snap/a
+           {CAIRN} snapshot send seed@a | {CAIRN} snapshot receive seeded; {CAIRN} mirror demote seeded
+           echo new >seed/state; head -c 2M /dev/urandom >seed/z/big; mkdir seed/.snap/b
+           {CAIRN} quota set seeded/z --size 1MiB; ! {CAIRN} snapshot send seed@b --since a | {CAIRN} snapshot receive seeded""")
+    equal(sh("cat seeded/state"), "new\n")
+    mirror("promote", "seeded")
+    sh("diff -r seed/.snap/a seeded")
+
+    sh(f"rm seed/z/big && {CAIRN} quota set seed/z --size 1MiB && {CAIRN} mirror demote seed &&"
+       f"! {CAIRN} snapshot rollback seed b")
+    mirror("promote", "seed", fails="interrupted rollback")
+    mirror("promote", "seed", "--as-is")
+
+
 def a_source_inside_a_target_is_refused() -> None:
     source, target = begin("outer", "mkdir -p x/db")
     mirror("set", f"{target}/x/db", "inner", fails="CHAINS")
@@ -233,6 +248,7 @@ with quick_cluster("mirror_features") as c, contextlib.chdir(c.mount):
                  failing_rollbacks_leave_no_snapshots, a_failing_resync_keeps_each_change_once,
                  a_promotion_keeps_a_snapshot_received_by_hand,
                  a_promotion_does_not_go_back_past_a_removed_snapshot, a_promotion_does_not_undo_a_resync,
+                 a_demoted_directory_is_promoted_only_when_whole,
                  a_source_inside_a_target_is_refused, a_half_rolled_back_target_stays_in_its_mirror):
         say(part.__name__)
         part()

@@ -115,14 +115,44 @@ Task<Result<void>> storePromotion(Ledger& ledger, std::string mirrorId, std::str
   co_return co_await store(ledger, Membership{Role::kSource, mirrorId});
 }
 
+Task<Result<void>> checkNotRollingBack(Ledger& ledger) {
+  auto number = co_await ledger.get(kRollingBackNote);
+  CO_TRY(number);
+  if (number->empty()) co_return {};
+  auto all = co_await snapshotsOf(ledger);
+  CO_TRY(all);
+  const std::string dir = quotedName(ledger.dir.path);
+  std::string finish;
+  for (const Snapshot& s : *all)
+    if (std::to_string(s.number) == *number)
+      finish =
+          "finish it with `cairn snapshot rollback " + dir + " " + quotedName(s.name) + "`, or ";
+  co_return fail(Errc::kBusy,
+                 dir + " holds an interrupted rollback; first " + finish +
+                     "accept the files as they are with: cairn mirror promote --as-is");
+}
+
+// True if a promotion returns the directory to its last complete snapshot. A demoted directory may
+// hold changes that it never sent, but a receive begins only in one without changes.
+Task<Result<bool>> needsRestore(Ledger& ledger, Role role, bool asIs) {
+  if (asIs) co_return false;
+  if (role == Role::kTarget) co_return true;
+  auto unfinished = co_await ledger.get(Ledger::kUnfinished);
+  CO_TRY(unfinished);
+  if (unfinished->empty()) CO_TRY(co_await checkNotRollingBack(ledger));
+  co_return !unfinished->empty();
+}
+
 Task<Result<void>> becomeSource(bool asIs, Ledger& ledger) {
   auto member = co_await load<Membership>(ledger);
   CO_TRY(member);
+  auto restores = co_await needsRestore(ledger, member->role, asIs);
+  CO_TRY(restores);
   CO_TRY(co_await transfer::discardSpool(ledger));
   std::string state = "its files are unchanged";
   auto base = co_await newestOwnSnapshot(ledger, member->id);
   CO_TRY(base);
-  if (member->role == Role::kTarget && !asIs) {
+  if (*restores) {
     auto restored = co_await restoreLastComplete(ledger, member->id);
     if (!restored)
       restored.error().message +=
@@ -154,7 +184,9 @@ Task<Result<void>> promoteAt(bool asIs, Site& site, Directory dir) {
     std::cout << quotedName(dir.path) << " is a source already\n";
     co_return co_await unprotect(*ledger);
   }
-  if (member->role == Role::kTarget && !asIs) CO_TRY(transfer::checkSnapshotRight(site, dir.path));
+  auto restores = co_await needsRestore(*ledger, member->role, asIs);
+  CO_TRY(restores);
+  if (*restores) CO_TRY(transfer::checkSnapshotRight(site, dir.path));
   CO_TRY(co_await checkMayUnprotect(site, dir));
   CO_TRY(co_await ledger->set(kFenceNote, "1"));
   // The rounds that a relay sends hold other bytes, so a slow one does not delay the failover.
@@ -205,23 +237,6 @@ Task<Result<void>> resyncAt(Site& site, Directory dir) {
   std::cout << "the next round undoes the changes of " << quotedName(dir.path)
             << ", and keeps them in a snapshot\n";
   co_return {};
-}
-
-Task<Result<void>> checkNotRollingBack(Ledger& ledger) {
-  auto number = co_await ledger.get(kRollingBackNote);
-  CO_TRY(number);
-  if (number->empty()) co_return {};
-  auto all = co_await snapshotsOf(ledger);
-  CO_TRY(all);
-  const std::string dir = quotedName(ledger.dir.path);
-  std::string finish;
-  for (const Snapshot& s : *all)
-    if (std::to_string(s.number) == *number)
-      finish =
-          "finish it with `cairn snapshot rollback " + dir + " " + quotedName(s.name) + "`, or ";
-  co_return fail(Errc::kBusy,
-                 dir + " holds an interrupted rollback; first " + finish +
-                     "accept the files as they are with: cairn mirror promote --as-is");
 }
 
 Task<Result<void>> forget(Ledger& ledger) {
