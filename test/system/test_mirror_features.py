@@ -109,11 +109,15 @@ def a_schedule_waits_for_the_whole_rollback() -> None:
 
 
 def a_rollback_keeps_its_snapshot_from_the_mirror() -> None:
-    source, target = begin("pinned", "mkdir z; head -c 2M /dev/urandom >z/big")
+    """The first round would remove the goal because it was never sent, and the third because it is old."""
+    source, target = begin("pinned", "mkdir z")
     mirror("set", source, "--keep=2")
-    goal, = snapshots(source)
+    sent = snapshots(source)
+    stop_halfway(source, target)
+    goal, = set(snapshots(source)) - set(sent)
     sh(f"rm z/big && {CAIRN} quota set z --size 1MiB && ! {CAIRN} snapshot rollback z {goal}", cwd=source)
-    for name in ("a", "b"):
+    c.cairn("quota", "rm", f"{target}/z")
+    for name in "abc":
         os.mknod(f"{source}/{name}")
         mirror("run", "--once", source, target)
     c.cairn("quota", "rm", f"{source}/z")

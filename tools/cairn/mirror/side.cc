@@ -184,11 +184,7 @@ Task<Result<void>> prune(Ledger& ledger, std::string mirrorId, uint64_t keep, st
   for (const Snapshot& old : *own) {
     if (old.number >= baseNumber) break;
     if (old.locked || holds.has(old.name)) continue;
-    auto pinned = co_await ledger.isPinned(old.number);
-    CO_TRY(pinned);
-    if (*pinned) continue;
-    CO_TRY(transfer::checkSession(ledger.site));  // without the lock, `holds` may be outdated
-    CO_TRY(co_await transfer::dropSnapshot(ledger.site, ledger.dir.ino, old.name));
+    CO_TRY(co_await ledger.dropUnlessPinned(old));
   }
   co_return {};
 }
