@@ -109,7 +109,7 @@ def a_schedule_waits_for_the_whole_rollback() -> None:
 
 
 def a_rollback_keeps_its_snapshot_from_the_mirror() -> None:
-    """The first round would remove the goal because it was never sent, and the third because it is old."""
+    """The first round would remove the goal because it was never sent, and the next because it is old."""
     source, target = begin("pinned", "mkdir z")
     mirror("set", source, "--keep=2")
     sent = snapshots(source)
@@ -210,7 +210,8 @@ def a_demoted_directory_is_promoted_only_when_whole() -> None:
            {CAIRN} snapshot send seed@a | {CAIRN} snapshot receive seeded; {CAIRN} mirror demote seeded
            echo new >seed/state; head -c 2M /dev/urandom >seed/z/big; mkdir seed/.snap/b
            {CAIRN} quota set seeded/z --size 1MiB; ! {CAIRN} snapshot send seed@b --since a | {CAIRN} snapshot receive seeded""")
-    equal(sh("cat seeded/state"), "new\n")
+    mirror("promote", "seeded", fails="interrupted receive")
+    c.cairn("snapshot", "rollback", "seeded", "a")
     mirror("promote", "seeded")
     sh("diff -r seed/.snap/a seeded")
 

@@ -115,44 +115,37 @@ Task<Result<void>> storePromotion(Ledger& ledger, std::string mirrorId, std::str
   co_return co_await store(ledger, Membership{Role::kSource, mirrorId});
 }
 
-Task<Result<void>> checkNotRollingBack(Ledger& ledger) {
+// Fails if a receive or a rollback has changed the directory only in part.
+Task<Result<void>> checkWhole(Ledger& ledger) {
   auto number = co_await ledger.get(kRollingBackNote);
+  CO_TRY(number);
+  const bool rollback = !number->empty();
+  if (!rollback) number = co_await ledger.get(Ledger::kUnfinished);
   CO_TRY(number);
   if (number->empty()) co_return {};
   auto all = co_await snapshotsOf(ledger);
   CO_TRY(all);
   const std::string dir = quotedName(ledger.dir.path);
-  std::string finish;
+  std::string text =
+      dir + " holds an interrupted " + (rollback ? "rollback" : "receive") + "; first ";
   for (const Snapshot& s : *all)
     if (std::to_string(s.number) == *number)
-      finish =
-          "finish it with `cairn snapshot rollback " + dir + " " + quotedName(s.name) + "`, or ";
+      text += std::string(rollback ? "finish" : "undo") + " it with `cairn snapshot rollback " +
+              dir + " " + quotedName(s.name) + "`, or ";
   co_return fail(Errc::kBusy,
-                 dir + " holds an interrupted rollback; first " + finish +
-                     "accept the files as they are with: cairn mirror promote --as-is");
-}
-
-// True if a promotion returns the directory to its last complete snapshot. A demoted directory may
-// hold changes that it never sent, but a receive begins only in one without changes.
-Task<Result<bool>> needsRestore(Ledger& ledger, Role role, bool asIs) {
-  if (asIs) co_return false;
-  if (role == Role::kTarget) co_return true;
-  auto unfinished = co_await ledger.get(Ledger::kUnfinished);
-  CO_TRY(unfinished);
-  if (unfinished->empty()) CO_TRY(co_await checkNotRollingBack(ledger));
-  co_return !unfinished->empty();
+                 text + "accept the files as they are with: cairn mirror promote --as-is");
 }
 
 Task<Result<void>> becomeSource(bool asIs, Ledger& ledger) {
   auto member = co_await load<Membership>(ledger);
   CO_TRY(member);
-  auto restores = co_await needsRestore(ledger, member->role, asIs);
-  CO_TRY(restores);
+  // Programs may have written since that interruption, so nothing is undone unasked.
+  if (member->role == Role::kDemoted && !asIs) CO_TRY(co_await checkWhole(ledger));
   CO_TRY(co_await transfer::discardSpool(ledger));
   std::string state = "its files are unchanged";
   auto base = co_await newestOwnSnapshot(ledger, member->id);
   CO_TRY(base);
-  if (*restores) {
+  if (member->role == Role::kTarget && !asIs) {
     auto restored = co_await restoreLastComplete(ledger, member->id);
     if (!restored)
       restored.error().message +=
@@ -184,9 +177,7 @@ Task<Result<void>> promoteAt(bool asIs, Site& site, Directory dir) {
     std::cout << quotedName(dir.path) << " is a source already\n";
     co_return co_await unprotect(*ledger);
   }
-  auto restores = co_await needsRestore(*ledger, member->role, asIs);
-  CO_TRY(restores);
-  if (*restores) CO_TRY(transfer::checkSnapshotRight(site, dir.path));
+  if (member->role == Role::kTarget && !asIs) CO_TRY(transfer::checkSnapshotRight(site, dir.path));
   CO_TRY(co_await checkMayUnprotect(site, dir));
   CO_TRY(co_await ledger->set(kFenceNote, "1"));
   // The rounds that a relay sends hold other bytes, so a slow one does not delay the failover.
@@ -249,7 +240,7 @@ Task<Result<void>> forget(Ledger& ledger) {
   auto member = co_await load<Membership>(ledger);
   CO_TRY(member);
   if (member->role != Role::kSource) {
-    CO_TRY(co_await checkNotRollingBack(ledger));
+    CO_TRY(co_await checkWhole(ledger));
     CO_TRY(co_await unprotect(ledger));
   }
   CO_TRY(co_await transfer::discardSpool(ledger));
