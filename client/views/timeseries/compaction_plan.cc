@@ -134,7 +134,12 @@ std::optional<Job> nextSizeJob(const Catalog& catalog, const Circumstances& now)
   if (auto job = nextPurge(catalog, now, hasDeletions)) return job;
   const Day oldest = catalog.days.begin()->first;
   auto job = nextExpiry(catalog, 0, now);
-  if (!job && oldest < catalog.firstRawDay) job = Job{Job::kDropDay, oldest};
+  // Roll-ups go only after the samples of all past days. If the clocks disagree on which days are
+  // past, this is left to another client.
+  const auto raw = catalog.days.lower_bound(catalog.firstRawDay);
+  const bool mayBePast =
+      raw != catalog.days.end() && expired(raw->first, 0, now.nowMs + now.skewMs);
+  if (!job && !mayBePast && oldest < catalog.firstRawDay) job = Job{Job::kDropDay, oldest};
   if (!job || !now.indexMayShrink || certainExcessBytes(catalog, now.settings) != 0) return job;
   if (now.noRoomForIndex) return {};
   return Job{Job::kShrinkIndex};

@@ -46,7 +46,8 @@ struct Forfeit {
 
 struct Circumstances {
   Settings settings;
-  int64_t nowMs = 0;
+  int64_t nowMs = 0;               // by the client's clock or the MDS's, whichever is earlier
+  int64_t skewMs = 0;              // how far the other clock is ahead
   bool thorough = false;           // if true, compact as far as possible, whatever it costs
   std::set<Day> damagedDays = {};  // these days are not merged or rolled up
   // The days before `firstUnsettledDay` get no more samples: writers refuse samples for those days,

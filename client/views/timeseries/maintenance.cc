@@ -103,8 +103,10 @@ Task<Result<void>> Maintenance::compact() {
 }
 
 Circumstances Maintenance::circumstances(bool thorough) const {
+  const auto clocks = std::ranges::minmax({store_.files.fs.mdsTimeNs(), env_.reactor.wallNow()});
   return {.settings = own_.settings(),
-          .nowMs = std::min(store_.files.fs.mdsTimeNs(), env_.reactor.wallNow()) / 1'000'000,
+          .nowMs = clocks.min / 1'000'000,
+          .skewMs = (clocks.max - clocks.min) / 1'000'000,
           .thorough = thorough,
           .damagedDays = damagedDays_,
           .firstUnsettledDay = firstUnsettledDay_,

@@ -64,6 +64,20 @@ TEST_CASE("plan: the size limit takes old samples, then roll-ups, and never the 
   CHECK(expendableBlocks(catalog, now).blocks.empty());
 }
 
+TEST_CASE("plan: a clock that is behind does not give up roll-ups instead of samples") {
+  Circumstances now{.settings = {.maxBytes = kMiB},
+                    .nowMs = (kToday - 5) * kDayMs,
+                    .skewMs = 5 * kDayMs,
+                    .firstUnsettledDay = kToday};
+  Catalog catalog;
+  catalog.days[kToday - 9].rolledUp = true;
+  catalog.firstRawDay = kToday - 5;
+  addRun(catalog, kToday - 5, 2 * kMiB);
+  CHECK_FALSE(nextRetentionJob(catalog, now));
+  now.skewMs = kHourMs;
+  CHECK(nextRetentionJob(catalog, now) == Job{Job::kDropDay, kToday - 9});
+}
+
 TEST_CASE("plan: the index shrinks before the size limit takes a day, if that can suffice") {
   Circumstances now{
       .settings = {.maxBytes = kMiB}, .nowMs = kToday * kDayMs, .indexMayShrink = true};
