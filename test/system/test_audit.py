@@ -217,12 +217,15 @@ def restore(c):
 
 def bounds(c):
     say("a full trail refuses changes, or drops its oldest records")
+    c.cairn("view", "create", "documents", c.mount + "/docs")
+    sh("echo 1 >a.json && echo 2 >b.json", cwd=c.mount + "/docs")
     c.set_mds("mds.audit=true", "mds.audit_space=64KiB", "mds.audit_full=refuse")
     while state(c)["bytes"] < 65536:
         for _ in range(4):
             os.symlink(os.urandom(2000).hex(), f"{c.mount}/{os.urandom(8).hex()}")
         whole(c)
     check("No space" in sh("! rm free 2>&1", cwd=c.mount), "a full trail lets a change pass")
+    check(sh("rm a.json; cat *.json", cwd=c.mount + "/docs") == "2\n", "the other documents cannot be read")
     check(any("mds.audit_space" in p for p in c.status()["problems"]), "status does not name the setting")
     c.set_mds("mds.audit_full=drop")
     os.unlink(c.mount + "/free")

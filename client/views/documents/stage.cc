@@ -173,7 +173,7 @@ std::optional<std::pair<InodeId, std::string>> Stage::locate(std::string name) c
 
 Task<Result<void>> Stage::recover(kv::Transaction& stored, std::shared_ptr<Handle> lock) {
   const auto done = co_await finishLastTurn(stored, std::move(lock));
-  if (!done && done.error().code == Errc::kReadOnly)
+  if (!done && refusesChanges(done.error()))
     CO_TRY(co_await findPending(stored));
   else
     pending_.clear();

@@ -155,7 +155,7 @@ Task<Result<void>> Store::catchUp(bool onlyReads) {
   Transaction stored = begin();
   applied_.reset();
   const auto recovered = co_await effects_->recover(stored, locked_->handle);
-  if (!recovered && onlyReads && recovered.error().code == Errc::kReadOnly) co_return {};
+  if (!recovered && onlyReads && SideEffects::refusesChanges(recovered.error())) co_return {};
   CO_TRY(recovered);
   applied_ = sequence;
   co_return {};
