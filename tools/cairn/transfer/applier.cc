@@ -308,15 +308,8 @@ class Applier {
 
   Task<Result<void>> checkUnused(client::Attr attr) {
     if (!S_ISREG(attr.mode)) co_return {};
-    auto file = co_await fs_.open(attr.ino, O_RDONLY, false, caller_);
-    CO_TRY(file);
-    auto held = co_await fs_.testLock(file->handle, {.piece = {.type = LockType::kWrite}});
-    co_await fs_.release(file->handle);
-    CO_TRY(held);
-    if (held->type == LockType::kNone) co_return co_await checkUnwritten(attr);
-    co_return fail(Errc::kBusy,
-                   "the file is locked by a program, or as a volume; `cairn client files` names "
-                   "the machine");
+    CO_TRY(co_await checkUnlocked(site_, attr.ino));
+    co_return co_await checkUnwritten(attr);
   }
 
   Task<Result<void>> remove(const Step& step, InodeId dir) {
@@ -428,6 +421,7 @@ class Applier {
       auto file = co_await fs_.open(node.attr.ino, O_WRONLY, false, caller_);
       CO_TRY(file);
       node.file = file->handle;
+      if (settings_) CO_TRY(co_await lockOthersOut(site_, node.file));
       // kFinish would hide a write that came after kFind.
       const auto known = applied_.unwritten.try_emplace(node.attr.ino, WriteMarks::of(node.attr));
       if (WriteMarks::of(file->attr).writtenSince(known.first->second))

@@ -1,8 +1,38 @@
 #include "tools/cairn/transfer/live_attributes.h"
 
+#include <fcntl.h>
+
 #include "tools/nbd/owner.h"
 
 namespace cairn::tools::transfer {
+
+namespace {
+
+constexpr client::LockRequest kWholeFile{.owner = 1, .piece = kWholeFileLock};
+
+std::unexpected<Error> lockedByOther() {
+  return fail(Errc::kBusy,
+              "the file is locked by a program, or as a volume; `cairn client files` names "
+              "the machine");
+}
+
+}  // namespace
+
+Task<Result<void>> checkUnlocked(Site& site, InodeId file) {
+  auto opened = co_await site.fs.open(file, O_RDONLY, false, client::ownCaller());
+  CO_TRY(opened);
+  auto held = co_await site.fs.testLock(opened->handle, kWholeFile);
+  co_await site.fs.release(opened->handle);
+  CO_TRY(held);
+  if (held->type != LockType::kNone) co_return lockedByOther();
+  co_return {};
+}
+
+Task<Result<void>> lockOthersOut(Site& site, OpenFile file) {
+  auto locked = co_await site.fs.lock(file, kWholeFile, nullptr);
+  if (failedWith(locked, Errc::kWouldBlock)) co_return lockedByOther();
+  co_return locked;
+}
 
 std::string rolledBackMark() {
   return std::string(nbd::kNoMachine) + "the volume was rolled back since its last export";

@@ -1,4 +1,4 @@
-// Checks and marks on the attributes of a live inode that a rollback or a receiver changes.
+// Checks, marks and locks on a live inode that a rollback or a receiver changes.
 #pragma once
 
 #include <string>
@@ -13,6 +13,11 @@ std::string rolledBackMark();
 // Sets that value if the file was ever exported. Call it before the first change of the data: the
 // volume's server may be stopped or cut off, and its guest must not go on with older data.
 Task<Result<void>> markRolledBack(Site& site, InodeId file);
+
+// Fails with kBusy if another program has an fcntl(2) lock on the file. An attached volume has one.
+Task<Result<void>> checkUnlocked(Site& site, InodeId file);
+// Like checkUnlocked(), but then keeps such locks away until `file` is released.
+Task<Result<void>> lockOthersOut(Site& site, OpenFile file);
 
 // Fails with kBusy if `live` has another mode, owner or extended attribute than `original`.
 // A missing extended attribute is accepted, because a write drops capabilities. So is
