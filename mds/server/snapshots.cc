@@ -152,6 +152,11 @@ Task<Result<uint64_t>> Server::takeSnapshot(Wanted wanted, Caller& caller,
   });
   CO_TRY(co_await stopWriters(freeze, "no snapshot was taken"));
   if (wanted.scheduled && halfChangedAbove(dir)) co_return fail(Errc::kWouldBlock);
+  // A volume's backup takes such a snapshot, and would store a torn disk.
+  if (!wanted.file.empty() && !repeated && halfChangedAbove(dir))
+    co_return fail(Errc::kBusy,
+                   "a receive, mirror or rollback has changed its directory only in part; try "
+                   "again when that is complete, or use an existing snapshot");
 
   if (name.empty()) name = nameAt(env_.reactor.wallNow());
   Draft draft(64 + (name.size() + wanted.file.size()) / 8 + 2 * request.getAnswered().size() +

@@ -6,7 +6,7 @@ import contextlib
 import json
 import os
 
-from harness import CAIRN, check, eventually, need, say, sh
+from harness import CAIRN, check, eventually, fails, need, say, sh
 from mirrors import mirror, quick_cluster, running, snapshots, status
 from view_tools import equal
 
@@ -84,6 +84,7 @@ def a_schedule_waits_for_the_whole_round() -> None:
     source, target = begin("scheduled", "mkdir z; echo old >state")
     sh(f"cp -a {source} scheduled-before; echo new >{source}/state")
     stop_halfway(source, target)
+    fails(f"{CAIRN} snapshot create {target}/state torn", "only in part")
     os.mkdir("witness")  # the MDS visits the schedules in the order of their inode numbers
     for top in (target, f"{target}/z", "witness"):
         c.cairn("snapshot", "schedule", top, "--every", "1d")
