@@ -259,6 +259,21 @@ def writers_between_steps() -> None:
             check("b" not in os.listdir("far/copy/.snap") and b"another program" in told, f"the write to {path} is missed: {told}")
 
 
+def lock_between_steps() -> None:
+    """A volume is attached after the rollback has tested its lock. The rollback waits as in writers_between_steps."""
+    sh("""cd far; mkdir held; echo a | tee 0-first $(seq 100 199) $(seq -f held/%g 100) volume; touch -d @1 0-first; mkdir .snap/a
+          echo b | tee 0-first 1?? held/* volume""")
+    with second_mount(far, "/lock_between_steps/held") as (mount, holder), open("far/volume", "r+b") as volume:
+        sh("cat $(seq 100)", cwd=mount)
+        holder.send_signal(signal.SIGSTOP)
+        with subprocess.Popen([CAIRN, "snapshot", "rollback", "far/", "a"], stderr=subprocess.PIPE) as rollback:
+            eventually(lambda: os.path.getmtime("far/0-first") == 1, "the rollback finishes the first file")
+            fcntl.lockf(volume, fcntl.LOCK_EX)
+            holder.send_signal(signal.SIGCONT)
+            told = rollback.communicate()[1]
+        check(b"locked" in told and volume.read() == b"b\n", f"an attached volume is rolled back: {told}")
+
+
 def close_between_steps() -> None:
     """The close counts the blocks of a sparse file that the rollback has renamed. That is no write."""
     sh("cd far; mkdir -p top/dir/held; cd top; echo a | tee $(seq -f dir/held/%g 100); truncate -s 1M y; mkdir .snap/a")
@@ -487,4 +502,4 @@ with quick_cluster("send_near") as near:
         run_parts([all_kinds, shared_blocks, views, refusals, refused_removals, late_writers, late_renames,
                    rollback_pins_its_snapshot, full_quota, quota_rollback, quota_receive, ill_formed, writers_during_receive, random_history, killed_receiver, killed_writer])
     with quick_cluster("send_held", lease="30s") as far:  # a paused mount must keep its leases
-        run_parts([writers_between_steps, close_between_steps, failed_receive_is_dropped, full_pool])
+        run_parts([writers_between_steps, lock_between_steps, close_between_steps, failed_receive_is_dropped, full_pool])
