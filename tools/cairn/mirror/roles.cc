@@ -233,12 +233,12 @@ Task<Result<void>> resyncAt(Site& site, Directory dir) {
 Task<Result<void>> forget(Ledger& ledger) {
   auto unfinished = co_await ledger.get(Ledger::kUnfinished);
   CO_TRY(unfinished);
-  if (!unfinished->empty())
+  auto member = co_await load<Membership>(ledger);
+  CO_TRY(member);
+  if (!unfinished->empty() && member->role != Role::kDemoted)
     co_return fail(Errc::kBusy,
                    quotedName(ledger.dir.path) +
                        " holds an interrupted round; first undo it with: cairn mirror promote");
-  auto member = co_await load<Membership>(ledger);
-  CO_TRY(member);
   if (member->role != Role::kSource) {
     CO_TRY(co_await checkWhole(ledger));
     CO_TRY(co_await unprotect(ledger));
