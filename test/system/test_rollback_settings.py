@@ -99,10 +99,18 @@ def a_key_that_lost_its_directory_is_named() -> None:
     check("teams/red is a new directory, so the key red does not reach it" in told, told)
 
 
+def changed_settings_of_a_bucket_are_named() -> None:
+    told = shell("""s3() { setfattr -n "trusted.cairn.s3.$1" -v "$2" bucket; }
+        mkdir bucket; s3 cors same; s3 policy old; s3 lifecycle old; mkdir bucket/.snap/s
+        s3 versioning new; s3 policy new; setfattr -x trusted.cairn.s3.lifecycle bucket
+        cairn snapshot rollback bucket s""")
+    check("bucket gets its earlier S3 settings; check these: versioning (removed), lifecycle, policy\n" in told, told)
+
+
 with Cluster("rollback_settings", osds=1, replicas=1, osd_size="512MiB") as c:
     c.admin("pool", "create", "slow", "--replicas", "1", "--groups", "2")
     for part in (each_kind_returns, later_changes_outlast_a_second_rollback, later_changes_outlast_an_interrupted_rollback,
                  undoing_a_rollback_protects_a_directory_again, a_refused_setting_is_named,
-                 a_key_that_lost_its_directory_is_named):
+                 a_key_that_lost_its_directory_is_named, changed_settings_of_a_bucket_are_named):
         say(part.__name__)
         part()

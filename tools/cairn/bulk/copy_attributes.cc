@@ -7,6 +7,7 @@
 
 #include "common/base/reserved_names.h"
 #include "common/base/text.h"
+#include "tools/gateway/s3/bucket_settings.h"
 
 namespace cairn::tools::bulk {
 
@@ -14,12 +15,6 @@ namespace {
 
 constexpr const char* kCapabilityXattr = "security.capability";
 constexpr const char* kAccessAclXattr = "system.posix_acl_access";
-
-// The settings of a bucket that a copy removes (tools/gateway/s3/README.md). Protections are not
-// listed: versioning, object lock, encryption and the block of public access.
-constexpr std::string_view kS3Prefix = "trusted.cairn.s3.";
-constexpr std::string_view kBucketSettings[] = {
-    "cors", "lifecycle", "lifecycle-minimum", "notification", "policy", "tags", "website"};
 
 bool runsAsRoot() {
   static const bool root = ::geteuid() == 0;
