@@ -111,20 +111,21 @@ def a_schedule_waits_for_the_whole_rollback() -> None:
 
 def a_rollback_keeps_its_snapshot_from_the_mirror() -> None:
     """The first round would remove the goal because it was never sent, and the next because it is old."""
-    source, target = begin("pinned", "mkdir z")
+    source, target = begin("pinned", "mkdir -p z top/sub; head -c 2M /dev/urandom >top/sub/big")
     mirror("set", source, "--keep=2")
     sent = snapshots(source)
     stop_halfway(source, target)
     goal, = set(snapshots(source)) - set(sent)
-    sh(f"rm z/big && {CAIRN} quota set z --size 1MiB && ! {CAIRN} snapshot rollback z {goal}", cwd=source)
+    sh(f"rm big && {CAIRN} quota set . --size 1MiB", cwd=f"{source}/top/sub")
+    fails(f"{CAIRN} snapshot rollback {source}/top {goal}", "partly changed")
     c.cairn("quota", "rm", f"{target}/z")
     for name in "abc":
         os.mknod(f"{source}/{name}")
         mirror("run", "--once", source, target)
-    c.cairn("quota", "rm", f"{source}/z")
-    c.cairn("snapshot", "rollback", f"{source}/z", goal)
+    c.cairn("quota", "rm", f"{source}/top/sub")
+    c.cairn("snapshot", "rollback", f"{source}/top", goal)
     mirror("run", "--once", source, target)
-    equal(os.path.getsize(f"{target}/z/big"), 2 << 20)
+    equal(os.path.getsize(f"{target}/top/sub/big"), 2 << 20)
     check(goal not in snapshots(source), "the snapshot outlasts the rollback")
 
 
