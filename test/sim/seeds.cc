@@ -16,7 +16,6 @@ void forSeeds(uint64_t usual, const std::function<void(uint64_t)>& scenario) {
 #if __has_feature(address_sanitizer)
   if (usual > 4) usual /= 2;  // ASan is ten times slower, and any seed shows most of its findings
 #endif
-  if (usual >= 4 && numberOf("CAIRN_FEW_SEEDS")) usual /= 2;
   uint64_t first = 1, count = numberOf("CAIRN_SEEDS").value_or(usual);
   if (auto one = numberOf("CAIRN_SEED")) first = *one, count = 1;
   std::string name;

@@ -12,7 +12,7 @@ std::optional<uint64_t> numberOf(const char* variable);
 
 // Runs `scenario` once per seed. If the environment variable CAIRN_SEED is set, runs only that
 // seed. Otherwise CAIRN_SEEDS sets the number of seeds. The default number is `usual`. Under ASan,
-// that default is halved if it is above 4. CAIRN_FEW_SEEDS halves a default of 4 or more. A failure prints the command that repeats the failed
+// that default is halved if it is above 4. A failure prints the command that repeats the failed
 // run.
 void forSeeds(uint64_t usual, const std::function<void(uint64_t)>& scenario);
 
