@@ -261,8 +261,10 @@ def writers_between_steps() -> None:
 
 def lock_between_steps() -> None:
     """A volume is attached after the rollback has tested its lock. The rollback waits as in writers_between_steps."""
-    sh("""cd far; mkdir held; echo a | tee 0-first $(seq 100 199) $(seq -f held/%g 100) volume; touch -d @1 0-first; mkdir .snap/a
-          echo b | tee 0-first 1?? held/* volume""")
+    sh("""cd far; mkdir held; echo a | tee 0-first $(seq 100 199) $(seq -f held/%g 100) volume
+          touch -d @1 0-first; mkdir .snap/a""")
+    snapshot("rollback far/ a")  # makes /.transfers, which would wait for the paused mount
+    sh("cd far; echo b | tee 0-first 1?? held/* volume")
     with second_mount(far, "/lock_between_steps/held") as (mount, holder), open("far/volume", "r+b") as volume:
         sh("cat $(seq 100)", cwd=mount)
         holder.send_signal(signal.SIGSTOP)
