@@ -15,7 +15,8 @@ inline constexpr const char* kRouteInfix = ".to.";
 // These notes exist while a receive, or a rollback, has changed the directory only in part.
 inline constexpr const char *kUnfinishedNote = "unfinished", *kRollingBackNote = "rolling-back";
 // An extended attribute of kLedgers itself, followed by ledgerName(). While a rollback of that
-// directory is unfinished, it has the number of the snapshot. No schedule or mirror removes that.
+// directory is unfinished, it has the number of the snapshot. Schedules and mirrors do not remove
+// that snapshot.
 inline constexpr const char* kRestoringPrefix = "trusted.restoring.";
 
 inline std::string ledgerName(InodeId dir) {

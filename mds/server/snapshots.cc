@@ -152,7 +152,7 @@ Task<Result<uint64_t>> Server::takeSnapshot(Wanted wanted, Caller& caller,
   });
   CO_TRY(co_await stopWriters(freeze, "no snapshot was taken"));
   if (wanted.scheduled && halfChangedAbove(dir)) co_return fail(Errc::kWouldBlock);
-  // A volume's backup takes such a snapshot, and would store a torn disk.
+  // `cairn volume backup` takes a snapshot of one file. Its image must not mix two states.
   if (!wanted.file.empty() && !repeated && halfChangedAbove(dir))
     co_return fail(Errc::kBusy,
                    "a receive, mirror or rollback has changed its directory only in part; try "

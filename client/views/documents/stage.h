@@ -40,8 +40,8 @@ class Stage final : public kv::SideEffects {
   // A snapshot may be taken after a commit is stored, but before its renames and unlinks are done.
   // The snapshot is read-only, so its readers treat these *pending* changes as done. readPending()
   // finds these changes; only its first successful call does any work. Requires: the collection is
-  // in a snapshot. A live collection has pending changes if it refuses changes, and there
-  // recover() finds them.
+  // in a snapshot. A live collection can have pending changes too, while its renames and unlinks
+  // are refused. There, recover() finds them.
   Task<Result<void>> readPending(kv::Transaction& stored);
   // The new file of each name with a pending change, or 0 for a removal.
   [[nodiscard]] const std::map<std::string, InodeId, std::less<>>& pending() const {

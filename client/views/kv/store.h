@@ -31,11 +31,12 @@ class SideEffects {
   virtual Task<Result<void>> apply(std::shared_ptr<Handle> lock) = 0;
   // Completes the side effects that prepare() recorded in the last stored turn. If prepare() ran
   // for a turn that was never stored, also undoes the work of that prepare() call.
-  // If refusesChanges() holds for its error, steps that only read still run, although the side
-  // effects are incomplete. The store then calls recover() again before later steps.
+  // If recover() fails and refusesChanges(error) is true, steps that only read still run, although
+  // the side effects are incomplete. The store then calls recover() again before later steps.
   virtual Task<Result<void>> recover(Transaction& stored, std::shared_ptr<Handle> lock) = 0;
 
-  // With a full audit trail, the log can be written, but renames and removals get kNoSpace.
+  // True if the filesystem refuses side effects for now. It does so in a read-only directory, and
+  // with kNoSpace while the audit trail is full.
   static bool refusesChanges(const Error& error) {
     return error.code == Errc::kReadOnly || error.code == Errc::kNoSpace;
   }
