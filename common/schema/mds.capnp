@@ -599,6 +599,7 @@ struct SnapshotCreate {
   file @3 :Data;            # not empty: the snapshot is of this one file of `dir`
   fileIno @4 :UInt64;       # from the leader: the inode of `file` whose write leases it has recalled
   evenIfFull @5 :Bool;      # with snapshotCreate: take it although the pool is full
+  unlessInUse @6 :Bool;     # with snapshotRemove: fail with kBusy if the snapshot is or may be in use
 }
 
 struct SnapshotSchedule {
@@ -896,6 +897,7 @@ struct SnapshotInfo {
   moreLeft @8 :Bool;          # versionsLeft is a lower bound
   expired @9 :List(Text);     # answer to snapshotCreate: mounts that expired while the snapshot waited for them
   lockedUntilNs @10 :Int64;   # 0: not locked now; 2^63-1: locked for ever
+  inUse @11 :Bool;            # an inode in it has a file lock, or an unfinished rollback restores it
 }
 
 struct Blocker {

@@ -1,6 +1,7 @@
 // Requests for file locks: from the wire to Locks, and back.
 #include <unistd.h>
 
+#include "common/base/snapshot_inodes.h"
 #include "common/logging/log.h"
 #include "mds/server/server.h"
 
@@ -34,7 +35,11 @@ schema::LockReply::Outcome wireOutcome(LockOutcome outcome) {
 Task<Result<OutMessage>> Server::lock(schema::MdsRequest::Reader request, RpcPeer& peer) {
   auto wanted = request.getLock();
   const FileLock lock = read(wanted.getLock(), SessionId{request.getSession()});
-  if (lock.piece.type != LockType::kNone) CO_TRY(state_.inode(lock.ino));
+  if (lock.piece.type != LockType::kNone) {
+    // See claimUnused().
+    if (inSnapshot(lock.ino)) co_await removals_.passed(inView(viewOf(lock.ino), {}));
+    CO_TRY(state_.inode(lock.ino));
+  }
   if (lock.piece.type == LockType::kNone && wanted.getGone()) locks_.abandon(lock);
   std::optional<uint64_t> wait;
   if (wanted.getWait()) wait = wanted.getId();

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "common/base/snapshot_inodes.h"
+
 namespace cairn::mds {
 
 const LockTable::File* LockTable::find(const Key& key) const {
@@ -321,6 +323,11 @@ bool LockTable::blocksOthers(SessionId session,
 
 bool LockTable::anyOn(InodeId ino) const {
   return files_.contains({ino, LockSpace::kFlock}) || files_.contains({ino, LockSpace::kRange});
+}
+
+bool LockTable::anyInView(uint32_t view) const {
+  const auto first = files_.lower_bound({inView(view, {}), LockSpace{}});
+  return first != files_.end() && viewOf(first->first.first) == view;
 }
 
 size_t LockTable::heldBy(SessionId session) const {

@@ -318,6 +318,12 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
     removal = removals_.enter(victim);
     openBy = sessions_.mayHold(victim);
   }
+  if (m.isSnapshotRemove() && m.getSnapshotRemove().getUnlessInUse()) {
+    const auto which = m.getSnapshotRemove();
+    auto unused = claimUnused(InodeId{which.getDir()}, nameOf(which.getName()));
+    CO_TRY(unused);
+    removal = std::move(*unused);
+  }
 
   std::set<OsdMonitor::GroupKey> damaged;
   if (m.isOsdRemove() && !m.getOsdRemove().getLoseData() &&

@@ -249,6 +249,7 @@ class Server final : public RpcHandler {
   Task<Result<void>> keepSchedule(InodeId dir);
   InodeId halfChangedAbove(InodeId dir);
   Task<Result<void>> pruneSnapshots(InodeId dir);
+  Result<RemovalGate::Guard> claimUnused(InodeId dir, std::string_view name);
   std::vector<Snapshot> snapshotsOfSource(InodeId dir);  // if `dir` is zero, returns all snapshots
   // If `pageFrom` is not 0, the reply is one page that starts at this snapshot number
   // (MdsRequest.snapshotsFrom). `all` must then be sorted by number.

@@ -1,6 +1,7 @@
 // Taking, listing and scheduling snapshots.
 #include <algorithm>
 #include <ctime>
+#include <set>
 
 #include "common/base/text.h"
 #include "common/cluster/capacity.h"
@@ -49,14 +50,19 @@ kj::ArrayPtr<const kj::byte> bytesOf(std::string_view text) {
   return {reinterpret_cast<const kj::byte*>(text.data()), text.size()};
 }
 
-bool isBeingRestored(StateMachine& state, const Snapshot& snapshot) {
+// The numbers, in decimal, of the snapshots that unfinished rollbacks restore.
+std::set<std::string> snapshotsBeingRestored(StateMachine& state) {
+  std::set<std::string> numbers;
   const auto ledgers = state.lookup(kRootInode, kLedgers);
-  if (!ledgers) return false;
-  const auto names = state.listxattr(ledgers->ino);
-  return names && std::ranges::any_of(*names, [&](const std::string& name) {
-           return name.starts_with(kRestoringPrefix) &&
-                  state.getxattr(ledgers->ino, name) == std::to_string(snapshot.number);
-         });
+  if (!ledgers) return numbers;
+  for (const std::string& name : state.listxattr(ledgers->ino).value_or({}))
+    if (name.starts_with(kRestoringPrefix))
+      numbers.insert(state.getxattr(ledgers->ino, name).value_or(""));
+  return numbers;
+}
+
+bool isInUse(const Snapshot& s, const LockTable& locks, const std::set<std::string>& restored) {
+  return locks.anyInView(s.view) || restored.contains(std::to_string(s.number));
 }
 
 }  // namespace
@@ -239,6 +245,20 @@ Task<Result<OutMessage>> Server::changeSnapshots(schema::MdsRequest::Reader requ
   co_return answerOf({});
 }
 
+// Call before an automatic removal of DIR/.snap/NAME. Fails with kBusy if the snapshot is in use.
+// While the returned guard lives, requests for locks in the snapshot wait.
+Result<RemovalGate::Guard> Server::claimUnused(InodeId dir, std::string_view name) {
+  // After a restart, the locks of a session are unknown until it has listed them.
+  if (sessions_.unreclaimed() != 0) return fail(Errc::kBusy, "the snapshot may be in use");
+  for (const Snapshot& s : state_.snapshots()) {
+    if (!s.isAt(dir, name)) continue;
+    if (isInUse(s, locks_.table(), snapshotsBeingRestored(state_)))
+      return fail(Errc::kBusy, "the snapshot is in use");
+    return removals_.enter(inView(s.view, {}));
+  }
+  return RemovalGate::Guard();
+}
+
 std::vector<Snapshot> Server::snapshotsOfSource(InodeId dir) {
   auto all = state_.snapshots();
   if (dir) std::erase_if(all, [dir](const Snapshot& s) { return s.home() != dir; });
@@ -307,6 +327,7 @@ Result<OutMessage> Server::snapshots(std::vector<Snapshot> all, uint64_t pageFro
   if (count < all.size()) reply.setNextSnapshots(all[count].number);
   auto list = reply.initSnapshots(count);
   uint64_t countable = kVersionsCounted;
+  const auto restored = snapshotsBeingRestored(state_);
   for (uint32_t i = 0; i < list.size(); ++i) {
     const Snapshot& s = all[i];
     list[i].setNumber(s.number);
@@ -315,6 +336,7 @@ Result<OutMessage> Server::snapshots(std::vector<Snapshot> all, uint64_t pageFro
     list[i].setTimeNs(s.timeNs);
     list[i].setRemoved(s.removed);
     if (s.lockedAt(env_.reactor.wallNow())) list[i].setLockedUntilNs(s.lockedUntilNs);
+    list[i].setInUse(!s.removed && isInUse(s, locks_.table(), restored));
     list[i].setPath(bytesOf(paths.at(s.home())));
     if (s.isOfFile()) list[i].setFile(bytesOf(s.file));
     if (!s.removed) continue;
@@ -473,7 +495,9 @@ Task<Result<void>> Server::pruneSnapshots(InodeId dir) {
   std::erase_if(taken,
                 [dir](const Snapshot& s) { return s.source != dir || !s.scheduled || s.removed; });
   for (const Snapshot& s : notKept(*retention, std::move(taken))) {
-    if (s.lockedAt(env_.reactor.wallNow()) || isBeingRestored(state_, s)) continue;
+    if (s.lockedAt(env_.reactor.wallNow())) continue;
+    const auto unused = claimUnused(dir, s.name);
+    if (!unused) continue;
     Draft draft(64 + s.name.size() / 8);
     auto remove = draft.mutation().initSnapshotRemove();
     remove.setDir(dir.value);

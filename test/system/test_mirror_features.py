@@ -5,6 +5,7 @@
 import contextlib
 import json
 import os
+import subprocess
 
 from harness import CAIRN, check, eventually, fails, need, say, sh
 from mirrors import mirror, quick_cluster, running, snapshots, status
@@ -129,6 +130,30 @@ def a_rollback_keeps_its_snapshot_from_the_mirror() -> None:
     check(goal not in snapshots(source), "the snapshot outlasts the rollback")
 
 
+def readers_keep_their_snapshot_from_the_mirror() -> None:
+    """Each reader stalls at a full pipe, or waits for its input."""
+    source, target = begin("read", "head -c 8M /dev/urandom >big; touch $(seq -f %0200g 500)")
+    mirror("set", source, "--keep=2")
+
+    def in_use() -> list[str]:
+        return [s["name"] for s in json.loads(c.cairn("snapshot", "ls", source, "--json")) if s["in_use"]]
+
+    for command in (f"flock -s {source}/.snap/NAME/big cat", f"{CAIRN} snapshot send {source}@NAME",
+                    f"{CAIRN} cp --dry-run {source}/.snap/NAME elsewhere"):
+        name = snapshots(source)[0]
+        with subprocess.Popen(command.replace("NAME", name).split(), stdin=subprocess.PIPE, stdout=subprocess.PIPE) as reader:
+            eventually(lambda: in_use() == [name], f"{command} uses its snapshot")  # noqa: B023
+            for _ in range(2):
+                os.utime(f"{source}/big")
+                mirror("run", "--once", source, target)
+            reader.communicate()
+        check(reader.returncode == 0 and name in snapshots(source), f"{command} loses its snapshot")
+        eventually(lambda: not in_use(), "the use ends")
+        os.utime(f"{source}/big")
+        mirror("run", "--once", source, target)
+        check(name not in snapshots(source), "the snapshot outlasts its use")
+
+
 def failing_rollbacks_leave_no_snapshots() -> None:
     source, target = begin("stuck", "mkdir z; head -c 3M /dev/urandom >z/old")
     os.remove(f"{source}/z/old")
@@ -251,7 +276,7 @@ with quick_cluster("mirror_features") as c, contextlib.chdir(c.mount):
     for part in (a_view_that_was_read_survives_a_promotion, unchanged_documents_are_not_rolled_back,
                  writers_find_a_view_that_was_rolled_back, a_seal_is_sent_and_stops_no_failback,
                  a_schedule_waits_for_the_whole_round, a_schedule_waits_for_the_whole_rollback,
-                 a_rollback_keeps_its_snapshot_from_the_mirror,
+                 a_rollback_keeps_its_snapshot_from_the_mirror, readers_keep_their_snapshot_from_the_mirror,
                  failing_rollbacks_leave_no_snapshots, a_failing_resync_keeps_each_change_once,
                  a_promotion_keeps_a_snapshot_received_by_hand,
                  a_promotion_does_not_go_back_past_a_removed_snapshot, a_promotion_does_not_undo_a_resync,

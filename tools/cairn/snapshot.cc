@@ -255,13 +255,15 @@ Task<Result<void>> listSnapshots(Env& env, MdsConnection& mds, const SnapshotOpt
   std::vector<std::vector<std::string>> rows{{"TIME", "NAME", "DIRECTORY"}};
   if (o.size) rows[0].insert(rows[0].begin() + 1, "ONLY HERE");
   std::vector<uint64_t> numbers;
-  bool anyLocked = false;
+  bool anyLocked = false, anyInUse = false;
   for (auto s : reply->entries) {
     if (s.getRemoved() || !isMeant(o, s)) continue;
     numbers.push_back(s.getNumber());
     anyLocked |= s.getLockedUntilNs() != 0;
+    anyInUse |= s.getInUse();
   }
   if (anyLocked) rows[0].insert(rows[0].end() - 1, "LOCKED UNTIL");
+  if (anyInUse) rows[0].insert(rows[0].end() - 1, "IN USE");
   std::map<uint64_t, uint64_t> bytes;
   if (o.size) {
     auto asked = co_await sizes(env, mds, numbers);
@@ -288,6 +290,8 @@ Task<Result<void>> listSnapshots(Env& env, MdsConnection& mds, const SnapshotOpt
     const bool locked = s.getLockedUntilNs() != 0;
     all.back()["locked_until"] = locked ? nlohmann::json(lockEndText(s)) : nullptr;
     if (anyLocked) rows.back().insert(rows.back().end() - 1, locked ? lockEndText(s) : "-");
+    all.back()["in_use"] = s.getInUse();
+    if (anyInUse) rows.back().insert(rows.back().end() - 1, s.getInUse() ? "yes" : "-");
     if (!o.size) continue;
     all.back()["bytes_unique"] = bytes[s.getNumber()];
     rows.back().insert(rows.back().begin() + 1, formatBytes(bytes[s.getNumber()]));

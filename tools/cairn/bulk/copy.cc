@@ -1,5 +1,8 @@
 // `cairn cp`: runs the walk, and prints its result.
+#include <fcntl.h>
+
 #include <cstdio>
+#include <filesystem>
 
 #include "common/config/config.h"
 #include "tools/cairn/bulk/copier.h"
@@ -35,6 +38,24 @@ void printCopy(const CopyOptions& options, const CopyCounts& c, double seconds) 
   std::printf("%s in %.1f s\n", text.c_str(), seconds);
 }
 
+// Schedules and mirrors keep a snapshot while one of its files is locked. Returns the descriptor
+// that holds such a lock, or -1. FUSE does not pass on the locks of directories.
+int lockFileBelow(const Node& top) {
+  namespace fs = std::filesystem;
+  std::error_code error;  // the copy meets the same error, and reports it
+  fs::recursive_directory_iterator at(top.path(), fs::directory_options::skip_permission_denied,
+                                      error);
+  for (; at != fs::end(at); at.increment(error)) {
+    if (at->is_symlink(error) || !at->is_regular_file(error)) continue;
+    const OwnedFd file(::open(at->path().c_str(), O_RDONLY | O_NOFOLLOW | O_CLOEXEC));
+    struct flock firstByte{};
+    firstByte.l_type = F_RDLCK;
+    firstByte.l_len = 1;
+    if (file.fd >= 0 && ::fcntl(file.fd, F_OFD_SETLK, &firstByte) == 0) return ::dup(file.fd);
+  }
+  return -1;
+}
+
 }  // namespace
 
 int copyTree(const CopyOptions& options) {
@@ -43,6 +64,7 @@ int copyTree(const CopyOptions& options) {
   const auto ends =
       findEnds(options.deletes ? resolved(options.source) : options.source, options.target);
   if (!ends) return exitCodeOf(fail(ends.error()));
+  const OwnedFd keepsSnapshot(isInSnapshots(*ends->top) ? lockFileBelow(*ends->top) : -1);
   ::umask(0);
   auto changes = nlohmann::json::array();
   const ChangeSink onChange = [&](const char* action, const std::string& path) {

@@ -145,18 +145,12 @@ class SourceRound {
     const bool takenForRound = !routes.receives() && !passingAsOfNs_;
     if (takenForRound && name != progress_.snapshot && !routes.holds().has(name) &&
         !site_.expired) {
-      auto dropped = co_await drop(name);
-      // kPermission: it is locked. Pruning removes it after the lock or the pin has ended.
+      auto dropped = co_await transfer::dropUnlessInUse(site_, ledger_.dir.ino, name);
+      // kPermission: it is locked. Pruning removes it after the lock or the use has ended.
       if (!failedWith(dropped, Errc::kNotFound) && !failedWith(dropped, Errc::kPermission))
         CO_TRY(dropped);
     }
     co_return co_await forgetSending();
-  }
-
-  Task<Result<void>> drop(std::string name) {
-    auto snapshot = co_await transfer::findSnapshot(site_, ledger_.dir, name);
-    CO_TRY(snapshot);
-    co_return co_await ledger_.dropUnlessPinned(*snapshot);
   }
 
   Task<Result<void>> forgetSending() {

@@ -184,7 +184,7 @@ Task<Result<void>> prune(Ledger& ledger, std::string mirrorId, uint64_t keep, st
   for (const Snapshot& old : *own) {
     if (old.number >= baseNumber) break;
     if (old.locked || holds.has(old.name)) continue;
-    CO_TRY(co_await ledger.dropUnlessPinned(old));
+    CO_TRY(co_await transfer::dropUnlessInUse(ledger.site, ledger.dir.ino, old.name));
   }
   co_return {};
 }

@@ -99,7 +99,7 @@ Task<Result<void>> noteBase(Ledger& ledger, Snapshot base);
 // else the noted base. Errors: kNotFound.
 Task<Result<Snapshot>> findLastReceived(Ledger& ledger, std::string mirrorId);
 // Removes the mirror's own snapshots that are older than the snapshot `base`. The newest snapshots
-// of the mirror always stay; `keep` is their number. Held and pinned snapshots stay too.
+// of the mirror always stay; `keep` is their number. Held ones and those in use stay too.
 Task<Result<void>> prune(Ledger& ledger, std::string mirrorId, uint64_t keep, std::string base,
                          Holds holds);
 

@@ -21,6 +21,20 @@ namespace cairn::tools::transfer {
 
 namespace {
 
+// Finds a snapshot, and keeps schedules and mirrors from removing it while this command runs.
+Task<Result<Snapshot>> findAndUse(Site& site, Directory dir, std::string name) {
+  auto snapshot = co_await findSnapshot(site, dir, name);
+  CO_TRY(snapshot);
+  auto used = co_await useSnapshot(site, snapshot->top);
+  if (!used) co_return fail(errorAt(dir.path + "/.snap/" + name, used.error()));
+  co_return snapshot;
+}
+
+// Returns an empty string for a full stream.
+std::string baseNameIn(const Request& request) {
+  return request.since.value_or(request.resume ? request.resume->base : "");
+}
+
 // Names a snapshot in the stream, and returns its top. Adds the id to `step`.
 Task<Result<InodeId>> announce(Site& site, Directory dir, Step& step, StreamOutput& output) {
   auto snapshot = co_await findSnapshot(site, dir, step.name);
@@ -256,6 +270,9 @@ Task<Result<Directory>> fillFromStream(StreamInput& input, Stage stage) {
 }
 
 Task<Result<void>> sendSnapshot(Site& site, const Request& request) {
+  CO_TRY(co_await findAndUse(site, request.dir, request.name));
+  const std::string base = baseNameIn(request);
+  if (!base.empty()) CO_TRY(co_await findAndUse(site, request.dir, base));
   SendMeter meter{site.env.reactor, request.showsProgress};
   auto done =
       co_await writeStream(site, request, std::bind_front(&SendMeter::put, &meter), meter.coverage);
@@ -272,7 +289,7 @@ Task<Result<void>> writeStream(Site& site, const Request& request, ByteSink sink
   Step snapshot{.kind = Step::kSnapshot, .name = request.name};
   auto after = co_await announce(site, request.dir, snapshot, output);
   CO_TRY(after);
-  Step base{.kind = Step::kBase, .name = request.since.value_or(resume ? resume->base : "")};
+  Step base{.kind = Step::kBase, .name = baseNameIn(request)};
   Result<InodeId> before;
   if (request.since || !base.name.empty())
     before = co_await announce(site, request.dir, base, output);
@@ -307,14 +324,14 @@ Task<Result<void>> receiveSnapshot(Site& site, const Request& request) {
 }
 
 Task<Result<void>> cloneSnapshot(Site& site, const Request& request) {
-  auto snapshot = co_await findSnapshot(site, request.dir, request.name);
+  auto snapshot = co_await findAndUse(site, request.dir, request.name);
   CO_TRY(snapshot);
   co_return co_await makeTree(site, request.to,
                               std::bind_front(fillFromSnapshot, std::ref(site), snapshot->top));
 }
 
 Task<Result<void>> rollBackToSnapshot(Site& site, const Request& request) {
-  auto snapshot = co_await findSnapshot(site, request.dir, request.name);
+  auto snapshot = co_await findAndUse(site, request.dir, request.name);
   CO_TRY(snapshot);
   co_return co_await Ledger::hold(site, request.dir,
                                   [&](Ledger& ledger) { return rollBackTree(ledger, *snapshot); });

@@ -171,22 +171,6 @@ Task<uint64_t> Ledger::pinSnapshot(uint64_t number) {
   co_return previous ? std::strtoull(previous->c_str(), nullptr, 10) : 0;
 }
 
-Task<Result<void>> Ledger::dropUnlessPinned(Snapshot snapshot) {
-  auto all = co_await site.fs.lookup(kRootInode, kLedgers);
-  CO_TRY(all);
-  auto names = co_await site.fs.listxattr(all->ino);
-  CO_TRY(names);
-  for (const std::string& name : *names) {
-    if (!name.starts_with(kRestoringPrefix)) continue;
-    auto pinned = co_await site.fs.getxattr(all->ino, name);
-    if (failedWith(pinned, Errc::kNoAttribute)) continue;  // that rollback has just ended
-    CO_TRY(pinned);
-    if (*pinned == std::to_string(snapshot.number)) co_return {};
-  }
-  CO_TRY(checkSession(site));  // without the lock, the caller's choice may be outdated
-  co_return co_await dropSnapshot(site, dir.ino, snapshot.name);
-}
-
 Task<Result<void>> Ledger::markFinished() {
   co_await pinSnapshot(0);
   CO_TRY(co_await set(kUnfinished, ""));

@@ -44,8 +44,6 @@ class Ledger {
   // Keeps schedules and mirrors from removing the snapshot with this number; 0 ends that. A failure
   // only warns, because it must not stop a rollback. Returns the previous number.
   Task<uint64_t> pinSnapshot(uint64_t number);
-  // Removes a snapshot of the directory. Does nothing if the ledger of any directory pins it.
-  Task<Result<void>> dropUnlessPinned(Snapshot snapshot);
   // Removes kUnfinished, kRollingBackNote, kBeforeRollback, the pin and the noted flags.
   Task<Result<void>> markFinished();
 

@@ -27,6 +27,17 @@ struct LockDeadline : Timer {
   std::shared_ptr<client::LockWait> wait;
 };
 
+Task<Result<void>> askRemoval(Site& site, InodeId dir, std::string name, bool unlessInUse) {
+  auto request = [&](schema::MdsRequest::Builder b) {
+    auto args = b.initMutate().initSnapshotRemove();
+    args.setDir(dir.value);
+    args.setName(nameData(name));
+    args.setUnlessInUse(unlessInUse);
+  };
+  CO_TRY(co_await site.mds.ask(request, kRecallPatience));
+  co_return {};
+}
+
 }  // namespace
 
 Task<Result<void>> withSite(Env& env, std::vector<Endpoint> servers, std::string title,
@@ -43,6 +54,7 @@ Task<Result<void>> withSite(Env& env, std::vector<Endpoint> servers, std::string
   Site site{env, **fs, mds};
   site.fs.onSessionLost = [&site] { site.expired = true; };
   auto done = co_await work(site);
+  for (auto& top : std::exchange(site.used, {})) co_await site.fs.release(top);
   co_await mds.close();
   auto ended = co_await site.fs.unmount();
   co_return done ? ended : done;
@@ -104,13 +116,23 @@ Task<Result<Snapshot>> takeSnapshot(Site& site, Directory dir, std::string name,
 }
 
 Task<Result<void>> dropSnapshot(Site& site, InodeId dir, std::string name) {
-  auto request = [&](schema::MdsRequest::Builder b) {
-    auto args = b.initMutate().initSnapshotRemove();
-    args.setDir(dir.value);
-    args.setName(nameData(name));
-  };
-  CO_TRY(co_await site.mds.ask(request, kRecallPatience));
-  co_return {};
+  return askRemoval(site, dir, std::move(name), false);
+}
+
+Task<Result<void>> dropUnlessInUse(Site& site, InodeId dir, std::string name) {
+  CO_TRY(checkSession(site));  // without its locks, the caller's choice may be outdated
+  auto dropped = co_await askRemoval(site, dir, std::move(name), true);
+  if (failedWith(dropped, Errc::kBusy)) co_return {};
+  co_return dropped;
+}
+
+// Nothing in a snapshot can be opened for writing, so no lock conflicts with this one.
+Task<Result<void>> useSnapshot(Site& site, InodeId top) {
+  auto opened = co_await site.fs.open(top, O_RDONLY, false, client::ownCaller());
+  CO_TRY(opened);
+  site.used.push_back(opened->handle);
+  const client::LockRequest shared{.owner = 1, .piece = {.type = LockType::kRead}};
+  co_return co_await site.fs.lock(opened->handle, shared, nullptr);
 }
 
 client::Maker ownMaker() {

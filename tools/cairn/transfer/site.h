@@ -17,6 +17,7 @@ struct Site {
   client::Filesystem& fs;  // shows the files in which a view is stored, not the view itself
   MdsConnection& mds;
   bool expired = false;  // true if `fs` has lost its session and its file locks
+  std::vector<std::shared_ptr<client::Handle>> used = {};  // see useSnapshot()
 };
 
 // Opens a session, runs `work`, and ends the session. `cairn status` shows the session as `title`.
@@ -72,6 +73,11 @@ enum class IfFull : uint8_t { kRefuse, kTake };
 Task<Result<Snapshot>> takeSnapshot(Site& site, Directory dir, std::string name,
                                     IfFull ifFull = IfFull::kRefuse);
 Task<Result<void>> dropSnapshot(Site& site, InodeId dir, std::string name);
+// Like dropSnapshot(), but does nothing if the snapshot is in use: if an inode in it has a file
+// lock, or an unfinished rollback restores it.
+Task<Result<void>> dropUnlessInUse(Site& site, InodeId dir, std::string name);
+// Keeps schedules and mirrors from removing the snapshot with this top, until the site ends.
+Task<Result<void>> useSnapshot(Site& site, InodeId top);
 
 // The user and group of this process, as the owner of new files.
 client::Maker ownMaker();

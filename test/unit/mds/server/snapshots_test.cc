@@ -140,6 +140,49 @@ TEST_CASE("a schedule keeps the snapshot of an unfinished rollback") {
   CHECK(w.rig.state().snapshots().front().number == 5);
 }
 
+TEST_CASE("a schedule keeps a snapshot while a file in it is locked") {
+  World w;
+  w.schedule(10, "1y");
+  REQUIRE(w.rig.until([&] { return !w.rig.state().snapshots().empty(); }, 1min));
+  const InodeId kept = inView(w.rig.state().snapshots().front().view, w.file);
+  const auto lock = [&](schema::LockType type) {
+    const auto got = w.a.ask([&](auto r) {
+      auto l = r.initLock().initLock();
+      l.setIno(kept.value);
+      l.setEnd(kLastLockByte);
+      l.setType(type);
+    });
+    REQUIRE(got.code() == Errc::kOk);
+  };
+  lock(schema::LockType::READ);
+  REQUIRE(w.rig.until([&] { return w.newest() == 3; }, 1min));
+  w.rig.world.run(2s);
+  CHECK(w.rig.state().inode(kept));
+  CHECK(w.rig.state().snapshots().size() == 2);
+  lock(schema::LockType::NONE);
+  w.rig.world.run(12s);
+  CHECK(w.rig.state().snapshots().front().number == 4);
+}
+
+TEST_CASE("after a restart, a snapshot may be in use until all sessions have listed their locks") {
+  World w;
+  REQUIRE(w.admin.call(World::snapshot(w.dir, "s")).code() == Errc::kOk);
+  const auto remove = [&](auto r) {
+    auto s = r.initMutate().initSnapshotRemove();
+    s.setDir(w.dir.value);
+    s.setName({reinterpret_cast<const kj::byte*>("s"), 1});
+    s.setUnlessInUse(true);
+  };
+  Client silent(w.rig.world, "silent");
+  REQUIRE(silent.openSession().code() == Errc::kOk);
+  silent.node.crash(sim::Crash::kProcess);
+  w.rig.restartMds(sim::Crash::kProcess);
+  w.rig.world.run(2s);
+  CHECK(w.admin.call(remove).code() == Errc::kBusy);
+  w.rig.world.run(2min);
+  CHECK(w.admin.call(remove).code() == Errc::kOk);
+}
+
 TEST_CASE("a snapshot of one file leaves the other files of its directory alone") {
   World w;
   const InodeId beside = inoOf(w.b.create(w.dir, "beside"));
