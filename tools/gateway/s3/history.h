@@ -30,6 +30,10 @@ class History {
   // marker.
   [[nodiscard]] const std::vector<Version>& versions() const { return versions_; }
   [[nodiscard]] std::optional<Version> find(std::string_view id) const;
+  // The number of names that interrupted changes have left in the history for this file.
+  [[nodiscard]] size_t spareLinksTo(InodeId file) const {
+    return current_ && current_->attr.ino == file ? leftovers_.size() : 0;
+  }
   // An empty `id` means the latest version. Errors: kNoSuchKey, kNoSuchVersion; kMethodNotAllowed
   // if `id` names a marker.
   Task<Outcome<Object>> object(std::string id, bool open);

@@ -1,4 +1,6 @@
 // The settings of one version of an object: tags, retention and legal hold.
+#include <algorithm>
+
 #include "tools/gateway/s3/call.h"
 
 namespace cairn::s3 {
@@ -19,12 +21,25 @@ Task<Outcome<LockedObject>> lockObject(Call& call) {
   co_return LockedObject{std::move(*history), std::move(*object)};
 }
 
+// Hard links share their tags and their protection. So a change that lets a lifecycle rule or a
+// user remove one key would expose the others too.
+Outcome<void> checkOneName(const LockedObject& locked) {
+  const Attr& file = locked.object.attr;
+  if (S_ISDIR(file.mode) || file.nlink <= 1 + locked.history.spareLinksTo(file.ino)) return {};
+  return refuse(kInvalidRequest,
+                "the object's file has other hard links, which would change too; remove them, or "
+                "copy the object");
+}
+
 // Returns the headers of the reply. The lock ends before the reply, which may wait for the client.
 Task<Outcome<HttpFields>> retag(Call& call, EventKind kind, Tags tags) {
   auto notice = co_await call.prepareEvents(kind, call.request.key);
   CO_TRY(notice);
   auto locked = co_await lockObject(call);
   CO_TRY(locked);
+  const Tags& old = locked->object.record.tags;
+  if (!std::ranges::all_of(tags, [&](const auto& tag) { return std::ranges::contains(old, tag); }))
+    CO_TRY(checkOneName(*locked));
   locked->object.record.tags = std::move(tags);
   CO_TRY(co_await call.store.rewriteRecord(locked->object));
   const Record& record = locked->object.record;
@@ -50,6 +65,9 @@ Task<Outcome<void>> changeProtection(Call& call, std::optional<Retention> retent
   CO_TRY(old);
   const Protection next{retention.value_or(old->retention), legalHold.value_or(old->legalHold)};
   CO_TRY(old->retention.allows(next.retention, call.store.nowMs(), call.bypassesGovernance()));
+  const bool weakens = (old->legalHold && !next.legalHold) ||
+                       !old->retention.allows(next.retention, call.store.nowMs(), false);
+  if (weakens) CO_TRY(checkOneName(*locked));
   co_return co_await protect(call.store, ino, *old, next);
 }
 
