@@ -169,12 +169,13 @@ def future_protections_keep_a_volume_whole() -> None:
         c.cairn("snapshot", "unlock", top, name)
 
 
-def a_deep_realm_is_explained() -> None:
+def snapshots_in_a_realm_are_explained() -> None:
     volume = d.create("a")
     c.admin("key", "create", "tenant", f"{c.root}/tenant.key", "--dir", data(volume).removeprefix(c.mount))
     os.makedirs(data(volume) + "/d" * 20)
+    os.mkdir(data(volume) + "/d/.snap/own")
     fails("FAILED_PRECONDITION: " + repr(data(volume)) + " is partly deleted", lambda: d.DeleteVolume(m.Id(volume)))
-    sh(["rm", "-r", data(volume) + "/d"])
+    os.rmdir(data(volume) + "/d/.snap/own")
     d.DeleteVolume(m.Id(volume))
 
 
@@ -276,7 +277,7 @@ def a_class_gives_rules() -> None:
     write(deep + "/deepest", b"contents")
     eventually(lambda: os.listdir(top + "/.snap"), "the schedule takes a snapshot")
     d.DeleteVolume(m.Id(volume))
-    check("/deepest" in c.cairn("trash", "ls", "--all", os.path.dirname(top)), "the trash lacks a deep file")
+    check("/data" + "/d" * 20 + "/deepest" in c.cairn("trash", "ls", "--all", os.path.dirname(top)), "a deep file is misplaced")
     check(not json.loads(c.admin("snapshot", "schedule", "ls", "--json")), "the schedule is left")
 
 
@@ -450,7 +451,7 @@ with c:
     d = Driver(c.mount)
     for case in (volumes_are_limited_and_grow, bad_requests_change_nothing, snapshots_outlive_their_volume,
                  static_volumes_are_only_mounted, deletion_stays_in_the_volume, interrupted_calls_can_be_repeated,
-                 a_deep_realm_is_explained, a_protected_volume_stays_whole, a_snapshot_is_deleted_without_a_list_of_all,
+                 snapshots_in_a_realm_are_explained, a_protected_volume_stays_whole, a_snapshot_is_deleted_without_a_list_of_all,
                  nomksnap_leaves_snapshots_to_the_driver, a_controller_without_its_lock_changes_no_record,
                  pods_survive_the_driver, a_driver_starts_while_the_mount_waits, a_lost_mount_is_reported,
                  future_protections_keep_a_volume_whole, a_class_gives_rules, a_guard_keeps_mounted_volumes,

@@ -9,7 +9,7 @@ from collections.abc import Generator, Iterator
 
 from .errors import Code, Failure
 from .mounts import closing, mount_id, open_below
-from .removal import is_view
+from .removal import is_view, return_to_parent
 
 _FS_IOC_GETFLAGS = 0x80006601 | struct.calcsize("l") << 16
 _NAMES = {0x10: "immutable", 0x20: "append-only"}  # FS_IMMUTABLE_FL and FS_APPEND_FL
@@ -70,10 +70,7 @@ def _walk(tree: int) -> Generator[tuple[list[str], int], None, None]:
                     names.append(name)
             elif names:
                 del names[-1], levels[-1]
-                with closing(os.open("..", os.O_DIRECTORY, dir_fd=here)) as parent:
-                    os.dup2(parent, here, inheritable=False)
-                if os.fstat(here).st_ino != levels[-1][0]:
-                    raise Failure(Code.ABORTED, "a program is moving directories in the volume; stop it")
+                return_to_parent(here, levels[-1][0])
             else:
                 return
     finally:

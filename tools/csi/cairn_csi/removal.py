@@ -8,9 +8,9 @@ import os
 import uuid
 from collections.abc import Callable
 
-from .mounts import open_below
+from .errors import Code, Failure
+from .mounts import closing, open_below
 
-_MAX_DEPTH = 16
 _VIEW_MARK = "user.cairn.kind"  # kViewMark and kDeleteView of client/views/views.h
 _DELETE_VIEW = b"delete"
 
@@ -23,28 +23,54 @@ def empty_tree(tree: int, remove_snapshots: Callable[[str], None]) -> None:
     while names := os.listdir(tree):
         for name in names:
             with open_below(tree, name) as directory:
-                _clear(tree, directory, 0)
+                _clear(tree, directory)
             if not _remove_if_empty(tree, name):
                 remove_snapshots(name)
                 os.rmdir(name, dir_fd=tree)
 
 
-def _clear(tree: int, directory: int, depth: int) -> None:
-    """Moves directories with snapshots to `tree`. Also moves deep ones, to bound the stack and the open descriptors."""
+def _clear(tree: int, top: int) -> None:
+    """Empties `top`. Moves directories with snapshots to `tree`, after it has emptied them.
+
+    The walk returns through `..`, so that any depth needs the same few descriptors.
+    """
+    with closing(os.dup(top)) as here:
+        # For each directory on the path: its inode, and its remaining subdirectories.
+        levels = [(os.fstat(here).st_ino, _remove_files(here))]
+        while levels[0][1]:
+            if levels[-1][1]:
+                with open_below(here, levels[-1][1][-1]) as child:
+                    os.dup2(child, here, inheritable=False)
+                levels.append((os.fstat(here).st_ino, _remove_files(here)))
+                continue
+            del levels[-1]
+            return_to_parent(here, levels[-1][0])
+            name = levels[-1][1].pop()
+            if not _remove_if_empty(here, name):
+                os.rename(name, uuid.uuid4().hex, src_dir_fd=here, dst_dir_fd=tree)
+
+
+def _remove_files(directory: int) -> list[str]:
+    """Returns the subdirectories."""
     if is_view(directory):
         os.setxattr(directory, _VIEW_MARK, _DELETE_VIEW)
+    subdirectories = []
     with os.scandir(directory) as entries:
         for entry in entries:
-            if not entry.is_dir(follow_symlinks=False):
-                with contextlib.suppress(FileNotFoundError):  # it has expired meanwhile
-                    os.unlink(entry.name, dir_fd=directory)
+            if entry.is_dir(follow_symlinks=False):
+                subdirectories.append(entry.name)
                 continue
-            if depth < _MAX_DEPTH:
-                with open_below(directory, entry.name) as child:
-                    _clear(tree, child, depth + 1)
-                if _remove_if_empty(directory, entry.name):
-                    continue
-            os.rename(entry.name, uuid.uuid4().hex, src_dir_fd=directory, dst_dir_fd=tree)
+            with contextlib.suppress(FileNotFoundError):  # it has expired meanwhile
+                os.unlink(entry.name, dir_fd=directory)
+    return subdirectories
+
+
+def return_to_parent(here: int, inode: int) -> None:
+    """Makes the descriptor `here` refer to its parent. Fails unless that is still the directory `inode`."""
+    with closing(os.open("..", os.O_DIRECTORY, dir_fd=here)) as parent:
+        os.dup2(parent, here, inheritable=False)
+    if os.fstat(here).st_ino != inode:
+        raise Failure(Code.ABORTED, "a program is moving directories in the volume; stop it")
 
 
 def is_view(directory: int) -> bool:

@@ -130,8 +130,8 @@ class Store:
                 self._check_removable(volume)  # names a protection that was set meanwhile
             if error.errno == errno.EXDEV:
                 raise Failure(Code.FAILED_PRECONDITION,
-                              f"{data!r} is partly deleted, but a key's directory in it has snapshots or deep trees; "
-                              "remove those with `cairn snapshot rm` and `rm -r`, and repeat the call") from error
+                              f"{data!r} is partly deleted, but a key's directory in it has snapshots; "
+                              "remove those with `cairn snapshot rm`, and repeat the call") from error
             raise
 
     def make_snapshot(self, snapshot: Record) -> None:
