@@ -1,4 +1,5 @@
 """Operations on volumes. A volume's name is its key in the store. Each change waits for the locks that it needs."""
+import contextlib
 import os
 from collections.abc import Callable
 
@@ -78,10 +79,23 @@ def _remove_unused(store: Store, name: str, volume: Record) -> None:
     store.remove_volume(volume)
 
 
+def _incomplete_clone(store: Store, source: Record) -> str:
+    """Empty if there is none."""
+    for name in store.volumes.keys():
+        with contextlib.suppress(Failure):  # one damaged record must not prevent all removals
+            if (other := store.volumes.read(name)) and other.from_volume == source.id and not other.time_ns:
+                return name
+    return ""
+
+
 def remove(store: Store, name: str, check_caller: Callable[[], None]) -> None:
     store.lock(store.volumes, name, wait=True)
     check_caller()  # after a long wait, the name may belong to a new volume
     if volume := store.volumes.read(name):
+        # If a user repeats an interrupted clone, Docker reports success without asking the plugin to create it.
+        if clone := _incomplete_clone(store, volume):
+            raise Failure(Code.FAILED_PRECONDITION, f"the volume {clone} is an incomplete clone of {name}; "
+                          f"remove {clone} first, and create it again if you need it")
         _remove_unused(store, name, volume)
 
 
