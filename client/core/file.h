@@ -91,6 +91,7 @@ struct Core {
   std::function<void(File&)> onPending;          // called when a file has new changes
   std::function<void(PoolId)> onScarceRoom;      // flushes the data buffered for this pool
   std::function<Task<void>(InodeId)> dropPages;  // drops the file's pages in the kernel
+  std::function<WallNs()> mdsTimeNs;             // see MapCache::mdsTimeNs()
   // Counts this client's requests that change a file's attributes without returning the new ones,
   // such as unlink, rename and setxattr. The counter is incremented both before and after each such
   // request. If the counter has grown since a file's attributes were requested, those attributes

@@ -209,7 +209,10 @@ Result<void> File::stillIn(SessionId accepted) const {
 }
 
 void File::dateChange() {
-  const int64_t nowNs = core_.env.reactor.wallNow();
+  // Expiry, lifecycle rules and tiering would take a file with an early mtime for an old one.
+  constexpr int64_t kMostBehindNs = 60'000'000'000;
+  const int64_t here = core_.env.reactor.wallNow(), there = core_.mdsTimeNs();
+  const int64_t nowNs = there - here > kMostBehindNs ? there : here;
   // Under a shared lease, the MDS keeps the mtime of the writer whose clock is ahead.
   const bool future = !shared() && state_.mtimeNs() >= nowNs + kFreshNs;
   if (future || state_.mtimeNs() <= nowNs - kFreshNs) freshUnder_ = 0;

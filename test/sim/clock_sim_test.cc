@@ -1,7 +1,9 @@
 // Scenarios with wrong clocks. Wall clocks may jump: only file timestamps depend on them. The
 // clocks that time leases may run at different rates, within the margins of the leases.
 #include <doctest/doctest.h>
+#include <fcntl.h>
 
+#include "test/sim/batch_run.h"
 #include "test/sim/failures.h"
 #include "test/sim/redundancy.h"
 #include "test/sim/seeds.h"
@@ -57,6 +59,23 @@ TEST_CASE("clocks: they jump by minutes and days, and nobody cares") {
       if (node->alive()) node->reactor().simClock().setWallOffset(48h);
     run.check(Equality::kBelowSize);
   });
+}
+
+TEST_CASE("clocks: a write from a machine that is days behind does not make its file look old") {
+  BatchRun run(1, {.osds = 2, .replicas = 2, .clients = 3});
+  run.must({{PathStep::kWrite, "f", "old"}, {PathStep::kSync}});
+  const auto stat = [&] { return run.value(1, statPath(run.cluster.fs(1), run.top, "f")); };
+  const int64_t firstNs = stat().mtimeNs;
+  run.cluster.clientNode(0).reactor().simClock().setWallOffset(-48h);
+  run.cluster.world.run(5s);
+  client::Filesystem& fs = run.cluster.fs(0);
+  const auto file = run.value(0, fs.open(stat().ino, O_WRONLY)).handle;
+  Buffer byte = run.cluster.clientEnv(0).buffers.get(1);
+  byte.bytes()[0] = 'n';
+  REQUIRE(run.result(0, fs.write(file, 0, std::move(byte), {})));
+  REQUIRE(run.result(0, fs.fsync(file)));
+  run.cluster.world.await(run.cluster.clientNode(0), fs.release(file));
+  CHECK(stat().mtimeNs > firstNs);
 }
 
 // The MDS waits for 1.25 times the lease, and an OSD uses 0.95 of it. Clock rates of 1.1 and 0.9
