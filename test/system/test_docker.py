@@ -218,7 +218,7 @@ def an_interrupted_clone_is_not_mounted() -> None:
     b.start()
     check(a.status("clone")["state"] == "incomplete", "the engine cannot see the remains")
     fails("was interrupted", lambda: a.mount("clone"))
-    fails("incomplete clone", lambda: a.call("Remove", Name="v"))
+    fails("incomplete clone", lambda: a.remove("v"))
     check(Path(a.create("clone", "from=v"), "f").read_bytes() == b"contents", "the repeated clone")
 
 
