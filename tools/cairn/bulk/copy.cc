@@ -1,5 +1,6 @@
 // `cairn cp`: runs the walk, and prints its result.
 #include <fcntl.h>
+#include <sys/file.h>
 
 #include <cstdio>
 #include <filesystem>
@@ -48,10 +49,7 @@ int lockFileBelow(const Node& top) {
   for (; at != fs::end(at); at.increment(error)) {
     if (at->is_symlink(error) || !at->is_regular_file(error)) continue;
     const OwnedFd file(::open(at->path().c_str(), O_RDONLY | O_NOFOLLOW | O_CLOEXEC));
-    struct flock firstByte{};
-    firstByte.l_type = F_RDLCK;
-    firstByte.l_len = 1;
-    if (file.fd >= 0 && ::fcntl(file.fd, F_OFD_SETLK, &firstByte) == 0) return ::dup(file.fd);
+    if (file.fd >= 0 && ::flock(file.fd, LOCK_SH | LOCK_NB) == 0) return ::dup(file.fd);
   }
   return -1;
 }

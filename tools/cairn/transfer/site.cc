@@ -54,7 +54,7 @@ Task<Result<void>> withSite(Env& env, std::vector<Endpoint> servers, std::string
   Site site{env, **fs, mds};
   site.fs.onSessionLost = [&site] { site.expired = true; };
   auto done = co_await work(site);
-  for (auto& top : std::exchange(site.used, {})) co_await site.fs.release(top);
+  for (auto& file : std::exchange(site.used, {})) co_await site.fs.release(file);
   co_await mds.close();
   auto ended = co_await site.fs.unmount();
   co_return done ? ended : done;
@@ -126,13 +126,15 @@ Task<Result<void>> dropUnlessInUse(Site& site, InodeId dir, std::string name) {
   co_return dropped;
 }
 
-// Nothing in a snapshot can be opened for writing, so no lock conflicts with this one.
-Task<Result<void>> useSnapshot(Site& site, InodeId top) {
-  auto opened = co_await site.fs.open(top, O_RDONLY, false, client::ownCaller());
+// Exports and QEMU lock ranges, which never conflict with a lock of flock(2).
+Task<Result<void>> useSnapshot(Site& site, InodeId ino) {
+  auto opened = co_await site.fs.open(ino, O_RDONLY, false, client::ownCaller());
   CO_TRY(opened);
   site.used.push_back(opened->handle);
-  const client::LockRequest shared{.owner = 1, .piece = {.type = LockType::kRead}};
-  co_return co_await site.fs.lock(opened->handle, shared, nullptr);
+  const client::LockRequest shared{LockSpace::kFlock, 1, {.type = LockType::kRead}};
+  auto locked = co_await site.fs.lock(opened->handle, shared, nullptr);
+  if (failedWith(locked, Errc::kWouldBlock)) co_return {};  // that other lock keeps it for now
+  co_return locked;
 }
 
 client::Maker ownMaker() {

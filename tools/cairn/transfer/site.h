@@ -76,8 +76,8 @@ Task<Result<void>> dropSnapshot(Site& site, InodeId dir, std::string name);
 // Like dropSnapshot(), but does nothing if the snapshot is in use: if an inode in it has a file
 // lock, or an unfinished rollback restores it.
 Task<Result<void>> dropUnlessInUse(Site& site, InodeId dir, std::string name);
-// Keeps schedules and mirrors from removing the snapshot with this top, until the site ends.
-Task<Result<void>> useSnapshot(Site& site, InodeId top);
+// Keeps schedules and mirrors from removing the snapshot that holds `ino`, until the site ends.
+Task<Result<void>> useSnapshot(Site& site, InodeId ino);
 
 // The user and group of this process, as the owner of new files.
 client::Maker ownMaker();

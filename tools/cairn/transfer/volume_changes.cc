@@ -76,6 +76,8 @@ Task<Result<VolumeState>> findVolumeState(Site& site, std::string volume, std::s
 
 Task<Result<void>> emitVolumeChanges(Site& site, const std::optional<VolumeState>& before,
                                      const VolumeState& after, RangeSink sink) {
+  CO_TRY(co_await useSnapshot(site, after.file.ino));
+  if (before) CO_TRY(co_await useSnapshot(site, before->file.ino));
   EntryPair pair{std::nullopt, after.file};
   if (before) pair.before = before->file;
   RangeSorter sorter{sink, after.file.size};
