@@ -36,7 +36,7 @@ Task<Result<OutMessage>> Server::lock(schema::MdsRequest::Reader request, RpcPee
   auto wanted = request.getLock();
   const FileLock lock = read(wanted.getLock(), SessionId{request.getSession()});
   if (lock.piece.type != LockType::kNone) {
-    // See claimUnused().
+    // Wait for an automatic removal of this snapshot; see claimUnused().
     if (inSnapshot(lock.ino)) co_await removals_.passed(inView(viewOf(lock.ino), {}));
     CO_TRY(state_.inode(lock.ino));
   }

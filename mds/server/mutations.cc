@@ -347,6 +347,8 @@ Task<Result<OutMessage>> Server::mutate(schema::MdsRequest::Reader request, RpcP
   }
   command.setOnlyIfDone(request.getOnlyIfDone());
   command.setMutation(m);
+  // Only the leader needs this flag. In the log, older servers would audit the command differently.
+  if (m.isSnapshotRemove()) command.getMutation().getSnapshotRemove().setUnlessInUse(false);
   tiering_->steer(command);
   Origin{request.getCaller(), peer.address(), peer.identity().key.id}.write(command);
   if (userKey != nullptr) attributeTo(userKey->user, command);

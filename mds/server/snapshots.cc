@@ -497,7 +497,11 @@ Task<Result<void>> Server::pruneSnapshots(InodeId dir) {
   for (const Snapshot& s : notKept(*retention, std::move(taken))) {
     if (s.lockedAt(env_.reactor.wallNow())) continue;
     const auto unused = claimUnused(dir, s.name);
-    if (!unused) continue;
+    if (!unused) {
+      env_.log.info("an old snapshot stays",
+                    {{"name", s.name}, {"reason", unused.error().message}});
+      continue;
+    }
     Draft draft(64 + s.name.size() / 8);
     auto remove = draft.mutation().initSnapshotRemove();
     remove.setDir(dir.value);

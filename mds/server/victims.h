@@ -81,7 +81,8 @@ class RemovalGate {
  public:
   explicit RemovalGate(Reactor& reactor) : done_(reactor) {}
 
-  // Blocks opens of the inode while the Guard exists.
+  // Blocks opens of the inode while the Guard exists. A Guard for inode 0 of a snapshot's view
+  // blocks requests for locks in that snapshot.
   class Guard {
    public:
     Guard() = default;
