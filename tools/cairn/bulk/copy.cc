@@ -39,17 +39,25 @@ void printCopy(const CopyOptions& options, const CopyCounts& c, double seconds) 
   std::printf("%s in %.1f s\n", text.c_str(), seconds);
 }
 
+// Returns a descriptor that holds a shared lock on the file, or -1.
+int lockShared(const char* path) {
+  const OwnedFd file(::open(path, O_RDONLY | O_CLOEXEC));
+  return file.fd >= 0 && ::flock(file.fd, LOCK_SH | LOCK_NB) == 0 ? ::dup(file.fd) : -1;
+}
+
 // Schedules and mirrors keep a snapshot while one of its files is locked. Returns the descriptor
 // that holds such a lock, or -1. FUSE does not pass on the locks of directories.
-int lockFileBelow(const Node& top) {
+int lockFileIn(const Node& top) {
   namespace fs = std::filesystem;
+  if (top.type() == S_IFREG) return lockShared(top.path().c_str());
   std::error_code error;  // the copy meets the same error, and reports it
   fs::recursive_directory_iterator at(top.path(), fs::directory_options::skip_permission_denied,
                                       error);
   for (; at != fs::end(at); at.increment(error)) {
-    if (at->is_symlink(error) || !at->is_regular_file(error)) continue;
-    const OwnedFd file(::open(at->path().c_str(), O_RDONLY | O_NOFOLLOW | O_CLOEXEC));
-    if (file.fd >= 0 && ::flock(file.fd, LOCK_SH | LOCK_NB) == 0) return ::dup(file.fd);
+    const Node entry(AT_FDCWD, at->path());
+    if (entry.type() == S_IFDIR && isView(entry).value_or(true)) at.disable_recursion_pending();
+    if (entry.type() != S_IFREG) continue;
+    if (const int locked = lockShared(entry.path().c_str()); locked >= 0) return locked;
   }
   return -1;
 }
@@ -62,7 +70,7 @@ int copyTree(const CopyOptions& options) {
   const auto ends =
       findEnds(options.deletes ? resolved(options.source) : options.source, options.target);
   if (!ends) return exitCodeOf(fail(ends.error()));
-  const OwnedFd keepsSnapshot(isInSnapshots(*ends->top) ? lockFileBelow(*ends->top) : -1);
+  const OwnedFd keepsSnapshot(isInSnapshots(*ends->top) ? lockFileIn(*ends->top) : -1);
   ::umask(0);
   auto changes = nlohmann::json::array();
   const ChangeSink onChange = [&](const char* action, const std::string& path) {
