@@ -65,8 +65,8 @@ ServerAttr attrOfNew(InodeId ino, const MakeRequest& what, const ServerAttr& dir
 }
 }  // namespace
 
-// Writes get their mtime from this machine's clock, and make(1) compares the two. So prefer that
-// clock to the estimate of the MDS's clock, which lags by the time of a message.
+// Writes normally get their mtime from this machine's clock, and make(1) compares the two. So
+// prefer that clock to the estimate of the MDS's clock, which lags by the time of a message.
 int64_t LocalChanges::nowNs() const {
   constexpr int64_t kMaxLagNs = 100'000'000;
   const int64_t here = core_.env.reactor.wallNow(), there = maps_.mdsTimeNs();

@@ -35,7 +35,7 @@ def _objection(name: str, rules: Rules) -> str:
 def trash_commands(rules: Rules, tree: str, size: int) -> Iterator[list[str]]:
     """Arguments of cairn(1). A trash does not count for the quota, so it gets a limit of the same size.
 
-    It covers the whole tree, because a deletion moves deep directories out of `data`.
+    It covers the whole tree, because a deletion moves directories with snapshots out of `data`.
     """
     if "trash" in rules:
         yield ["trash", "set", tree, "--keep", rules["trash"], *(["--size", str(size)] if size else [])]

@@ -27,8 +27,8 @@ Outcome<void> checkOneName(const LockedObject& locked) {
   const Attr& file = locked.object.attr;
   if (S_ISDIR(file.mode) || file.nlink <= 1 + locked.history.spareLinksTo(file.ino)) return {};
   return refuse(kInvalidRequest,
-                "the object's file has other hard links, which would change too; remove them, or "
-                "copy the object");
+                "the object's file has other hard links, which would change too; remove them on "
+                "a mount, or copy the object");
 }
 
 // Returns the headers of the reply. The lock ends before the reply, which may wait for the client.
