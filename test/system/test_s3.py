@@ -226,6 +226,19 @@ def cached_listings_show_changes() -> None:
     check(first() == "200a", "so is an upload")
 
 
+def later_pages_miss_no_keys() -> None:
+    def first_page(prefix: str) -> dict[str, str]:
+        page = s3.list_objects_v2(Bucket="pages", Prefix=prefix, MaxKeys=1)
+        return {"Bucket": "pages", "Prefix": prefix, "ContinuationToken": page["NextContinuationToken"]}
+
+    top = bucket("pages")
+    sh("mkdir d new; touch d/a d/b d/c new/a new/b new/c; mkdir .snap/s", cwd=top)
+    live, kept = first_page("d/"), first_page(".snap/s/d/")
+    sh("mv d old; mv new d; rm -r old; rmdir .snap/s", cwd=top)
+    check([o["Key"] for o in s3.list_objects_v2(**live).get("Contents", [])] == ["d/b", "d/c"], "a replaced directory is listed")
+    refused("NoSuchKey", s3.list_objects_v2, **kept)
+
+
 def uploads_in_parts() -> None:
     top, pieces = bucket("parts"), [os.urandom(n) for n in (2 * MIB, MIB + 3, 10)]
     at = {"Bucket": "parts", "Key": "x/whole"}
@@ -524,7 +537,7 @@ with Cluster("s3", replicas=2) as c:
         for test in (objects_are_files, keys_stay_in_their_bucket, listings_agree_with_a_model, uploads_in_parts,
                      damaged_bodies_are_not_stored, a_stop_ends_the_wait_for_a_lock, quotas_apply, access_keys,
                      rclone_copies_a_tree, cached_listings_show_changes, only_the_private_acl_can_be_set, buckets_are_listed_in_pages,
-                     parts_give_the_object_a_checksum, listings_pass_huge_keys):
+                     parts_give_the_object_a_checksum, listings_pass_huge_keys, later_pages_miss_no_keys):
             say(test.__name__)
             test()
         with gateway(c, s3_keys=f"{c.root}/keys2") as three:

@@ -100,6 +100,40 @@ std::vector<Object*> objectsIn(auto& rows) {
   return objects;
 }
 
+// A client that synchronizes would take an early end for the removal of the remaining keys.
+Task<Outcome<void>> checkSnapshotRemains(Bucket& bucket, std::string prefix) {
+  constexpr std::string_view kSnapshots = ".snap/";
+  const size_t start = ("/" + prefix).find("/" + std::string(kSnapshots));
+  if (start == std::string::npos) co_return Outcome<void>{};
+  const size_t end = prefix.find('/', start + kSnapshots.size());
+  if (end == std::string::npos) co_return Outcome<void>{};
+  auto top = co_await bucket.directoryOf(prefix.substr(0, end + 1));
+  CO_TRY(top);
+  if (!*top) co_return refuse(kNoSuchKey, "the snapshot was removed during the listing");
+  co_return Outcome<void>{};
+}
+
+// Continues `listing`, or starts it if it is empty. Starts anew if a directory was replaced.
+Task<Outcome<std::vector<Listing::Item>>> readPage(Call& call, Listing::Query query,
+                                                   std::optional<Listing>& listing, size_t most) {
+  for (int attempt = 0; attempt < kMostAttempts; ++attempt) {
+    if (!listing) {
+      auto started = co_await Listing::start(call.store, *call.bucket, query);
+      CO_TRY(started);
+      listing = std::move(*started);
+    }
+    auto items = co_await listing->next(call.store, most);
+    CO_TRY(items);
+    if (!query.after.empty() || !items->empty())
+      CO_TRY(co_await checkSnapshotRemains(*call.bucket, query.prefix));
+    auto replaced = co_await listing->sawReplacedDirectory(*call.bucket);
+    CO_TRY(replaced);
+    if (!*replaced) co_return items;
+    listing.reset();
+  }
+  co_return keepsChanging();
+}
+
 }  // namespace
 
 Task<Outcome<void>> listObjects(Call& call) {
@@ -149,18 +183,12 @@ Task<Outcome<void>> listObjects(Call& call) {
       co_return refuse(kInvalidArgument, "the continuation token is not from this service");
     query.after = decoded.substr(kListingIdDigits);
     listing = call.listings.take(decoded.substr(0, kListingIdDigits), query, reactor.now());
-    if (!listing) {
-      auto key = co_await Listing::wholeKey(call.store, *call.bucket, query);
-      CO_TRY(key);
-      query.after = std::move(*key);
-    }
+    Outcome<std::string> key = listing ? listing->rest().after : "";
+    if (!listing) key = co_await Listing::wholeKey(call.store, *call.bucket, query);
+    CO_TRY(key);
+    query.after = std::move(*key);
   }
-  if (!listing) {
-    auto started = co_await Listing::start(call.store, *call.bucket, query);
-    CO_TRY(started);
-    listing = std::move(*started);
-  }
-  auto items = co_await listing->next(call.store, *most);
+  auto items = co_await readPage(call, query, listing, *most);
   CO_TRY(items);
   CO_TRY(co_await call.classes.label(objectsIn(*items)));
 

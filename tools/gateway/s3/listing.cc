@@ -120,6 +120,7 @@ Task<Outcome<void>> Listing::advance(Store& store) {
       auto below =
           co_await store.findDirectory(next.directory, next.name.substr(0, next.name.size() - 1));
       CO_TRY(below);
+      if (!*below) noteMissing(next);
       if (!*below && !query_.histories) continue;
       CO_TRY(co_await enter(store, below->value_or(Attr{}), next.key));
     }
@@ -130,17 +131,19 @@ Task<Outcome<void>> Listing::advance(Store& store) {
   co_return Outcome<void>{};
 }
 
-Task<Outcome<void>> Listing::describe(Store& store, Candidate candidate, Item& item) const {
-  std::string& name = candidate.name;
+Task<Outcome<void>> Listing::describe(Store& store, Candidate candidate, Item& item) {
+  std::string name = candidate.name;
   if (!candidate.commonPrefix && (!query_.histories || name.ends_with('/'))) {
     auto exists =
         co_await store.load(candidate.directory, std::move(name), false, item.object.emplace());
     CO_TRY(exists);
+    if (!*exists) noteMissing(candidate);
     if (!*exists) co_return Outcome<void>{};
   } else if (name.ends_with('/')) {
     name.pop_back();
     auto directory = co_await store.findDirectory(candidate.directory, name);
     CO_TRY(directory);
+    if (!*directory) noteMissing(candidate);
     Outcome<InodeId> mirror;
     if (!*directory && query_.histories)
       mirror = co_await findMirror(store, query_.bucket, candidate.key);
@@ -167,6 +170,21 @@ Task<Outcome<std::vector<Listing::Item>>> Listing::next(Store& store, size_t cou
   }
   if (!items.empty()) query_.after = items.back().key;
   co_return items;
+}
+
+void Listing::noteMissing(const Candidate& candidate) {
+  if (query_.histories) return;  // such a listing expects missing entries
+  lacking_[candidate.key.substr(0, candidate.key.size() - candidate.name.size())] =
+      candidate.directory;
+}
+
+Task<Outcome<bool>> Listing::sawReplacedDirectory(Bucket& bucket) {
+  for (const auto& [path, listed] : std::exchange(lacking_, {})) {
+    auto present = co_await bucket.directoryOf(path);
+    CO_TRY(present);
+    if (*present && (*present)->ino != listed) co_return true;
+  }
+  co_return false;
 }
 
 size_t Listing::namesInMemory() const {

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <list>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -41,6 +42,9 @@ class Listing {
 
   // Returns the next `count` items, or fewer at the end.
   Task<Outcome<std::vector<Item>>> next(Store& store, size_t count);
+  // True if next() has missed an entry because its directory was replaced by another. Keys of that
+  // other directory may then be missing.
+  Task<Outcome<bool>> sawReplacedDirectory(Bucket& bucket);
   // True if next() has stopped before the end. The rest may turn out to be empty.
   [[nodiscard]] bool truncated() const { return ahead_.has_value(); }
   // The query that gives the rest of the listing.
@@ -66,12 +70,14 @@ class Listing {
   Task<Outcome<void>> enter(Store& store, Attr directory, std::string path);
   Task<Outcome<void>> advance(Store& store);
   // Fills in `item`, which must outlive the call. Its key stays empty if the entry is not listed.
-  Task<Outcome<void>> describe(Store& store, Candidate candidate, Item& item) const;
+  Task<Outcome<void>> describe(Store& store, Candidate candidate, Item& item);
+  void noteMissing(const Candidate& candidate);
 
   Query query_;
   std::vector<Level> levels_;  // from the outermost directory to the current one
   std::optional<Candidate> ahead_;
-  std::string passed_;  // the key of the last candidate
+  std::string passed_;                      // the key of the last candidate
+  std::map<std::string, InodeId> lacking_;  // the directories in which an entry was missing
 };
 
 // Keeps truncated listings, so that the next page does not read the same directories again. A
