@@ -258,11 +258,16 @@ def uploads_in_parts() -> None:
                              x_amz_checksum_crc32="AAAAAA==", x_amz_checksum_type="FULL_OBJECT")
     check(b"BadDigest" in why, f"a wrong checksum of the whole object: {status} {why}")
     etag = '"' + hashlib.md5(b"".join(hashlib.md5(p).digest() for p in pieces)).hexdigest() + '-3"'
+    sh(f"cp -a .cairn-s3/{at['UploadId']} ../parts.kept", cwd=top)
     with concurrent.futures.ThreadPoolExecutor() as pool:  # a client repeats a request whose reply is late
         for reply in pool.map(lambda g: g.s3.complete_multipart_upload(**at, MultipartUpload={"Parts": parts}), (one, two, one)):
             check(reply["ETag"] == etag, "the ETag is that of S3")
     check(read(f"{top}/x/whole") == b"".join(pieces) and s3.head_object(Bucket="parts", Key="x/whole")["Metadata"] == {"a": "b"},
           "the parts are joined")
+    os.rename(f"{top}/../parts.kept", f"{top}/.cairn-s3/{at['UploadId']}")  # as an interrupted completion leaves it
+    refused("NoSuchUpload", s3.list_parts, **at)
+    refused("NoSuchUpload", s3.complete_multipart_upload, **at, MultipartUpload={"Parts": parts[:1]})
+    s3.abort_multipart_upload(**at)
     at["UploadId"] = s3.create_multipart_upload(Bucket="parts", Key="x/whole")["UploadId"]
     s3.upload_part(**at, PartNumber=1, Body=b"x")
     s3.abort_multipart_upload(**at)

@@ -199,9 +199,10 @@ Task<Outcome<std::string>> complete(Call& call) {
   // A client repeats this request if the reply is lost or late, so the object may exist already.
   auto object = co_await call.bucket->object(request.key, false);
   if (!object && object.error().code != kNoSuchKey) co_return fail(object.error());
+  const bool completed = object && object->record.upload == request.parameter("uploadId");
+  if (completed && object->record.etag != etag) co_return noSuchUpload();
   Outcome<Record> record;
-  if (!object || object->record.upload != request.parameter("uploadId") ||
-      object->record.etag != etag) {
+  if (!completed) {
     CO_TRY(locked);
     record = co_await joinParts(call, locked->first, std::move(*parts), announced.version);
     CO_TRY(record);
@@ -302,6 +303,9 @@ Task<Outcome<void>> listParts(Call& call) {
   const uint64_t after = gateway::wholeNumber(request.parameter("part-number-marker")).value_or(0);
   auto upload = co_await uploadOf(call);
   CO_TRY(upload);
+  // An interrupted completion leaves some of the parts, and a client must not resume from those.
+  auto object = co_await call.bucket->object(request.key, false);
+  if (object && object->record.upload == upload->id) co_return noSuchUpload();
   auto entries = co_await call.store.entries(upload->directory.ino);
   CO_TRY(entries);
   std::vector<uint64_t> numbers;
