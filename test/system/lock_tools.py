@@ -17,7 +17,7 @@ barriers = {}  # an agent on each mount that takes no locks
 class Agent:
     def __init__(self, mount, path="f"):
         self.mount = mount
-        self.process = subprocess.Popen([sys.executable, AGENT], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        self.process = subprocess.Popen([sys.executable, "-S", AGENT], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         if path:
             self("open", "f", os.path.join(mount, path))
 

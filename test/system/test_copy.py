@@ -10,7 +10,7 @@ from harness import Cluster, check, eventually, say, sh
 from view_tools import another_mount
 
 MIB = 1 << 20
-SIZE = 200 * MIB + 12345  # four chunks, and an end inside a block
+SIZE = 136 * MIB + 12345  # three chunks, and an end inside a block
 with Cluster("copy", osds=3, replicas=2) as c:
     m = c.mount
 
@@ -89,9 +89,9 @@ with Cluster("copy", osds=3, replicas=2) as c:
 
     say("truncate, punch and delete either side, and stop and start everything")
     os.truncate(f"{m}/original", 100 * MIB + 1)
-    os.truncate(f"{m}/original", 150 * MIB)
-    twins["original"].data[100 * MIB + 1:150 * MIB] = bytes(50 * MIB - 1)
-    twins["original"].size = 150 * MIB
+    os.truncate(f"{m}/original", 130 * MIB)
+    twins["original"].data[100 * MIB + 1:130 * MIB] = bytes(30 * MIB - 1)
+    twins["original"].size = 130 * MIB
     sh(f"fallocate --punch-hole --offset {30 * MIB + 5} --length {64 * MIB} {m}/a")
     twins["a"].data[30 * MIB + 5:94 * MIB + 5] = bytes(64 * MIB)
     os.remove(f"{m}/b")

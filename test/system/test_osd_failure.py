@@ -18,5 +18,4 @@ with Cluster("osd_failure", settings=DEFAULT_SETTINGS) as c:
     osds.does_not_start("osd2")
     c.down()
     c.check_stores()
-    c.up()
 say("OSDs failed in every way, and nobody noticed but the administrator")

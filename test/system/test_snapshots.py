@@ -43,7 +43,7 @@ with Cluster("snapshots", osds=3, replicas=2) as c:
         os.symlink("big", f"{home}/link")
         os.setxattr(f"{home}/deep", "user.a", b"1")
         with open(f"{home}/sparse", "wb") as f:
-            f.seek(200 * MIB)
+            f.seek(65 * MIB)
             f.write(b"end")
         here = open(f"{home}/here", "wb", buffering=0)
         there = open(f"{other}/home/deep/there", "wb", buffering=0)

@@ -41,7 +41,7 @@ with Cluster("space", osds=3, replicas=2, osd_size="512MiB") as c:
     empty_taken, empty_used = taken(), used()
     say(f"{free() // MIB} MiB free when empty")
     for name in ("a", "b"):
-        sh(f"head -c {136 * MIB} /dev/urandom > {m}/{name}")  # three chunks
+        write(f"{m}/{name}", os.urandom(MIB) * 136)  # three chunks
     os.mkdir(f"{m}/small")
     for i in range(400):
         with open(f"{m}/small/{i}", "wb") as f:
