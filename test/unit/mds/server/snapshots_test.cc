@@ -173,9 +173,7 @@ TEST_CASE("after a restart, a snapshot may be in use until all sessions have lis
     s.setName({reinterpret_cast<const kj::byte*>("s"), 1});
     s.setUnlessInUse(true);
   };
-  Client silent(w.rig.world, "silent");
-  REQUIRE(silent.openSession().code() == Errc::kOk);
-  silent.node.crash(sim::Crash::kProcess);
+  w.a.die();
   w.rig.restartMds(sim::Crash::kProcess);
   w.rig.world.run(2s);
   CHECK(w.admin.call(remove).code() == Errc::kBusy);
