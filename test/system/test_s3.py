@@ -237,6 +237,8 @@ def later_pages_miss_no_keys() -> None:
     sh("mv d old; mv new d; rm -r old; rmdir .snap/s", cwd=top)
     check([o["Key"] for o in s3.list_objects_v2(**live).get("Contents", [])] == ["d/b", "d/c"], "a replaced directory is listed")
     refused("NoSuchKey", s3.list_objects_v2, **kept)
+    os.mkdir(f"{top}/.snap/above")
+    check(keys("pages", "d/.snap/above/") == [f"d/.snap/above/{n}" for n in "abc"], "an inherited snapshot is listed")
 
 
 def uploads_in_parts() -> None:

@@ -149,6 +149,7 @@ def copies_and_tags() -> None:
     b.delete("k", old)
     check(b.bodies(".snap/s/k") == [b"old", b"part", b"old"], "also after the bucket's last older version is gone")
     refused("AccessDenied", b.delete, key=".snap/s/k")
+    refused("NoSuchKey", s3.list_object_versions, Bucket=b.name, Prefix=".snap/removed/")
 
 
 def mounts_change_only_the_current_version() -> None:

@@ -1,4 +1,5 @@
 // The operations that describe files, directories and the filesystem.
+#include "common/base/snapshot_inodes.h"
 #include "tools/gateway/hdfs/call.h"
 #include "tools/gateway/hdfs/listing_batch.h"
 
@@ -77,7 +78,7 @@ Task<Outcome<void>> addUp(Call& call, const Resource& top, Totals& totals) {
   if (!top.isDirectory()) totals.bytes += top.attr->size;
   for (Tree::Page page; top.isDirectory() && !page.last;) {
     auto read = co_await call.tree.list(top, page);
-    if (!read && kFileNotFound.describes(read.error())) break;
+    if (!read && kFileNotFound.describes(read.error()) && !inSnapshot(top.attr->ino)) break;
     CO_TRY(read);
     for (const Resource& entry : page.entries)
       if (listed(entry)) CO_TRY(co_await addUp(call, entry, totals));

@@ -109,14 +109,16 @@ Task<Outcome<void>> checkSnapshotRemains(Bucket& bucket, std::string prefix) {
   if (end == std::string::npos) co_return Outcome<void>{};
   auto top = co_await bucket.directoryOf(prefix.substr(0, end + 1));
   CO_TRY(top);
-  if (!*top) co_return refuse(kNoSuchKey, "the snapshot was removed during the listing");
+  if (!*top) co_return refuse(kNoSuchKey, "there is no such snapshot; it may have been removed");
   co_return Outcome<void>{};
 }
 
 // Continues `listing`, or starts it if it is empty. Starts anew if a directory was replaced.
 Task<Outcome<std::vector<Listing::Item>>> readPage(Call& call, Listing::Query query,
                                                    std::optional<Listing>& listing, size_t most) {
-  for (int attempt = 0; attempt < kMostAttempts; ++attempt) {
+  // An implied directory is replaced whenever it has been empty, so a busy bucket never settles.
+  constexpr int kMostRestarts = 2;
+  for (int restarts = 0;; ++restarts) {
     if (!listing) {
       auto started = co_await Listing::start(call.store, *call.bucket, query);
       CO_TRY(started);
@@ -124,14 +126,12 @@ Task<Outcome<std::vector<Listing::Item>>> readPage(Call& call, Listing::Query qu
     }
     auto items = co_await listing->next(call.store, most);
     CO_TRY(items);
-    if (!query.after.empty() || !items->empty())
-      CO_TRY(co_await checkSnapshotRemains(*call.bucket, query.prefix));
+    CO_TRY(co_await checkSnapshotRemains(*call.bucket, query.prefix));
     auto replaced = co_await listing->sawReplacedDirectory(*call.bucket);
     CO_TRY(replaced);
-    if (!*replaced) co_return items;
+    if (!*replaced || restarts == kMostRestarts) co_return items;
     listing.reset();
   }
-  co_return keepsChanging();
 }
 
 }  // namespace
@@ -168,6 +168,7 @@ Task<Outcome<void>> listObjects(Call& call) {
     xml.add("VersionIdMarker", marker);
     auto page = co_await listVersions(*call.bucket, *versioning, query, marker, *most);
     CO_TRY(page);
+    CO_TRY(co_await checkSnapshotRemains(*call.bucket, query.prefix));
     CO_TRY(co_await call.classes.label(objectsIn(page->rows)));
     reply.addPage(*page);
     co_return co_await call.replyXml(xml.finish());

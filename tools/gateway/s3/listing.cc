@@ -137,7 +137,8 @@ Task<Outcome<void>> Listing::describe(Store& store, Candidate candidate, Item& i
     auto exists =
         co_await store.load(candidate.directory, std::move(name), false, item.object.emplace());
     CO_TRY(exists);
-    if (!*exists) noteMissing(candidate);
+    // Most directories are not objects. advance() notes those that are missing.
+    if (!*exists && !candidate.name.ends_with('/')) noteMissing(candidate);
     if (!*exists) co_return Outcome<void>{};
   } else if (name.ends_with('/')) {
     name.pop_back();

@@ -305,6 +305,7 @@ Task<Outcome<void>> listParts(Call& call) {
   CO_TRY(upload);
   // An interrupted completion leaves some of the parts, and a client must not resume from those.
   auto object = co_await call.bucket->object(request.key, false);
+  if (!object && object.error().code != kNoSuchKey) co_return fail(object.error());
   if (object && object->record.upload == upload->id) co_return noSuchUpload();
   auto entries = co_await call.store.entries(upload->directory.ino);
   CO_TRY(entries);
