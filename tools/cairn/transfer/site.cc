@@ -126,7 +126,7 @@ Task<Result<void>> dropUnlessInUse(Site& site, InodeId dir, std::string name) {
   co_return dropped;
 }
 
-// Exports and QEMU lock ranges, which never conflict with a lock of flock(2).
+// Exports and QEMU take range locks, which never conflict with a lock of flock(2).
 Task<Result<void>> useSnapshot(Site& site, InodeId ino) {
   auto opened = co_await site.fs.open(ino, O_RDONLY, false, client::ownCaller());
   CO_TRY(opened);
