@@ -16,5 +16,7 @@ test_program = test_code + {'link_with': doctest_main, 'include_directories': ro
 subdir('sim')
 subdir('unit')
 subdir('lint')
-subdir('bench')
+if meson.get_external_property('benchmarks', true)
+  subdir('bench')
+endif
 subdir('fuzz')
