@@ -92,6 +92,7 @@ void setLock(fuse_req_t r, fuse_ino_t, fuse_file_info* info, struct flock* lock,
 
 void lockWhole(fuse_req_t r, fuse_ino_t, fuse_file_info* info, int op) {
   LockRequest what{.space = LockSpace::kFlock, .owner = info->lock_owner, .piece = {}};
+  what.piece.pid = static_cast<uint32_t>(fuse_req_ctx(r)->pid);  // only to name the holder
   if ((op & LOCK_SH) != 0) what.piece.type = LockType::kRead;
   if ((op & LOCK_EX) != 0) what.piece.type = LockType::kWrite;
   startLock(r, "flock", info, what, (op & LOCK_NB) == 0);
