@@ -80,6 +80,9 @@ Result<InodeId> Server::checkSnapshot(const Wanted& wanted, bool repeated) {
   if (wanted.file.empty() ? !source->isDirectory() : !source->isRegular())
     return fail(Errc::kInvalid, "only a directory or a regular file can have a snapshot");
   if (repeated) return source->ino;
+  // A new snapshot would hide which ones the restore has dropped (RemovedSnapshots::journalLoss).
+  if (state_.mapLost())
+    return fail(Errc::kBusy, "the restored metadata still waits for the OSDs; see: cairn status");
   for (const Snapshot& s : state_.snapshots())
     TRY(ops::checkNameFree(s, wanted.dir, wanted.file, wanted.name));
   if (!wanted.file.empty()) {
@@ -415,6 +418,7 @@ Task<void> Server::keepSchedules() {
   // Finding a path lists directories, and status() shows only the first few failures.
   constexpr size_t kPathsFound = 5;
   while (!co_await stopped_.waitFor(kLook)) {
+    if (state_.mapLost()) continue;  // see checkSnapshot()
     const auto all = state_.schedules();
     std::erase_if(scheduleRuns_, [&](const auto& entry) { return !all.contains(entry.first); });
     size_t failing = 0;

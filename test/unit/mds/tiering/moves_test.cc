@@ -244,6 +244,16 @@ TEST_CASE_FIXTURE(MovedFile, "moves: an old copy follows the journal once an OSD
   CHECK(state().verify().empty());
 }
 
+TEST_CASE_FIXTURE(MovedFile, "restore: no snapshot is taken before the OSDs have answered") {
+  dump("dump");
+  for (auto& osd : osds) osd->stopBeating();
+  startFrom("dump", kRestore);
+  const Got got =
+      admin.call([](auto r) { r.initMutate().initSnapshotCreate().setDir(kRootInode.value); });
+  CHECK(got.code() == Errc::kBusy);
+  CHECK(state().snapshots().empty());
+}
+
 TEST_CASE_FIXTURE(MovedFile, "moves: a migration takes only the chunks of its source pool") {
   CHECK(begin(kSecond, 0, PoolId(3)) == 0);
   const uint64_t moved = finish(begin(kSecond, 0, kFirst));
