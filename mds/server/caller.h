@@ -43,6 +43,9 @@ class Caller {
   // another client itself.
   static constexpr size_t kMaxWaits = 1024;
 
+  // StateMachine::nextGarbage() at the caller's last listing of the backup files; 0 before any.
+  uint64_t garbageInBackup = 0;
+
  private:
   friend class Wait;
   std::list<Wait*> waits_;

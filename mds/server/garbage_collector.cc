@@ -14,6 +14,8 @@ constexpr size_t kChunksAtOnce = 256;  // of one request
 constexpr uint64_t kGroupsAtOnce = 32;
 constexpr Duration kCallTimeout = 10s;
 constexpr Duration kPause = 5ms;
+// `cairn pool migrate` waits only 30 s for the sources of its moves to be freed.
+constexpr Duration kLongestWaitForCopy = 20s;
 
 // A restore can leave chunks in a pool that has come and gone since the dump, or in a pool whose
 // OSDs were all removed. A group keeps its last members while they are down. So a group without
@@ -43,13 +45,21 @@ Task<void> GarbageCollector::run() {
   while (!stopped_.isSet()) {
     co_await wake_.waitFor(interval_);
     stuck_ = false;
-    if (state_.counts().garbage > 0) co_await pass();
+    const bool held = !std::exchange(hurried_, false) && env_.reactor.now() < heldUntil_;
+    if (state_.counts().garbage > 0) co_await pass(held ? heldFrom_ : UINT64_MAX);
     wake_.reset();
   }
 }
 
 void GarbageCollector::hurry() {
-  if (!stuck_ && state_.counts().garbage > 0) wake_.set();
+  if (state_.counts().garbage == 0) return;
+  hurried_ = true;
+  if (!stuck_) wake_.set();
+}
+
+void GarbageCollector::holdFrom(uint64_t id) {
+  heldFrom_ = id;
+  heldUntil_ = env_.reactor.now() + kLongestWaitForCopy;
 }
 
 Task<void> GarbageCollector::stop() {
@@ -60,11 +70,13 @@ Task<void> GarbageCollector::stop() {
   for (auto& old : retired_) co_await old->close();
 }
 
-Task<void> GarbageCollector::pass() {
+Task<void> GarbageCollector::pass(uint64_t end) {
   uint64_t after = 0;
   while (!stopped_.isSet()) {
     auto batch = state_.garbage(after, kBatch);
-    if (!batch || batch->empty()) break;
+    if (!batch) break;
+    std::erase_if(*batch, [end](const Garbage& g) { return g.id >= end; });
+    if (batch->empty()) break;
     after = batch->back().id;
     std::vector<uint64_t> gone;
     for (const Garbage& g : *batch)

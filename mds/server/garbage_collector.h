@@ -25,8 +25,12 @@ class GarbageCollector {
 
   // Runs until stop().
   Task<void> run();
-  // Starts the next pass now, unless the last one has left chunks that it could not remove.
+  // Starts the next pass now, unless the last one has left chunks that it could not remove. That
+  // pass ignores holdFrom().
   void hurry();
+  // Keeps the entries from this Garbage::id on, until the next call or for 20 s. A copy of the
+  // metadata that lacks them still refers to their chunks.
+  void holdFrom(uint64_t id);
   // Makes run() end soon. Requests to OSDs that are in flight fail.
   Task<void> stop();
 
@@ -38,8 +42,8 @@ class GarbageCollector {
     PgIndex pg;
     std::vector<Garbage> chunks;
   };
-  // Goes through the queue once.
-  Task<void> pass();
+  // Goes through the queue once, up to the entry before `end`.
+  Task<void> pass(uint64_t end);
   // `done`: the positions that need no removal. Returns true if any chunk left the queue.
   Task<bool> collect(std::vector<Group> groups, std::vector<uint64_t> done);
   Task<void> removeGroup(Group group, std::vector<uint64_t>& done);
@@ -62,6 +66,9 @@ class GarbageCollector {
   Event stopped_;
   Event wake_;          // set by hurry() and stop()
   bool stuck_ = false;  // the last pass could remove nothing of one batch
+  bool hurried_ = false;
+  uint64_t heldFrom_ = 0;
+  TimePoint heldUntil_;
   uint64_t removed_ = 0;
   uint64_t& counter_;
 };

@@ -108,7 +108,7 @@ Task<Result<OutMessage>> Server::dispatch(MdsRequest::Reader request, RpcPeer& p
     case MdsRequest::BLOCKERS:
       co_return blockers(InodeId{request.getBlockers()});
     case MdsRequest::DUMP:
-      co_return co_await dump(request.getDump());
+      co_return co_await dump(request.getDump(), callerOf(peer));
     case MdsRequest::SNAPSHOTS:
       co_return snapshots(snapshotsOfSource(InodeId{request.getSnapshots()}),
                           request.getSnapshotsFrom());
@@ -566,10 +566,13 @@ Task<Result<void>> Server::redoJournal() {
   co_return co_await removedSnapshots_.renameRevived();
 }
 
-Task<Result<OutMessage>> Server::dump(schema::DumpPart::Reader part) {
+Task<Result<OutMessage>> Server::dump(schema::DumpPart::Reader part, Caller& caller) {
   OutMessage out;
   auto reply = out.body<schema::MdsReply>().initDump();
   if (part.getList()) {
+    // Each round copies all listed changes, even while a large dump keeps it from catching up.
+    const uint64_t copied = std::exchange(caller.garbageInBackup, state_.nextGarbage());
+    if (copied != 0) garbage_.holdFrom(copied);
     if (part.getCaughtUp()) co_await backupWatch_.noteCopied();
     const auto listing = co_await backups_.listFiles();
     CO_TRY(listing);

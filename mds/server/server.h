@@ -225,7 +225,7 @@ class Server final : public RpcHandler {
   Task<Result<void>> beginSearch();
   Task<Result<void>> beginTimeline();
   Task<Result<void>> redoJournal();  // must succeed before a search for the map ends
-  Task<Answer> dump(schema::DumpPart::Reader part);
+  Task<Answer> dump(schema::DumpPart::Reader part, Caller& caller);
   // snapshots.cc
   Task<Answer> snapshotCreate(schema::MdsRequest::Reader request, RpcPeer& peer);
   Task<Answer> changeSnapshots(schema::MdsRequest::Reader request, RpcPeer& peer);

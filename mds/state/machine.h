@@ -30,6 +30,7 @@ class Machine final : public StateMachine {
   Result<std::vector<std::string>> listxattr(InodeId ino) override;
   Result<std::vector<Chunk>> chunks(InodeId ino, uint32_t first, uint32_t count) override;
   Result<std::vector<Garbage>> garbage(uint64_t after, size_t limit) override;
+  [[nodiscard]] uint64_t nextGarbage() const override { return state_.counters.nextGarbage; }
   Result<std::vector<Orphan>> orphans(InodeId after, size_t limit) override;
   std::vector<SessionInfo> sessions() override;
   [[nodiscard]] const SessionInfo* session(SessionId id) const override;

@@ -237,6 +237,7 @@ class StateMachine {
   // The entries of the garbage queue whose Garbage::id is above `after`, ascending. Ids grow and
   // are not reused.
   virtual Result<std::vector<Garbage>> garbage(uint64_t after, size_t limit) = 0;
+  [[nodiscard]] virtual uint64_t nextGarbage() const = 0;  // the id that the next entry will get
   virtual Result<std::vector<Orphan>> orphans(InodeId after, size_t limit) = 0;
   virtual std::vector<SessionInfo> sessions() = 0;
   // Null if the session has ended. The pointer is valid until the next command is applied.

@@ -408,6 +408,33 @@ TEST_CASE("deleted chunks are removed by the primary of their group, and then fo
   CHECK(rig.state().verify().empty());
 }
 
+TEST_CASE("deleted chunks stay until a following copy of the metadata has the deletion") {
+  Rig rig;
+  rig.startOsds(3);
+  Client c(rig.world);
+  REQUIRE(c.openSession().code() == Errc::kOk);
+  Peer copy(rig.world, "copy", {schema::Hello::Role::ADMIN, {}, 0});
+  const auto garbageAfterRound = [&] {
+    copy.call([](auto r) { r.initDump().setList(true); });
+    rig.world.run(3s);
+    return rig.state().counts().garbage;
+  };
+  const auto discardChunk = [&] {
+    REQUIRE(c.release(inoOf(c.create(kRootInode, "f"))).code() == Errc::kOk);
+    REQUIRE(c.unlink(kRootInode, "f").code() == Errc::kOk);
+    rig.world.run(3s);
+  };
+  garbageAfterRound();
+  garbageAfterRound();
+  discardChunk();
+  CHECK(garbageAfterRound() == 1);  // only this round fetches the deletion
+  CHECK(garbageAfterRound() == 0);
+  discardChunk();
+  CHECK(rig.state().counts().garbage == 1);
+  rig.world.run(20s);  // the copy has stopped
+  CHECK(rig.state().counts().garbage == 0);
+}
+
 TEST_CASE("chunks of a file too large for one command are purged in steps") {
   Rig rig;
   rig.startOsds(3);
