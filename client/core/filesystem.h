@@ -356,8 +356,8 @@ class Filesystem {
   // request. The estimate may step back. If the MDS has not sent its time, returns this machine's
   // time.
   [[nodiscard]] virtual WallNs mdsTimeNs() const = 0;
-  // A number that changes when the metadata is restored from a dump or from an old copy. Files can
-  // then shrink, vanish or reappear. Sends no request: the number comes with each new session.
+  // The time, in ns, at which the metadata was last restored from a dump or from an old copy, or 0.
+  // Files can then shrink, vanish or reappear. Sends no request: each new session brings it.
   [[nodiscard]] virtual uint64_t timeline() const = 0;
   // The directory at which paths begin: the realm of a confined key, otherwise kRootInode.
   [[nodiscard]] virtual InodeId root() const = 0;

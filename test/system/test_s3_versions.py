@@ -11,7 +11,7 @@ from collections.abc import Iterator
 
 import botocore.exceptions
 
-from harness import CAIRN, Cluster, check, error_of, eventually, say, sh, write
+from harness import CAIRN, Cluster, check, error_of, eventually, reserved_port, say, sh, write
 from s3_tools import gateway, refused
 
 DAY_NS = 86400 * 10**9
@@ -501,6 +501,22 @@ def rules_spare_the_target_of_a_mirror() -> None:
         eventually(lambda: not any(map(os.path.exists, due)), "the rules apply after a promotion")
 
 
+def rules_pause_after_a_restore_of_the_metadata() -> None:
+    b = Bucket("restored", "")
+    b.put("k")
+    b.rules({"Expiration": EXPIRED})
+    c.admin("mds", "dump", f"{c.root}/dump")
+    s3.delete_bucket_lifecycle(Bucket=b.name)
+    c.kill("mds")
+    c.admin("mds", "restore", f"{c.root}/dump")
+    c.up()
+    metrics = f"127.0.0.1:{reserved_port()}"
+    with gateway(c, metrics_listen=metrics) as sweeper:
+        eventually(lambda: "lifecycle_sweeps_total 1" in sh(["curl", "-fsS", "--noproxy", "*", f"http://{metrics}/metrics"]),
+                   "the first sweep ends")
+        check(sweeper.s3.get_object(**b.at("k"))["Body"].read() == b"x", "the withdrawn rule removes nothing")
+
+
 with Cluster("s3_versions", osds=1, replicas=1) as c:
     os.mkdir(f"{c.mount}/s3")
     sections = (f"[{n}]\naws_access_key_id = {n}\naws_secret_access_key = {n * 4}\n" for n in ("user", "admin"))
@@ -516,6 +532,7 @@ with Cluster("s3_versions", osds=1, replicas=1) as c:
                      an_early_reply_has_the_version_id_or_fails, a_marker_in_a_full_bucket_keeps_its_id,
                      object_lock_survives_a_late_versioning_change, a_refused_change_leaves_no_version,
                      the_first_deletion_of_a_key_needs_inodes,
-                     expiry_spares_a_file_that_changed_during_its_wait, expiry_reloads_the_file_after_the_older_versions):
+                     expiry_spares_a_file_that_changed_during_its_wait, expiry_reloads_the_file_after_the_older_versions,
+                     rules_pause_after_a_restore_of_the_metadata):
             say(test.__name__)
             test()

@@ -27,6 +27,15 @@ VersionFacts factsOf(const Object& object) {
           .tags = object.record.tags};
 }
 
+// A restore of the metadata may bring back a rule that was withdrawn, or lift a legal hold. The
+// pause lets an administrator check that, also after a weekend.
+bool removalsPaused(const Store& store) {
+  constexpr Duration kPauseAfterRestore = 72h;
+  const auto restoredNs = static_cast<WallNs>(store.fs.timeline());
+  return restoredNs != 0 &&
+         std::chrono::abs(Duration(store.fs.mdsTimeNs() - restoredNs)) < kPauseAfterRestore;
+}
+
 class BucketSweep {
  public:
   BucketSweep(Bucket& bucket, InodeId root, std::string name, Notifier& notifier, SweepProbe& probe,
@@ -72,6 +81,11 @@ class BucketSweep {
     auto standby = co_await inMirrorTarget(store_, bucket_.attr().ino);
     CO_TRY(standby);
     if (*standby) co_return false;
+    if (!transitions_ && removalsPaused(store_)) {
+      store_.env.log.warning("lifecycle rules remove nothing for 3 days after a metadata restore",
+                             {{"bucket", name_}});
+      co_return false;
+    }
     if (*document != document_) {
       auto rules = Lifecycle::parse(*document);
       CO_TRY(rules);
