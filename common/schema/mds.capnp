@@ -898,6 +898,7 @@ struct SnapshotInfo {
   expired @9 :List(Text);     # answer to snapshotCreate: mounts that expired while the snapshot waited for them
   lockedUntilNs @10 :Int64;   # 0: not locked now; 2^63-1: locked for ever
   inUse @11 :Bool;            # an inode in it has a file lock, or an unfinished rollback restores it
+  usedBy @12 :Text;           # with inUse: names one user, for people
 }
 
 struct Blocker {

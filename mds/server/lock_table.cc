@@ -325,9 +325,13 @@ bool LockTable::anyOn(InodeId ino) const {
   return files_.contains({ino, LockSpace::kFlock}) || files_.contains({ino, LockSpace::kRange});
 }
 
-bool LockTable::anyInView(uint32_t view) const {
-  const auto first = files_.lower_bound({inView(view, {}), LockSpace{}});
-  return first != files_.end() && viewOf(first->first.first) == view;
+std::optional<FileLock> LockTable::firstInView(uint32_t view) const {
+  for (auto it = files_.lower_bound({inView(view, {}), LockSpace{}});
+       it != files_.end() && viewOf(it->first.first) == view; ++it)
+    for (const auto& [owner, ranges] : it->second.held)
+      if (const auto piece = ranges.excluding(0, kLastLockByte, LockType::kWrite))
+        return FileLock{it->first.first, owner, *piece};
+  return std::nullopt;
 }
 
 size_t LockTable::heldBy(SessionId session) const {

@@ -98,8 +98,8 @@ class LockTable {
   [[nodiscard]] bool blocksOthers(SessionId session,
                                   const std::function<bool(SessionId)>& ignored = {}) const;
   [[nodiscard]] bool anyOn(InodeId ino) const;
-  // True if an inode of the snapshot with this view has a lock.
-  [[nodiscard]] bool anyInView(uint32_t view) const;
+  // A lock on an inode of the snapshot with this view, if there is one.
+  [[nodiscard]] std::optional<FileLock> firstInView(uint32_t view) const;
   [[nodiscard]] size_t size() const { return size_; }  // number of locked ranges
   [[nodiscard]] size_t waiting() const { return waiting_; }
   [[nodiscard]] size_t heldBy(SessionId session) const;

@@ -45,6 +45,7 @@ mds_sources += files(
   'rights.cc',
   'server.cc',
   'sessions.cc',
+  'snapshot_uses.cc',
   'snapshots.cc',
   'space_watch.cc',
   'statfs.cc',

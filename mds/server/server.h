@@ -50,6 +50,7 @@
 #include "mds/server/queries.h"
 #include "mds/server/removed_snapshots.h"
 #include "mds/server/sessions.h"
+#include "mds/server/snapshot_uses.h"
 #include "mds/server/space_watch.h"
 #include "mds/server/unfit_osds.h"
 #include "mds/server/unreached_osds.h"
@@ -289,7 +290,7 @@ class Server final : public RpcHandler {
   Health health(const ClusterMap& map);  // for status() and the metrics
   // Like health(), but adds the warnings about disks and pool space.
   Health healthWithWarnings();
-  void judgeSafeguards(Health& out) const;
+  void judgeSafeguards(Health& out);
   Answer status();
   Answer plan(schema::Plan::Reader changes);
   bool hasFirstReleasePeers();
@@ -349,6 +350,7 @@ class Server final : public RpcHandler {
   MirrorWatch mirrorWatch_{env_, state_, locks_.table()};
   ScrubWatch scrubWatch_{env_, state_};
   BucketWatch bucketWatch_{state_};
+  SnapshotUses snapshotUses_{env_.reactor, state_, locks_.table()};
   ClockWatch clocks_{env_.reactor, options_.host};
   MapSearch search_;
   QuotaService quotas_{env_, state_, proposer_, leases_};

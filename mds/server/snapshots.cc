@@ -1,7 +1,6 @@
 // Taking, listing and scheduling snapshots.
 #include <algorithm>
 #include <ctime>
-#include <set>
 
 #include "common/base/text.h"
 #include "common/cluster/capacity.h"
@@ -48,21 +47,6 @@ void numberLike(schema::MdsRequest::Reader request, schema::Command::Builder com
 
 kj::ArrayPtr<const kj::byte> bytesOf(std::string_view text) {
   return {reinterpret_cast<const kj::byte*>(text.data()), text.size()};
-}
-
-// The numbers, in decimal, of the snapshots that unfinished rollbacks restore.
-std::set<std::string> snapshotsBeingRestored(StateMachine& state) {
-  std::set<std::string> numbers;
-  const auto ledgers = state.lookup(kRootInode, kLedgers);
-  if (!ledgers) return numbers;
-  for (const std::string& name : state.listxattr(ledgers->ino).value_or({}))
-    if (name.starts_with(kRestoringPrefix))
-      numbers.insert(state.getxattr(ledgers->ino, name).value_or(""));
-  return numbers;
-}
-
-bool isInUse(const Snapshot& s, const LockTable& locks, const std::set<std::string>& restored) {
-  return locks.anyInView(s.view) || restored.contains(std::to_string(s.number));
 }
 
 }  // namespace
@@ -255,8 +239,7 @@ Result<RemovalGate::Guard> Server::claimUnused(InodeId dir, std::string_view nam
   if (sessions_.unreclaimed() != 0) return fail(Errc::kBusy, "the snapshot may be in use");
   for (const Snapshot& s : state_.snapshots()) {
     if (!s.isAt(dir, name)) continue;
-    if (isInUse(s, locks_.table(), snapshotsBeingRestored(state_)))
-      return fail(Errc::kBusy, "the snapshot is in use");
+    TRY(snapshotUses_.checkRemovable(s));
     return removals_.enter(inView(s.view, {}));
   }
   return RemovalGate::Guard();
@@ -313,6 +296,7 @@ Task<Result<OutMessage>> Server::snapshotChanges(schema::SnapshotChanges::Reader
 Result<OutMessage> Server::snapshots(std::vector<Snapshot> all, uint64_t pageFrom) {
   constexpr size_t kPageBytes = 512 * kKiB, kEntryBytes = 96;
   std::erase_if(all, [&](const Snapshot& s) { return s.number < pageFrom; });
+  const auto users = snapshotUses_.users();
   std::map<InodeId, std::string> paths;
   PathFinder finder(state_);
   uint32_t count = 0;
@@ -324,13 +308,13 @@ Result<OutMessage> Server::snapshots(std::vector<Snapshot> all, uint64_t pageFro
       paths[s.home()] = std::move(*path);
     }
     bytes += kEntryBytes + paths[s.home()].size() + s.name.size() + s.file.size();
+    if (users.contains(s.number)) bytes += users.at(s.number).size();
   }
   OutMessage out;
   auto reply = out.body<schema::MdsReply>();
   if (count < all.size()) reply.setNextSnapshots(all[count].number);
   auto list = reply.initSnapshots(count);
   uint64_t countable = kVersionsCounted;
-  const auto restored = snapshotsBeingRestored(state_);
   for (uint32_t i = 0; i < list.size(); ++i) {
     const Snapshot& s = all[i];
     list[i].setNumber(s.number);
@@ -339,7 +323,8 @@ Result<OutMessage> Server::snapshots(std::vector<Snapshot> all, uint64_t pageFro
     list[i].setTimeNs(s.timeNs);
     list[i].setRemoved(s.removed);
     if (s.lockedAt(env_.reactor.wallNow())) list[i].setLockedUntilNs(s.lockedUntilNs);
-    list[i].setInUse(!s.removed && isInUse(s, locks_.table(), restored));
+    list[i].setInUse(users.contains(s.number));
+    if (list[i].getInUse()) list[i].setUsedBy(users.at(s.number).c_str());
     list[i].setPath(bytesOf(paths.at(s.home())));
     if (s.isOfFile()) list[i].setFile(bytesOf(s.file));
     if (!s.removed) continue;

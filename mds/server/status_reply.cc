@@ -133,11 +133,12 @@ Health Server::healthWithWarnings() {
   return all;
 }
 
-void Server::judgeSafeguards(Health& out) const {
+void Server::judgeSafeguards(Health& out) {
   backupWatch_.judge(out);
   mirrorWatch_.judge(out);
   scrubWatch_.judge(out);
   bucketWatch_.judge(out);
+  out.alerts.append_range(snapshotUses_.alerts());
   if (scheduleAttempt_ && env_.reactor.now() - scheduleAttempt_->second > kScheduleStalledAfter)
     out.alerts.push_back(
         {"snapshot-schedule", "stalled",

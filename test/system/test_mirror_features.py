@@ -143,6 +143,8 @@ def readers_keep_their_snapshot_from_the_mirror() -> None:
         name = snapshots(source)[0]
         with subprocess.Popen(command.replace("NAME", name).split(), stdin=subprocess.PIPE, stdout=subprocess.PIPE) as reader:
             eventually(lambda: in_use() == [name], f"{command} uses its snapshot")  # noqa: B023
+            listed = c.cairn("snapshot", "ls", source)
+            check(f" on {os.uname().nodename} (process {reader.pid})" in listed, listed)
             for _ in range(2):
                 os.utime(f"{source}/big")
                 mirror("run", "--once", source, target)

@@ -263,7 +263,7 @@ Task<Result<void>> listSnapshots(Env& env, MdsConnection& mds, const SnapshotOpt
     anyInUse |= s.getInUse();
   }
   if (anyLocked) rows[0].insert(rows[0].end() - 1, "LOCKED UNTIL");
-  if (anyInUse) rows[0].insert(rows[0].end() - 1, "IN USE");
+  if (anyInUse) rows[0].insert(rows[0].end() - 1, "IN USE BY");
   std::map<uint64_t, uint64_t> bytes;
   if (o.size) {
     auto asked = co_await sizes(env, mds, numbers);
@@ -291,7 +291,9 @@ Task<Result<void>> listSnapshots(Env& env, MdsConnection& mds, const SnapshotOpt
     all.back()["locked_until"] = locked ? nlohmann::json(lockEndText(s)) : nullptr;
     if (anyLocked) rows.back().insert(rows.back().end() - 1, locked ? lockEndText(s) : "-");
     all.back()["in_use"] = s.getInUse();
-    if (anyInUse) rows.back().insert(rows.back().end() - 1, s.getInUse() ? "yes" : "-");
+    const std::string user = s.hasUsedBy() ? s.getUsedBy().cStr() : "unknown";  // an older MDS
+    all.back()["used_by"] = s.getInUse() ? nlohmann::json(user) : nullptr;
+    if (anyInUse) rows.back().insert(rows.back().end() - 1, s.getInUse() ? shownName(user) : "-");
     if (!o.size) continue;
     all.back()["bytes_unique"] = bytes[s.getNumber()];
     rows.back().insert(rows.back().begin() + 1, formatBytes(bytes[s.getNumber()]));

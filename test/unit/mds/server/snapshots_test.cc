@@ -35,6 +35,14 @@ struct World : LeaseWorld {
     reactor.simClock().setWallOffset(48h - Duration(reactor.wallNow()) % 24h + time);
     rig.world.run(4s);
   }
+  // The text of the alert about snapshots in use, or an empty string.
+  std::string useAlert() {
+    const auto got = admin.call([](auto r) { r.setAlerts(); });
+    for (auto entry : got.reply().getAlerts().getAlerts())
+      if (const auto alert = HistoryEvent::read(entry); alert.kind == "snapshot-in-use")
+        return alert.text;
+    return "";
+  }
   uint64_t newest() { return rig.state().snapshots().back().number; }
   Peer admin;
 };
@@ -135,9 +143,11 @@ TEST_CASE("a schedule keeps the snapshot of an unfinished rollback") {
   REQUIRE(w.rig.until([&] { return !w.rig.state().snapshots().empty() && w.newest() == 4; }, 2min));
   w.rig.world.run(2s);
   CHECK(w.rig.state().snapshots().front().number == 2);
+  w.setClock(0h);
+  CHECK(w.useAlert().contains("in use by an unfinished rollback"));
   restore("0");
   w.rig.world.run(12s);
-  CHECK(w.rig.state().snapshots().front().number == 5);
+  CHECK(w.rig.state().snapshots().size() == 1);
 }
 
 TEST_CASE("a schedule keeps a snapshot while a file in it is locked") {
@@ -159,9 +169,14 @@ TEST_CASE("a schedule keeps a snapshot while a file in it is locked") {
   w.rig.world.run(2s);
   CHECK(w.rig.state().inode(kept));
   CHECK(w.rig.state().snapshots().size() == 2);
+  CHECK(w.useAlert() == "");
+  w.setClock(0h);  // over a day later
+  CHECK(w.useAlert().contains("in /dir has been due for removal for over a day"));
+  CHECK(w.useAlert().contains("by client " + std::to_string(w.a.session) + " on "));
   lock(schema::LockType::NONE);
   w.rig.world.run(12s);
-  CHECK(w.rig.state().snapshots().front().number == 4);
+  CHECK(w.useAlert() == "");
+  CHECK(w.rig.state().snapshots().size() == 1);
 }
 
 TEST_CASE("after a restart, a snapshot may be in use until all sessions have listed their locks") {
