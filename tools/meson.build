@@ -41,6 +41,7 @@ work_sources += files('cairn/transfer/applier.cc', 'cairn/transfer/commands.cc',
   'cairn/transfer/checkpoints.cc', 'cairn/transfer/flag_changes.cc', 'cairn/transfer/resume_point.cc',
   'cairn/transfer/quota_plan.cc', 'cairn/transfer/spool.cc', 'cairn/transfer/stage.cc',
   'cairn/transfer/dir_settings.cc', 'cairn/transfer/live_attributes.cc',
+  'cairn/transfer/bucket_warnings.cc',
   'cairn/transfer/ledger.cc', 'cairn/transfer/new_tree.cc', 'cairn/transfer/site.cc', 'cairn/transfer/stream.cc',
   'cairn/transfer/stream_io.cc', 'cairn/transfer/tree_changes.cc', 'cairn/transfer/tree_update.cc',
   'cairn/transfer/view_states.cc')

@@ -3,6 +3,7 @@
 # The harness has no annotations.
 # mypy: allow-untyped-calls
 import json
+import re
 from pathlib import Path
 
 from harness import CAIRN, Cluster, check, eventually, fails, say
@@ -105,12 +106,28 @@ def changed_settings_of_a_bucket_are_named() -> None:
         s3 versioning new; s3 policy new; setfattr -x trusted.cairn.s3.lifecycle bucket
         cairn snapshot rollback bucket s""")
     check("bucket gets its earlier S3 settings; check these: versioning (removed), lifecycle, policy\n" in told, told)
+    told = shell("""mkdir -p buckets/b buckets/.snap/s; rmdir buckets/b; mkdir buckets/b
+        setfattr -n trusted.cairn.s3.versioning -v enabled buckets/b
+        cairn snapshot rollback buckets s""")
+    check("buckets/b gets its earlier S3 settings; check these: versioning (removed)\n" in told, told)
+
+
+def objects_that_lose_their_protection_are_named() -> None:
+    told = shell("""s3() { setfattr -n "trusted.cairn.s3.$1" -v 1 "${@:2}"; }
+        mkdir legal; cd legal; touch held retained ended always; s3 hold always; mkdir .snap/s; touch always
+        s3 hold held; s3 retain.COMPLIANCE.99999999999999 retained; s3 retain.COMPLIANCE.1000 ended
+        cairn snapshot rollback . s""")
+    equal(sorted(re.findall(r"(\w+) loses the S3 (.*) that", told)), [("held", "legal hold"), ("retained", "retention")])
+    told = shell("""cd legal; touch {1..12}; mkdir .snap/many; setfattr -n trusted.cairn.s3.hold -v 1 {1..12}
+        cairn snapshot rollback . many""")
+    check(told.count("loses the S3") == 10 and "in all, 12 files lose" in told, told)
 
 
 with Cluster("rollback_settings", osds=1, replicas=1, osd_size="512MiB") as c:
     c.admin("pool", "create", "slow", "--replicas", "1", "--groups", "2")
     for part in (each_kind_returns, later_changes_outlast_a_second_rollback, later_changes_outlast_an_interrupted_rollback,
                  undoing_a_rollback_protects_a_directory_again, a_refused_setting_is_named,
-                 a_key_that_lost_its_directory_is_named, changed_settings_of_a_bucket_are_named):
+                 a_key_that_lost_its_directory_is_named, changed_settings_of_a_bucket_are_named,
+                 objects_that_lose_their_protection_are_named):
         say(part.__name__)
         part()

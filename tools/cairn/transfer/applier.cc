@@ -497,8 +497,8 @@ class Applier {
     auto xattrs = std::exchange(node.xattrs, {});
     auto present = co_await fs_.listxattr(ino);
     CO_TRY(present);
-    if (settings_ && S_ISDIR(node.type))
-      CO_TRY(co_await warnOfBucketChanges(site_, {pathOf(&node), ino}, *present, xattrs));
+    if (settings_)
+      CO_TRY(co_await settings_->warnOfS3Changes(pathOf(&node), node.attr, *present, xattrs));
     // The snapshot's attribute must not replace that of markRolledBack().
     if (settings_ && node.file &&
         (xattrs.contains(nbd::kAttachedBy) || std::ranges::contains(*present, nbd::kAttachedBy)))

@@ -80,6 +80,10 @@ Task<Result<void>> SettingsRestorer::restore(Directory made, InodeId original) {
   auto earlier = co_await removedEarlier(made.path);
   CO_TRY(earlier);
   const auto now = removed_.find(made.path);
+  if (*earlier)
+    replaced_[made.ino] = inView(viewOf(interrupted_), *earlier);
+  else if (now != removed_.end())
+    replaced_[made.ino] = inView(viewOf(present_), now->second);
   const InodeId both[] = {*earlier, now == removed_.end() ? InodeId{} : now->second};
   for (const InodeId replaced : both) {
     if (!replaced || replaced == original) continue;
@@ -87,6 +91,15 @@ Task<Result<void>> SettingsRestorer::restore(Directory made, InodeId original) {
     CO_TRY(co_await copy(replaced, made.ino, Origin::kReplaced));
   }
   co_return {};
+}
+
+Task<Result<void>> SettingsRestorer::warnOfS3Changes(std::string path, const client::Attr& inode,
+                                                     const std::vector<std::string>& present,
+                                                     const BucketWarnings::Xattrs& wanted) {
+  if (S_ISREG(inode.mode)) buckets_.checkFile(path, present, wanted);
+  if (!S_ISDIR(inode.mode)) co_return {};
+  const InodeId former = replaced_.contains(inode.ino) ? replaced_.at(inode.ino) : inode.ino;
+  co_return co_await buckets_.checkDirectory(std::move(path), former, wanted);
 }
 
 Task<Result<InodeId>> SettingsRestorer::removedEarlier(std::string path) {
@@ -166,6 +179,7 @@ void SettingsRestorer::report(const Directory& top, const std::vector<EntryPair>
   for (const EntryPair& pair : pairs)
     if (const auto found = outcomes_.find(pair.after->ino); found != outcomes_.end())
       byPath[top.path + "/" + pair.after->path] = &found->second;
+  buckets_.finish();
   size_t restored = 0;
   for (const auto& [path, outcome] : byPath) {
     std::string kinds;

@@ -2,11 +2,6 @@
 
 #include <fcntl.h>
 
-#include <algorithm>
-#include <iostream>
-
-#include "common/base/text.h"
-#include "tools/gateway/s3/bucket_settings.h"
 #include "tools/nbd/owner.h"
 
 namespace cairn::tools::transfer {
@@ -69,29 +64,6 @@ Task<Result<void>> checkSameAttributes(Site& site, InodeId original, InodeId liv
     if (!failedWith(old, Errc::kNoAttribute)) CO_TRY(old);
     if (!old || *old != *value) co_return fail(changed);
   }
-  co_return {};
-}
-
-Task<Result<void>> warnOfBucketChanges(Site& site, Directory dir,
-                                       const std::vector<std::string>& present,
-                                       const std::map<std::string, std::string>& wanted) {
-  std::vector<std::string_view> settings(std::from_range, kBucketProtections);
-  settings.append_range(kBucketSettings);
-  std::string changes;
-  for (const std::string_view setting : settings) {
-    const std::string name = std::string(kS3Prefix).append(setting);
-    const bool has = std::ranges::contains(present, name), gets = wanted.contains(name);
-    if (!has && !gets) continue;
-    if (has && gets) {
-      auto value = co_await site.fs.getxattr(dir.ino, name);
-      CO_TRY(value);
-      if (*value == wanted.at(name)) continue;
-    }
-    changes.append(changes.empty() ? "" : ", ").append(setting).append(gets ? "" : " (removed)");
-  }
-  if (!changes.empty())
-    std::cerr << "cairn: warning: the bucket " << quotedName(dir.path)
-              << " gets its earlier S3 settings; check these: " << changes << "\n";
   co_return {};
 }
 

@@ -1,9 +1,7 @@
 // Checks, marks and locks on a live inode that a rollback or a receiver changes.
 #pragma once
 
-#include <map>
 #include <string>
-#include <vector>
 
 #include "tools/cairn/transfer/site.h"
 
@@ -25,11 +23,5 @@ Task<Result<void>> lockOthersOut(Site& site, OpenFile file);
 // A missing extended attribute is accepted, because a write drops capabilities. So is
 // rolledBackMark().
 Task<Result<void>> checkSameAttributes(Site& site, InodeId original, InodeId live);
-
-// Prints a warning if `dir` is an S3 bucket whose settings differ from those in `wanted`. `present`
-// has the names of its extended attributes.
-Task<Result<void>> warnOfBucketChanges(Site& site, Directory dir,
-                                       const std::vector<std::string>& present,
-                                       const std::map<std::string, std::string>& wanted);
 
 }  // namespace cairn::tools::transfer

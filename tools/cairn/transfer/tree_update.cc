@@ -282,7 +282,7 @@ Task<Result<Touched>> restoreTree(Ledger& ledger, const Snapshot& snapshot, Roll
   auto interrupted = co_await noteAttempt(ledger, *present, earlierPin == snapshot.number);
   CO_TRY(interrupted);
   Applied applied;
-  SettingsRestorer settings(site, ledger.dir, *interrupted);
+  SettingsRestorer settings(site, ledger.dir, present->top, *interrupted);
   auto done = co_await applySteps(
       site, ledger.dir, treeChanges(site, present->top, snapshot.top, Reach::kSameCluster), applied,
       std::move(rules), present->top, &settings);

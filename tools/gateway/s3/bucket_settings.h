@@ -1,4 +1,5 @@
-// The extended attributes that hold a bucket's settings (README.md), for the tools that copy them.
+// The extended attributes that hold a bucket's settings and protect its objects (README.md), for
+// the tools that copy them.
 #pragma once
 
 #include <string_view>
@@ -11,5 +12,8 @@ inline constexpr std::string_view kBucketSettings[] = {
 // Further settings, which a copy never removes.
 inline constexpr std::string_view kBucketProtections[] = {"encryption", "object-lock",
                                                           "public-block", "versioning"};
+
+inline constexpr const char* kHoldXattr = "trusted.cairn.s3.hold";
+inline constexpr std::string_view kRetainXattr = "trusted.cairn.s3.retain.";  // MODE.UNTIL follows
 
 }  // namespace cairn::tools

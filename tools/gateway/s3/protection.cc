@@ -1,13 +1,14 @@
 #include "tools/gateway/s3/protection.h"
 
+#include "tools/gateway/s3/bucket_settings.h"
 #include "tools/gateway/s3/xml_tree.h"
 
 namespace cairn::s3 {
 
 namespace {
 
-constexpr const char* kHoldXattr = "trusted.cairn.s3.hold";
-constexpr std::string_view kRetainXattr = "trusted.cairn.s3.retain.";
+using tools::kHoldXattr;
+using tools::kRetainXattr;
 
 Outcome<Retention> askedRetention(std::string_view mode, std::string_view until, int64_t nowMs,
                                   Code malformed) {
