@@ -119,8 +119,8 @@ class Handle {
   Caller opener;
   // The end of the last write with Writing::maybePart; see File::earlierError.
   std::optional<uint64_t> partEnd;
-  bool wrote = false;        // see File::noteWriter
-  bool filledPages = false;  // the kernel has read into its page cache through this handle
+  std::optional<uint64_t> wroteIn;  // LeaseTable::session(); see File::noteWriter
+  bool filledPages = false;         // the kernel has read into its page cache through this handle
   bool released = false;
   bool lockedByView = false;  // see LockRequest::ofView
   bool broken = false;        // set once locks taken through this handle are lost, see FileLocks

@@ -185,7 +185,9 @@ void File::protectAppend(const Handle& handle, uint64_t asked, uint64_t offset, 
 
 void File::noteWriter(Handle& handle) {
   lastWriter_ = handle.opener.pid;
-  if (!std::exchange(handle.wrote, true) && handle.opener != Caller())
+  // Once in each session: a watcher forgets the writers of a session that has ended.
+  const uint64_t session = core_.leases.session();
+  if (std::exchange(handle.wroteIn, session) != session && handle.opener != Caller())
     writers_.push_back(handle.opener);
 }
 

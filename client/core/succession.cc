@@ -190,7 +190,7 @@ Result<void> FileTable::pagesSettled() const {
   return {};
 }
 
-// Handle::wrote is left out with File::writers_, so each writer is reported to the audit trail
+// Handle::wroteIn is left out with File::writers_, so each writer is reported to the audit trail
 // again.
 void FileTable::save(Saved::Core::Builder out, const Handles& handles) const {
   std::set<InodeId> open;

@@ -164,6 +164,27 @@ def a_lost_writer_is_marked_after_a_backlog() -> None:
         check("writer_lost" in eventually(OUT.read_text, "the event comes"), OUT.read_text())
 
 
+def a_writer_outlives_its_session() -> None:
+    other = c.root + "/evicted"
+    os.mkdir(other)
+    c.cairn("mount", c.status()["mds"][0]["addr"] + ":/s3", other)
+
+    def session() -> int | None:
+        return next((m["id"] for m in c.status()["clients"] if m["mount"] == other), None)
+
+    with watching("--json", "--event", "written", "--name", "outlives"):
+        with open(other + "/inbox/outlives", "wb", buffering=0) as file:
+            file.write(b"half")
+            os.fsync(file.fileno())
+            c.admin("client", "evict", str(first := session()))
+            eventually(lambda: "writer_lost" in OUT.read_text(), "the loss is reported")
+            eventually(lambda: session() not in (None, first), "the mount has a new session")
+            file.write(b" and the rest")
+        eventually(lambda: OUT.read_text().count("\n") == 2, "the finished file is reported")
+        check(OUT.read_text().count("writer_lost") == 1, OUT.read_text())
+    sh(["umount", other])
+
+
 def a_failed_command_is_repeated() -> None:
     only = ("--event", "written", "--name", "*.jpg", "--exclude", "meanwhile/*")
     with watching(*KEPT, *only, "--exec", "false"):
@@ -242,6 +263,7 @@ with c:
     os.mkdir(c.root + "/second")
     c.cairn("mount", c.status()["mds"][0]["addr"] + ":/s3", c.root + "/second")
     for test in (changes, a_moved_directory_reports_its_files, an_open_file_outlasts_crashes, a_failed_command_is_repeated, webhook,
-                 each_way_to_write_waits_for_the_close, a_lost_writer_is_marked_after_a_backlog, a_change_without_a_path_warns, wrong_use, gaps):
+                 each_way_to_write_waits_for_the_close, a_lost_writer_is_marked_after_a_backlog, a_writer_outlives_its_session,
+                 a_change_without_a_path_warns, wrong_use, gaps):
         say(test.__name__)
         test()
