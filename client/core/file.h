@@ -481,7 +481,8 @@ class File : public std::enable_shared_from_this<File> {
   // file_copy.cc
   Task<Result<std::optional<ChunkAddr>>> cloneTarget(
       uint32_t index, std::span<const std::optional<ChunkAddr>> sources, SessionId session);
-  Task<Result<void>> tookData(uint32_t index, ChunkAddr chunk, SessionId session);
+  Task<Result<void>> tookData(uint32_t index, ChunkAddr chunk, bool sourceWritten,
+                              SessionId session);
 
   // file_doubt.cc
   // Call when a request that removes chunks has failed. Requires: a Use of the write lease.

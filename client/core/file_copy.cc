@@ -81,11 +81,13 @@ Task<Result<std::optional<ChunkAddr>>> File::cloneTarget(
   co_return *made;
 }
 
-// Marks the target as written after a clone from a written chunk. In an erasure-coded pool it may
-// still be empty: parts may be copied instead of shared, and copied zeros are not stored.
-Task<Result<void>> File::tookData(uint32_t index, ChunkAddr chunk, SessionId session) {
+// Marks the target as written after a clone, unless it is still empty. A source that is not marked
+// has data only if its writer died. In an erasure-coded pool, parts may be copied instead of
+// shared, and copied zeros are not stored.
+Task<Result<void>> File::tookData(uint32_t index, ChunkAddr chunk, bool sourceWritten,
+                                  SessionId session) {
   if (chunk.written) co_return Result<void>{};
-  if (core_.io.erasureCoded(chunk.pool)) {
+  if (!sourceWritten || core_.io.erasureCoded(chunk.pool)) {
     auto extents = co_await core_.io.extents(chunk, 0, session, {});
     CO_TRY(extents);
     if (extents->data.empty()) co_return Result<void>{};
@@ -139,7 +141,7 @@ Task<Result<bool>> File::cloneFrom(Handle& handle, uint64_t offset, uint64_t len
       changedOnDisk(offset, end);
       if (!done && done.error().code == Errc::kNotSupported) co_return false;  // an older OSD
       if (!done) (void)co_await zeroRefused(done.error().code, offset, end, session);
-      if (done && sources[0]->written) done = co_await tookData(chunkOf(offset), *target, session);
+      if (done) done = co_await tookData(chunkOf(offset), *target, sources[0]->written, session);
     } else {
       done = co_await zeroLocked(offset, end, session);
     }

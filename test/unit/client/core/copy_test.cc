@@ -60,8 +60,17 @@ std::string sparseRead(FakeCluster& c, const HandlePtr& h) {
 
 TEST_CASE("copy: a chunk that was cloned from one with data counts as written") {
   FakeCluster c;
-  auto in = c.create("in"), out = c.create("out");
+  auto in = c.create("in");
   scatter(c, in, 1);
+  SUBCASE("the source counts as written") {}
+  SUBCASE("the source's writer died before it reported the data") {
+    REQUIRE(c.run(c.fs->fsync(in)));
+    c.run(c.fs->release(std::move(in)));
+    c.remount();
+    c.mds.written.clear();
+    in = c.open("in", O_RDONLY);
+  }
+  auto out = c.create("out");
   const uint64_t size = 3 * kChunkSize + 312'345;
   REQUIRE(copyAll(c, in, 0, out, 0, size) == size);
   REQUIRE(c.run(c.fs->fsync(out)));
