@@ -239,11 +239,14 @@ Task<Result<void>> Migration::moveAll(std::vector<Move> moves) {
 Task<Result<void>> Migration::awaitFreeing() {
   if (left_.unfreedChunks == 0) co_return Result<void>{};
   TimePoint progressed = reactor_.now();
-  while (left_.unfreedChunks != 0 && reactor_.now() - progressed < kCommandPatience) {
-    const uint64_t before = left_.unfreedChunks;
+  // Only a new minimum is progress: a writer can make the count rise and fall for ever.
+  uint64_t fewest = left_.unfreedChunks;
+  while (fewest != 0 && reactor_.now() - progressed < kCommandPatience) {
     co_await sleepFor(reactor_, kBetweenTries);
     CO_TRY(co_await search(Kind::NONE, &Migration::count));
-    if (left_.unfreedChunks < before) progressed = reactor_.now();
+    if (left_.unfreedChunks >= fewest) continue;
+    fewest = left_.unfreedChunks;
+    progressed = reactor_.now();
   }
   // The count includes the chunks that a writer or another mover has added meanwhile.
   co_return co_await survey();
