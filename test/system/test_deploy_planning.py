@@ -19,7 +19,7 @@ from cairn_deploy.addresses import Addresses  # noqa: E402
 from cairn_deploy.clients import Clients  # noqa: E402
 from cairn_deploy.disks import Disk  # noqa: E402
 from cairn_deploy.holder import FAILED, HOLDS, LISTENS, STANDS_BY, UNHEALTHY  # noqa: E402
-from cairn_deploy.host import NOTES, WEB_KEY, WEB_OPTIONS, Done, Host  # noqa: E402
+from cairn_deploy.host import KEY, NOTES, WEB_KEY, WEB_OPTIONS, Done, Host  # noqa: E402
 from cairn_deploy.md4 import md4  # noqa: E402
 from cairn_deploy.plan import client_side_steps  # noqa: E402
 from cairn_deploy.service import HEADER, Service  # noqa: E402
@@ -367,6 +367,28 @@ def stop_and_start_with_retired_servers() -> None:
         check(starts == list("bca"), f"all start again: {starts}")
 
 
+def the_witness_of_another_cluster_is_refused() -> None:
+    def refusal(roles: list[str], authority: str) -> str:
+        text = '[hosts.a]\nroles = ["mds"]\n[hosts.b]\nroles = ["mds"]\n'
+        wanted = spec.parse(f'{text}[hosts.c]\nroles = {roles}\n[hosts.d]\nroles = {["witness"] * (not roles)}\n'.encode(), "/")
+        hosts = [ImitatedHost(name, number) for number, name in enumerate("abcd", 1)]
+        for host, table in zip(hosts, wanted.hosts):
+            host.spec = table
+        hosts[0].files = {KEY: "key", etcd.CA: authority} if authority else {}
+        hosts[2].files = {etcd.SETTINGS: HEADER, etcd.CA: "first"}
+        members = [host for host in hosts if host.spec in wanted.etcd_hosts]
+        try:
+            etcd.Etcd(cast(Any, types.SimpleNamespace(hosts=hosts, admin=hosts[0], etcd_hosts=members)))
+        except Failure as failure:
+            return str(failure)
+        return ""
+
+    for roles in (["witness"], ["mds"], []):
+        for authority in ("", "second"):
+            check("c is the witness of" in refusal(roles, authority), f"it may get the roles {roles}")
+        check(not (told := refusal(roles, "first")), f"the cluster's own witness is refused: {told}")
+
+
 def main() -> None:
     wrong_addresses()
     order_of_steps()
@@ -382,6 +404,7 @@ def main() -> None:
     shares()
     a_new_machine_with_an_old_name()
     stop_and_start_with_retired_servers()
+    the_witness_of_another_cluster_is_refused()
     say("ok")
 
 

@@ -10,7 +10,7 @@ from functools import partial
 from typing import Any
 
 from .cluster import Cluster
-from .host import Done, Host
+from .host import KEY, Done, Host
 from .packages import Packages
 from .service import Service
 from .steps import Failure, Step, wait_while
@@ -25,6 +25,7 @@ DATA = "/var/lib/cairn/etcd/member"
 ADDRESS = "127.0.0.1:7702"
 URL = "https://" + ADDRESS
 PEER_PORT = 7703
+MDS_CONF = "/etc/cairn/mds.conf"
 
 MDS_SETTINGS = {"etcd": URL, "etcd_ca": CA, "etcd_cert": CERTIFICATE, "etcd_key": PRIVATE_KEY}
 NEW_KEY = ("openssl", "genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256")
@@ -63,18 +64,33 @@ def unhealthy(host: Host) -> str:
     return complaint and f"{complaint}; is port {PEER_PORT} open between the hosts, and do their clocks agree?"
 
 
+def check_no_foreign_witness(hosts: list[Host]) -> None:
+    """A witness has no cluster key. Only its etcd's authority shows which cluster it belongs to."""
+    servers = [host for host in hosts if MDS_CONF in host.files or ("mds" in host.spec.roles and KEY in host.files)]
+    authorities = {host.files.get(CA) for host in servers}
+    for host in hosts:
+        if CA in host.files and host.files[CA] not in authorities and has_data(host):
+            raise Failure(f"{host.name} is the witness of metadata servers that are not in this file; choose another host. "
+                          f"If those servers are lost, run on {host.name}: systemctl stop {UNIT} && rm -r {DATA}")
+
+
+def has_data(host: Host) -> bool:
+    return SETTINGS in host.files and bool(host.call("entries", DATA + "/wal"))
+
+
 class Etcd:
     def __init__(self, cluster: Cluster) -> None:
         self.hosts = cluster.hosts
         self.services = [self.service_on(host) for host in cluster.etcd_hosts]
         wanted = [service.host for service in self.services]
-        self.present = [host for host in cluster.hosts if SETTINGS in host.files and host.call("entries", DATA + "/wal")]
+        check_no_foreign_witness(cluster.hosts)
+        self.present = list(filter(has_data, cluster.hosts))
         self.retired = [host for host in cluster.hosts if SETTINGS in host.files and host not in wanted]
         self.retired_services = [Service(host, UNIT) for host in self.retired]
         # Changes of the membership go through this host.
         self.anchor = max(wanted, key=lambda host: host in self.present, default=cluster.admin)
         # A setup that failed half-way may have left etcd without a majority. While it is unused, it can begin anew.
-        if not any(host.settings("/etc/cairn/mds.conf", "mds").get("etcd") == URL for host in cluster.hosts):
+        if not any(host.settings(MDS_CONF, "mds").get("etcd") == URL for host in cluster.hosts):
             self.present = []
         if self.present and (self.anchor not in self.present or not wanted):
             raise Failure("no member of the group's etcd would stay; keep the role mds on one of these hosts: "
