@@ -158,6 +158,12 @@ def an_upgrade_keeps_the_directory_and_the_storage_class() -> None:
         del replies[controller]
         for value, old in (("reclaimPolicy=Retain", '"Delete"'), ("parameters.pool=a", "{}")):
             check(f"keep {old}." in (told := refusal(f"csi.directory=b,storageClass.{value}")), f"{value}: {told}")
+        replies["/api"], replies["/api/v1"] = {"versions": ["v1"]}, {"resources": [{"name": "secrets", "kind": "Secret", "namespaced": True}]}
+        replies["/apis/apps/v1/namespaces/cairn/statefulsets/mds"] = {"kind": "StatefulSet", "spec": {"replicas": 3}}
+        for name in ("cairn", "cairn-etcd"):
+            check(f"the Secret {name} of" in (told := refusal("cluster.enabled=true")), f"{name} may be made anew: {told}")
+            replies[f"/api/v1/namespaces/cairn/secrets/{name}"] = {"kind": "Secret"}
+        check("the Secret" not in (told := refusal("cluster.enabled=true")), f"the existing Secrets are refused: {told}")
 
 
 def an_empty_etcd_joins_a_cluster_without_a_majority() -> None:

@@ -70,9 +70,11 @@ def the_sets_render() -> None:
     check_refused("settings.rack", [FAST | {"settings": {"rack": "a"}}], "zones.enabled=true")
     check_refused("settings.disk_key", [FAST | {"settings": {"disk_key": "a"}}], "encryption.secret=disk")
     for field, wrong in (("name", "0"), ("perNode", 0), ("cuont", 1), ("size", "1Gi"), ("storageClass", "cairn"),
-                         ("shrinkTo", "all"), ("settings", {"host": "a"}), ("settings", {"class": "hdd"}),
+                         ("shrinkTo", "all"), ("shrinkTo", "zero"), ("shrinkTo", 1),
+                         ("settings", {"host": "a"}), ("settings", {"class": "hdd"}),
                          ("settings", {"device": "/dev/sdb"}), ("volumeMode", "Block"), ("directory", {"size": "9Gi"})):
         check_refused(field, [FAST | {field: wrong}])
+    objects([FAST | {"shrinkTo": FAST["count"]}], "osd.count=3,osd.shrinkTo=3")
     check_refused("at least 4Gi", [SLOW | {"directory": {"size": "3Gi"}}])
     check_refused("directory.storageClass", [SLOW | {"directory": {"size": "9Gi", "storageClass": "cairn"}}])
 

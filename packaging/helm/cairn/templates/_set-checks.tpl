@@ -5,6 +5,9 @@
   {{- if lt (include "cairn.mebibytes" $set.size | int) 4096 }}
     {{- fail (print $set.field ".size: leaves too little room beside the logs; give at least 4Gi") }}
   {{- end }}
+  {{- if and $set.shrinkTo (ne (toString $set.shrinkTo) (toString $set.count)) }}
+    {{- fail (print $set.field ".shrinkTo: differs from the count, and would confirm a later mistake; set it to 0") }}
+  {{- end }}
   {{- if eq $set.volumeMode "Block" }}
     {{- /* The metadata takes 1/500 of the device; the rest is for the ballast and for compactions. */}}
     {{- $least := div (include "cairn.mebibytes" $set.size) (mul 500 1024) | add 2 }}

@@ -80,6 +80,14 @@
     {{- fail "csi.mountPods: only pods can resolve the names of a cluster inside Kubernetes; set it to true" }}
   {{- end }}
 
+  {{- /* secrets.yaml would make new keys, which the running pods do not know. */}}
+  {{- $servers := lookup "apps/v1" "StatefulSet" .Release.Namespace "mds" | dig "spec" "replicas" 0 | int }}
+  {{- range $name, $usedFrom := dict "cairn" 1 "cairn-etcd" 2 }}
+    {{- if and $.Values.cluster.createSecrets (ge $servers $usedFrom) (not (lookup "v1" "Secret" $.Release.Namespace $name)) }}
+      {{- fail (cat "the Secret" $name "of the running cluster is missing; restore it as KEYS in cairn-kubernetes(7) describes") }}
+    {{- end }}
+  {{- end }}
+
   {{- include "cairn.checkEncryption" . }}
 
   {{- if (.Values.zones).enabled }}
