@@ -41,8 +41,9 @@ del cycle
 gc.collect()
 wrapped = spec.open("wrapped", "w")
 wrapped.write("wrapped")
-with contextlib.suppress(ValueError):
-    spec.rm("cairn://worker", recursive=True)
+for url in ("cairn://worker", "cairn://worker/*", "cairn://other:7700/worker", "cairn:///"):
+    with contextlib.suppress(ValueError):
+        spec.rm(url, recursive=True)
 """
 FSSPEC_USE = """
 import fsspec, cairn.fsspec
@@ -52,10 +53,25 @@ fs, top = fsspec.core.url_to_fs("cairn://storage1:7700/spec")
 fs.pipe("/spec/b", b"0123456789")
 fs.cp("/spec/b", "/spec/c")
 fs.mv("/spec/c", "/spec/in")
+fs.mv("/spec/b", "/spec/new/")
+assert fs.isfile("/spec/new/b")
 fs.client.symlink("in", "/spec/link")
 fs.rm("/spec/link", recursive=True)
 print(fs.glob("/spec/in/*"), fs.cat_file("/spec/in/c", -3), fs.open("/spec/in/a.gz", "r", compression="gzip").read())
 fs.rm(top, recursive=True)
+"""
+COMPRESSED_BEYOND_QUOTA = """
+import errno, os, fsspec, cairn.fsspec
+fs = fsspec.filesystem("cairn", mds="storage1:7700")
+for name, mode in (("a.gz", "wb"), ("a.bz2", "wt"), ("a.xz", "wb"), ("a.zip", "wb")):
+    for directory, size in (("", 100), ("full/", 50_000)):
+        data = os.urandom(size).hex() if "t" in mode else os.urandom(size)
+        try:
+            with fs.open(directory + name, mode, compression="infer") as f:
+                f.write(data)
+            print(fs.open(directory + name, mode.replace("w", "r"), compression="infer").read() == data)
+        except OSError as error:
+            print(errno.errorcode.get(error.errno))
 """
 INHERITED_MASK = signal.pthread_sigmask(signal.SIG_BLOCK, [])
 
@@ -125,6 +141,9 @@ def file_objects() -> None:
     equal(get("unclosed"), b"collected")
     equal(python(FSSPEC_USE), "['/spec/in/a.gz', '/spec/in/c'] b'789' text\n")
     equal(fs.exists("spec"), False)
+    fs.mkdir("full")
+    c.cairn("quota", "set", f"{mount}/full", "--size", "4KiB")
+    equal(python(COMPRESSED_BEYOND_QUOTA).split(), ["True", "EDQUOT"] * 4)
     python(CARELESS_USE)
     equal([get(name) for name in ("worker", "cycle", "wrapped")], [b"worker", b"cycle", b"wrapped"])
 

@@ -3,6 +3,7 @@ import contextlib
 import datetime
 import errno
 import functools
+import io
 import os
 import shutil
 import stat
@@ -60,6 +61,43 @@ def _base_returns_errors() -> bool:
     return True
 
 
+def _path_in(mds: str | None, path: Any) -> Any:
+    """Strips the scheme and the servers. If `mds` is given, a URL must name one of its servers, or none."""
+    if isinstance(path, list):
+        return [_path_in(mds, one) for one in path]
+    text = os.fsdecode(path)
+    if text.startswith(_SCHEME):
+        servers, _, text = text.removeprefix(_SCHEME).partition("/")
+        # Otherwise "cairn://runs/*" would be "/*".
+        if servers and mds and set(servers.split(",")).isdisjoint(mds.split(",")):
+            raise ValueError(f'{path}: "{servers}" is no server of this filesystem; write cairn://{mds}/PATH or /PATH')
+    return "/" + text.strip("/")
+
+
+class _Compressor(io.BufferedIOBase):
+    """Closes the file too. The writers of gzip and others leave that to a finalizer, which discards errors."""
+
+    def __init__(self, writer: IO[bytes], file: IO[bytes]) -> None:
+        self._writer, self._file = writer, file
+
+    def writable(self) -> bool:
+        return True
+
+    def write(self, data: Any) -> int:
+        return self._writer.write(data)
+
+    def tell(self) -> int:
+        return self._writer.tell()
+
+    def flush(self) -> None:
+        self._writer.flush()
+
+    def close(self) -> None:
+        if not self.closed:
+            with self._file, self._writer:
+                super().close()
+
+
 class CairnFileSystem(fsspec.AbstractFileSystem, metaclass=_Sharing):  # type: ignore[misc]
     """Takes the arguments of cairn.Filesystem. `mds` defaults to $CAIRN_CLUSTER."""
 
@@ -72,6 +110,8 @@ class CairnFileSystem(fsspec.AbstractFileSystem, metaclass=_Sharing):  # type: i
         mds = mds or os.environ.get("CAIRN_CLUSTER")
         if not mds:
             raise ValueError("no cluster is named: use cairn://HOST:PORT/PATH, or set CAIRN_CLUSTER")
+        # fsspec also calls this method on the class, which knows no servers.
+        setattr(self, "_strip_protocol", functools.partial(_path_in, mds))
         # fsspec and its callers add keywords of their own.
         self.client = _Client(mds, key_file, timeout, {name: options[name] for name in options if name in NAMES})
         if _shared:
@@ -82,12 +122,7 @@ class CairnFileSystem(fsspec.AbstractFileSystem, metaclass=_Sharing):  # type: i
 
     @classmethod
     def _strip_protocol(cls, path: Any) -> Any:
-        if isinstance(path, list):
-            return [cls._strip_protocol(one) for one in path]
-        text = os.fsdecode(path)
-        if text.startswith(_SCHEME):
-            text = text.removeprefix(_SCHEME).partition("/")[2]
-        return "/" + text.strip("/")
+        return _path_in(None, path)
 
     @staticmethod
     def _get_kwargs_from_urls(path: str) -> dict[str, str]:
@@ -130,8 +165,14 @@ class CairnFileSystem(fsspec.AbstractFileSystem, metaclass=_Sharing):  # type: i
     def modified(self, path: str) -> datetime.datetime:
         return datetime.datetime.fromtimestamp(self.info(path)["mtime"], datetime.timezone.utc)
 
-    def open(self, *arguments: Any, **options: Any) -> Any:
-        file = super().open(*arguments, **options)
+    def open(self, path: Any, mode: str = "rb", block_size: int | None = None, cache_options: Any = None,
+             compression: str | None = None, **options: Any) -> Any:
+        compression = fsspec.core.get_compression(os.fsdecode(path), compression)
+        if compression and "b" in mode and "r" not in mode:
+            plain = super().open(path, mode, block_size, cache_options, **options)
+            file = _Compressor(fsspec.compression.compr[compression](plain, mode=mode[0]), plain)
+        else:
+            file = super().open(path, mode, block_size, cache_options, compression, **options)
         self.client._connection().files[id(file)] = file  # a wrapper for text has its own buffer to flush at exit
         return file
 
@@ -206,9 +247,8 @@ class CairnFileSystem(fsspec.AbstractFileSystem, metaclass=_Sharing):  # type: i
         if maxdepth is not None:
             raise NotImplementedError("maxdepth is not supported")
         paths = self.expand_path(path)
-        # In "cairn://runs", "runs" is the server and the path is "/".
         if any(os.path.basename(one) in ("", ".", "..") for one in paths):
-            raise ValueError(f'{path}: "/", "." and ".." cannot be removed; write cairn://HOST:PORT/PATH')
+            raise ValueError(f'{path}: "/", "." and ".." cannot be removed; name their entries')
         for one in reversed(paths):
             self._remove(one, recursive)
 
@@ -231,8 +271,10 @@ class CairnFileSystem(fsspec.AbstractFileSystem, metaclass=_Sharing):  # type: i
             shutil.copyfileobj(reader, writer, 1 << 20)
 
     def mv(self, path1: str, path2: str, recursive: bool = False, maxdepth: int | None = None, **options: Any) -> None:
-        """Moves one file or directory atomically, like mv(1)."""
+        """Moves one file or directory atomically, like mv(1). For a file, a target that ends in "/" is a directory."""
         source, target = self._strip_protocol([path1, path2])
+        if os.fsdecode(path2).endswith("/") and not stat.S_ISDIR(self.client.lstat(source).st_mode):
+            self.makedirs(target, exist_ok=True)
         if source != target and self.client.isdir(target):
             target = os.path.join(target, os.path.basename(source))
         self.client.rename(source, target)
