@@ -122,7 +122,8 @@ def refusals() -> None:
     write("src/f", os.urandom(MIB))
     changes = send("b", "a")
     snapshot("receive far/copy", changes, "without --since")
-    told = sh(f"strace -f -o /dev/null -e trace=fsync -e inject=fsync:error=ENOSPC {CAIRN} snapshot send src@a 2>&1 >file; echo $?")
+    told = sh("strace -f -ELSAN_OPTIONS=detect_leaks=0 -o /dev/null -e trace=fsync -e inject=fsync:error=ENOSPC "
+              f"{CAIRN} snapshot send src@a 2>&1 >file; echo $?")
     check("No space left" in told and told.endswith("\n1\n"), f"a late write error is not reported: {told}")
     for option in (f"--data {far.data}", "--cluster " + sh(["findmnt", "-no", "SOURCE", far.mount])):
         snapshot(f"rollback src a {option}", fails="does not name the cluster")

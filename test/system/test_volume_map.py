@@ -126,7 +126,8 @@ with Cluster("volume_map", osds=3, replicas=2, settings=SHORT_LEASE) as c, conte
 
     say("a volume that is removed just before the lock is not mapped")
     c.admin("volume", "create", "brief", "1MiB")
-    with subprocess.Popen(["strace", "-f", "-P", "/dev/loop-control", "--inject=ioctl:signal=STOP:when=1", CAIRN, "volume", "map", "brief",
+    with subprocess.Popen(["strace", "-f", "-ELSAN_OPTIONS=detect_leaks=0", "-P", "/dev/loop-control",
+                           "--inject=ioctl:signal=STOP:when=1", CAIRN, "volume", "map", "brief",
                            *here], text=True, stdout=subprocess.PIPE, stderr=subprocess.PIPE, start_new_session=True) as late:
         next(line for line in late.stderr if "stopped by SIGSTOP" in line)
         try:
