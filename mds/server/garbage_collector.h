@@ -28,8 +28,8 @@ class GarbageCollector {
   // Starts the next pass now, unless the last one has left chunks that it could not remove. That
   // pass ignores holdFrom().
   void hurry();
-  // Keeps the entries from this Garbage::id on, until the next call or for 20 s. A copy of the
-  // metadata that lacks them still refers to their chunks.
+  // Frees no chunk whose Garbage::id is `id` or higher, until the next call or for 20 s. A backup
+  // of the metadata that lacks these entries still refers to their chunks.
   void holdFrom(uint64_t id);
   // Makes run() end soon. Requests to OSDs that are in flight fail.
   Task<void> stop();

@@ -1,6 +1,7 @@
 mds_sources += files(
   'access_times.cc',
   'admission.cc',
+  'backup_requests.cc',
   'batches.cc',
   'blockers.cc',
   'clients.cc',
